@@ -50,7 +50,8 @@ func auditOf(ctx context.Context, cfg Config, c Caller, v *state.View, txn *stat
 		e.Traceparent = envelope.Get(ctx, tracing.Parent)
 	}
 	if role := envelope.Get(ctx, envelope.Role); role != "" {
-		// Edges, DNS servers and nodes do not belong to an account.
+		// The caller is one of the cluster's own processes (an edge, a DNS server or a node). Log its role
+		// instead of an account and region, which it does not have.
 		e.Principal = role
 		e.Account = ""
 		e.Region = ""

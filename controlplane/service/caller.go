@@ -25,7 +25,7 @@ type Caller struct {
 	Account, Region string
 	ARN, UserID     string
 	RequestID       string
-	// AccessKeyID is empty for unsigned calls. Source is an address with its port.
+	// AccessKeyID is empty for unsigned calls. Source is the client's IP address and port.
 	AccessKeyID, Source, UserAgent string
 	// ClientToken carries the client token for operations whose AWS request has no field for it.
 	ClientToken string
@@ -73,7 +73,7 @@ func (c Caller) check() error {
 	return nil
 }
 
-// Key returns the key of one of the caller's records.
+// Key returns the state key for the record of type t with the given ID, in the caller's account and region.
 func (c Caller) Key(t statev1.Type, id string) state.Key {
 	return state.Key{Type: t, Account: c.Account, Region: c.Region, ID: id}
 }
@@ -96,8 +96,8 @@ func credential(ctx context.Context, cfg Config, v *state.View) (*statev1.Record
 	return v.Get(identity.AccessKeyKey(id)), nil
 }
 
-// unknownKey returns the error code that the protocol of the called service has for an
-// unknown access key.
+// unknownKey returns the error code for an unknown access key. The code depends on the protocol of the
+// called service: EC2 uses "AuthFailure", for example.
 func unknownKey(ctx context.Context) string {
 	method, _ := grpc.Method(ctx)
 	name, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")

@@ -1,14 +1,15 @@
-// Package service provides what the services of the control plane share: the View for a read, guarded
-// writes, the caller, client tokens and the audit event of each write. Each AWS service, and Postern's own
-// admin service, is a subpackage that owns all rules of its API.
+// Package service contains the code that the control plane's services share: getting a View (an immutable
+// snapshot of the state) for a read, committing writes, identifying the caller, client tokens and audit
+// events. Each AWS service, and Postern's own admin service, is a subpackage that owns all rules of its
+// API.
 //
-// An operation that changes the state decides on a View. It checks the request, chooses IDs and timestamps,
-// and returns its response together with one Txn of records, guarded by the records that it read. Change
-// commits both (see DESIGN.md).
+// Writes use optimistic concurrency. An operation checks the request against a View and chooses IDs and
+// timestamps. It returns its response together with one transaction (Txn), whose guards require the records
+// that it read to be unchanged. Change commits both (see DESIGN.md).
 //
-// Guards on the modify index of a root record keep an API, a VPC or a zone consistent. Every write below
-// the root also rewrites the root record, so two writers of one root cannot both commit decisions made on
-// the same View.
+// An API, a VPC or a zone consists of a root record and its child records. Every write to a child also
+// guards and rewrites the root record. Of two writes to one API that are based on the same View, only one
+// can therefore commit.
 //
 // Everything is safe for concurrent use, and nothing starts goroutines. Services access the cluster only
 // through the Cluster interface, and evaluate policies only with dataplane/policy. Wire formats, status

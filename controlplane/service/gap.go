@@ -26,7 +26,7 @@ type Gaps struct {
 	Rows GapRows
 
 	mu sync.RWMutex
-	// ways caches the result of waysOf for each message type.
+	// ways caches, for each message type, the fields that a search for gaps must visit (see waysOf).
 	ways map[protoreflect.FullName][]way
 }
 
@@ -39,13 +39,14 @@ func NewGaps(rows GapRows) *Gaps {
 // contain gaps.
 type way struct {
 	field protoreflect.FieldDescriptor
-	// says returns the warning for the field. It is nil if the field only holds messages that can contain
-	// gaps.
+	// says returns the warning that Postern does not implement this field. It is nil if the field is
+	// visited only to search the messages nested in it.
 	says  func(proto.Message) string
 	leads bool
 }
 
-// waysOf returns the fields of a message type that a search must visit.
+// waysOf returns the fields of message type m that Postern does not implement (gaps), and the fields whose
+// nested messages can contain such gaps.
 func (g *Gaps) waysOf(m protoreflect.MessageDescriptor) []way {
 	g.mu.RLock()
 	ways, known := g.ways[m.FullName()]
@@ -66,7 +67,8 @@ func (g *Gaps) waysOf(m protoreflect.MessageDescriptor) []way {
 	return ways
 }
 
-// leads reports whether the messages in a field, at any depth, can contain gaps.
+// leads reports whether the messages nested in field fd, at any depth, can contain a field that Postern
+// does not implement (a gap).
 func (g *Gaps) leads(fd protoreflect.FieldDescriptor, seen map[protoreflect.FullName]bool) bool {
 	if fd.IsMap() {
 		fd = fd.MapValue()
@@ -84,13 +86,14 @@ func (g *Gaps) leads(fd protoreflect.FieldDescriptor, seen map[protoreflect.Full
 	return false
 }
 
-// Gap returns an entry for GapRows that calls says with the field's containing message, of type M, to get
-// the warning.
+// Gap returns an entry for the table of unimplemented fields (GapRows). says receives the message that
+// contains the field, and returns the warning.
 func Gap[M proto.Message](says func(M) string) func(proto.Message) string {
 	return func(owner proto.Message) string { return says(owner.(M)) }
 }
 
-// GapIf returns an entry for GapRows that warns with text if asks returns true for the message.
+// GapIf returns an entry for the table of unimplemented fields (GapRows). The entry produces the warning
+// text if asks returns true for the message that contains the field.
 func GapIf[M proto.Message](asks func(M) bool, text string) func(proto.Message) string {
 	return Gap(func(m M) string {
 		if asks(m) {
@@ -100,7 +103,8 @@ func GapIf[M proto.Message](asks func(M) bool, text string) func(proto.Message) 
 	})
 }
 
-// GapAlways returns an entry for GapRows that warns with text whenever the field is set.
+// GapAlways returns an entry for the table of unimplemented fields (GapRows). The entry produces the
+// warning text whenever the field is set.
 func GapAlways(text string) func(proto.Message) string {
 	return func(proto.Message) string { return text }
 }
@@ -112,21 +116,24 @@ func (g *Gaps) In(m proto.Message) []string {
 	return f.Warnings()
 }
 
-// Find starts a search through several messages.
+// Find starts a search for unimplemented fields in several messages. Call Add on the result for each
+// message, and then Warnings.
 func (g *Gaps) Find() *FoundGaps { return &FoundGaps{gaps: g} }
 
-// FoundGaps collects the results of a search. It lists each gap once, with all the places where it occurs.
+// FoundGaps collects the gaps (fields that Postern stores but does not implement) that a search has found.
+// It lists each gap once, with all the locations where it occurs.
 type FoundGaps struct {
 	gaps *Gaps
-	// texts holds the gaps' descriptions in order of discovery.
+	// texts holds the warning for each unimplemented field, in the order in which the fields were found.
 	texts  []string
 	places map[string][]string
-	// noted is the set of (text, place) pairs that are already recorded.
+	// noted is the set of (warning text, location) pairs that are already recorded, so that none is listed
+	// twice.
 	noted map[[2]string]bool
 }
 
-// Add searches a message and all messages nested in it. place identifies the message in warnings, such as
-// "GET /pets". It may be "" if the location is obvious to the client.
+// Add searches m and all messages nested in it for fields that Postern does not implement. place identifies
+// m in warnings, such as "GET /pets". It may be "" if the location is obvious to the client.
 func (f *FoundGaps) Add(place string, m proto.Message) {
 	if r := m.ProtoReflect(); r.IsValid() {
 		f.message(place, r)
@@ -184,7 +191,7 @@ func (f *FoundGaps) note(text, place string) {
 // maxPlaces is the maximum number of locations, such as "GET /pets", that one warning lists.
 const maxPlaces = 3
 
-// Warnings returns one warning for each gap.
+// Warnings returns one warning for each unimplemented field that the search has found.
 func (f *FoundGaps) Warnings() []string {
 	var out []string
 	for _, text := range f.texts {

@@ -46,7 +46,8 @@ const (
 	answerPrefix  = "call/"
 	earlierPrefix = "invocation/"
 	earlierSpan   = 2 * time.Minute
-	// earlierSpans is the number of spans before the current span that a lookup tries.
+	// earlierSpans is how many past two-minute intervals a lookup tries. Earlier versions of Postern put
+	// the interval's number into the key of a stored response.
 	earlierSpans = 3
 )
 
@@ -54,8 +55,8 @@ func isAnswer(k state.Key) bool {
 	return strings.HasPrefix(k.ID, answerPrefix) || strings.HasPrefix(k.ID, earlierPrefix)
 }
 
-// answerKeys returns the keys under which the View may hold the response to a call. The first key is the
-// key for a new response. It returns no keys if the call has no ID.
+// answerKeys returns the keys of the records in which v may hold the response to an earlier attempt of a
+// call. A new response is stored under the first key. It returns no keys if the call has no ID.
 func answerKeys(cfg Config, v *state.View, call string) []state.Key {
 	if call == "" {
 		return nil
@@ -81,8 +82,9 @@ func answered(v *state.View, keys []state.Key) *statev1.Record {
 	return nil
 }
 
-// keepAnswer adds a record with the response to the decision's Txn, for later attempts of the same call,
-// and returns the record. To keep the state from growing, each such Txn also deletes a few old responses.
+// keepAnswer adds a record with the response to d's transaction and returns the record. If the client
+// retries the call, it gets this stored response. To keep the state from growing, the transaction also
+// deletes a few old responses.
 func keepAnswer(cfg Config, keys []state.Key, call string, d *Decision[proto.Message]) (*statev1.Record, error) {
 	if len(keys) == 0 {
 		return nil, nil
@@ -112,7 +114,8 @@ func keepAnswer(cfg Config, keys []state.Key, call string, d *Decision[proto.Mes
 	return kept, nil
 }
 
-// openAnswer returns the response and the warnings that keepAnswer stored in a token.
+// openAnswer decodes the response and the warnings that keepAnswer stored in a Token record for retries of
+// a call.
 func openAnswer(cfg Config, call string, token *statev1.Token) (*Decision[proto.Message], error) {
 	encoded := token.GetResponse()
 	if token.GetSealedBy() != "" {

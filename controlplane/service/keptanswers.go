@@ -22,11 +22,11 @@ const (
 	answerLife = 8 * time.Minute
 	// tokenLife is how long the response for a client token is stored, by the wall clock.
 	tokenLife = 24 * time.Hour
-	// tokenGrace is how long a client token must continuously appear expired by the wall clock before it is
-	// deleted.
+	// tokenGrace is an extra wait before an expired client token is deleted. The wall clock must show the
+	// token as expired for this whole time.
 	//
-	// Expiry itself (tokenLife) cannot be measured by the leader's elapsed time, which restarts from zero
-	// with each leader: tokens would never expire in a cluster that restarts daily.
+	// Expiry itself (tokenLife) has to use the wall clock. The leader's elapsed time restarts from zero
+	// with each leader, so tokens would never expire in a cluster that restarts daily.
 	tokenGrace = time.Hour
 )
 
@@ -37,8 +37,8 @@ const (
 	maxAnswerBytes  = 64 << 20
 	maxClientTokens = 50_000
 	clearedAtOnce   = 1000
-	// clearedByWrite is the number of outdated responses that each write deletes. It is more than one, so
-	// that the total can shrink.
+	// clearedByWrite is how many outdated stored responses each write deletes. A write also stores its own
+	// response for retries, so it must delete more than one for the total to shrink.
 	clearedByWrite = 2
 )
 
@@ -74,8 +74,8 @@ func (a *answers) add(r *statev1.Record, index uint64, now time.Time) {
 	a.bytes += k.bytes
 }
 
-// outdated takes up to clearedByWrite responses off the list that are too old or exceed the limits. It
-// returns their keys, so that the next write can delete the records.
+// outdated removes up to clearedByWrite stored responses from the list, if they are too old or the list
+// exceeds its limits. It returns their keys, so that the next write can delete the records.
 func (a *answers) outdated(now time.Time) (keys []*statev1.Key) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -90,7 +90,7 @@ func (a *answers) outdated(now time.Time) (keys []*statev1.Key) {
 	return keys
 }
 
-// list returns the list, which the caller must not modify.
+// list returns the tracked responses, oldest first. The caller must not modify the result.
 func (a *answers) list() []keptAnswer {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -121,9 +121,11 @@ func ClearTokens(ctx context.Context, cfg Config) error {
 	return nil
 }
 
-// sift rebuilds the list of stored responses from v, and returns the keys of the responses and client
-// tokens that are due for deletion. Those responses stay in the list until they are deleted. now is the
-// wall clock's time, and instant is the scheduler's time, which measures how long a record has been seen.
+// sift rebuilds the list of stored responses from v. It returns the keys of the responses and client tokens
+// that are due for deletion. Such a response stays in the list until its record is deleted.
+//
+// now is the wall clock's time. instant is the scheduler's time, which measures how long ago this node
+// first saw a record.
 func (a *answers) sift(v *state.View, now, instant time.Time) (expired []*statev1.Key) {
 	seen := make(map[state.Key]time.Time)
 	for _, k := range a.list() {

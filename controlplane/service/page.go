@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Page returns the first n things whose keys follow after, in key order. If more things remain, it also
-// returns the key of the last returned thing. It makes one pass and sorts only the candidates for the page,
+// Page returns one page of a list: the n items with the smallest keys greater than after, in key order. If
+// more items remain, it also returns the key of the page's last item. It avoids sorting the whole list,
 // because clients read long lists in hundreds of pages.
 func Page[T any](things []T, key func(T) string, after string, n int) (page []T, last *string) {
 	type keyed struct {

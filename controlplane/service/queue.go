@@ -32,13 +32,14 @@ type rootQueue struct {
 	took time.Duration
 }
 
-// queuePatience is the longest expected wait for which a writer is queued. A writer that would wait longer
-// is refused immediately, because its client would time out and retry before its turn. The value is lower
-// than package rpc's limit for all writes, so that one busy resource does not block the others.
+// queuePatience limits the expected wait in the queue of writers to one resource. A write that would wait
+// longer is refused immediately, because its client would time out and retry before its turn. The value is
+// lower than package rpc's limit for all writes, so that one busy resource does not block writes to other
+// resources.
 const queuePatience = 3 * time.Second
 
-// enter waits for the caller's turn to write the root record. Calling leave ends
-// the turn.
+// enter waits until it is the caller's turn to write to a resource, such as an API or a VPC. root is the
+// key of that resource's record. Calling leave ends the turn.
 func (q *rootQueues) enter(ctx context.Context, root state.Key) (leave func(), err error) {
 	q.mu.Lock()
 	queue := q.queues[root]

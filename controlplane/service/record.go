@@ -42,7 +42,8 @@ func Read(ctx context.Context, cfg Config, find Finder, name string) (*state.Vie
 	return v, c, r, err
 }
 
-// On returns a decision function that first looks up the request's record with find.
+// On returns a Decide function for an operation on one existing record. That function looks up the record
+// with find before it runs the operation.
 func On[A proto.Message](
 	find Finder, name string, decide func(v *state.View, c Caller, r *statev1.Record) (*Decision[A], error),
 ) Decide[A] {

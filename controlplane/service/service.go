@@ -23,16 +23,18 @@ import (
 type Cluster interface {
 	// ReadView returns a View that contains every write acknowledged before the call.
 	ReadView(ctx context.Context) (*state.View, error)
-	// WriteView returns the View on which a write should be based. If within is not nil, the View has not
-	// been confirmed to be current: the caller must then pass within(ctx) to Propose or, if it decides to
-	// write nothing, check with ReadView that there is no newer View.
+	// WriteView returns the snapshot of the state (View) on which to base a write.
+	//
+	// If within is not nil, the View may be out of date, and the caller must confirm it. To commit a write,
+	// pass within(ctx) to Propose. If there is nothing to write, check with ReadView that no newer View
+	// exists.
 	WriteView(ctx context.Context) (v *state.View, within func(context.Context) context.Context, err error)
 	// StaleView returns the newest View of this node, whatever its age.
 	StaleView() *state.View
 	// WaitIndex waits for a View of at least the given index.
 	WaitIndex(ctx context.Context, index uint64) (*state.View, error)
-	// Propose commits the transaction, or refuses all of it if a guard does not
-	// hold.
+	// Propose commits the transaction atomically. It writes nothing if one of the transaction's
+	// preconditions (guards) fails.
 	Propose(ctx context.Context, txn *statev1.Txn) (state.Result, error)
 }
 
@@ -61,7 +63,7 @@ type Config struct {
 	answers *answers
 }
 
-// WithDefaults sets the optional fields that are missing. Every constructor calls
+// WithDefaults returns cfg with defaults in its unset optional fields. Every service's constructor calls
 // it.
 func (cfg Config) WithDefaults() Config {
 	if cfg.Logger == nil {
@@ -121,8 +123,9 @@ func (cfg Config) EC2ID(prefix string) string {
 	return prefix + "-0" + hex.EncodeToString(digits[:])
 }
 
-// DerivedID computes a deterministic ID for a resource of which every account or VPC has exactly one. The
-// ID depends only on the owner, so it does not need to be stored.
+// DerivedID computes a deterministic ID for a resource that exists exactly once per owner, such as an
+// account or a VPC. The ID depends only on the strings in of, which identify the owner, so it does not need
+// to be stored.
 func DerivedID(prefix string, of ...string) string {
 	sum := sha256.Sum256([]byte(strings.Join(append(of, prefix), "\x00")))
 	return prefix + "-0" + hex.EncodeToString(sum[:8])

@@ -11,10 +11,12 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// TestInvoker makes the calls of test invocations: to backends, functions, and issuers of tokens.
+// TestInvoker makes the outgoing calls for API Gateway's TestInvokeMethod and TestInvokeAuthorizer. It
+// calls HTTP backends, Lambda functions and token issuers.
 type TestInvoker interface {
-	// Refuse validates the test request with the request validator of the only method in stage. It returns
-	// the error response for an invalid request, or nil if the request may proceed to the integration.
+	// Refuse runs the method's request validator on the test request. stage contains only the tested
+	// method. Refuse returns the error response if the request is invalid, and nil if it may proceed to the
+	// integration.
 	Refuse(t TestInvocation, stage *edgev1.Stage) *TestResult
 	// Method runs a method's integration for a request.
 	Method(ctx context.Context, t TestInvocation, i *mapping.Integration) TestResult
@@ -39,7 +41,8 @@ type TestInvocation struct {
 	Settings  *statev1.Settings
 	// Targets are the load balancers of the integration's VPC link, nil if there is no such link.
 	Targets []string
-	// Permission is the policy for calls of a function of another account, as in edgev1.Route.
+	// Permission is the policy that decides whether the API may invoke a Lambda function that belongs to
+	// another account. It corresponds to the same field of edgev1.Route.
 	Permission string
 	// Certificate is the client certificate for backends that request one, or nil.
 	Certificate *edgev1.ClientCertificate
@@ -69,7 +72,7 @@ type TestCall struct {
 	ResponseBody []byte
 }
 
-// TestAuthorization is an authorizer's result for a caller.
+// TestAuthorization is the result of running an authorizer on a test request.
 type TestAuthorization struct {
 	// Status is the status that a refused caller would have received, or 0 if the caller is allowed.
 	Status int

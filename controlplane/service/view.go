@@ -15,8 +15,8 @@ import (
 // index) that the client asks for.
 const indexPatience = 30 * time.Second
 
-// Stale reports whether the client accepts this node's current View, however old. Such a read needs no
-// leader, so it must not write either.
+// Stale reports whether the client asked for a stale read, which this node answers from its local state,
+// however old. A stale read must work without a leader, so its handler must not write anything.
 func Stale(ctx context.Context) bool { return envelope.Get(ctx, envelope.Consistency) == "stale" }
 
 // View returns the View from which to serve a read. The read is linearizable unless the client allows a

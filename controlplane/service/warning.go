@@ -35,7 +35,7 @@ func SetVersion(ctx context.Context, index uint64) {
 // Explained attaches warnings to an error. They supply the details that AWS's message omits.
 func Explained(err error, warnings ...string) error { return &explained{err, warnings} }
 
-// Explanation returns the warnings of an error.
+// Explanation returns the warnings that Explained attached to err.
 func Explanation(err error) []string {
 	if e, ok := errors.AsType[*explained](err); ok {
 		return e.warnings

@@ -23,7 +23,8 @@ type Decision[A proto.Message] struct {
 	Warnings []string
 }
 
-// Decided returns a Decision.
+// Decided returns the outcome of an operation: commit txn, and then send answer and the warnings to the
+// client.
 func Decided[A proto.Message](txn *statev1.Txn, answer A, warnings ...string) *Decision[A] {
 	return &Decision[A]{txn, answer, warnings}
 }
@@ -58,15 +59,16 @@ func Change[A proto.Message](ctx context.Context, cfg Config, req proto.Message,
 	}
 	answer, ok := done.Answer.(A)
 	if !ok {
-		// Another version of Postern stored a response of a different type.
+		// This is a retried call, and a different version of Postern stored the first attempt's response
+		// with another message type.
 		return answer, fmt.Errorf("the answer is a %T", done.Answer)
 	}
 	warn(ctx, done.Warnings)
 	return answer, nil
 }
 
-// Create is like Change, for a request that creates a resource. A repeated request with the same client
-// token gets the first response.
+// Create is like Change, for a request that creates a resource. It is idempotent: a repeated request with
+// the same client token gets the first response.
 func Create[A proto.Message](ctx context.Context, cfg Config, req proto.Message, decide Decide[A]) (A, error) {
 	return Change(ctx, cfg, req, WithClientToken(cfg, req, decide))
 }
@@ -105,16 +107,18 @@ type write struct {
 	decide func(*state.View) (*Decision[proto.Message], error)
 }
 
-// attempt is a Decision together with its outcome.
+// attempt is one try at a write: the transaction and response that the operation computed, and the result
+// of committing them.
 type attempt struct {
 	*Decision[proto.Message]
 	// refusal is the error that the operation returned instead of a Decision.
 	refusal error
-	// view is the View on which the decision was made.
+	// view is the snapshot of the state from which the operation computed its transaction.
 	view *state.View
-	// index is the version to report to the client.
+	// index is the state version (Raft index) to report to the client.
 	index uint64
-	// beaten is true if another writer committed first, so that the write must be decided again.
+	// beaten is true if a conflicting write committed first, so the operation must run again on the newer
+	// state.
 	beaten bool
 	// keys lists the keys of the records in which a response to this call may be stored for the client's
 	// retries (see answerKeys).
@@ -163,8 +167,8 @@ func (w *write) try(ctx context.Context) (*attempt, error) {
 	if err != nil || a.writes() {
 		return a, err
 	}
-	// A successful commit proves that the View was current. Without a commit, another node may have become
-	// the leader and the View may be stale, so confirm it with a linearizable read.
+	// Nothing was committed, so nothing has proved that the operation ran on the current state: another
+	// node may have become the leader. Check for a newer View with a linearizable read.
 	newest, err := w.cfg.Cluster.ReadView(ctx)
 	if err != nil {
 		return nil, err
@@ -187,8 +191,9 @@ func (w *write) tryOn(ctx context.Context, v *state.View) (*attempt, error) {
 			return nil, err
 		}
 		defer leave()
-		// While this write was queued, the previous writer may have changed the guarded records. If so, run
-		// the operation again on this node's newest View, which contains that commit.
+		// While this write waited in the queue, the previous writer may have changed the records that it
+		// depends on. If so, run the operation again on this node's newest View, which contains that
+		// change.
 		if newest := w.cfg.Cluster.StaleView(); newest.Index() > v.Index() && !holds(newest, a.Txn.Guards) {
 			if a = w.decideOn(ctx, newest); !a.writes() {
 				return a, nil
@@ -211,7 +216,8 @@ func (w *write) tryOn(ctx context.Context, v *state.View) (*attempt, error) {
 	return a, nil
 }
 
-// decideOn runs the operation on a View, unless a response to an earlier attempt of the call is stored.
+// decideOn runs the operation on v to compute its transaction and response. If the client is retrying a
+// call whose response is already stored, it uses that response instead.
 func (w *write) decideOn(ctx context.Context, v *state.View) *attempt {
 	a := &attempt{view: v, index: v.Index()}
 	key, err := credential(ctx, w.cfg, v)
@@ -233,7 +239,8 @@ func (w *write) decideOn(ctx context.Context, v *state.View) *attempt {
 	return a
 }
 
-// holds reports whether every guarded record in v still has the modify index that its guard expects.
+// holds reports whether a transaction's preconditions (guards) are met in v: each guarded record must still
+// have the expected modify index.
 func holds(v *state.View, guards []*statev1.Guard) bool {
 	for _, g := range guards {
 		if v.Get(state.KeyOf(g.Key)).GetModifyIndex() != g.ModifyIndex {

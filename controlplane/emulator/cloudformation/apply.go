@@ -14,11 +14,11 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// cancelled is the status reason of an update that its caller has cancelled.
+// cancelled is the status reason that a stack shows after the user has canceled its update.
 const cancelled = "User Initiated"
 
-// apply deploys the stack's new template and parameters (its next version). Depending on the outcome, it
-// then moves the stack to a complete, cleanup, rollback or failed status.
+// apply deploys the stack's new template and parameters (its next version). It then sets the stack's status
+// according to the outcome: complete, cleaning up, rolling back or failed.
 func (o *operationRun) apply() {
 	operation := o.stack.GetOperation()
 	current := o.status()
@@ -57,8 +57,8 @@ var applyVerbs = map[status.Status]string{
 	status.ImportInProgress: "import",
 }
 
-// deployAll creates and updates the resources of the next version in dependency order. It returns the
-// reason why it failed, or "" on success.
+// deployAll creates and updates the resources in the stack's new template, in dependency order. It returns
+// the reason why it failed, or "" on success.
 func (o *operationRun) deployAll() (why string) {
 	errorReason := func(err error) string { return "[Error] " + apierr.FromGRPC(err).Message + " " }
 	if err := o.loadVersion(o.stack.GetNext()); err != nil {
@@ -97,7 +97,8 @@ func (o *operationRun) deployAll() (why string) {
 // matches the template.
 func (o *operationRun) deployResource(id string) (ok bool) {
 	r := o.resources[id]
-	// A previous leader has already handled this resource in this operation.
+	// Skip a resource that this stack operation has already handled. That happens when a new Raft leader
+	// resumes the operation.
 	if r.GetOperation() == o.id {
 		return status.OfResource(r).IsComplete()
 	}
@@ -109,8 +110,8 @@ func (o *operationRun) deployResource(id string) (ok bool) {
 	step.NoteIdle(strange)
 	now = withTags(o.scope, id, now, o.stack.GetNext().GetTags())
 	made.State = &statev1.StackResourceState{Declared: public}
-	// An earlier cleanup failed to delete the resource and may have deleted part of it, so it is created
-	// again.
+	// If an earlier cleanup failed to delete the resource, it may be partly deleted. Create it again
+	// instead of updating it.
 	left := status.OfResource(r) == status.DeleteFailed
 	if r.GetState().GetPhysicalId() != "" && status.OfResource(r) != status.DeleteComplete && !left {
 		return o.updateResource(made, r, step, now)
@@ -132,15 +133,15 @@ func (o *operationRun) deployResource(id string) (ok bool) {
 			o.handleRefusal(err)
 		}
 		// Delete the record of the old, undeletable resource now. Otherwise a new leader that resumes this
-		// operation would repeat the deletion by name, and delete the new resource instead.
+		// operation would retry the deletion by name, and so delete the new resource of the same name.
 		o.forget(r)
 	}
 	if err := o.create(made, step, now); err != nil {
 		if made.GetType() != resource.NestedStack {
 			return o.recordRefusal(made, "", status.CreateInProgress, err)
 		}
-		// Report the ID of the failed nested stack. Its events explain the failure, even after it is
-		// deleted.
+		// Report the ID of the failed nested stack, so that users can read its events. Those events explain
+		// the failure, and remain after the nested stack is deleted.
 		half := step.State(public)
 		if o.stack.GetOperation().GetDisableRollback() {
 			made.State = half
@@ -158,8 +159,8 @@ func (o *operationRun) create(made *statev1.StackResource, step *resource.Step, 
 		return err
 	}
 	arn := step.State("").GetPhysicalId()
-	// Lambda returns the latest version again if the function has not changed. CloudFormation treats that
-	// as an error.
+	// If the function has not changed, Lambda publishes no new version and returns the latest existing one.
+	// CloudFormation treats that as an error.
 	for _, r := range o.resources {
 		if r.GetType() == made.GetType() && r.GetState().GetPhysicalId() == arn {
 			return apierr.BadRequest("A version for this Lambda function exists ( %s ). Modify the function to create a new version.", arn[strings.LastIndex(arn, ":")+1:])
@@ -174,8 +175,8 @@ func (o *operationRun) updateResource(made, r *statev1.StackResource, step *reso
 	if r.GetReplaced() &&
 		resource.Compare(r.GetType(), r.GetState(), properties).Replaces &&
 		!resource.Compare(r.GetType(), r.GetBefore(), properties).Replaces {
-		// An earlier update replaced the resource and then failed without a rollback. This update returns
-		// to the original resource.
+		// An earlier update replaced the resource and then failed without a rollback, so both copies exist.
+		// The new properties fit the original copy, so switch back to it and delete the replacement.
 		r.State, r.Before = r.GetBefore(), r.GetState()
 		o.dispose(r, false)
 	}
@@ -185,7 +186,8 @@ func (o *operationRun) updateResource(made, r *statev1.StackResource, step *reso
 	made.State = r.GetState()
 	made.Before = r.GetBefore()
 	made.Replaced = r.GetReplaced()
-	// An earlier update replaced the resource and then failed without a rollback.
+	// An earlier update replaced the resource and then failed without a rollback. Both copies still exist,
+	// so keep the dependencies of both.
 	if r.GetReplaced() {
 		made.DependsOn = united(made.GetDependsOn(), r.GetDependsOn())
 	}
@@ -229,8 +231,8 @@ func (o *operationRun) updateResource(made, r *statev1.StackResource, step *reso
 	if change.KeepsName {
 		return o.recordFailure(r, id, invalid("CloudFormation cannot update a stack when a custom-named resource requires replacing. Rename %s and update the stack again.", was))
 	}
-	// The dependencies of both the old and the new resource apply until the cleanup has deleted one of
-	// them.
+	// The old resource and its replacement both exist until the cleanup phase deletes one, so keep the
+	// dependencies of both.
 	made.DependsOn = united(made.GetDependsOn(), r.GetDependsOn())
 	if err := o.create(made, step, properties); err != nil {
 		return o.recordRefusal(made, "", status.UpdateInProgress, err)
@@ -241,7 +243,8 @@ func (o *operationRun) updateResource(made, r *statev1.StackResource, step *reso
 		// The error is ignored because the resource is no longer part of the stack.
 		_ = o.remove(r, r.GetState())
 	} else {
-		// The cleanup deletes the old resource after everything else has succeeded.
+		// Remember the replaced resource in Before. The cleanup phase deletes it after the whole update has
+		// succeeded.
 		made.Before = r.GetState()
 	}
 	made.Replaced, made.State = true, step.State(public)
@@ -250,8 +253,9 @@ func (o *operationRun) updateResource(made, r *statev1.StackResource, step *reso
 	return true
 }
 
-// evaluated evaluates the declaration of a resource. It returns a new record for the resource, its
-// properties and, in strange, the paths of any properties that its type does not define.
+// evaluated evaluates the intrinsic functions in the declaration of a resource. It returns a new record for
+// the resource and the resource's properties. strange lists the paths of any properties that the resource
+// type does not define.
 func evaluated(s *template.Scope, id string) (made *statev1.StackResource, properties values, strange []string, err error) {
 	d := s.Template.Resources[id]
 	v, err := s.Evaluate(map[string]any{"deletion": d.DeletionPolicy, "replacement": d.UpdateReplacePolicy, "properties": d.Properties})
@@ -301,14 +305,15 @@ func withTags(s *template.Scope, id string, properties values, tags []*cfnv1.Tag
 	return resource.Tagged(s.Template.Resources[id].Type, properties, all)
 }
 
-// step returns a Step that makes the service calls for a resource. unwanted reports whether the operation
-// was canceled, and is nil for a step that cannot be canceled.
+// step returns a Step, which calls the resource's service to create, update or delete the resource r. The
+// callback unwanted reports whether the operation was canceled. It is nil for a step that cannot be
+// canceled.
 func (o *operationRun) step(r *statev1.StackResource, unwanted func() bool) *resource.Step {
 	stack, operation := o.stack.GetStack(), o.stack.GetOperation()
 	id := o.id
 	if status.OfStack(stack) == status.UpdateRollbackCleanup {
-		// Give the cleanup's service calls their own invocation IDs. Otherwise the services would mistake
-		// them for retries of the update's calls.
+		// Services detect retried calls by their invocation ID. Give the cleanup phase's calls different
+		// IDs, so that they are not mistaken for retries of the update's calls.
 		id += "/cleanup"
 	}
 	return o.server.resources.Step(o.ctx, resource.Operation{

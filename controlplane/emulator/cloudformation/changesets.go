@@ -68,9 +68,9 @@ func deployedScope(c service.Caller, stack *statev1.Stack) *template.Scope {
 	return before
 }
 
-// changes returns the resource changes that deploying a version would cause. none is true if nothing would
-// change at all. That includes outputs, tags, metadata and deletion policies, which do not appear among the
-// resource changes.
+// changes returns the resource changes that deploying a new template and parameters would cause. The result
+// none is true if nothing at all would change. It is false even if only outputs, tags, metadata or deletion
+// policies change, although those are not resource changes.
 func (s *Server) changes(
 	ctx context.Context,
 	stack *statev1.Stack,
@@ -123,7 +123,7 @@ func errExists(req *cfnv1.CreateChangeSetRequest) error {
 	return invalid("Stack [%s] already exists and cannot be created again with the changeSet [%s].", req.GetStackName(), req.GetChangeSetName())
 }
 
-// CreateChangeSet implements the service.
+// CreateChangeSet computes and stores the changes that deploying a template would make to a stack.
 func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSetRequest) (*cfnv1.CreateChangeSetResponse, error) {
 	v, err := s.awaitEnd(ctx, req.GetStackName(), patience)
 	if err != nil {
@@ -170,8 +170,8 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 	version, scope, err := s.version(ctx, actor, stack, req)
 	var changes []*cfnv1.Change
 	var none bool
-	// Some errors, such as a failed transform, do not fail the request. They are stored in failure and
-	// reported as the status of the change set.
+	// Some errors, such as a failed transform, do not fail the request. The variable failure holds such an
+	// error, which is then reported in the status of the change set.
 	var failure error
 	if late, ok := errors.AsType[*transformError](err); ok {
 		failure, err = late.error, nil
@@ -244,7 +244,7 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 	})
 }
 
-// DescribeChangeSet implements the service.
+// DescribeChangeSet returns a change set's status and the changes that it would make.
 func (s *Server) DescribeChangeSet(ctx context.Context, req *cfnv1.DescribeChangeSetRequest) (*cfnv1.DescribeChangeSetResponse, error) {
 	_, _, r, err := service.Read(ctx, s.cfg.Config, changeSetOf(req.GetStackName()), req.GetChangeSetName())
 	if err != nil {
@@ -265,7 +265,7 @@ func (s *Server) DescribeChangeSet(ctx context.Context, req *cfnv1.DescribeChang
 	return set, nil
 }
 
-// ExecuteChangeSet implements the service.
+// ExecuteChangeSet starts the stack operation that applies a change set.
 func (s *Server) ExecuteChangeSet(ctx context.Context, req *cfnv1.ExecuteChangeSetRequest) (*cfnv1.ExecuteChangeSetResponse, error) {
 	operation := s.operation(req.GetClientRequestToken())
 	operation.RetainExceptOnCreate = req.GetRetainExceptOnCreate()
@@ -322,9 +322,9 @@ func executable(set *cfnv1.DescribeChangeSetResponse) error {
 		"ChangeSet [%s] cannot be executed in its current %s of [%s]", set.GetChangeSetId(), which, value)
 }
 
-// obsolete returns the records to write when a deployment starts. It marks the change set with the ID
-// executed as executed, and all other open change sets as obsolete. Change sets that earlier deployments
-// have marked are deleted.
+// obsolete returns the updates to a stack's change sets when a deployment starts. The change set whose ID
+// is in executed is marked as executed, and all other open change sets as obsolete. Change sets that an
+// earlier deployment marked in this way are deleted.
 func obsolete(v *state.View, stack state.Key, executed string) (puts []*statev1.Record, deletes []*statev1.Key) {
 	for r := range v.List(statev1.Type_TYPE_CHANGE_SET, stack.Account, stack.Region, idOf(stack)+"/") {
 		if isSpent(r.GetChangeSet().GetDescribed()) {
@@ -345,7 +345,7 @@ func isSpent(set *cfnv1.DescribeChangeSetResponse) bool {
 	return set.GetExecutionStatus() == "EXECUTE_COMPLETE" || set.GetExecutionStatus() == "OBSOLETE"
 }
 
-// DeleteChangeSet implements the service.
+// DeleteChangeSet deletes a change set without executing it.
 func (s *Server) DeleteChangeSet(ctx context.Context, req *cfnv1.DeleteChangeSetRequest) (*cfnv1.DeleteChangeSetResponse, error) {
 	return service.Write(ctx, s.cfg.Config, req, func(
 		v *state.View, c service.Caller, req *cfnv1.DeleteChangeSetRequest,
@@ -361,7 +361,7 @@ func (s *Server) DeleteChangeSet(ctx context.Context, req *cfnv1.DeleteChangeSet
 	})
 }
 
-// ListChangeSets implements the service.
+// ListChangeSets returns summaries of a stack's change sets.
 func (s *Server) ListChangeSets(ctx context.Context, req *cfnv1.ListChangeSetsRequest) (*cfnv1.ListChangeSetsResponse, error) {
 	v, of, err := s.stackOf(ctx, req.GetStackName(), 0, stackNamed)
 	if err != nil {

@@ -52,8 +52,9 @@ func resourcesWith(v *state.View, c service.Caller, kind string, with values) it
 	}
 }
 
-// propertiesOf returns the properties that a stack has given a resource. It returns none if no stack has a
-// resource with that physical ID and the property values in with.
+// propertiesOf returns the properties that a stack has given the resource with this type and physical ID.
+// The resource must also have the property values listed in the parameter with. The result is empty if no
+// stack has such a resource.
 func (s *Server) propertiesOf(ctx context.Context, kind, physical string, with values) values {
 	for r := range resourcesWith(s.cfg.Cluster.StaleView(), service.CallerOf(ctx), kind, with) {
 		if found := r.GetStackResource().GetState(); found.GetPhysicalId() == physical {
@@ -67,8 +68,9 @@ func noSuchResource(kind, id string) error {
 	return apierr.New(apierr.KindNotFound, "ResourceNotFoundException", "No stack has a resource of type %s with identifier %s", kind, id)
 }
 
-// as returns the context in which a request acts as the role that it passes, or else as its caller. The role of
-// the resource's stack is not used: Cloud Control knows nothing of stacks.
+// as returns the context for the service calls of a Cloud Control request. The calls use the IAM role given
+// in the request or, without a role, the caller's identity. They never use the role of the resource's
+// stack, because Cloud Control is independent of stacks.
 func (c Control) as(ctx context.Context, v *state.View, role string) (context.Context, error) {
 	actor, err := c.actorOf(ctx, v, role, nil)
 	if err != nil {
@@ -77,7 +79,7 @@ func (c Control) as(ctx context.Context, v *state.View, role string) (context.Co
 	return actor.context(ctx), nil
 }
 
-// GetResource implements the service.
+// GetResource returns the stored properties and attributes of a resource that a stack has created.
 func (c Control) GetResource(ctx context.Context, req *ccv1.GetResourceRequest) (*ccv1.GetResourceResponse, error) {
 	v, _, found, err := service.Read(ctx, c.cfg.Config, resourceOf(req.GetTypeName()), req.GetIdentifier())
 	if err != nil {
@@ -88,7 +90,8 @@ func (c Control) GetResource(ctx context.Context, req *ccv1.GetResourceRequest) 
 		return nil, err
 	}
 	state := found.GetStackResource().GetState()
-	// The read also checks the caller's permission: the resource's own service decides who may see it.
+	// Ask the resource's own service whether the resource still exists. That call also checks that the
+	// caller may read the resource.
 	if gone, err := c.step(ctx, found.GetStackResource()).IsGone(state); gone || err != nil {
 		return nil, cmp.Or(err, noSuchResource(req.GetTypeName(), req.GetIdentifier()))
 	}
@@ -99,7 +102,7 @@ func (c Control) GetResource(ctx context.Context, req *ccv1.GetResourceRequest) 
 	}, nil
 }
 
-// UpdateResource implements the service.
+// UpdateResource changes the properties of a stack's resource directly, without updating the stack.
 func (c Control) UpdateResource(ctx context.Context, req *ccv1.UpdateResourceRequest) (*ccv1.UpdateResourceResponse, error) {
 	v, _, found, err := service.Read(ctx, c.cfg.Config, resourceOf(req.GetTypeName()), req.GetIdentifier())
 	if err != nil {

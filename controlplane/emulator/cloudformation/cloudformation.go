@@ -82,7 +82,8 @@ func New(cfg Config) *Server {
 	return s
 }
 
-// step returns a Step that calls a resource's service on behalf of the request's caller.
+// step returns a Step, which calls the service that owns the resource r. The calls use the permissions of
+// the request's caller.
 func (s *Server) step(ctx context.Context, r *statev1.StackResource) *resource.Step {
 	return s.resources.Step(envelope.ForCaller(ctx), resource.Operation{ID: s.cfg.UUID()}, r.GetType(), r.GetLogicalId())
 }
@@ -167,7 +168,8 @@ func (s *Server) awaitEnd(ctx context.Context, name string, patience time.Durati
 func lastEvent(v *state.View, stack state.Key) (at int64) {
 	for r := range v.List(statev1.Type_TYPE_STACK_EVENT, stack.Account, stack.Region, idOf(stack)+"/") {
 		_, digits, _ := strings.Cut(r.GetKey().GetId(), "/")
-		// The digits are a timestamp that the function event put into the key, so they always parse.
+		// The digits are the event's timestamp, which this package wrote into the record's key (see event),
+		// so they always parse.
 		at, _ = strconv.ParseInt(digits, 10, 64)
 	}
 	return at
@@ -181,8 +183,8 @@ func resourceRecord(stack state.Key, r *statev1.StackResource) *statev1.Record {
 	return state.NewRecord(resourceKey(stack, r.GetLogicalId()), proto.CloneOf(r))
 }
 
-// resourceEvent returns an event for a resource. physical may be the ID of the resource that r has
-// replaced.
+// resourceEvent returns a stack event that reports the status s for the resource r. physical is the
+// physical ID to show. During a replacement, it may be the ID of the old resource.
 func resourceEvent(r *statev1.StackResource, physical string, s status.Status) *cfnv1.StackEvent {
 	e := &cfnv1.StackEvent{
 		LogicalResourceId:  new(r.GetLogicalId()),
@@ -196,7 +198,8 @@ func resourceEvent(r *statev1.StackResource, physical string, s status.Status) *
 	return e
 }
 
-// event returns a record of what happened to a stack or one of its resources.
+// event returns the record that stores a stack event, which describes what happened to the stack or to one
+// of its resources.
 func event(key state.Key, at int64, e *cfnv1.StackEvent) *statev1.Record {
 	e.Timestamp = new(service.Timestamp(time.UnixMilli(at)))
 	return state.NewRecord(state.Key{

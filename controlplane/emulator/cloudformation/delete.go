@@ -20,7 +20,8 @@ import (
 // creationOrder returns the logical IDs of the stack's resources, each after the resources that it depends
 // on.
 func (o *operationRun) creationOrder() []string {
-	// A cycle is not an error here: after a failed update, the dependencies of two templates are combined.
+	// Ignore the error for a dependency cycle. After a failed update, resources carry the dependencies of
+	// both the old and the new template, which together can form a cycle.
 	order, _ := template.Ordered(slices.Sorted(maps.Keys(o.resources)), func(id string) []string { return o.resources[id].GetDependsOn() })
 	return order
 }
@@ -40,9 +41,11 @@ func (o *operationRun) remove(r *statev1.StackResource, state *statev1.StackReso
 	return o.step(r, nil).Remove(state, others)
 }
 
-// discard deletes the resources with the given logical IDs, except those for which kept returns true, which
-// only leave the stack. It returns the IDs that could not be deleted. A refused deletion is retried after
-// other resources are gone, because it may be due to a dependency that the template does not declare.
+// discard deletes the resources with the given logical IDs, and returns the IDs that could not be deleted.
+// A resource for which kept returns true is removed from the stack but not deleted.
+//
+// A refused deletion is retried after other resources are gone, because the cause may be a dependency that
+// the template does not declare.
 func (o *operationRun) discard(ids []string, kept func(*statev1.StackResource) bool) (failed []string) {
 	refused := map[string]error{}
 	for count := 0; len(ids) != count; {
@@ -62,7 +65,8 @@ func (o *operationRun) discard(ids []string, kept func(*statev1.StackResource) b
 
 func (o *operationRun) discardOne(r *statev1.StackResource, kept bool) error {
 	physical := r.GetState().GetPhysicalId()
-	// A failed update has left both the old resource and its replacement.
+	// A failed update has left both the old resource and its replacement. Dispose of the old resource
+	// first.
 	if r.GetReplaced() {
 		o.dispose(r, kept)
 	}
@@ -71,7 +75,7 @@ func (o *operationRun) discardOne(r *statev1.StackResource, kept bool) error {
 		o.retain(r)
 		return nil
 	case physical == "":
-		// The resource was never created.
+		// The resource was never created, so only its record needs to be deleted.
 		o.forget(r)
 		return nil
 	case status.OfResource(r) != status.DeleteInProgress:
@@ -114,13 +118,14 @@ func (o *operationRun) delete() {
 	o.finish(status.DeleteComplete, "")
 }
 
-// dispose ends a replacement by deleting r.Before, the physical resource that the stack no longer uses. If
-// kept is true or the deletion fails, that resource stays in its service but leaves the stack.
+// dispose finishes the replacement of a resource by deleting r.Before, the copy that the stack no longer
+// uses. If kept is true or the deletion fails, that copy continues to exist, but the stack no longer tracks
+// it.
 func (o *operationRun) dispose(r *statev1.StackResource, kept bool) (ok bool) {
 	eventOf := func(s status.Status) *cfnv1.StackEvent {
 		e := resourceEvent(r, r.GetBefore().GetPhysicalId(), s)
-		// Omit the properties from the event, because they describe the resource that stays and not the one
-		// being deleted.
+		// Omit the properties from the event. They describe the copy of the resource that the stack keeps,
+		// whereas the event is about the copy being deleted.
 		e.ResourceProperties = nil
 		return e
 	}
@@ -154,8 +159,8 @@ func (o *operationRun) cleanUp() {
 			step := o.step(r, nil)
 			if err := step.CleanUp(r.GetState()); err != nil {
 				o.handleRefusal(err)
-				// During a rollback, the error means that the nested stack's own rollback has failed. It is
-				// retried when this stack's rollback is continued.
+				// During a rollback (back), this error means that the nested stack's own rollback has
+				// failed. Record the failure, so that ContinueUpdateRollback on this stack retries it.
 				if whole = false; back {
 					r.Before, failed = r.GetState(), append(failed, id)
 				}
@@ -194,9 +199,9 @@ func (o *operationRun) cleanUp() {
 		o.finish(status.UpdateRollbackFailed, why)
 	case back:
 		show(o.stack.GetStack(), o.scope.Template, o.stack.GetCurrent())
-		// Evaluate the outputs again, because a nested stack that paused before its cleanup has already
-		// published those of the update. The old outputs were evaluated successfully before, so the error
-		// is ignored.
+		// Evaluate the old template's outputs again. If this is a nested stack that paused before its
+		// cleanup, it has already published the outputs of the update that is being rolled back. Ignore the
+		// error, because the old outputs were evaluated successfully before.
 		_ = o.outputs()
 		o.finish(status.UpdateRollbackComplete, "")
 	case !whole:

@@ -35,7 +35,7 @@ func like[T proto.Message](to T, from proto.Message) T {
 // shownStack returns the part of a stack's record that DescribeStacks shows.
 func shownStack(r *statev1.Record) *cfnv1.Stack { return r.GetStack().GetStack() }
 
-// DescribeStacks implements the service.
+// DescribeStacks returns the named stack or, without a name, the caller's stacks.
 func (s *Server) DescribeStacks(ctx context.Context, req *cfnv1.DescribeStacksRequest) (*cfnv1.DescribeStacksResponse, error) {
 	if name := req.GetStackName(); name != "" {
 		_, r, err := s.stackOf(ctx, name, patience, existing)
@@ -60,7 +60,7 @@ func stacksOf(v *state.View, c service.Caller) (all []*cfnv1.Stack) {
 	return all
 }
 
-// ListStacks implements the service.
+// ListStacks returns summaries of the caller's stacks.
 func (s *Server) ListStacks(ctx context.Context, req *cfnv1.ListStacksRequest) (*cfnv1.ListStacksResponse, error) {
 	v, err := service.View(ctx, s.cfg.Config)
 	if err != nil {
@@ -75,12 +75,12 @@ func (s *Server) ListStacks(ctx context.Context, req *cfnv1.ListStacksRequest) (
 	return answer, nil
 }
 
-// eventsAtOnce is the page size of DescribeStackEvents. It exceeds the number of events in one operation,
-// because some tools read only the first page, and here a whole operation can run between two of their
-// polls.
+// eventsAtOnce is the page size of DescribeStackEvents. One page holds all events of a stack operation.
+// That matters because some tools read only the first page, and Postern can finish a whole operation
+// between two of their polls.
 const eventsAtOnce = 3000
 
-// DescribeStackEvents implements the service.
+// DescribeStackEvents returns one page of a stack's events.
 func (s *Server) DescribeStackEvents(
 	ctx context.Context, req *cfnv1.DescribeStackEventsRequest,
 ) (*cfnv1.DescribeStackEventsResponse, error) {
@@ -175,7 +175,7 @@ func metadataOf(c service.Caller, stack *statev1.Stack, resources map[string]*st
 	return tree.String(v)
 }
 
-// DescribeStackResource implements the service.
+// DescribeStackResource returns the details of one resource of a stack.
 func (s *Server) DescribeStackResource(
 	ctx context.Context, req *cfnv1.DescribeStackResourceRequest,
 ) (*cfnv1.DescribeStackResourceResponse, error) {
@@ -189,7 +189,7 @@ func (s *Server) DescribeStackResource(
 	return &cfnv1.DescribeStackResourceResponse{StackResourceDetail: all[0]}, nil
 }
 
-// DescribeStackResources implements the service.
+// DescribeStackResources returns the details of a stack's resources.
 func (s *Server) DescribeStackResources(
 	ctx context.Context, req *cfnv1.DescribeStackResourcesRequest,
 ) (*cfnv1.DescribeStackResourcesResponse, error) {
@@ -201,7 +201,7 @@ func (s *Server) DescribeStackResources(
 	return answer, err
 }
 
-// ListStackResources implements the service.
+// ListStackResources returns summaries of a stack's resources.
 func (s *Server) ListStackResources(ctx context.Context, req *cfnv1.ListStackResourcesRequest) (*cfnv1.ListStackResourcesResponse, error) {
 	all, err := s.details(ctx, req.GetStackName(), "", "")
 	answer := &cfnv1.ListStackResourcesResponse{}
@@ -211,7 +211,7 @@ func (s *Server) ListStackResources(ctx context.Context, req *cfnv1.ListStackRes
 	return answer, err
 }
 
-// ListExports implements the service.
+// ListExports returns the output values that the caller's stacks export.
 func (s *Server) ListExports(ctx context.Context, _ *cfnv1.ListExportsRequest) (*cfnv1.ListExportsResponse, error) {
 	v, err := service.View(ctx, s.cfg.Config)
 	if err != nil {
@@ -233,7 +233,7 @@ func (s *Server) ListExports(ctx context.Context, _ *cfnv1.ListExportsRequest) (
 	return answer, nil
 }
 
-// ListImports implements the service.
+// ListImports returns the names of the stacks that import an exported value.
 func (s *Server) ListImports(ctx context.Context, req *cfnv1.ListImportsRequest) (*cfnv1.ListImportsResponse, error) {
 	v, err := service.View(ctx, s.cfg.Config)
 	if err != nil {
@@ -246,7 +246,7 @@ func (s *Server) ListImports(ctx context.Context, req *cfnv1.ListImportsRequest)
 	return &cfnv1.ListImportsResponse{Imports: names}, nil
 }
 
-// GetStackPolicy implements the service.
+// GetStackPolicy returns a stack's policy, which restricts the updates to its resources.
 func (s *Server) GetStackPolicy(ctx context.Context, req *cfnv1.GetStackPolicyRequest) (*cfnv1.GetStackPolicyResponse, error) {
 	_, r, err := s.stackOf(ctx, req.GetStackName(), 0, existing)
 	answer := &cfnv1.GetStackPolicyResponse{}
@@ -256,7 +256,7 @@ func (s *Server) GetStackPolicy(ctx context.Context, req *cfnv1.GetStackPolicyRe
 	return answer, err
 }
 
-// GetTemplate implements the service.
+// GetTemplate returns the template of a stack or a change set.
 func (s *Server) GetTemplate(ctx context.Context, req *cfnv1.GetTemplateRequest) (*cfnv1.GetTemplateResponse, error) {
 	find, name := existing, req.GetStackName()
 	if set := req.GetChangeSetName(); set != "" {
@@ -302,7 +302,7 @@ func optional(m map[string]any, key string) *string {
 	return nil
 }
 
-// summary describes a template.
+// summary builds the GetTemplateSummary response for a template.
 func summary(t *template.Template) *cfnv1.GetTemplateSummaryResponse {
 	answer := &cfnv1.GetTemplateSummaryResponse{
 		Description:        optional(t.Body, "Description"),
@@ -352,7 +352,7 @@ func summary(t *template.Template) *cfnv1.GetTemplateSummaryResponse {
 	return answer
 }
 
-// GetTemplateSummary implements the service.
+// GetTemplateSummary describes a template, including its parameters and the capabilities that it requires.
 func (s *Server) GetTemplateSummary(ctx context.Context, req *cfnv1.GetTemplateSummaryRequest) (*cfnv1.GetTemplateSummaryResponse, error) {
 	t, err := s.summarized(ctx, req.GetTemplateBody(), req.GetTemplateUrl(), req.GetStackName())
 	if err != nil {
@@ -361,7 +361,7 @@ func (s *Server) GetTemplateSummary(ctx context.Context, req *cfnv1.GetTemplateS
 	return summary(t), nil
 }
 
-// ValidateTemplate implements the service.
+// ValidateTemplate checks a template without deploying it.
 func (s *Server) ValidateTemplate(ctx context.Context, req *cfnv1.ValidateTemplateRequest) (*cfnv1.ValidateTemplateResponse, error) {
 	t, err := s.summarized(ctx, req.GetTemplateBody(), req.GetTemplateUrl(), "")
 	if err == nil && t.IsFinal() {
@@ -372,7 +372,8 @@ func (s *Server) ValidateTemplate(ctx context.Context, req *cfnv1.ValidateTempla
 	}
 	answer := like(&cfnv1.ValidateTemplateResponse{}, summary(t))
 	// Skip the check for unsupported resource types if the template is given by URL. Deployment tools
-	// validate that way before they send the stack's tags, and the tag skipUnknown may allow those types.
+	// validate by URL before they send the stack's tags, so it is not yet known whether the tag
+	// postern:skip-unknown allows those types.
 	if req.TemplateUrl != nil {
 		return answer, nil
 	}

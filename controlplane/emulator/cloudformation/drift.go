@@ -44,7 +44,8 @@ func (s *Server) detect(ctx context.Context, name, role string, ids []string) (i
 	all := resourcesOf(v, key)
 	if len(ids) == 0 {
 		ids = slices.Sorted(maps.Keys(all))
-		// Skip the resources that are no longer in the template because an update failed to delete them.
+		// Skip leftover resources that the template no longer declares. The stack still has them if an
+		// update failed to delete them.
 		ids = slices.DeleteFunc(ids, func(id string) bool { return t.Resources[id] == nil })
 	}
 	for _, id := range ids {
@@ -97,8 +98,8 @@ func drifted(resources map[string]*statev1.StackResource) (n int32) {
 	return n
 }
 
-// revertDrift is the mode of a change set that starts from the actual state of the resources, and not from
-// their last deployed state.
+// revertDrift is the change set mode that undoes drift. Such a change set compares the template with the
+// actual state of the resources, instead of their last deployed state.
 const revertDrift = "REVERT_DRIFT"
 
 // asFound overwrites the stored state of resources with the actual state that the last drift detection
@@ -130,13 +131,14 @@ func asFound(resources map[string]*statev1.StackResource) (changed []*statev1.St
 	return changed
 }
 
-// DetectStackDrift implements the service. It responds only after the detection has finished.
+// DetectStackDrift compares a stack's resources with their actual state. It responds only after the
+// detection has finished.
 func (s *Server) DetectStackDrift(ctx context.Context, req *cfnv1.DetectStackDriftRequest) (*cfnv1.DetectStackDriftResponse, error) {
 	id, _, err := s.detect(ctx, req.GetStackName(), "", req.GetLogicalResourceIds())
 	return &cfnv1.DetectStackDriftResponse{StackDriftDetectionId: &id}, err
 }
 
-// DetectStackResourceDrift implements the service.
+// DetectStackResourceDrift compares one resource of a stack with its actual state.
 func (s *Server) DetectStackResourceDrift(
 	ctx context.Context, req *cfnv1.DetectStackResourceDriftRequest,
 ) (*cfnv1.DetectStackResourceDriftResponse, error) {
@@ -155,7 +157,7 @@ func (s *Server) DetectStackResourceDrift(
 	return &cfnv1.DetectStackResourceDriftResponse{StackResourceDrift: withoutSecrets(found[0], t)}, nil
 }
 
-// DescribeStackDriftDetectionStatus implements the service.
+// DescribeStackDriftDetectionStatus returns the outcome of a drift detection that DetectStackDrift has run.
 func (s *Server) DescribeStackDriftDetectionStatus(
 	ctx context.Context, req *cfnv1.DescribeStackDriftDetectionStatusRequest,
 ) (*cfnv1.DescribeStackDriftDetectionStatusResponse, error) {
@@ -179,7 +181,7 @@ func (s *Server) DescribeStackDriftDetectionStatus(
 	return nil, invalid("Drift detection with id %s does not exist, or a later one has replaced it", req.GetStackDriftDetectionId())
 }
 
-// DescribeStackResourceDrifts implements the service.
+// DescribeStackResourceDrifts returns the stored results of drift detection for a stack's resources.
 func (s *Server) DescribeStackResourceDrifts(
 	ctx context.Context, req *cfnv1.DescribeStackResourceDriftsRequest,
 ) (*cfnv1.DescribeStackResourceDriftsResponse, error) {
@@ -197,8 +199,8 @@ func (s *Server) DescribeStackResourceDrifts(
 			answer.StackResourceDrifts = append(answer.StackResourceDrifts, r.GetDrift())
 		}
 	}
-	// Return before reading the template, because a stack that awaits its first change set has no template
-	// (and no drifts).
+	// If there are no drifts, return without reading the template. A stack that still awaits its first
+	// change set has no template.
 	if len(answer.GetStackResourceDrifts()) == 0 {
 		return answer, nil
 	}

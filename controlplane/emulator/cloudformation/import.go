@@ -10,8 +10,8 @@ import (
 	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 )
 
-// imports checks an import and returns the physical IDs of the existing resources that the stack adopts, by
-// logical ID. The template must not change anything else.
+// imports validates a request to import existing resources into a stack. It returns a map from their
+// logical IDs to their physical IDs. The template must make no other changes to the stack.
 func imports(t *template.Template, given []*cfnv1.ResourceToImport, changes []*cfnv1.Change) (map[string]string, error) {
 	physical := map[string]string{}
 	for _, r := range given {
@@ -52,8 +52,8 @@ func imports(t *template.Template, given []*cfnv1.ResourceToImport, changes []*c
 	return physical, nil
 }
 
-// finishImport ends an import. why is empty on success. After a failure, the resources stay as they are,
-// outside the stack.
+// finishImport ends an import of existing resources. The parameter why is the reason for a failure, or ""
+// on success. After a failure, the resources are left unchanged and are not part of the stack.
 func (o *operationRun) finishImport(why string) {
 	if why == "" {
 		o.stack.Current, o.stack.Next = o.stack.GetNext(), nil

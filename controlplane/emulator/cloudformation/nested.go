@@ -51,7 +51,8 @@ func (o *operationRun) pauses() bool {
 	return o.stack.GetOperation().GetToken() == resource.Pausing && o.stack.GetStack().ParentId != nil
 }
 
-// ended returns a stack as soon as its operation has ended or paused, and at the latest after patience.
+// ended waits until a stack's operation has ended or paused, and returns the stack. It waits no longer than
+// the constant patience.
 func (s *Server) ended(ctx context.Context, id string) (*statev1.Stack, error) {
 	v, err := s.awaitEnd(ctx, id, patience)
 	if err != nil {
@@ -60,7 +61,8 @@ func (s *Server) ended(ctx context.Context, id string) (*statev1.Stack, error) {
 	return find(v, service.CallerOf(ctx), id).GetStack(), nil
 }
 
-// resumePaused starts an operation, with the status next, on a nested stack that has paused or failed.
+// resumePaused starts an operation on a nested stack that has paused or failed. next is the status that the
+// stack moves to.
 func (s *Server) resumePaused(ctx context.Context, id string, next status.Status, token string, skipped []string) error {
 	defer s.wake()
 	_, err := service.Commit(ctx, s.cfg.Config, func(v *state.View) (*statev1.Txn, error) {
@@ -80,9 +82,9 @@ func (s *Server) resumePaused(ctx context.Context, id string, next status.Status
 
 // beginsNested reports whether an event of a parent stack says that work on a nested stack has started.
 //
-// Such events need an early timestamp. CDK shows only those events of a nested stack, including the reason
-// for a failure, that are later than the parent's last such event. Postern writes the parent's event only
-// after the work is done, so it backdates the event to precede the nested stack's own events.
+// Such events must be backdated. CDK shows a nested stack's events, including the reason for a failure,
+// only if they are later than the parent's start event. Postern writes the parent's event after the work is
+// done, so it gives the event a timestamp before the nested stack's own events.
 func beginsNested(e *cfnv1.StackEvent) bool {
 	return e.GetResourceType() == resource.NestedStack &&
 		e.GetPhysicalResourceId() != e.GetStackId() &&
@@ -97,7 +99,7 @@ func afterParent(v *state.View, key state.Key, stack *cfnv1.Stack) int64 {
 		return 0
 	}
 	key.ID = id
-	// Skip two milliseconds, which are reserved for the timestamps of the parent's two events that report
-	// the start of the nested stack's creation (see beginsNested).
+	// Leave a gap of two milliseconds. The parent stack later uses those timestamps for its two backdated
+	// events about the start of this nested stack (see beginsNested).
 	return lastEvent(v, key) + 3
 }

@@ -80,8 +80,9 @@ func exporting(v *state.View, of service.Caller, name string) (*cfnv1.Stack, str
 	return nil, ""
 }
 
-// inUse checks whether a stack's outputs may change from before to now. It returns the reason if another
-// stack imports an export that would change or disappear, and otherwise "".
+// inUse checks whether a stack's outputs may change from the list before to the list now. If another stack
+// imports an export that would change or disappear, it returns a message that says so. Otherwise it returns
+// "".
 func (s *Server) inUse(v *state.View, c service.Caller, before, now []*cfnv1.Output) string {
 	for _, o := range before {
 		at := slices.IndexFunc(now, func(n *cfnv1.Output) bool { return n.GetExportName() == o.GetExportName() })

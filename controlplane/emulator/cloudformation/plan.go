@@ -13,8 +13,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// plan returns the changes that deploying the template in s would cause, sorted by logical ID. before is
-// the scope of the deployed template, or nil if nothing is deployed.
+// plan returns the changes that deploying the template in s would cause, sorted by logical ID. before holds
+// the currently deployed template and its parameter values. It is nil if nothing is deployed.
 func plan(s, before *template.Scope, existing map[string]*statev1.StackResource, tags []*cfnv1.Tag) ([]*cfnv1.Change, error) {
 	t := s.Template
 	order, err := t.Order()
@@ -36,15 +36,16 @@ func plan(s, before *template.Scope, existing map[string]*statev1.StackResource,
 		changed := slices.ContainsFunc(c.GetDetails(), func(d *cfnv1.ResourceChangeDetail) bool {
 			return attribute != "" && d.GetTarget().GetName() == attribute
 		})
-		// The attributes of nested stacks and custom resources are computed by another template or by a
-		// function.
+		// If a nested stack or a custom resource changes, its attributes cannot be predicted, because
+		// another template or a Lambda function computes them.
 		computed := c != nil && attribute != "" && (r.GetType() == resource.NestedStack || resource.IsCustom(r.GetType()))
 		if r == nil || c.GetReplacement() == "True" || changed || computed {
 			return tree.Unknown{}, nil
 		}
 		v, err := resource.Attribute(existing, id, attribute)
-		// Treat these values as unknown, because the deployment may still add them: a new output of a
-		// nested stack whose template changed under the same URL, or the IPv6 blocks of a VPC.
+		// Treat two kinds of missing values as unknown, because the deployment may still add them. One is
+		// an output of a nested stack, whose template may have changed under the same URL. The other is a
+		// VPC's IPv6 blocks.
 		if err != nil && r.GetType() == resource.NestedStack || attribute == "Ipv6CidrBlocks" && len(tree.List(v)) == 0 {
 			return tree.Unknown{}, nil
 		}
@@ -195,7 +196,8 @@ func sources(t *template.Template, v any, target *cfnv1.ResourceTargetDefinition
 		switch {
 		case t.Parameters[r.ID] != nil:
 			if kind, _ := tree.Text(t.Parameters[r.ID]["Type"]); strings.HasPrefix(kind, "AWS::SSM::") {
-				// The value of an SSM parameter can change although the template does not.
+				// Do not list an SSM parameter as a cause of the change. Its value can change even if the
+				// template stays the same.
 				return
 			}
 			detail.ChangeSource = new("ParameterReference")

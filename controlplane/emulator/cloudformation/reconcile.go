@@ -10,8 +10,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// noteOutdated handles a resource whose physical ID or attributes differ after a rollback. It marks the
-// properties of other resources that refer to the changed values, so that reconcile evaluates them again.
+// noteOutdated handles a resource whose physical ID or attributes differ after a rollback. It finds the
+// properties of other resources that refer to the changed values and marks them as outdated. reconcile
+// later evaluates those properties again.
 func (o *operationRun) noteOutdated(id string, was, now *statev1.StackResourceState) {
 	before, after := tree.Decode(was.GetAttributes()), tree.Decode(now.GetAttributes())
 	if was.GetPhysicalId() == now.GetPhysicalId() && tree.Same(before, after) {
@@ -34,13 +35,15 @@ func (o *operationRun) noteOutdated(id string, was, now *statev1.StackResourceSt
 	}
 }
 
-// reconcile completes a rollback after the cleanup has deleted the new resources. It returns the reason why
-// it failed, or "" on success.
+// reconcile is the last step of a rollback, and runs after the resources that the update created have been
+// deleted. It retries restores that those resources blocked, and updates references to changed IDs. It
+// returns the reason why it failed, or "" on success.
 func (o *operationRun) reconcile() (why string) {
 	var failed []string
 	for _, id := range o.creationOrder() {
-		// Before is still set if the rollback could not restore this resource because a newly created
-		// resource was in the way. That resource is deleted by now, so try again.
+		// Before still holds the old state if the rollback could not restore this resource because it
+		// conflicted with a resource that the update created. That other resource is deleted by now, so try
+		// again.
 		if r := o.resources[id]; r.GetBefore() != nil && o.restore(r) != nil {
 			failed = append(failed, id)
 		}

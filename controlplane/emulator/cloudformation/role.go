@@ -18,15 +18,18 @@ const (
 	sessionName      = "AWSCloudFormation"
 )
 
-// actor is the identity with whose permissions a request reads and changes resources.
+// actor is the identity under which CloudFormation calls other services for a request. It is either a
+// service role or the caller.
 type actor struct {
-	role   *string           // The ARN of the service role, or nil if the caller acts itself.
-	caller map[string]string // The metadata of the calls to other services.
+	// role is the ARN of the service role, or nil if the caller's own identity is used.
+	role *string
+	// caller is the gRPC metadata that identifies this actor in calls to other services.
+	caller map[string]string
 }
 
-// actorOf returns the actor for a request. stack may be nil. The actor is the first of these that exists:
-// the role that the request passes, the role of the parent stack that makes the request, the stack's own
-// role, and the caller. Package auth has already checked that the caller may pass the role.
+// actorOf returns the identity under which CloudFormation calls other services for a request. It uses the
+// first of these that exists: the role in the request, the parent stack's role, the stack's own role, and
+// the caller. stack may be nil. Package auth has already checked that the caller may pass the role.
 func (s *Server) actorOf(ctx context.Context, v *state.View, passed string, stack *statev1.Stack) (actor, error) {
 	c := service.CallerOf(ctx)
 	arn := passed
@@ -73,22 +76,24 @@ func (a actor) context(ctx context.Context) context.Context {
 	return envelope.As(withoutValues{ctx}, a.caller)
 }
 
-// withoutValues is a context that hides the values of its parent. One of those values is the request's
-// authenticated caller, which package auth would use instead of the role.
+// withoutValues is a context that hides the values of its parent. It is needed to act as a service role:
+// package auth would otherwise find the request's authenticated caller in the context and use that
+// identity.
 type withoutValues struct{ context.Context }
 
 // Value implements context.Context.
 func (withoutValues) Value(any) any { return nil }
 
-// assign records that an operation runs as the actor. The stack stores the role for later operations.
+// assign stores in a stack operation the identity under which it calls other services. It also stores the
+// service role in the stack, for later operations.
 func (a actor) assign(stack *statev1.Stack, operation *statev1.StackOperation) {
 	stack.Stack.RoleArn = a.role
 	operation.Caller = a.caller
 }
 
-// bookkeeping returns the context in which an operation writes the records of its stack. The context names
-// the actor for the audit log, but has no access key, because the operation must be able to record its
-// failure even if its role or key has been deleted.
+// bookkeeping returns the context in which a stack operation writes the stack's own records. The context
+// names the operation's role or caller for the audit log, but carries no access key. The operation can
+// therefore record its failure even if its role or key has been deleted.
 func bookkeeping(ctx context.Context, operation *statev1.StackOperation) context.Context {
 	caller := maps.Clone(operation.GetCaller())
 	delete(caller, envelope.AccessKey)

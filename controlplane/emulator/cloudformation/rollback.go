@@ -32,8 +32,8 @@ func (o *operationRun) rollBack() {
 	var failed []string
 	for _, id := range o.creationOrder() {
 		r := o.resources[id]
-		// Do not fail yet if the error may be caused by a resource that the update created. reconcile tries
-		// again after the cleanup has deleted such resources.
+		// Do not fail the rollback yet if the error may be a conflict with a resource that the update
+		// created. The cleanup phase deletes such resources, and reconcile then retries the restore.
 		if err := o.restore(r); err != nil && !resource.MayBeInTheWay(r.GetType(), err) {
 			failed = append(failed, id)
 		}
@@ -50,7 +50,7 @@ func (o *operationRun) restore(r *statev1.StackResource) error {
 	before, now := r.GetBefore(), r.GetState()
 	switch {
 	case o.scope.Template.Resources[r.GetLogicalId()] == nil:
-		// The resource is new, and the cleanup deletes it.
+		// The update created this resource, so there is nothing to restore. The cleanup phase deletes it.
 		return nil
 	case before == nil:
 		if status.OfResource(r).IsFailed() && now.GetPhysicalId() != "" {
@@ -58,7 +58,8 @@ func (o *operationRun) restore(r *statev1.StackResource) error {
 		}
 		return nil
 	case r.GetReplaced():
-		// The cleanup switches back to the old resource once nothing depends on the replacement.
+		// The update replaced this resource. The cleanup phase switches back to the old resource, once
+		// nothing depends on the replacement.
 		o.record(r, before.GetPhysicalId(), reached(status.UpdateComplete))
 		return nil
 	case o.retains(r):

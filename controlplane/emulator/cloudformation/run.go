@@ -63,7 +63,8 @@ func (s *Server) claimOperations() (claimed []state.Key) {
 	return claimed
 }
 
-// runOperation executes the operation of a claimed stack, and then releases the claim.
+// runOperation executes the operation of a stack that claimOperations has marked as running on this node.
+// It removes that mark when it is done.
 func (s *Server) runOperation(ctx context.Context, key state.Key, leads func() bool) {
 	o := &operationRun{server: s, key: key, leads: leads}
 	if err := o.run(ctx); err != nil {
@@ -81,7 +82,8 @@ func (s *Server) runOperation(ctx context.Context, key state.Key, leads func() b
 // operationRun is the execution of one stack operation on this node.
 type operationRun struct {
 	server *Server
-	// ctx carries the actor's identity for calls to other services.
+	// ctx is the context for calls to other services. It carries the identity of the stack's service role
+	// or of the caller.
 	ctx context.Context
 	// own is the context for writing the stack's own records.
 	own   context.Context
@@ -103,7 +105,7 @@ type operationRun struct {
 var (
 	// errLost stops a run on a node that has lost the leadership. The new leader resumes the operation.
 	errLost = apierr.New(apierr.KindUnavailable, "", "this node is no longer the leader")
-	// errReplaced stops the creation of a stack when a deletion has taken its place.
+	// errReplaced stops a stack's creation when a request to delete the stack has superseded it.
 	errReplaced = errors.New("the stack has another operation")
 )
 
@@ -142,8 +144,9 @@ func (o *operationRun) load() error {
 // status returns the stack's current status.
 func (o *operationRun) status() status.Status { return status.OfStack(o.stack.GetStack()) }
 
-// runPhase does the work of the current status. A panic, an internal error or a record that is too large fails the
-// stack, because every later leader would run into the same problem.
+// runPhase does the work that the stack's current status calls for, such as deploying or rolling back. A
+// panic, an internal error or an oversized record marks the stack as failed. Leaving the operation to be
+// resumed would not help, because every later leader would hit the same problem.
 func (o *operationRun) runPhase() {
 	current := o.status()
 	defer func() {
@@ -243,8 +246,8 @@ func (o *operationRun) setStatus(next status.Status, reason string) {
 }
 
 // finish gives the stack its final status and ends the operation. It deletes the S3 objects that received
-// the responses of custom resources and wait conditions (see s3.Letterboxes). Unless the stack has failed
-// or is waiting for its parent, it also deletes the values that were saved for a rollback (see undo.go).
+// the responses of custom resources and wait conditions (see s3.Letterboxes). It also deletes the values
+// that were saved for a rollback (see undo.go), unless the stack has failed or is waiting for its parent.
 func (o *operationRun) finish(final status.Status, reason string) {
 	e := o.transition(final, reason)
 	if e == nil {
@@ -295,15 +298,16 @@ func illegalTransition(from, to status.Status) error {
 	return apierr.New(apierr.KindInternal, "", "a stack cannot go from %s to %s", from, to)
 }
 
-// saveStack commits the stack's record with an event, and deletes the records in spent, which are no longer
-// needed. If policy is not empty, it replaces the stack policy.
+// saveStack commits the stack's record together with the event e. The same transaction deletes the records
+// listed in spent. If policy is not empty, it replaces the stack policy.
 func (o *operationRun) saveStack(e *cfnv1.StackEvent, spent []*statev1.Record, policy string) {
 	o.commit([]*cfnv1.StackEvent{e}, func(v *state.View) (*statev1.Txn, error) {
 		stored := v.Get(o.key)
 		if stored.GetStack().GetOperation().GetId() != o.id {
 			return nil, errReplaced
 		}
-		// Callers may change the policy and the termination protection while an operation runs.
+		// Users may change the stack policy and the termination protection while an operation runs. Take
+		// both from the stored record, so that this write does not undo such a change.
 		o.stack.Policy = cmp.Or(policy, stored.GetStack().GetPolicy())
 		o.stack.Stack.EnableTerminationProtection = shownStack(stored).EnableTerminationProtection
 		if o.status() == status.DeleteComplete {
@@ -342,11 +346,11 @@ type progress struct {
 	reason string
 }
 
-// reached returns progress without a reason.
+// reached returns the progress of a resource that has reached the status s, with no status reason.
 func reached(s status.Status) progress { return progress{status: s} }
 
-// record saves a resource together with one event for each step of its history. The first event carries the given
-// physical ID, and later events carry the ID that the resource has now.
+// record saves a resource together with one stack event for each status in history. The first event carries
+// the given physical ID, and later events carry the resource's current ID.
 func (o *operationRun) record(r *statev1.StackResource, physical string, history ...progress) {
 	var events []*cfnv1.StackEvent
 	for i, p := range history {
@@ -367,7 +371,7 @@ func (o *operationRun) record(r *statev1.StackResource, physical string, history
 	o.save(r, events...)
 }
 
-// save writes a resource.
+// save commits the record of a stack's resource together with the given stack events.
 func (o *operationRun) save(r *statev1.StackResource, events ...*cfnv1.StackEvent) {
 	o.resources[r.GetLogicalId()] = r
 	o.put(resourceRecord(o.key, r), events...)
@@ -407,8 +411,8 @@ func resolveAmong(s *template.Scope, resources map[string]*statev1.StackResource
 	}
 }
 
-// recordRefusal records that a resource entered the status started, and failed because a service refused a call.
-// It returns false.
+// recordRefusal records that a service rejected a call for the resource r. It writes an event for the
+// in-progress status started, followed by the failure. It always returns false, for callers to return.
 func (o *operationRun) recordRefusal(r *statev1.StackResource, physical string, started status.Status, err error) bool {
 	o.record(r, physical, reached(started), progress{started.Failure(), o.handleRefusal(err)})
 	return false

@@ -33,7 +33,7 @@ func (s *Server) newStack(c service.Caller, name string) (state.Key, *statev1.St
 }
 
 // operation returns a new stack operation with a fresh ID. The caller must still set the identity under
-// which it runs, with actor.assign.
+// which the operation runs (see actor.assign).
 func (s *Server) operation(token string) *statev1.StackOperation {
 	return &statev1.StackOperation{Id: s.cfg.UUID(), Token: token}
 }
@@ -51,8 +51,8 @@ func callerOf(ctx context.Context) map[string]string {
 	return caller
 }
 
-// begin returns the transaction that moves a stack to the status next at a caller's request. The
-// transaction also stores puts.
+// begin returns the transaction that starts a requested operation on a stack. The transaction sets the
+// stack's status to next, and also writes the records in puts.
 func (s *Server) begin(
 	v *state.View, key state.Key, stack *statev1.Stack, next status.Status, puts ...*statev1.Record,
 ) (*statev1.Txn, error) {
@@ -77,8 +77,8 @@ func (s *Server) begin(
 }
 
 // claimKey returns the key of the record that reserves a stack's name. A stack's own key contains a UUID,
-// so two concurrent creations with the same name would not conflict; a guard on this key makes them
-// conflict. The record's value is a copy of the stack's first event.
+// so it cannot stop two concurrent requests from creating stacks with the same name. Both requests write
+// this record, so only one succeeds. The record's value is a copy of the stack's first event.
 func claimKey(stack state.Key, name string) state.Key {
 	stack.Type, stack.ID = statev1.Type_TYPE_STACK_EVENT, "name/"+name
 	return stack
@@ -92,8 +92,8 @@ func (s *Server) wake() {
 	}
 }
 
-// deploy returns the transaction that starts deploying a version to a stack. It makes the stack's other
-// change sets obsolete.
+// deploy returns the transaction that starts deploying a template and its parameters to a stack. It marks
+// the stack's other change sets as obsolete.
 func (s *Server) deploy(
 	v *state.View,
 	key state.Key,
@@ -139,7 +139,8 @@ func hidden(t *template.Template, all []*cfnv1.Parameter) []*cfnv1.Parameter {
 	return out
 }
 
-// CreateStack implements the service.
+// CreateStack validates a template and starts creating a stack from it. Run creates the resources in the
+// background.
 func (s *Server) CreateStack(ctx context.Context, req *cfnv1.CreateStackRequest) (*cfnv1.CreateStackResponse, error) {
 	if req.DisableRollback != nil && req.OnFailure != nil {
 		return nil, invalid("Either DisableRollback or OnFailure can be specified, not both.")
@@ -202,7 +203,8 @@ func updatable(v *state.View, c service.Caller, name string) (*statev1.Record, e
 	return r, nil
 }
 
-// UpdateStack implements the service.
+// UpdateStack validates a new template or new parameters and starts updating a stack. Run changes the
+// resources in the background.
 func (s *Server) UpdateStack(ctx context.Context, req *cfnv1.UpdateStackRequest) (*cfnv1.UpdateStackResponse, error) {
 	v, r, err := s.stackOf(ctx, req.GetStackName(), patience, updatable)
 	if err != nil {
@@ -238,7 +240,8 @@ func (s *Server) UpdateStack(ctx context.Context, req *cfnv1.UpdateStackRequest)
 		v *state.View, _ service.Caller, r *statev1.Record,
 	) (*service.Decision[*cfnv1.UpdateStackResponse], error) {
 		stack := proto.CloneOf(r.GetStack())
-		// Another update may have given the stack another role meanwhile.
+		// Determine the operation's identity again, because a concurrent update may have changed the
+		// stack's service role.
 		actor, err := s.actorOf(ctx, v, req.GetRoleArn(), stack)
 		if err != nil {
 			return nil, err
@@ -249,7 +252,7 @@ func (s *Server) UpdateStack(ctx context.Context, req *cfnv1.UpdateStackRequest)
 	}))
 }
 
-// DeleteStack implements the service.
+// DeleteStack starts deleting a stack. Run deletes the resources in the background.
 func (s *Server) DeleteStack(ctx context.Context, req *cfnv1.DeleteStackRequest) (*cfnv1.EmptyResponse, error) {
 	if _, err := s.awaitEnd(ctx, req.GetStackName(), patience); err != nil {
 		return nil, err
@@ -285,7 +288,8 @@ func (s *Server) DeleteStack(ctx context.Context, req *cfnv1.DeleteStackRequest)
 			return nil, err
 		}
 		if why := s.inUse(v, c, stack.Stack.GetOutputs(), nil); why != "" {
-			// As on AWS, the events show that the deletion starts, and the stack returns to its status at once.
+			// Another stack imports one of this stack's exports, so it cannot be deleted. As on AWS, write
+			// a DELETE_IN_PROGRESS event, and then immediately return the stack to its previous status.
 			txn, err := s.begin(v, key, stack, status.DeleteInProgress)
 			if err != nil {
 				return nil, err
@@ -309,7 +313,7 @@ func (s *Server) DeleteStack(ctx context.Context, req *cfnv1.DeleteStackRequest)
 	})
 }
 
-// UpdateTerminationProtection implements the service.
+// UpdateTerminationProtection turns a stack's protection against deletion on or off.
 func (s *Server) UpdateTerminationProtection(
 	ctx context.Context, req *cfnv1.UpdateTerminationProtectionRequest,
 ) (*cfnv1.UpdateTerminationProtectionResponse, error) {
@@ -324,7 +328,7 @@ func (s *Server) UpdateTerminationProtection(
 	})
 }
 
-// SetStackPolicy implements the service.
+// SetStackPolicy replaces a stack's policy, which restricts the updates to its resources.
 func (s *Server) SetStackPolicy(ctx context.Context, req *cfnv1.SetStackPolicyRequest) (*cfnv1.EmptyResponse, error) {
 	policy, err := s.policyText(ctx, req.GetStackPolicyBody(), req.GetStackPolicyUrl(), "")
 	if err != nil {
@@ -338,8 +342,8 @@ func (s *Server) SetStackPolicy(ctx context.Context, req *cfnv1.SetStackPolicyRe
 	})
 }
 
-// CancelUpdateStack implements the service. The current step finishes first, and then the update is rolled
-// back.
+// CancelUpdateStack cancels a stack's running update. The work on the current resource finishes first, and
+// then the update is rolled back.
 func (s *Server) CancelUpdateStack(ctx context.Context, req *cfnv1.CancelUpdateStackRequest) (*cfnv1.EmptyResponse, error) {
 	return service.Edit(ctx, s.cfg.Config, req, existing, req.GetStackName(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
@@ -352,7 +356,7 @@ func (s *Server) CancelUpdateStack(ctx context.Context, req *cfnv1.CancelUpdateS
 	})
 }
 
-// ContinueUpdateRollback implements the service.
+// ContinueUpdateRollback resumes the rollback of an update after that rollback has failed.
 func (s *Server) ContinueUpdateRollback(
 	ctx context.Context, req *cfnv1.ContinueUpdateRollbackRequest,
 ) (*cfnv1.ContinueUpdateRollbackResponse, error) {
@@ -362,7 +366,7 @@ func (s *Server) ContinueUpdateRollback(
 	return &cfnv1.ContinueUpdateRollbackResponse{}, err
 }
 
-// RollbackStack implements the service.
+// RollbackStack starts rolling back a stack whose operation failed without an automatic rollback.
 func (s *Server) RollbackStack(ctx context.Context, req *cfnv1.RollbackStackRequest) (*cfnv1.RollbackStackResponse, error) {
 	operation := s.operation(req.GetClientRequestToken())
 	operation.RetainExceptOnCreate = req.GetRetainExceptOnCreate()

@@ -26,19 +26,22 @@ const maxNested = 2500
 type survey struct {
 	server *Server
 	ctx    context.Context
-	count  int // count is the number of resources so far.
+	// count is the number of resources checked so far.
+	count int
 	// weight is the estimated total size in bytes of the templates checked so far.
 	weight int
-	err    error // err is set if a limit is exceeded.
+	// err is set if the templates exceed a limit.
+	err error
 
 	// lacking collects the resource types that exist on AWS but that Postern does not support.
 	lacking typeFindings
 	// unrecognized collects the resource types that do not exist on AWS either.
 	unrecognized typeFindings
-	properties   []string // These are the paths of properties that AWS does not have.
+	// properties lists the paths of the properties that do not exist on AWS.
+	properties []string
 }
 
-// typeFindings are resources whose types cannot be created.
+// typeFindings lists resources of a template whose types cannot be created, for an error message.
 type typeFindings struct {
 	types     []string
 	resources []string
@@ -56,9 +59,10 @@ func (f *typeFindings) message(reason string) string {
 		strings.Join(types, ", "), reason, strings.Join(f.resources, ", "))
 }
 
-// supported checks, before anything is created, that all resource types and properties can be deployed, and
-// reports all problems at once. With the tag skipUnknown, types that AWS has and Postern lacks are
-// accepted. Anything that AWS would refuse is always refused.
+// supported checks that all resource types and properties in a template can be deployed. It runs before
+// anything is created, and reports all problems at once. If the stack has the tag postern:skip-unknown, it
+// accepts types that exist on AWS but not in Postern. It always rejects types and properties that AWS would
+// reject.
 func (s *Server) supported(ctx context.Context, scope *template.Scope, tags []*cfnv1.Tag) error {
 	found := &survey{server: s, ctx: ctx}
 	found.add(scope, "")
@@ -103,7 +107,9 @@ func (x *survey) add(scope *template.Scope, prefix string) {
 		properties, strange, _ := resource.SchemaOf(d.Type).Typed(tree.Map(evaluated))
 		switch {
 		case resource.IsSupported(d.Type):
-		case scope.IsFromSAM(id): // The transform has checked the type, and the properties are SAM's.
+		case scope.IsFromSAM(id):
+			// The SAM transform has already checked that this type exists on AWS, so report it only as
+			// unsupported. Do not check the properties, which follow SAM's schema.
 			x.lacking.add(prefix+id, d.Type)
 		case resource.CanExistOnAWS(d.Type):
 			x.lacking.add(prefix+id, d.Type)
@@ -120,7 +126,8 @@ func (x *survey) add(scope *template.Scope, prefix string) {
 	}
 }
 
-// addNested surveys a nested stack, if its template can be read before the deployment.
+// addNested checks the resource types and properties in a nested stack's template, if that template can be
+// read before the deployment.
 func (x *survey) addNested(parent *template.Scope, properties values, prefix string) {
 	address, known := properties["TemplateURL"].(string)
 	if !known {
@@ -139,7 +146,8 @@ func (x *survey) addNested(parent *template.Scope, properties values, prefix str
 	x.add(x.server.foreseen(x.ctx, t, name, tree.Map(properties["Parameters"])), prefix)
 }
 
-// withinLimits reports whether the survey can continue, and sets x.err if it cannot.
+// withinLimits reports whether the templates checked so far are within the limits on resource count and
+// size. If not, it sets x.err.
 func (x *survey) withinLimits() bool {
 	switch {
 	case x.err != nil:

@@ -23,8 +23,8 @@ import (
 // of a rollback. A stack's log also covers its nested stacks. The log survives failed operations, and is
 // deleted by the first operation that completes.
 
-// lineage returns the stack, followed by the ancestors whose operations include this operation, from the
-// parent upwards.
+// lineage returns this stack's record, followed by the records of its parent, grandparent and so on. It
+// includes only the ancestors that started this operation as part of their own.
 func (o *operationRun) lineage() []*statev1.Record {
 	v := o.server.cfg.Cluster.StaleView()
 	all := []*statev1.Record{v.Get(o.key)}
@@ -37,12 +37,13 @@ func (o *operationRun) lineage() []*statev1.Record {
 	}
 }
 
-// remember saves the current value of a setting that is about to be overwritten, so that a rollback can
-// restore it. It adds the value to the undo log of this stack and of each ancestor (see lineage), unless
-// that log already has the setting.
+// remember saves the current value of an existing setting, such as an inline policy, that the stack is
+// about to overwrite. A rollback restores the value. It goes into the undo log of this stack and of each
+// parent stack (see lineage), unless that log already has the setting.
 //
-// If ofStep is true, it also stores and returns the setting's value from before the current step. A new
-// leader that repeats the step needs the stored value, because the service already holds the changed one.
+// If ofStep is true, remember also stores and returns the value from before the work on the current
+// resource began. A new leader that repeats that work needs the stored value, because the service already
+// holds the changed one.
 func (o *operationRun) remember(u *resource.Undo, ofStep bool) (before []byte, err error) {
 	lineage := o.lineage()
 	for _, stack := range lineage {
@@ -61,9 +62,10 @@ func (o *operationRun) remember(u *resource.Undo, ofStep bool) (before []byte, e
 	return before, err
 }
 
-// log returns the value that a stack's undo log has saved for the setting u. If there is no entry yet, it
-// reads the setting's current value and saves that. It does nothing unless the stack is being created or
-// updated. name distinguishes several entries for the same setting.
+// log saves the current value of u, an existing setting that the stack is about to overwrite, in the
+// stack's undo log. If the log already has an entry, that entry stays. log returns the saved value. It does
+// nothing unless the stack is being created or updated. name distinguishes several entries for the same
+// setting.
 func (o *operationRun) log(stack *statev1.Record, name string, u *resource.Undo) (value []byte, err error) {
 	if s := status.OfStack(shownStack(stack)); s != status.CreateInProgress && s != status.UpdateInProgress {
 		return nil, nil
@@ -80,14 +82,14 @@ func (o *operationRun) log(stack *statev1.Record, name string, u *resource.Undo)
 	return u.GetValue(), cmp.Or(err, o.err)
 }
 
-// undoLog returns the undo entries of a stack, newest first.
+// undoLog returns the values that a stack has overwritten and saved for a rollback, newest first.
 func (o *operationRun) undoLog(stack state.Key) []*statev1.Record {
 	all := o.server.cfg.Cluster.StaleView().List(statev1.Type_TYPE_STACK_UNDO, stack.Account, stack.Region, idOf(stack)+"/")
 	return slices.SortedFunc(all, func(a, b *statev1.Record) int { return cmp.Compare(b.GetCreateIndex(), a.GetCreateIndex()) })
 }
 
-// entriesOf returns the entries in a stack's undo log that the resource r has created. If r is a nested
-// stack, that includes the entries of its resources.
+// entriesOf returns the entries in a stack's undo log (the values saved for a rollback) that were saved
+// when deploying the resource r. If r is a nested stack, they include the entries of its resources.
 func (o *operationRun) entriesOf(r *statev1.StackResource, stack state.Key) []*statev1.Record {
 	return slices.DeleteFunc(o.undoLog(stack), func(entry *statev1.Record) bool {
 		u := entry.GetStackUndo()
@@ -116,12 +118,12 @@ func keysOf(records []*statev1.Record) (keys []*statev1.Key) {
 	return keys
 }
 
-// putAllBack restores all settings in the undo log at the end of a rollback. It returns the reason why it
-// failed, or "" on success.
+// putAllBack runs at the end of a rollback, and restores all existing settings that the stack overwrote
+// (its undo log). It returns the reason why it failed, or "" on success.
 //
-// If a parent stack is rolling back too, a nested stack takes the values from the parent's log instead, and
-// the parent reports any failure. The nested stack's own log may hold values that refer to resources which
-// the parent is about to delete.
+// If the parent stack is rolling back too, a nested stack takes the values from the parent's log, and the
+// parent reports any failure. The nested stack's own log may hold values that refer to resources which the
+// parent is about to delete.
 func (o *operationRun) putAllBack() (why string) {
 	for _, outer := range slices.Backward(o.lineage()[1:]) {
 		if status.OfStack(shownStack(outer)).IsRollback() {
@@ -156,8 +158,8 @@ func (o *operationRun) putBack(entries []*statev1.Record) (why string) {
 	return why
 }
 
-// reidentify stores a new physical ID for each resource, in any stack, that has the given type and property
-// values.
+// reidentify stores a new physical ID for every stack resource of the type kind whose properties include
+// the values in the parameter with. It searches all stacks.
 func (o *operationRun) reidentify(kind string, with values, physical string) {
 	for record := range resourcesWith(o.server.cfg.Cluster.StaleView(), service.CallerOf(o.ctx), kind, with) {
 		key, was := state.KeyOf(record.GetKey()), record.GetStackResource().GetState()

@@ -18,7 +18,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// asked is the common part of the requests that deploy a template.
+// asked holds the parameters that CreateStack, UpdateStack and CreateChangeSet requests share.
 type asked interface {
 	GetTemplateBody() string
 	GetTemplateUrl() string
@@ -95,11 +95,12 @@ func objectOf(address string) (bucket, key string, ok bool) {
 	return bucket, key, ok && key != ""
 }
 
-// version validates a request and builds the stack version that it asks for. The template is read with the
-// caller's permissions, and the values that it refers to are read with the actor's.
+// version validates a request and builds the stack version (a template with its parameter values) to
+// deploy. The template is read with the caller's permissions. External values that it refers to are read as
+// actor, which may be the stack's service role.
 func (s *Server) version(ctx context.Context, actor actor, stack *statev1.Stack, in asked) (*statev1.StackVersion, *template.Scope, error) {
-	// The previous version is the one that DescribeStacks shows. After a failure without a rollback, that
-	// is Next.
+	// Take previous values from the template and parameters that DescribeStacks shows. Those are in
+	// Current, or in Next if an update failed without a rollback.
 	previous := cmp.Or(stack.GetNext(), stack.GetCurrent())
 	text, err := s.templateOfRequest(ctx, in, previous)
 	if err != nil {
@@ -154,7 +155,8 @@ func (s *Server) version(ctx context.Context, actor actor, stack *statev1.Stack,
 	return version, scope, nil
 }
 
-// transformError is an error that clients see in the status of the change set, and not in the response.
+// transformError wraps the error of a failed template transform. Clients see it in the status of the change
+// set, and the request itself succeeds.
 type transformError struct{ error }
 
 func (e *transformError) Unwrap() error { return e.error }
@@ -164,15 +166,17 @@ func (e *transformError) Unwrap() error { return e.error }
 func capability(t *template.Template) (needed string, kinds []string) {
 	for _, d := range t.Resources {
 		if one := resource.Capability(d.Type, d.Properties); one != "" {
-			needed, kinds = max(needed, one), append(kinds, d.Type) // CAPABILITY_NAMED_IAM includes CAPABILITY_IAM
+			// max prefers CAPABILITY_NAMED_IAM, which sorts after CAPABILITY_IAM and includes it.
+			needed, kinds = max(needed, one), append(kinds, d.Type)
 		}
 	}
 	slices.Sort(kinds)
 	return needed, slices.Compact(kinds)
 }
 
-// acknowledged checks that the caller has named the needed capability. If expands is true, a transform runs
-// without a change set, which also requires CAPABILITY_AUTO_EXPAND.
+// acknowledged returns an error unless the capabilities in the request (named) cover the capability needed.
+// expands is true if the template's transform runs without a change set, which also requires
+// CAPABILITY_AUTO_EXPAND.
 func acknowledged(named []string, needed string, expands bool) error {
 	switch {
 	case expands && !slices.Contains(named, "CAPABILITY_AUTO_EXPAND"):
@@ -183,7 +187,8 @@ func acknowledged(named []string, needed string, expands bool) error {
 	return apierr.New(apierr.KindInvalid, "InsufficientCapabilitiesException", "Requires capabilities : [%s]", needed)
 }
 
-// scopeOf returns the scope of a template, without any deployed resources.
+// scopeOf returns the Scope in which a template's intrinsic functions are evaluated. The Scope has the
+// parameter values of version, but cannot resolve references to resources yet.
 func scopeOf(c service.Caller, stack *cfnv1.Stack, t *template.Template, version *statev1.StackVersion) *template.Scope {
 	of := partition.Of(c.Region)
 	values := map[string]any{
@@ -201,7 +206,8 @@ func scopeOf(c service.Caller, stack *cfnv1.Stack, t *template.Template, version
 	return template.NewScope(t, values)
 }
 
-// stored returns the scope of one of a stack's stored versions.
+// stored parses a template that is stored in a stack, and returns the Scope in which to evaluate it with
+// its parameter values.
 func stored(c service.Caller, stack *cfnv1.Stack, version *statev1.StackVersion) (*template.Scope, error) {
 	t, err := templateOf(version)
 	if err != nil {
@@ -214,8 +220,8 @@ func stored(c service.Caller, stack *cfnv1.Stack, version *statev1.StackVersion)
 // templateOf returns the template of a version, after its transforms.
 func templateOf(version *statev1.StackVersion) (*template.Template, error) {
 	if text := version.GetProcessed(); text != "" {
-		// Use Read rather than Parse, because conditions may have removed all resources, and only Read
-		// accepts such a template.
+		// Use Read rather than Parse, because Parse rejects a template without resources. Conditions may
+		// have removed all of this template's resources.
 		return template.Read(tree.Decode(text))
 	}
 	return template.Parse(version.GetTemplate())

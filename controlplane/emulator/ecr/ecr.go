@@ -107,8 +107,8 @@ func (s *server) DeleteRepository(ctx context.Context, req *ecrv1.DeleteReposito
 	}))
 }
 
-// change applies the function how to a repository, commits the change, and returns the function's result as
-// the response.
+// change passes a repository to the callback how, and commits the changes that the callback makes. The
+// callback's result becomes the response.
 func change[A proto.Message](
 	ctx context.Context, s *server, req proto.Message, name string, how func(*ecrv1.Repository) (A, error),
 ) (A, error) {

@@ -90,7 +90,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	var payload []byte
 	failed := false
-	// For a signed request, the caller's policies decide about access.
+	// For a signed request, the caller's IAM policies decide whether it may invoke the function.
 	if signed {
 		answer, refused := h.lambda.Invoke(envelope.ForFunctionURL(r.Context()), &lambdav1.InvokeRequest{
 			FunctionName: s.GetUrl().FunctionArn,
@@ -232,8 +232,8 @@ func isText(contentType string) bool {
 		slices.Contains([]string{"application/json", "application/xml", "application/javascript"}, kind)
 }
 
-// reply sends a function's result. A result with a statusCode describes the whole response, and any other
-// result is the body.
+// reply sends a function's result as the HTTP response. A result with a statusCode field specifies the
+// status, headers and body. Any other result is sent as the body.
 func reply(w http.ResponseWriter, payload []byte) {
 	var said struct {
 		StatusCode      *int

@@ -32,8 +32,8 @@ const (
 	minMemory  = 128
 )
 
-// configure applies the members that a request sets. It returns warnings for members that Postern stores
-// without effect, although a function may depend on them.
+// configure copies the fields that a request sets into a function's configuration. It returns warnings for
+// fields that Postern stores but ignores, if a function may depend on them.
 func (s *server) configure(
 	v *state.View,
 	c service.Caller,
@@ -53,7 +53,7 @@ func (s *server) configure(
 			out.Set(out.Descriptor().Fields().ByName(protoreflect.Name(name)), in.Get(given))
 		}
 	}
-	// An empty value removes the previous value.
+	// A request removes a setting by giving it an empty value, so turn empty values into unset fields.
 	if len(to.GetVpcConfig().GetSubnetIds()) == 0 {
 		to.VpcConfig = nil
 	}
@@ -147,7 +147,7 @@ func (s *server) shown(c service.Caller, f *statev1.Function) (*lambdav1.Functio
 	return cfg, nil
 }
 
-// answered returns the Decision of an operation whose response is a function's configuration.
+// answered returns the result of a write operation whose response is the function's configuration.
 func (s *server) answered(
 	txn *statev1.Txn, c service.Caller, f *statev1.Function, warnings ...string,
 ) (*service.Decision[*lambdav1.FunctionConfiguration], error) {

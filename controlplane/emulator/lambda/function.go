@@ -139,7 +139,7 @@ func (s *server) GetFunction(ctx context.Context, req *lambdav1.GetFunctionReque
 		return nil, err
 	}
 	answer := &lambdav1.GetFunctionResponse{Configuration: cfg, Code: &lambdav1.FunctionCodeLocation{RepositoryType: new("S3")}}
-	// Published versions have no tags.
+	// Return tags only for the function itself ($LATEST), because published versions have no tags.
 	if version == root {
 		answer.Tags = root.GetFunction().GetTags()
 	}
@@ -179,7 +179,8 @@ func (s *server) GetFunction(ctx context.Context, req *lambdav1.GetFunctionReque
 	return answer, nil
 }
 
-// qualified returns the configuration of a version, with the ARN qualified as in the request.
+// qualified returns the configuration of a function's version. Its ARN ends in the same qualifier (version
+// or alias) that the request used.
 func (s *server) qualified(c service.Caller, f *statev1.Function, function, qualifier string) (*lambdav1.FunctionConfiguration, error) {
 	name, qualifier, err := named(c, function, qualifier)
 	if err != nil {
@@ -266,8 +267,8 @@ func (s *server) DeleteFunction(ctx context.Context, req *lambdav1.DeleteFunctio
 		}); i >= 0 {
 			return nil, conflict("Unable to delete version because the following aliases reference it: [%s]", root.GetFunction().GetAliases()[i].GetName())
 		}
-		// Write the function's record too, so that a concurrent request for an alias of this version
-		// conflicts.
+		// Rewrite the function's record too, so that deleting this version conflicts with a concurrent
+		// request that points an alias at it.
 		txn.Puts = service.Replaced(root, without(root.GetFunction(), qualifier)).GetPuts()
 		return service.Decided(txn, &lambdav1.Empty{}), nil
 	})

@@ -11,8 +11,8 @@ import (
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 )
 
-// Invoke calls a function at the same address that edges use. It can therefore also call functions that run
-// outside the cluster and have no record.
+// Invoke calls a Lambda function at the same address that edges use for it. That also works for a function
+// that runs outside the cluster and was never created through this API.
 func (s *server) Invoke(ctx context.Context, req *lambdav1.InvokeRequest) (*lambdav1.InvokeResponse, error) {
 	v, err := service.View(ctx, s.cfg.Config)
 	if err != nil {

@@ -78,8 +78,8 @@ func arnOf(c service.Caller, name, qualifier string) string {
 
 var nameOf = pattern.Lazy(`^[a-zA-Z0-9-_]{1,64}$`)
 
-// named returns the name and the qualifier of the function in a request. The qualifier can be part of
-// FunctionName, or be given separately.
+// named returns the name of the function in a request, and its qualifier, which is a version or an alias.
+// The qualifier can be part of FunctionName, or be given separately.
 func named(c service.Caller, function, qualifier string) (name, q string, err error) {
 	name, q = lambda.Split(function)
 	owner, _, hasOwner := strings.Cut(function, ":function:")

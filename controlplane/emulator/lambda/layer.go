@@ -119,7 +119,7 @@ func (s *server) ListLayerVersions(
 	c := service.CallerOf(ctx)
 	all := compatible(layers(v, c, layerName(c, req.GetLayerName())+":"), req.GetCompatibleRuntime(), req.GetCompatibleArchitecture())
 	some, next := page(all, func(l *lambdav1.LayerVersion) string {
-		// Invert the number, so that the newest version sorts first.
+		// Subtract the version number from 2^32, so that the newest version sorts first.
 		return versionID("", 1<<32-l.GetVersion())
 	}, req.GetMarker(), req.MaxItems)
 	return &lambdav1.ListLayerVersionsResponse{LayerVersions: some, NextMarker: next}, nil

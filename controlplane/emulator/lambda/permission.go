@@ -89,8 +89,9 @@ func conditions(req *lambdav1.AddPermissionRequest) map[string]map[string]string
 	return all
 }
 
-// permitted returns the record and the qualifier of the function that a permission request names. It
-// returns an error if the request expects a different revision.
+// permitted looks up the function whose resource policy a request changes. It returns the function's record
+// and the qualifier (version or alias). It returns an error if the request's RevisionId is not the current
+// one.
 func permitted(v *state.View, c service.Caller, function, qualifier string, revision *string) (*statev1.Record, string, error) {
 	r, _, err := findVersion(v, c, function, qualifier)
 	if err != nil {

@@ -21,8 +21,8 @@ type qualified interface {
 	GetQualifier() string
 }
 
-// about returns the function name and the qualifier of a request. The qualifier is "" for $LATEST, whether
-// or not the request names it.
+// about returns the function name in a request and its qualifier, which is a version or an alias. The
+// qualifier is "" for $LATEST, whether or not the request spells that out.
 func about(c service.Caller, req qualified) (name, qualifier string, err error) {
 	if name, qualifier, err = named(c, req.GetFunctionName(), req.GetQualifier()); qualifier == latest {
 		qualifier = ""
@@ -30,7 +30,8 @@ func about(c service.Caller, req qualified) (name, qualifier string, err error) 
 	return name, qualifier, err
 }
 
-// settingsOf returns a function's settings for a qualifier, or nil if there are none.
+// settingsOf returns the settings of one version or alias (qualifier) of a function, or nil if there are
+// none.
 func settingsOf(f *statev1.Function, qualifier string) *statev1.QualifierSettings {
 	for _, s := range f.GetSettings() {
 		if s.GetQualifier() == qualifier {
@@ -47,8 +48,8 @@ func without(f *statev1.Function, qualifier string) *statev1.Function {
 	return f
 }
 
-// changeSettings updates the settings of the version or alias that a request names. how receives the
-// settings and the qualified ARN.
+// changeSettings updates the settings of the function version or alias that a request names. The callback
+// how receives the settings to modify, and the ARN of that version or alias.
 func changeSettings[R qualified, A proto.Message](
 	ctx context.Context,
 	s *server,

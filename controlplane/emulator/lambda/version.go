@@ -30,7 +30,8 @@ func (s *server) PublishVersion(ctx context.Context, req *lambdav1.PublishVersio
 		}
 		last := v.Get(c.Key(statev1.Type_TYPE_FUNCTION_VERSION, versionID(cfg.GetFunctionName(), f.GetLastVersion())))
 		if last != nil && f.GetPublishedRevision() == cfg.GetRevisionId() {
-			// The function has not changed since that version was published.
+			// The function has not changed since its last version was published, so return that version
+			// instead of publishing a new one.
 			return s.answered(nil, c, last.GetFunction())
 		}
 		txn := service.Replaced(r, f)
@@ -164,7 +165,7 @@ func (s *server) UpdateAlias(ctx context.Context, req *lambdav1.UpdateAliasReque
 		if err := checkRevision(req.RevisionId, a.GetRevisionId()); err != nil {
 			return nil, err
 		}
-		// An empty description also replaces the previous description.
+		// Keep the old description only if the request omits the field. An empty string replaces it.
 		a.Description = cmp.Or(req.Description, a.Description)
 		return s.setAlias(v, c, r, f, a, req)
 	}))

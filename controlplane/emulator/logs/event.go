@@ -12,7 +12,7 @@ import (
 	logsv1 "github.com/posternhq/postern/proto/postern/logs/v1"
 )
 
-// maxEvents is the default and largest number of events in a response, and maxAnswer limits the total size
+// maxEvents is the default and maximum number of log events in a response. maxAnswer limits the total size
 // of their messages.
 const (
 	maxEvents = 10000
@@ -129,8 +129,8 @@ func (s *server) FilterLogEvents(ctx context.Context, req *logsv1.FilterLogEvent
 	return answer, nil
 }
 
-// parsePattern parses a filter pattern that consists of terms. A message matches if it contains all plain
-// terms, or any term that starts with "?", and no term that starts with "-".
+// parsePattern parses a CloudWatch Logs filter pattern that consists of terms. A matching message contains
+// either all plain terms or at least one term prefixed with "?". It must contain no term prefixed with "-".
 func parsePattern(text string) (matches func(message string) bool, err error) {
 	var all, some, none []string
 	for rest := strings.TrimSpace(text); rest != ""; rest = strings.TrimSpace(rest) {

@@ -120,7 +120,8 @@ func (s *server) DescribeLogGroups(ctx context.Context, req *logsv1.DescribeLogG
 	return answer, nil
 }
 
-// change applies the function how to a log group, commits the change, and returns answer.
+// change passes a log group to the callback how, commits the changes that the callback makes, and returns
+// answer.
 func change[A proto.Message](
 	ctx context.Context, s *server, req proto.Message, group string, answer A, how func(*logsv1.LogGroup),
 ) (A, error) {

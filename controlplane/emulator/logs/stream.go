@@ -12,7 +12,8 @@ import (
 	logsv1 "github.com/posternhq/postern/proto/postern/logs/v1"
 )
 
-// within returns a log group, and those of its matching entries that are within the retention period.
+// within returns a log group and its entries for which the callback which returns true. It omits entries
+// older than the group's retention period.
 func (s *server) within(ctx context.Context, group string, which func(*entry) bool) (*logsv1.LogGroup, []*entry, error) {
 	_, c, r, err := service.Read(ctx, s.cfg, find, group)
 	if err != nil {

@@ -14,15 +14,17 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 )
 
-// fileHeader precedes each content file in a backup. The files follow the state, in ascending order of
-// their digests, and a header of zeros ends the backup. The digest verifies both the size and the bytes.
+// fileHeader precedes each content file in a backup. A backup consists of the replicated state, then the
+// files in ascending order of their SHA-256 digests, and finally an all-zero header. The digest verifies
+// both the size and the bytes.
 type fileHeader struct {
 	Digest digest
 	Size   int64
 }
 
-// Save writes a backup of a View and its content. It first fetches any content that this node lacks.
-// Content that no reachable node has intact is omitted; see Backup.Missing.
+// Save writes a backup of the state v and of the content files, such as S3 objects, that its records refer
+// to. It first fetches any file that this node lacks. A file is omitted if no reachable node has an intact
+// copy; see Backup.Missing.
 func (o *Objects) Save(ctx context.Context, w io.Writer, v *state.View, at time.Time) error {
 	return save(w, v, at, func(d digest) (*os.File, error) { return o.openContent(ctx, d) })
 }
@@ -84,7 +86,8 @@ type Backup struct {
 	files digests
 }
 
-// Load reads and verifies a backup. It stores the content in the directory into, unless that is empty.
+// Load reads and verifies a backup. If the last argument names a directory, Load also stores the backup's
+// content files there.
 func Load(r io.Reader, into string) (*Backup, error) {
 	b := &Backup{files: digests{}}
 	var err error
@@ -119,7 +122,8 @@ func (b *Backup) readFiles(r io.Reader, into string) error {
 	return nil
 }
 
-// readFile verifies content, and stores it in the directory into, unless that is empty.
+// readFile reads one content file from a backup and verifies it against the digest d. If the last argument
+// names a directory, it also stores the file there.
 func readFile(r io.Reader, d digest, into string) error {
 	if into != "" {
 		to := &folder{dir: into, full: func() error { return nil }}
@@ -144,8 +148,8 @@ func (b *Backup) Missing() []string {
 	return owners(b.View, func(d digest) bool { return !b.files[d] })
 }
 
-// Complete copies content that the backup lacks from the directories of other nodes, if they have
-// it, to the directory into.
+// Complete looks for the content files that the backup lacks in dirs, the directories of other nodes. It
+// copies the files that it finds to the destination directory, which is the first argument.
 func (b *Backup) Complete(into string, dirs []string) error {
 	for d := range referenced(b.View) {
 		if b.files[d] {

@@ -34,8 +34,8 @@ func (c *call) listBuckets() error {
 }
 
 func (c *call) createBucket() error {
-	// The bucket is created in the region of the request. That is also the only region that the body may
-	// name, so the body is not used.
+	// Read the request's body but ignore it. The body can only name the request's own region, which is
+	// where the bucket is created anyway.
 	if _, err := readDocument(c.r); err != nil {
 		return err
 	}
@@ -95,8 +95,8 @@ type listed struct {
 
 type prefix struct{ Prefix string }
 
-// listResult is the response to both versions of ListObjects, and to ListObjectVersions, which lists the
-// single version of each object.
+// listResult is the XML response to ListObjects, ListObjectsV2 and ListObjectVersions. Postern stores only
+// one version of each object.
 type listResult struct {
 	XMLName               xml.Name
 	Name                  string

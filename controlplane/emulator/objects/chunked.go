@@ -98,7 +98,7 @@ func badBody(format string, args ...any) error {
 	return apierr.New(apierr.KindInvalid, "IncompleteBody", "The request body is malformed: "+format, args...)
 }
 
-// checksums contains the supported checksum algorithms, by the last part of their header names.
+// checksums maps the suffix of each supported checksum header (X-Amz-Checksum-...) to its hash algorithm.
 var checksums = map[string]func() hash.Hash{
 	"Crc32":     func() hash.Hash { return crc32.NewIEEE() },
 	"Crc32c":    func() hash.Hash { return crc32.New(crc32.MakeTable(crc32.Castagnoli)) },
@@ -140,8 +140,8 @@ func bodyOf(r *http.Request) *body {
 	return b
 }
 
-// Read returns an error at the end of a body that does not match the client's declarations, so such a body
-// is never stored.
+// Read reads the request's body. At the end, it returns an error instead of io.EOF if the body does not
+// match the checksums that the client declared, so that a corrupt body is never stored.
 func (b *body) Read(p []byte) (int, error) {
 	n, err := b.Reader.Read(p)
 	b.size += int64(n)

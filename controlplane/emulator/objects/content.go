@@ -30,8 +30,8 @@ type folder struct {
 	verified sync.Map
 }
 
-// stamp is a file's size and modification time. It changes when a program writes the file, but not when the
-// disk corrupts it.
+// stamp is a file's size and modification time. It reveals that a program has rewritten the file, but not
+// silent corruption by the disk.
 type stamp struct{ size, modified int64 }
 
 func stampOf(info fs.FileInfo) stamp { return stamp{info.Size(), info.ModTime().UnixNano()} }
@@ -78,8 +78,8 @@ func (f *folder) save(from io.Reader, want *digest) (_ *saved, err error) {
 	s := &saved{Content: &s3v1.Content{Sha256: d[:], Size: size}, md5: sum5.Sum(nil)}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	// If the file already exists, replacing it updates its modification time, which keeps sweep from
-	// deleting it for another grace period.
+	// If the file already exists, replace it anyway. That updates its modification time, so garbage
+	// collection (sweep) treats it as new and does not delete it yet.
 	if err := errors.Join(file.Close(), os.Rename(file.Name(), f.path(d))); err != nil {
 		return nil, err
 	}
@@ -131,8 +131,8 @@ func (f *folder) open(d digest) (_ *os.File, err error) {
 	return file, nil
 }
 
-// check returns an error unless the folder has an intact copy. It reads the file only if that has
-// changed since it was verified.
+// check returns an error unless this node has an intact file with the digest d. It hashes the file again
+// only if its size or modification time has changed since the last verification.
 func (f *folder) check(d digest) error {
 	if known, ok := f.verified.Load(d); ok {
 		if info, err := os.Stat(f.path(d)); err == nil && stampOf(info) == known {
@@ -146,8 +146,9 @@ func (f *folder) check(d digest) error {
 	return file.Close()
 }
 
-// grace is the minimum age of a file that sweep may delete. It protects uploads in progress, whose record
-// is written after the file. An upload that has stalled for this long has failed.
+// grace is the minimum age of a file that garbage collection (sweep) may delete. It protects uploads in
+// progress, because an upload writes its file before the record that refers to the file. An upload that has
+// stalled for this long has failed.
 const grace = time.Hour
 
 // sweep deletes the files that no record needs.

@@ -15,7 +15,7 @@ import (
 // Dir returns the content directory, given the data directory of a node.
 func Dir(node string) string { return filepath.Join(node, "objects") }
 
-// digest is the SHA-256 of content, and so the name of its file.
+// digest is the SHA-256 of a content file's bytes. It also serves as the file's name.
 type digest [sha256.Size]byte
 
 func (d digest) String() string { return hex.EncodeToString(d[:]) }
@@ -23,7 +23,8 @@ func (d digest) String() string { return hex.EncodeToString(d[:]) }
 // digests is a set of content files.
 type digests map[digest]bool
 
-// add adds a SHA-256. It ignores a value of another length, such as the code of a container function.
+// add adds SHA-256 digests to the set. It ignores values of another length, such as the code reference of a
+// Lambda function that uses a container image.
 func (s digests) add(sums ...[]byte) {
 	for _, sum := range sums {
 		if len(sum) == sha256.Size {
@@ -58,8 +59,8 @@ func (s digests) sorted() []digest {
 	return all
 }
 
-// ownerTypes lists the types of records that refer to content. Repair, backups, membership changes and the
-// sweep all rely on this list and on addRecord.
+// ownerTypes lists the types of records that refer to content files. Repair, backups, membership changes
+// and garbage collection all use this list and addRecord to find the files in use.
 var ownerTypes = []statev1.Type{
 	statev1.Type_TYPE_OBJECT,
 	statev1.Type_TYPE_UPLOAD,
@@ -89,7 +90,8 @@ func referenced(v *state.View) digests {
 	return all
 }
 
-// owners describes, for an operator, each record that refers to content for which match is true.
+// owners returns readable descriptions of the records that refer to certain content files, for messages to
+// an operator. match selects the files by digest.
 func owners(v *state.View, match func(digest) bool) []string {
 	names := []string{}
 	for r := range ownerRecords(v) {

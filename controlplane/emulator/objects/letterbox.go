@@ -38,8 +38,8 @@ func (o *Objects) ServeLetterbox(w http.ResponseWriter, r *http.Request) {
 	text, err := io.ReadAll(io.LimitReader(r.Body, s3.MaxLetter+1))
 	letter := &s3v1.Object{Headers: map[string]string{s3.Letter: base64.StdEncoding.EncodeToString(text)}}
 	if strings.HasSuffix(key, s3.Signals) {
-		// Derive the key from the signal, so that a repeated signal gets the same key. Hashing it with the
-		// secret prevents the key from revealing the signal.
+		// Derive the object's key from a hash of the wait condition's signal, so that a repeated signal is
+		// stored only once. Include the secret in the hash, so that the key does not reveal the signal.
 		key += fmt.Sprintf("/%x", sha256.Sum256(append([]byte(secret), text...)))
 	}
 	if err == nil {

@@ -20,11 +20,12 @@ import (
 const (
 	// rollCallPatience is how long a node may take to list its uploads before it counts as unreachable.
 	rollCallPatience = 2 * time.Second
-	// holdBatch is the number of digests in one request.
+	// holdBatch is the maximum number of content digests in one HoldContent request.
 	holdBatch = 1000
 )
 
-// HoldContent implements clusterv1.PeerServer.
+// HoldContent handles another node's request that this node have a copy of certain content files. It
+// implements clusterv1.PeerServer.
 func (o *Objects) HoldContent(ctx context.Context, req *clusterv1.HoldContentRequest) (*clusterv1.HoldContentResponse, error) {
 	if len(req.GetSha256()) == 0 {
 		return &clusterv1.HoldContentResponse{Uploaded: o.uploads.recent()}, nil
@@ -47,9 +48,9 @@ func (o *Objects) HoldContent(ctx context.Context, req *clusterv1.HoldContentReq
 	return response, ctx.Err()
 }
 
-// PrepareAddition copies content before the node id becomes a voter. It returns nil once all content would
-// survive the loss of any minority of the new voters. The leader calls it, for one membership change at a
-// time.
+// PrepareAddition replicates the content files before the node id becomes a Raft voter. It returns nil once
+// every file would survive the loss of any minority of the new set of voters. The leader calls it, for one
+// membership change at a time.
 func (o *Objects) PrepareAddition(ctx context.Context, id string) error {
 	members := o.cfg.Members(ctx)
 	if slices.ContainsFunc(members, func(m Member) bool { return m.ID == id && m.Voter }) {
@@ -88,8 +89,8 @@ func (o *Objects) PrepareRemoval(ctx context.Context, id string) error {
 	if err := c.count(ctx, voters); err != nil {
 		return err
 	}
-	// Content that is already lost must not block removals forever. Content counts as lost if neither the
-	// remaining nodes nor the leaving node have it.
+	// Find the content files that are already lost, so that they do not block the node's removal forever. A
+	// file is lost if neither the remaining nodes nor the leaving node have it.
 	nowhere := slices.DeleteFunc(slices.Clone(c.content), func(d digest) bool { return c.copies[d] > 0 })
 	lost := digests{}
 	if len(nowhere) > 0 && c.reachable[id] {
@@ -120,8 +121,8 @@ type census struct {
 }
 
 // newCensus collects the content files that must survive a membership change. It first asks the nodes for
-// their recent uploads, and then reads the files that records refer to. In this order, an upload that is
-// committed in between appears in at least one of the two lists.
+// their recent uploads, and then lists the files that records refer to. The order matters: an upload that
+// commits in between then appears in at least one of the two lists.
 func (o *Objects) newCensus(ctx context.Context, members []Member, voters int) (*census, error) {
 	c := &census{Objects: o, reachable: map[string]bool{}, need: (voters-1)/2 + 1, copies: map[digest]int{}}
 	rollCall, cancel := context.WithTimeout(ctx, rollCallPatience)
@@ -156,8 +157,8 @@ func (o *Objects) ask(ctx context.Context, m Member, req *clusterv1.HoldContentR
 	return clusterv1.NewPeerClient(m.Conn).HoldContent(ctx, req)
 }
 
-// count asks the voters to hold all content. It returns as soon as there are enough copies, so a
-// slow minority does not delay it.
+// count asks each voter to fetch the content files that it lacks, and counts the copies of each file. It
+// returns as soon as there are enough copies, so a slow minority does not delay it.
 func (c *census) count(ctx context.Context, voters []Member) error {
 	asking, enough := context.WithCancel(ctx)
 	defer enough()
@@ -217,14 +218,15 @@ func (c *census) hold(ctx context.Context, m Member, content []digest) (missing 
 	return missing, ctx.Err()
 }
 
-// short returns a description of the content that has too few copies, or "" if there is none. It considers
-// only content for which the function matters returns true.
+// short describes the content files that have too few copies, or returns "" if there are none. It considers
+// only the files for which the callback matters returns true.
 func (c *census) short(matters func(digest) bool) string {
 	isShort := func(d digest) bool { return c.copies[d] < c.need && matters(d) }
 	if !slices.ContainsFunc(c.content, isShort) {
 		return ""
 	}
-	// Content without a record is an upload in progress, or has just been deleted.
+	// Use a generic name if no record refers to the file. Such a file belongs to an upload in progress, or
+	// to an object that was just deleted.
 	names := []string{"a recent upload"}
 	if all := owners(c.view, isShort); len(all) > 0 {
 		names = all

@@ -49,7 +49,8 @@ func (c *call) receive(headers map[string]string) (*s3v1.Object, error) {
 			return nil, apierr.Unsupported("Postern has no conditional writes to S3: leave out the header %s", name)
 		}
 	}
-	// Check the permission first, so that a client that may not write cannot fill the disk.
+	// Call PutObject without an object, only to check the permission before receiving the body. A client
+	// that may not write then cannot fill the disk.
 	if _, err := c.s3.PutObject(c.ctx, &s3v1.PutObjectRequest{Bucket: c.bucket, Key: c.key}); err != nil {
 		return nil, err
 	}
@@ -94,7 +95,7 @@ func (c *call) tellVersion(o *s3v1.Object) {
 	}
 }
 
-// confirm sets the response headers that confirm a stored object.
+// confirm sets the response headers, such as the ETag, that tell the client that its object was stored.
 func (c *call) confirm(o *s3v1.Object) {
 	c.w.Header().Set("ETag", quoted(o))
 	for name, value := range o.GetHeaders() {

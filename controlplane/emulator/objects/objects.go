@@ -60,8 +60,8 @@ type Objects struct {
 	uploads uploads
 	// fetching contains a channel for each digest that is being fetched. It is closed afterwards.
 	fetching sync.Map
-	// missing contains each referenced digest of which this node has no intact copy. The value is true once
-	// the gap has been logged.
+	// missing holds the digests of the content files that records refer to but that this node lacks or has
+	// damaged. The value is true once the missing file has been logged.
 	missing sync.Map
 	// audits carries requests to check all content files now (see audit). Each request is a channel, which
 	// is closed when the check is done.
@@ -96,8 +96,9 @@ func (o *Objects) Run(ctx context.Context) error {
 	return nil
 }
 
-// sweep deletes the content that no record referred to at this sweep or the previous one. The delay
-// protects a backup or a copy that began just before the last record was deleted.
+// sweep garbage-collects content files. It deletes a file only if no record referred to it at both this
+// sweep and the previous sweep. That delay protects a backup or a copy that began just before the file's
+// last record was deleted.
 func (o *Objects) sweep(ctx context.Context, now time.Time) error {
 	v, err := o.cfg.View(ctx)
 	if err != nil {
@@ -108,8 +109,9 @@ func (o *Objects) sweep(ctx context.Context, now time.Time) error {
 	return o.folder.sweep(now, func(d digest) bool { return o.swept[d] || previous[d] })
 }
 
-// Read returns the content of an object of up to limit bytes, on behalf of the caller of another service.
-// ctx is the context of the incoming call, and its caller needs permission to read the object.
+// Read returns the content of an S3 object of up to limit bytes, for another service such as CloudFormation
+// or Lambda. ctx is the context of that service's incoming request, whose caller needs permission to read
+// the object.
 func (o *Objects) Read(ctx context.Context, bucket, key, version string, limit int64) ([]byte, error) {
 	ctx = envelope.ForCaller(ctx)
 	answer, err := o.s3.GetObject(ctx, &s3v1.GetObjectRequest{Bucket: bucket, Key: key, VersionId: version})
@@ -136,7 +138,7 @@ func (o *Objects) Keep(ctx context.Context, content []byte) ([]byte, error) {
 	return object.GetContents()[0].GetSha256(), nil
 }
 
-// Kept returns the content that Keep has stored.
+// Kept returns the content that an earlier call of Keep stored, given its SHA-256.
 func (o *Objects) Kept(ctx context.Context, sum []byte) ([]byte, error) {
 	if len(sum) != len(digest{}) {
 		return nil, lost(fmt.Errorf("%x is not a SHA-256", sum))

@@ -31,7 +31,8 @@ const (
 
 var errSilent = errors.New("the node stopped responding")
 
-// SaveContent implements clusterv1.PeerServer.
+// SaveContent receives a content file that another node sends, and stores it. It implements
+// clusterv1.PeerServer.
 func (o *Objects) SaveContent(stream grpc.ClientStreamingServer[clusterv1.SaveContentRequest, clusterv1.SaveContentResponse]) error {
 	s, err := o.folder.save(&received{next: func() ([]byte, error) {
 		m, err := stream.Recv()
@@ -44,13 +45,13 @@ func (o *Objects) SaveContent(stream grpc.ClientStreamingServer[clusterv1.SaveCo
 	return stream.SendAndClose(&clusterv1.SaveContentResponse{Sha256: s.GetSha256()})
 }
 
-// ReadContent implements clusterv1.PeerServer.
+// ReadContent streams a content file to another node. It implements clusterv1.PeerServer.
 func (o *Objects) ReadContent(req *clusterv1.ReadContentRequest, stream grpc.ServerStreamingServer[clusterv1.ReadContentResponse]) error {
 	if len(req.GetSha256()) != len(digest{}) {
 		return status.Error(codes.NotFound, "the request has no SHA-256")
 	}
-	// The receiver verifies the content. Hashing a large file here first could exceed the receiver's
-	// silence timeout.
+	// Send the file without verifying it, because the receiver does that. Hashing a large file first could
+	// take so long that the receiver times out waiting for data.
 	file, err := os.Open(o.folder.path(digest(req.GetSha256())))
 	if errors.Is(err, fs.ErrNotExist) {
 		return status.Error(codes.NotFound, "this node lacks the content")
@@ -113,7 +114,9 @@ func (o *Objects) copyTo(ctx context.Context, to Member, d digest) error {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	err = send(file, func(data []byte) error { return stream.Send(&clusterv1.SaveContentRequest{Data: data}) })
-	if err != nil && !errors.Is(err, io.EOF) { // After io.EOF, the response has the reason.
+	// io.EOF only means that the receiver closed the stream. In that case, continue and read the actual
+	// error from its response.
+	if err != nil && !errors.Is(err, io.EOF) {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	response, err := stream.CloseAndRecv()
@@ -126,7 +129,8 @@ func (o *Objects) copyTo(ctx context.Context, to Member, d digest) error {
 	return nil
 }
 
-// copyFrom replaces this node's copy of content with that of another node, if that one is intact.
+// copyFrom downloads the content file with the digest d from another node. If the download is intact, it
+// replaces this node's copy.
 func (o *Objects) copyFrom(ctx context.Context, from Member, d digest) error {
 	ctx, cancel := netx.WhileHeard(ctx, silence, netx.HeardOf(from.Conn), errSilent)
 	defer cancel()

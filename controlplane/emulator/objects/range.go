@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// requestedRange returns bounds for the bytes that http.ServeContent sends in response to a request,
-// so that a download in ranges verifies only the parts that it reads. If the request is anything
-// but one plain range, the bounds are those of the whole object.
+// requestedRange returns the range of bytes that http.ServeContent will send for a request, so that a
+// ranged download needs to verify only the parts that it reads. Unless the request asks for exactly one
+// simple range, the result covers the whole object.
 func requestedRange(r *http.Request, size int64) (start, end int64) {
 	spec, found := strings.CutPrefix(r.Header.Get("Range"), "bytes=")
 	if !found || r.Header.Get("If-Range") != "" {

@@ -18,13 +18,14 @@ const (
 	auditEvery = 30 * time.Second
 	// auditRetry is the shorter interval between audits that applies while content files are missing.
 	auditRetry = time.Second
-	// auditRest limits how often audits run. After an audit, a node waits auditRest times as long as the
-	// audit took, but at most auditEvery.
+	// auditRest limits the share of time that a node spends checking its content files (an audit). After an
+	// audit, the node waits auditRest times as long as the audit took, but at most auditEvery.
 	auditRest = 10
 	// auditPatience is how long Missing waits for a fresh check of the content files before it returns the
 	// count that it has.
 	auditPatience = 150 * time.Millisecond
-	// scrubEvery is how often a node reads all content again, to find what its disk has corrupted.
+	// scrubEvery is how often a node rereads and verifies all its content files, to detect silent disk
+	// corruption.
 	scrubEvery = 24 * time.Hour
 	// followEvery is the minimum interval between two scans of newly written records for content files to
 	// fetch.
@@ -37,8 +38,10 @@ const (
 // follows changes to the records, and audits all files periodically and on request.
 func (o *Objects) repair(ctx context.Context) {
 	var (
-		seen     uint64    // The records up to this index have been handled.
-		rested   time.Time // No audit begins on request before this time.
+		// seen is the state index up to which changed records have been scanned for content files to fetch.
+		seen uint64
+		// rested is the earliest time at which a requested check of all files may start.
+		rested   time.Time
 		scrubbed = time.Now()
 	)
 	due := time.NewTimer(0)
@@ -96,7 +99,8 @@ func (o *Objects) follow(ctx context.Context, v *state.View, since uint64) bool 
 	return len(o.hold(ctx, fresh)) == 0
 }
 
-// audit checks all content of a View, and fetches what is missing or damaged.
+// audit checks every content file that the records in v refer to, and fetches missing or damaged files from
+// other nodes.
 func (o *Objects) audit(ctx context.Context, v *state.View) {
 	absent := digests{}
 	for d := range referenced(v) {
@@ -150,12 +154,13 @@ func (o *Objects) hold(ctx context.Context, all digests) map[digest]error {
 			return nil
 		})
 	}
-	_ = group.Wait() // The errors are in failed.
+	// Ignore the result, because each file's error is recorded in the map failed.
+	_ = group.Wait()
 	return failed
 }
 
-// Missing returns the number of referenced content files of which this node has no intact copy. It requests
-// an audit first, but waits only briefly for the result.
+// Missing returns the number of content files that records refer to but that this node lacks or has
+// damaged. It first requests a fresh check of all files, but waits only briefly for the result.
 func (o *Objects) Missing(ctx context.Context) int {
 	ctx, cancel := context.WithTimeout(ctx, auditPatience)
 	defer cancel()

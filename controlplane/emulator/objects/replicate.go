@@ -21,8 +21,8 @@ const (
 	// covers a node that is just restarting.
 	majorityPatience = 3 * time.Second
 	retryEvery       = 200 * time.Millisecond
-	// stragglerPatience is how long an upload waits for the other nodes once a majority has the
-	// content. A node that takes longer fetches the content when it applies the record.
+	// stragglerPatience is how long an upload waits for the remaining nodes once a majority has the
+	// content. A slower node fetches the content itself when it applies the record that refers to it.
 	stragglerPatience = 100 * time.Millisecond
 )
 
@@ -67,8 +67,9 @@ func onMajority(members []Member, holders map[string]bool) bool {
 	return copies > voters/2
 }
 
-// spread sends content to the members that are not holders yet, and adds those that have stored
-// it. It returns an error unless the holders are then a majority.
+// spread sends a content file to each member that is not yet in holders, the set of nodes that have stored
+// the file. It adds each node that succeeds to holders. It returns an error unless the file is then on a
+// majority of the voters.
 func (o *Objects) spread(ctx context.Context, d digest, members []Member, holders map[string]bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -107,11 +108,11 @@ func (o *Objects) spread(ctx context.Context, d digest, members []Member, holder
 	return errors.New(strings.Join(reasons, "; "))
 }
 
-// deliver returns nil once another node has the content on its disk.
+// deliver returns nil once another node has the content file on its disk.
 //
-// It asks that node to pull the content rather than pushing it. Only a receiver can tell a slow link from a
-// dead one, because a sender gets no reply until the end and its pings queue behind the data. deliver
-// pushes the content only if the node could not pull it, or runs an older version that cannot.
+// It asks that node to pull the file, because only a receiver can tell a slow link from a dead one. A
+// sender gets no reply until the end, and its pings queue behind the data. deliver pushes the file only if
+// the pull fails, or if the node runs an older version that cannot pull.
 func (o *Objects) deliver(ctx context.Context, to Member, d digest) error {
 	response, err := o.ask(ctx, to, &clusterv1.HoldContentRequest{Sha256: [][]byte{d[:]}})
 	if status.Code(err) == codes.Unimplemented || len(response.GetMissing()) > 0 {

@@ -18,7 +18,7 @@ import (
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
 
-// call is a request of an S3 client.
+// call holds the state of one HTTP request from an S3 client.
 type call struct {
 	*Objects
 	s3          s3v1.S3Client
@@ -69,7 +69,8 @@ func (o *Objects) Serve(w http.ResponseWriter, r *http.Request) *apierr.Error {
 	c := &call{Objects: o, s3: s3v1.NewS3Client(conn{o.cfg.Conn, w.Header()}), ctx: r.Context(), w: w, r: r, query: r.URL.Query()}
 	c.bucket, c.key, _ = strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	if c.key != "" && operation == "" && r.URL.RawQuery == "" {
-		// No operation has matched, which happens for a key with empty path segments.
+		// The S3 route patterns do not match an object key with empty path segments, such as a//b. Choose
+		// the operation by the HTTP method instead.
 		operation = map[string]string{http.MethodGet: "GetObject", http.MethodPut: "PutObject"}[r.Method]
 	}
 	if owner := r.Header.Get("X-Amz-Expected-Bucket-Owner"); owner != "" && owner != account(c.ctx) {
@@ -138,8 +139,8 @@ func (c *call) answer(content any) error {
 	return nil
 }
 
-// conn is a connection to the services that copies the state version from their responses to the client's
-// response headers.
+// conn wraps the gRPC connection to this node's services. It copies the state version from each gRPC
+// response into the headers of the HTTP response to the S3 client.
 type conn struct {
 	grpc.ClientConnInterface
 	header http.Header

@@ -25,7 +25,8 @@ type setting struct {
 	initial, missing string
 }
 
-// settings contains the bucket settings, by the rest of their operations' names after Get, Put or Delete.
+// settings maps the name of each bucket setting to its description. The name is that of its S3 operations
+// without the verb, such as BucketPolicy for GetBucketPolicy.
 var settings = map[string]setting{
 	"BucketCors":              {"BucketCORS", true, "", "NoSuchCORSConfiguration"},
 	"BucketEncryption":        {"EncryptionConfiguration", true, `<ServerSideEncryptionConfiguration ` + namespace + `><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault><BucketKeyEnabled>false</BucketKeyEnabled></Rule></ServerSideEncryptionConfiguration>`, ""},
@@ -69,7 +70,7 @@ func readDocument(r *http.Request) ([]byte, error) {
 
 func (c *call) setting(verb string, s setting) error {
 	if s.action == "LifecycleConfiguration" {
-		// This is AWS's default. Terraform polls until it sees the header.
+		// Send AWS's default value of this header, because Terraform polls until it sees the header.
 		c.w.Header().Set("X-Amz-Transition-Default-Minimum-Object-Size", "all_storage_classes_128K")
 	}
 	if verb == "Get" {

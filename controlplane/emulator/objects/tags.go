@@ -33,7 +33,7 @@ func (c *call) getTags() error {
 	return c.answer(all)
 }
 
-// putTags replaces the tags, or deletes them.
+// putTags replaces or deletes the tags of an object.
 func (c *call) putTags() error {
 	tags, status := url.Values{}, http.StatusNoContent
 	if c.r.Method == http.MethodPut {

@@ -1,10 +1,11 @@
 package s3
 
-// Letterboxes is an internal bucket that belongs to no real account. Each object in it is a letterbox, to
-// which a custom resource or a wait condition sends its response for a stack. The sender has no
-// credentials, only a URL that contains the value of the object's header LetterboxSecret. A response
-// replaces the letterbox. If the key ends in Signals, many responses can arrive, and each is stored under a
-// key below the letterbox.
+// Letterboxes is an internal bucket that belongs to no real account. CloudFormation creates an object in it
+// (a letterbox) to receive the response of a custom resource or a wait condition. The sender has no
+// credentials. Its URL contains a secret instead, which must equal the object's header LetterboxSecret.
+//
+// A response normally replaces the object. If the object's key ends in Signals, many responses can arrive,
+// and each is stored as a separate object under that key.
 const (
 	Letterboxes      = "cloudformation-custom-resource-response"
 	LetterboxPath    = "/" + Letterboxes + "/"

@@ -60,7 +60,8 @@ func (s *server) put(txn *statev1.Txn, bucket *s3v1.Bucket, key string, object *
 	object = proto.CloneOf(object)
 	object.ModifiedMs, object.VersionId = s.cfg.Now().UnixMilli(), ""
 	if strings.Contains(bucket.GetSettings()["BucketVersioning"], ">Enabled<") {
-		// Terraform detects new function code by a change of the version ID.
+		// Use the ETag as the version ID, so that the ID changes with the content. Terraform relies on that
+		// change to detect new function code.
 		object.VersionId = object.GetEtag()
 	}
 	txn.Puts = append(txn.Puts, state.NewRecord(objectKey(bucket.GetName(), key), object))

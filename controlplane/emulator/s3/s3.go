@@ -81,7 +81,8 @@ func (s *server) CreateBucket(ctx context.Context, req *s3v1.CreateBucketRequest
 				return nil, apierr.New(apierr.KindExists, "BucketAlreadyExists", "The requested bucket name is not available. "+
 					"The bucket namespace is shared by all users of the system. Please select a different name and try again.")
 			case c.Region == "us-east-1" && old.GetRegion() == c.Region:
-				// In us-east-1, S3 keeps its legacy behaviour: creating one's own bucket again succeeds.
+				// In us-east-1, S3 keeps its legacy behavior: creating a bucket that the caller already
+				// owns succeeds.
 				return service.Decided(nil, answer), nil
 			}
 			return nil, apierr.New(apierr.KindExists, "BucketAlreadyOwnedByYou", "Your previous request to create the named bucket succeeded and you already own it.")

@@ -78,7 +78,8 @@ const (
 	maxAdvanced = 8192
 )
 
-// set applies the members of a request to the next version, and validates the value against them.
+// set copies the fields of a PutParameter request into next, the parameter's new version. It then validates
+// the value against those fields.
 func set(next *ssmv1.ParameterHistory, req *ssmv1.PutParameterRequest) error {
 	next.Type, next.Description = cmp.Or(req.Type, next.Type), cmp.Or(req.Description, next.Description)
 	next.AllowedPattern, next.DataType = cmp.Or(req.AllowedPattern, next.AllowedPattern), cmp.Or(req.DataType, next.DataType)

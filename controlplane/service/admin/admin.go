@@ -49,15 +49,16 @@ type Membership interface {
 	Leader() (id, address string)
 }
 
-// Places gives the admin service access to the publisher, which sends the state to places (edges, name
-// servers and resolvers). Only the leader's publisher knows which version every place has acknowledged.
+// Places gives the admin service access to the publisher, the component that sends the state to edges, name
+// servers and resolvers (together called places). Only the leader's publisher knows which state version
+// each of them has acknowledged.
 type Places interface {
 	// Places returns the edges, name servers and resolvers that are registered in v, with their current
 	// status.
 	Places(v *state.View) []*adminv1.Place
-	// Wait blocks until all registered places (edges, name servers or resolvers) of the given kinds serve
-	// the version index, one of them rejects it, or ctx is done. It calls progress whenever their status
-	// changes. The caller reports the final result itself.
+	// Wait blocks until all registered edges, name servers or resolvers of the given kinds serve the state
+	// version index. It returns early if one of them rejects that version or ctx is done. It calls progress
+	// whenever their status changes, but the caller must report the final result.
 	Wait(ctx context.Context, index uint64, kinds []string, progress func(*adminv1.WaitResponse)) (*adminv1.WaitResponse, error)
 }
 
@@ -72,7 +73,7 @@ type Config struct {
 	// AllowReset permits the Reset operation, which deletes all resources. It is set only with --auth=none.
 	AllowReset bool
 	Servers    Servers
-	// Save writes a backup of a View.
+	// Save writes a backup of the state v to w.
 	Save func(ctx context.Context, w io.Writer, v *state.View, at time.Time) error
 }
 
@@ -108,16 +109,17 @@ func (a *server) leaderConn() (grpc.ClientConnInterface, error) {
 	return a.cfg.Peer(address)
 }
 
-// statusPatience is how long a follower waits for more data from the leader before it returns its own
-// status instead, because Status must work even in an unhealthy cluster. The timer restarts whenever data
-// arrives, because the status of thousands of edges and DNS servers can take longer than this over a slow
-// link.
+// statusPatience is how long a follower waits for the leader to send the cluster's status. After that, the
+// follower returns its own status, because Status must work even in an unhealthy cluster. The timer
+// restarts whenever data arrives, since the status of thousands of edges can take longer than this over a
+// slow link.
 const statusPatience = 2 * time.Second
 
 var errSilentLeader = errors.New("the leader stopped sending")
 
-// Status returns the cluster's status as the leader sees it. Without a leader, it returns this node's own
-// view of the cluster and reports every place as "unreachable", because only a leader knows their state.
+// Status returns the cluster's status as the leader sees it. Without a leader, it returns what this node
+// knows. All edges and DNS servers are then reported as "unreachable", because only a leader knows their
+// state.
 func (a *server) Status(ctx context.Context, req *adminv1.StatusRequest) (*adminv1.StatusResponse, error) {
 	conn, err := a.leaderConn()
 	if err == nil && conn != nil {
@@ -162,8 +164,9 @@ const electionPatience = 10 * time.Second
 // forward the stream. It retries during a change of leader, because that is when clients need it most.
 func (a *server) Wait(req *adminv1.WaitRequest, stream grpc.ServerStreamingServer[adminv1.WaitResponse]) error {
 	ctx := stream.Context()
-	// Hide details from authenticated callers outside the operator's account. A request without a principal
-	// was forwarded by another node, which hides those details itself.
+	// Hide the details of edges and DNS servers from authenticated callers outside the operator's account.
+	// Skip this for a request that has no principal: another node forwarded it, and that node hides the
+	// details.
 	if a.cfg.Guarded &&
 		envelope.Get(ctx, envelope.Principal) != "" &&
 		service.CallerOf(ctx).Account != identity.Operator(a.cfg.Cluster.StaleView()) {
@@ -320,7 +323,7 @@ func (a *server) RemovePeer(ctx context.Context, req *adminv1.RemovePeerRequest)
 }
 
 func (a *server) TransferLeader(ctx context.Context, req *adminv1.TransferLeaderRequest) (*adminv1.TransferLeaderResponse, error) {
-	// Write the audit event first, because this node cannot write after the transfer.
+	// Write the audit event before transferring the leadership, because only the leader can write.
 	a.note(ctx)
 	return &adminv1.TransferLeaderResponse{}, a.cfg.Membership.TransferLeader(ctx, req.GetId())
 }

@@ -19,7 +19,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// These are the kinds of hops on the path to an API, in addition to the kinds in package reach.
+// These are the kinds of steps (hops) that ExplainConnection reports on the path from a client to an API.
+// Package reach defines further kinds.
 const (
 	hopName = "name"
 	hopAPI  = "API"
@@ -44,7 +45,8 @@ func (a *server) apiNamed(v *state.View, c service.Caller, target string) (api *
 	return api, route.Name(host)
 }
 
-// pathsToAPI returns the network path to each address that the client's resolver returns for an API's name.
+// pathsToAPI resolves an API's host name as the client would, and returns the network path from the client
+// to each resulting address.
 func (a *server) pathsToAPI(
 	ctx context.Context, v *state.View, from reach.Interface, api *statev1.Record, host string, port int32,
 ) ([]*adminv1.ConnectionPath, error) {
@@ -104,7 +106,8 @@ func isPrivate(api *statev1.Record) bool {
 	return slices.Contains(api.GetRestApi().GetEndpointConfiguration().GetTypes().GetValues(), "PRIVATE")
 }
 
-// hopsByName returns the hops to one of the addresses that an API's name resolves to.
+// hopsByName returns the steps (hops) on the network path from the client to one of the addresses that an
+// API's host name resolves to.
 func (a *server) hopsByName(
 	v *state.View, c service.Caller, from reach.Interface, api *statev1.Record, host, address string, port int32,
 ) []reach.Hop {

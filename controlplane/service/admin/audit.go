@@ -21,8 +21,8 @@ const (
 	maxAuditWait = 30 * time.Second
 )
 
-// note writes an audit event for a membership change, which changes no record. A failure does not affect
-// the membership change, so it is only logged.
+// note writes an audit event for a change of the cluster's membership. Such a change writes no record, so
+// it would otherwise have no event. If writing the event fails, note only logs the error.
 func (a *server) note(ctx context.Context) {
 	txn := &statev1.Txn{}
 	txn.Audit = service.AuditOf(ctx, a.cfg.Config, a.cfg.Cluster.StaleView(), txn)

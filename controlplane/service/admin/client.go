@@ -36,11 +36,10 @@ var onPremNetwork = netip.MustParsePrefix("192.168.0.0/16")
 // with the part of the loopback network that no VPC uses.
 const publicHost = "127.0.0.1"
 
-// EnsureClient returns the network interface of a client in a VPC or on premises,
-// and creates it if it does not exist. It is a record like any other, so security
-// groups apply to it and callers can wait until edges know it. If callers are
-// authenticated, they can create clients only in their own VPCs, with routes only to
-// their own VPCs.
+// EnsureClient returns the network interface of a simulated client in a VPC or on premises, and creates the
+// interface if necessary. The interface is an ordinary record, so security groups apply to it, and callers
+// can wait until it has reached the edges. Authenticated callers can create clients only in their own VPCs,
+// with routes only to their own VPCs.
 func (a *server) EnsureClient(ctx context.Context, req *adminv1.EnsureClientRequest) (*adminv1.EnsureClientResponse, error) {
 	switch req.GetVpc() {
 	case placeInternet:
@@ -148,8 +147,8 @@ func octet(v *state.View, vpc *statev1.Vpc) uint32 {
 	return vpc.GetLoopbackOctet()
 }
 
-// ensureOnPrem finds or creates the caller's on-premises client with exactly these
-// routes.
+// ensureOnPrem finds or creates the caller's simulated on-premises client that has routes to exactly the
+// VPCs in the request.
 func (a *server) ensureOnPrem(ctx context.Context, req *adminv1.EnsureClientRequest) (*adminv1.EnsureClientResponse, error) {
 	var (
 		eni  *ec2v1.NetworkInterface
@@ -197,8 +196,8 @@ func (a *server) ensureOnPrem(ctx context.Context, req *adminv1.EnsureClientRequ
 			},
 		}
 		key := c.Key(statev1.Type_TYPE_NETWORK_INTERFACE, placeOnPrem+"/"+eni.GetNetworkInterfaceId())
-		// The record of the address prevents two concurrent requests from taking
-		// the same one.
+		// Reserve the IP address with a record that must not exist yet, so that two concurrent requests
+		// cannot both take the address.
 		claim := onPremClaim(address.String())
 		txn.Guards = append(txn.Guards, service.Absent(claim), service.Absent(key))
 		txn.Puts = append(txn.Puts,
@@ -247,8 +246,8 @@ func firstFree(network netip.Prefix, taken map[string]bool) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-// mayUse reports whether a caller may use a record of EC2. Callers that are not
-// authenticated may use those of all accounts.
+// mayUse reports whether a caller may use an EC2 resource, such as a VPC. With authentication on, the
+// resource must belong to the caller's account. With authentication off, any resource may be used.
 func (a *server) mayUse(c service.Caller, r *statev1.Record) bool {
 	return !a.cfg.Guarded || r.GetKey().GetAccount() == c.Account
 }

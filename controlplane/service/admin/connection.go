@@ -15,8 +15,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// ExplainConnection reports, hop by hop, whether a client can reach a target. It writes nothing: a client
-// that does not exist yet is evaluated as if it did.
+// ExplainConnection reports, hop by hop, whether a client can reach a target. It writes nothing. If the
+// client's network interface has not been created yet, it is treated as if it existed.
 func (a *server) ExplainConnection(ctx context.Context, req *adminv1.ExplainConnectionRequest) (*adminv1.ExplainConnectionResponse, error) {
 	v, err := service.View(ctx, a.cfg.Config)
 	if err != nil {

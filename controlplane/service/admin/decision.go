@@ -27,9 +27,9 @@ const (
 	maxDecisions     = 200
 )
 
-// ExplainDecision looks up a denied request by its decision ID on all edges, whichever node they are
-// connected to. For an unauthenticated request it also reports whether the access key is inactive, which
-// edges cannot know because they do not receive inactive keys.
+// ExplainDecision asks all edges in the cluster for the denied request with the given decision ID. If the
+// request failed authentication, it also reports whether the access key is inactive. Edges cannot tell,
+// because they never receive inactive keys.
 func (a *server) ExplainDecision(ctx context.Context, req *adminv1.ExplainDecisionRequest) (*adminv1.ExplainDecisionResponse, error) {
 	id := req.GetId()
 	if !decisionID().MatchString(id) {
@@ -70,8 +70,8 @@ func (a *server) onlyOf(ctx context.Context, v *state.View) string {
 	return ""
 }
 
-// withhold removes the caller's policies and the VPC endpoint's policy from a decision if they belong to
-// another account.
+// withhold redacts, in the explanation d of an access decision, each policy that does not belong to
+// account. This can affect the API caller's own policies and the VPC endpoint's policy.
 func withhold(v *state.View, d *edgev1.Decision, account string) {
 	owners := map[string]string{
 		"resource": account, "authorizer": account,
@@ -98,7 +98,8 @@ func withhold(v *state.View, d *edgev1.Decision, account string) {
 	}
 }
 
-// lookedFor describes which edges were asked without result, and which edges could not be asked.
+// lookedFor returns a message for a search that found nothing. The message says which edges were asked, and
+// which edges could not be reached.
 func (a *server) lookedFor(f *Asked) string {
 	asked := map[string]string{}
 	for _, r := range f.Replies {

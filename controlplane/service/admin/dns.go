@@ -118,9 +118,8 @@ func changeStatus(r *statev1.Record, clock propagation.Clock, now time.Time) *ad
 	return s
 }
 
-// markOvertaken marks the name servers on which an older change has replaced a newer one, because the
-// changes arrived out of order. To find those servers, it builds the zones from all changes to the same
-// names.
+// markOvertaken marks, in statuses, the name servers on which an older DNS change arrived late and replaced
+// a newer change. To find those servers, it rebuilds the zones from all changes to the same names.
 func markOvertaken(v *state.View, statuses []*adminv1.DnsChangeStatus, reordered []*statev1.DnsChange, now time.Time) {
 	if len(reordered) == 0 {
 		return
@@ -224,7 +223,8 @@ func (a *server) FollowDnsChanges(ctx context.Context, req *adminv1.FollowDnsCha
 	answer := &adminv1.FollowDnsChangesResponse{Changes: list.GetChanges(), Rejections: list.GetRejections()}
 	newest := slices.Clone(list.GetChanges())
 	slices.SortFunc(newest, func(a, b *adminv1.DnsChangeStatus) int {
-		// In descending order, REJECTED comes before PENDING, and that before INSYNC.
+		// Sort by descending status, which puts REJECTED changes first, then PENDING, then INSYNC. Within a
+		// status, the newest change comes first.
 		return cmp.Or(cmp.Compare(b.GetStatus(), a.GetStatus()), cmp.Compare(b.GetIndex(), a.GetIndex()))
 	})
 	question := &dnsv1.ProgressQuestion{}
@@ -242,8 +242,8 @@ func (a *server) FollowDnsChanges(ctx context.Context, req *adminv1.FollowDnsCha
 	for _, r := range asked.Replies {
 		if p := r.GetAnswer().GetProgress(); p != nil && !heard[r.GetCarrier()] {
 			heard[r.GetCarrier()] = true
-			// Omit changes that this DNS server no longer tracks. A server forgets a change once no name
-			// server will use it again (it is spent) and no cache holds an older answer.
+			// Omit the DNS changes that this DNS server no longer tracks. It forgets a change once no name
+			// server will use the change again and no cache holds an older answer.
 			p.Changes = slices.DeleteFunc(p.GetChanges(), func(c *dnsv1.ChangeProgress) bool {
 				return len(c.GetPlaces()) == 0 && spent[c.GetChange()]
 			})

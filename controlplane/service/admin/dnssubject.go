@@ -11,9 +11,10 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// resolveSubject returns the subject by which to filter DNS changes. It replaces the name of an API
-// by the API's id, and rejects a subject that matches nothing, so that a typo is not reported as
-// "no changes". A DNS name is always accepted, because any name can lack changes.
+// resolveSubject checks the subject, such as an API or a DNS name, by which a client filters DNS changes.
+// It replaces an API's name by the API's ID. It rejects a subject that matches no resource, so that a typo
+// is not reported as "no changes". A DNS name is always accepted, because a valid name may simply have no
+// changes.
 func (a *server) resolveSubject(v *state.View, c service.Caller, subject string) (string, error) {
 	if subject == "" {
 		return "", nil

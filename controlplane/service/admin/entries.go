@@ -15,8 +15,8 @@ import (
 // small, because every edge receives all of them.
 const maxEntries = 1000
 
-// setEntries updates the settings that locate functions, the token issuers of user pools, and load
-// balancers.
+// setEntries applies the map-valued settings in given to s. These maps tell edges where to reach Lambda
+// functions, the token issuers of user pools, and load balancers.
 func setEntries(s *statev1.Settings, given *adminv1.Settings) (err error) {
 	if s.Functions, err = changed("function", s.GetFunctions(), given.GetFunctions(), func(function, to string) error {
 		_, err := lambda.ParseEndpoint(function, to)

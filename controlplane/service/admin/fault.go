@@ -19,7 +19,8 @@ import (
 // answer.
 const maxDNSFaults = 64
 
-// maxFaultDuration is the longest duration of a DNS fault. It equals the limit for advancing the DNS clock.
+// maxFaultDuration is the longest duration of an injected DNS fault. It equals the limit on how far the
+// simulated DNS clock can be advanced.
 const maxFaultDuration = maxAdvance
 
 // SetDnsFault activates a fault. There is at most one fault per kind and target, so setting it again
@@ -68,7 +69,7 @@ func (a *server) SetDnsFault(ctx context.Context, req *adminv1.SetDnsFaultReques
 	return &adminv1.SetDnsFaultResponse{Fault: faultAnswer(f), Index: index}, err
 }
 
-// ListDnsFaults lists the faults in force.
+// ListDnsFaults lists the injected DNS faults that are currently active.
 func (a *server) ListDnsFaults(ctx context.Context, _ *adminv1.ListDnsFaultsRequest) (*adminv1.ListDnsFaultsResponse, error) {
 	v, err := service.View(ctx, a.cfg.Config)
 	if err != nil {
@@ -77,8 +78,8 @@ func (a *server) ListDnsFaults(ctx context.Context, _ *adminv1.ListDnsFaultsRequ
 	return &adminv1.ListDnsFaultsResponse{Faults: faultsInForce(v, dnschange.Now(a.cfg.Config, v))}, nil
 }
 
-// ClearDnsFaults ends faults. If one of the ids is not in force, it returns an
-// error and clears nothing, so that a typing error does not pass for success.
+// ClearDnsFaults ends injected DNS faults. If one of the IDs is not an active fault, it returns an error
+// and clears nothing, so that a typo is not reported as success.
 func (a *server) ClearDnsFaults(ctx context.Context, req *adminv1.ClearDnsFaultsRequest) (*adminv1.ClearDnsFaultsResponse, error) {
 	if req.GetAll() == (len(req.GetIds()) > 0) {
 		return nil, apierr.BadRequest("specify either fault ids or all")
@@ -117,7 +118,7 @@ func (a *server) ClearDnsFaults(ctx context.Context, req *adminv1.ClearDnsFaults
 	return &adminv1.ClearDnsFaultsResponse{Cleared: cleared, Index: index}, err
 }
 
-// forget deletes a record, with a guard on the version that was read.
+// forget adds the deletion of r to txn. The transaction fails if r has changed since it was read.
 func forget(txn *statev1.Txn, r *statev1.Record) {
 	txn.Guards = append(txn.Guards, service.Guard(r))
 	txn.Deletes = append(txn.Deletes, r.GetKey())

@@ -12,8 +12,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// EnsureFunctionSession returns credentials for the execution role of a function in the caller's
-// account and region. It writes nothing while the caller's session remains valid for long enough.
+// EnsureFunctionSession returns temporary credentials for the execution role of a Lambda function in the
+// caller's account and region. It starts no new session if the caller already holds credentials that are
+// not about to expire.
 func (a *server) EnsureFunctionSession(
 	ctx context.Context, req *adminv1.EnsureFunctionSessionRequest,
 ) (*adminv1.EnsureFunctionSessionResponse, error) {

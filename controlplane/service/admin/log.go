@@ -55,9 +55,8 @@ func (a *server) ReadLogs(ctx context.Context, req *adminv1.ReadLogsRequest) (*a
 			answer.Pages[r.GetCarrier()] = page
 		}
 	}
-	// If no requests were found, check whether the stage has logging turned off, and report that as an
-	// error. Do so only on a client's first call, which has no After positions, and not on the later calls
-	// of a client that follows the log.
+	// If no requests were found, return an error if the stage has logging turned off. Check this only on a
+	// client's first call, in which the cursor After is empty, and not while the client follows the log.
 	if len(q.GetAfter()) == 0 && !slices.ContainsFunc(slices.Collect(maps.Values(answer.Pages)), func(p *edgev1.LogPage) bool {
 		return len(p.GetRequests()) > 0
 	}) {
@@ -106,7 +105,8 @@ func (a *server) findAPI(v *state.View, c service.Caller, name string) (*statev1
 	return nil, apierr.BadRequest("several APIs have the name %q: use the id of one of them, %s", name, few(ids))
 }
 
-// few lists the first names, and says how many more there are.
+// few formats a list of names for a message. It shows only the first few names, followed by the number of
+// remaining names.
 func few(names []string) string {
 	const shown = 8
 	if names = slices.Compact(names); len(names) > shown {

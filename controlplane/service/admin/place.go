@@ -77,8 +77,8 @@ func (a *server) RegisterPlaces(ctx context.Context, req *adminv1.RegisterPlaces
 	return &adminv1.RegisterPlacesResponse{Index: index}, err
 }
 
-// placesOf returns the place with an id, or all places of the process with that id: a DNS server has
-// several.
+// placesOf returns the record of the place (an edge, name server or resolver) with the given ID. If id
+// names a process, it returns all places that the process runs. A DNS server process runs several.
 func placesOf(v *state.View, id string) (found []*statev1.Record) {
 	for r := range v.All(statev1.Type_TYPE_PLACE) {
 		if p := r.GetPlace(); p.GetId() == id || p.GetCarrier() == id {
@@ -88,11 +88,13 @@ func placesOf(v *state.View, id string) (found []*statev1.Record) {
 	return found
 }
 
-// RemovePlace unregisters a place, or all places of a process, so that Wait no longer waits for them. If a
-// removed place connects again, it is refused and must stop serving.
+// RemovePlace unregisters one edge, name server or resolver (a place), or all places of one process, so
+// that Wait no longer waits for them. If a removed place connects again, it is refused and must stop
+// serving.
 func (a *server) RemovePlace(ctx context.Context, req *adminv1.RemovePlaceRequest) (*adminv1.RemovePlaceResponse, error) {
-	// Refuse to remove a place that is still serving, unless the request has Force. Skip that check if the
-	// caller is an edge or a DNS server, because they remove their own places when they stop.
+	// Unless the request has Force, refuse to remove an edge or DNS server that is still serving. Skip the
+	// check if the caller is itself an edge or DNS server, because these processes unregister themselves
+	// when they stop.
 	if own := envelope.Get(ctx, envelope.Role); !req.GetForce() && (own == "" || strings.HasPrefix(own, pki.Name(pki.RoleServer, ""))) {
 		if err := a.checkIdle(ctx, req.GetId()); err != nil {
 			return nil, err
@@ -111,8 +113,8 @@ func (a *server) RemovePlace(ctx context.Context, req *adminv1.RemovePlaceReques
 	return &adminv1.RemovePlaceResponse{Index: index}, err
 }
 
-// checkIdle returns an error if a place is still serving. The leader may not have noticed yet that the
-// place's process has exited, so only messages that arrive from now on count.
+// checkIdle returns an error if the edge or DNS server with the given ID is still running. It waits for a
+// new message from that process, because the leader may not have noticed yet that the process has exited.
 func (a *server) checkIdle(ctx context.Context, id string) error {
 	v, err := service.View(ctx, a.cfg.Config)
 	if err != nil {

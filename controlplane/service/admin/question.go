@@ -14,8 +14,8 @@ import (
 
 // Questions sends queries to edges and DNS servers, for information that is not in the replicated state.
 type Questions interface {
-	// Ask sends a query to all edges or all DNS servers, as domain selects, that are connected to a
-	// reachable node. It returns an error if none could be asked.
+	// Ask sends a query to all edges or to all DNS servers; domain selects which. It reaches only those
+	// that are connected to a reachable node, and returns an error if none could be asked.
 	Ask(ctx context.Context, domain syncv1.Domain, q *syncv1.Query) (*Asked, error)
 }
 
@@ -29,9 +29,9 @@ type Asked struct {
 	Silent map[string]string
 }
 
-// unreached returns the reason for each process that did not answer a query. It covers the processes with a
-// registered place of the given kind, and the nodes that could not be asked. A process with two connections
-// counts as having answered even if one connection is dead.
+// unreached lists the processes that did not answer a query, each with the reason. It covers the edges or
+// DNS servers of the given kind, and the nodes through which the query could not be sent. A process with
+// two connections counts as having answered even if one connection is dead.
 func (a *server) unreached(f *Asked, kind string, answered func(carrier string) bool) map[string]string {
 	missed := map[string]string{}
 	for r := range a.cfg.Cluster.StaleView().All(statev1.Type_TYPE_PLACE) {

@@ -14,7 +14,7 @@ import (
 func (a *server) markRejected(ctx context.Context, changes []*adminv1.DnsChangeStatus) []*adminv1.Rejection {
 	status, err := a.Status(ctx, &adminv1.StatusRequest{})
 	if err != nil {
-		// Without a status, no rejections are known.
+		// Rejections come from the cluster's status. If it is unavailable, report none.
 		return nil
 	}
 	byID := map[string]*adminv1.DnsChangeStatus{}

@@ -175,9 +175,9 @@ func checkAddresses(v *state.View, before, after *statev1.Settings) error {
 // servers.
 const followPatience = time.Second
 
-// followed waits until all reachable DNS servers have applied a version, so that a client that changed the
-// DNS clock sees the new time immediately. It checks only that the servers have the version: caches and
-// lost changes may still delay their answers.
+// followed waits until all reachable DNS servers have applied the state version index. A client that has
+// changed the simulated DNS clock then sees the new time immediately. Caches and lost changes may still
+// delay the servers' answers.
 func (a *server) followed(ctx context.Context, index uint64) {
 	if a.cfg.Questions == nil {
 		return
@@ -258,8 +258,8 @@ func settingsAnswer(s *statev1.Settings) *adminv1.Settings {
 	}
 }
 
-// withoutPath returns the scheme and host of a URL. The path in the URL of the function runner is a
-// secret, and every account may read the settings.
+// withoutPath returns only the scheme and host of a URL. It is needed because every account may read the
+// settings, and the URL of the process that runs Lambda functions has a secret in its path.
 func withoutPath(address string) string {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" {

@@ -13,8 +13,8 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// TryPolicy makes all edges evaluate a resource policy on their recent requests to a stage, and compare the
-// results with the stage's current policy.
+// TryPolicy shows what a proposed resource policy would change. All edges evaluate it against their recent
+// requests to a stage, and compare the results with those of the current policy.
 func (a *server) TryPolicy(ctx context.Context, req *adminv1.TryPolicyRequest) (*adminv1.TryPolicyResponse, error) {
 	v, err := service.View(ctx, a.cfg.Config)
 	if err != nil {

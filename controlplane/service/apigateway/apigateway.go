@@ -1,10 +1,9 @@
-// Package apigateway implements the REST APIs of Amazon API Gateway: resources,
-// methods and integrations, and the deployments that snapshot them for stages.
+// Package apigateway implements the REST APIs of Amazon API Gateway: resources, methods and integrations,
+// and the deployments that snapshot them for stages.
 //
-// The API's record guards everything inside the API: each write guards the
-// record and puts it again. The server is safe for concurrent use. The data
-// plane serves the requests of an API's clients. The DNS names of APIs are
-// written through package dnschange.
+// Each write inside an API requires the API's record to be unchanged and rewrites it, so concurrent writes
+// to one API conflict. The server is safe for concurrent use. The data plane serves the requests of an
+// API's clients. The DNS names of APIs are written through package dnschange.
 package apigateway
 
 import (
@@ -60,8 +59,8 @@ type restAPI struct {
 	draft *draft
 }
 
-// findAPI looks up one of the caller's APIs. If the API does not exist, it returns the error unknown, or a
-// generic error if unknown is nil.
+// findAPI looks up one of the caller's APIs. If the API does not exist, it returns the error passed in
+// unknown, or a generic error if that is nil.
 func findAPI(v *state.View, who service.Caller, id string, unknown error) (*restAPI, error) {
 	r := v.Get(who.Key(statev1.Type_TYPE_REST_API, id))
 	switch {
@@ -82,7 +81,8 @@ func (s *server) readAPI(ctx context.Context, id string, unknown error) (*restAP
 	return findAPI(v, service.CallerOf(ctx), id, unknown)
 }
 
-// inAPI returns a decision function that looks up an API with findAPI and passes it to decide.
+// inAPI returns the body of a write operation on one API. The returned function looks up the API with
+// findAPI and passes it to decide.
 func inAPI[M proto.Message](id string, unknown error, decide func(*restAPI) (*service.Decision[M], error)) service.Decide[M] {
 	return func(v *state.View, who service.Caller) (*service.Decision[M], error) {
 		a, err := findAPI(v, who, id, unknown)
@@ -154,7 +154,8 @@ const (
 	maxLimit     = 500
 )
 
-// byCreation orders records by the log entry that created them.
+// byCreation returns a sort key that orders records by creation, oldest first. It uses the index of the
+// Raft log entry that created the record.
 func byCreation(r *statev1.Record) string {
 	return ordinal(r.GetCreateIndex(), r.GetKey().GetId())
 }
@@ -169,9 +170,9 @@ func ordinal(n uint64, id string) string {
 	return string(digits[:]) + "/" + id
 }
 
-// listPage returns one page of a list and the position of the next, nil after
-// the last page. order returns a unique sort key per element, so a position
-// stays valid while elements are added and removed.
+// listPage returns one page of a list, and the pagination token of the next page, which is nil after the
+// last page. order must return a unique sort key for each element. Tokens are based on that key, so they
+// stay valid while elements are added and removed.
 func listPage[T any](list []T, order func(T) string, limit *int32, position *string) (page []T, next *string, err error) {
 	size := defaultLimit
 	if limit != nil && *limit > 0 {

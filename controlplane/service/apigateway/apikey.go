@@ -59,8 +59,8 @@ func (s *server) CreateApiKey(ctx context.Context, req *apigatewayv1.CreateApiKe
 		if err != nil {
 			return nil, err
 		}
-		// This is the stored response to an earlier attempt of the request, and stored responses omit the
-		// key's value.
+		// A nil Txn means that this request is a retry and d is the stored response to the first attempt.
+		// Stored responses omit the API key's value, so read the value from the key's record.
 		if d.Txn == nil {
 			r, err := findAPIKey(v, who, d.Answer.GetId())
 			if err != nil {

@@ -58,8 +58,8 @@ func (s *server) CreateAuthorizer(ctx context.Context, req *apigatewayv1.CreateA
 	}))
 }
 
-// fillAuthorizer sets defaults for the fields that a request or an OpenAPI definition omitted. It leaves a
-// missing TTL unset, and such an authorizer caches results for the default TTL.
+// fillAuthorizer sets defaults for the authorizer fields that a request or an OpenAPI definition omitted.
+// It leaves a missing result TTL unset; the default TTL then applies to the authorizer's cache.
 func fillAuthorizer(m *apigatewayv1.Authorizer) {
 	authType := "custom"
 	if m.GetType() == authorizerCognito {

@@ -13,8 +13,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// none is API Gateway's notation for an empty base path, and for the stage of a mapping whose callers put
-// the stage in the URL.
+// none is API Gateway's notation for an empty base path. It is also the stage of a base path mapping that
+// has no fixed stage, whose callers put the stage in the URL.
 const none = "(none)"
 
 const maxBasePath = 300
@@ -29,7 +29,7 @@ func errBasePathTaken() error {
 	return apierr.Conflict("Base path already exists for this domain name")
 }
 
-// basePathOf returns a base path as it is stored.
+// basePathOf returns the stored form of a base path, in which an empty path is "(none)".
 func basePathOf(given string) string {
 	if given == "" {
 		return none
@@ -180,7 +180,8 @@ var mappingPatch = func() *patchTable[*apigatewayv1.BasePathMapping] {
 			return nil
 		}},
 		{"/restapiId", opsReplace, setAPI},
-		// Also accept the spelling that the rest of the API uses for this field.
+		// AWS spells this patch path "/restapiId". Also accept "/restApiId", which is the field's spelling
+		// everywhere else.
 		{"/restApiId", opsReplace, setAPI},
 		{"/stage", opsReplace, func(m mapping, p *patch) error {
 			m.Stage = stageGiven(p.value)

@@ -28,8 +28,9 @@ func (c collection[M]) record(who service.Caller, apiID string, m M) *statev1.Re
 	return state.NewRecord(childKey(who, c.kind, apiID, c.id(m)), m)
 }
 
-// inside returns a decision function that looks up one object of type t in an API and passes it to decide.
-// The function returns the error unknown if the API or the object does not exist.
+// inside returns the body of a write operation on one object of type t in an API, such as a model. The
+// returned function looks up the object and passes it to decide. If the API or the object does not exist,
+// it returns the error passed in unknown.
 func inside[A proto.Message](
 	t statev1.Type,
 	apiID, id string,
@@ -101,7 +102,8 @@ func (c collection[M]) update(
 	}))
 }
 
-// delete removes an object, unless used returns an error.
+// delete removes an object from the API. It first calls the function used, which returns an error if the
+// object is still in use.
 func (c collection[M]) delete(
 	ctx context.Context,
 	s *server,

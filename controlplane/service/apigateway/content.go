@@ -24,7 +24,8 @@ type part struct {
 	records func(c *statev1.Deployment, who service.Caller, apiID string) []*statev1.Record
 }
 
-// parts has one entry for each record type. Package snapshot copies the parts that edges need.
+// parts has one entry for each type of object that a deployment captures, such as resources and models.
+// Package snapshot copies the objects that edges need.
 var parts = []part{
 	partOf(resources,
 		func(c *statev1.Deployment) *[]*apigatewayv1.Resource { return &c.Resources }),

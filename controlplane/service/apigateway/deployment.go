@@ -48,7 +48,7 @@ func (s *server) createDeployment(
 	}
 	content, err := freeze(a)
 	if err != nil {
-		// AWS's message does not say which methods are at fault, so add them.
+		// AWS's error message does not say which methods lack an integration, so list them in warnings.
 		return nil, service.Explained(err, withoutIntegration(content)...)
 	}
 	made := &apigatewayv1.Deployment{
@@ -181,7 +181,7 @@ func (s *server) GetDeployment(ctx context.Context, req *apigatewayv1.GetDeploym
 	return d.GetDeployment(), nil
 }
 
-// summarised returns a deployment with a summary of its methods.
+// summarised returns a deployment's description with a summary of its methods added.
 func summarised(d *statev1.Deployment) *apigatewayv1.Deployment {
 	out := proto.CloneOf(d.GetDeployment())
 	out.ApiSummary = make(map[string]*apigatewayv1.MethodSnapshots)

@@ -40,7 +40,8 @@ func (i *imported) adoptDocumentation(before []*apigatewayv1.DocumentationPart, 
 		func(m *apigatewayv1.DocumentationPart) **string { return &m.Id })
 }
 
-// mergeProperties copies to m the properties of older that m lacks.
+// mergeProperties merges two documentation parts: it copies into m each property that only the part older
+// has.
 func mergeProperties(m, older *apigatewayv1.DocumentationPart) {
 	all, err := propertiesOf(older)
 	if err != nil {

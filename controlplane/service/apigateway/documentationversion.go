@@ -57,7 +57,8 @@ func (s *server) CreateDocumentationVersion(
 	}))
 }
 
-// checkDocumentationVersion checks that the version that a stage begins to use exists.
+// checkDocumentationVersion returns an error if a change points a stage at a documentation version that
+// does not exist.
 func checkDocumentationVersion(a *restAPI, before, after *apigatewayv1.Stage) error {
 	version := after.GetDocumentationVersion()
 	if version != "" && version != before.GetDocumentationVersion() && a.child(statev1.Type_TYPE_DOCUMENTATION_VERSION, version) == nil {

@@ -18,7 +18,8 @@ import (
 
 const maxAccessAssociations = 100
 
-// associateAction is the action for which management policies are evaluated.
+// associateAction is the IAM action that a private domain name's management policy must allow before
+// another account can associate a VPC endpoint with the name.
 const associateAction = "apigateway:CreateAccessAssociation"
 
 // associations returns the domain name's access associations from all accounts.
@@ -66,7 +67,8 @@ func (d *domainName) admits(who service.Caller) bool {
 	return program.Eval(r).Effect == policy.Allow
 }
 
-// compileManagementPolicy returns nil for an empty document.
+// compileManagementPolicy compiles a private domain name's management policy. It returns nil for an empty
+// document.
 func compileManagementPolicy(text string) (*policy.Program, error) {
 	if text == "" {
 		return nil, nil
@@ -83,8 +85,8 @@ func compileManagementPolicy(text string) (*policy.Program, error) {
 func sharedDomains(v *state.View, who service.Caller) []*statev1.Record {
 	var out []*statev1.Record
 	for r := range v.All(statev1.Type_TYPE_DOMAIN_NAME) {
-		// Some records only reserve a name across accounts (see reservation). They have no Domain, and so
-		// no management policy, and are skipped.
+		// Some records of this type only reserve a name across accounts (see reservation). They have no
+		// management policy, so the condition below skips them.
 		d := &domainName{DomainName: r.GetDomainName().GetDomain(), record: r, view: v}
 		if r.GetKey().GetRegion() == who.Region &&
 			r.GetKey().GetAccount() != who.Account &&
@@ -198,7 +200,8 @@ func findAccess(v *state.View, region, arn string) *statev1.Record {
 	})
 }
 
-// removeAccess removes an association if may returns true for it.
+// removeAccess deletes a domain name access association, if the callback may confirms that the caller is
+// allowed to.
 func (s *server) removeAccess(
 	ctx context.Context, req proto.Message, arn string, may func(who service.Caller, r *statev1.Record) bool,
 ) (*apigatewayv1.Empty, error) {

@@ -65,7 +65,8 @@ func checkLeaf(leaf *x509.Certificate, name string) error {
 	if !strong {
 		return apierr.BadRequest("The certificate must have an RSA key of at least 2048 bits or an ECDSA key of at least 256 bits.")
 	}
-	// A wildcard covers exactly one label, so test it with an arbitrary label.
+	// To check that the certificate covers a wildcard name such as *.example.com, test any.example.com. A
+	// wildcard stands for exactly one label.
 	covered := strings.Replace(name, "*.", "any.", 1)
 	if err := leaf.VerifyHostname(covered); err != nil {
 		return apierr.BadRequest("The certificate does not cover the domain name %s.", name)

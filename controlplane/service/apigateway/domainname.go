@@ -70,7 +70,8 @@ func findDomain(v *state.View, who service.Caller, name, id string) (*domainName
 	return &domainName{DomainName: r.GetDomainName().GetDomain(), record: r, view: v}, nil
 }
 
-// inDomain returns a decision function that looks up the request's domain name first.
+// inDomain returns the body of a write operation on a custom domain name. The returned function looks up
+// the domain name in the request before it runs the operation.
 func inDomain[M proto.Message](req interface {
 	GetDomainName() string
 	GetDomainNameId() string
@@ -320,7 +321,7 @@ func (s *server) GetDomainNames(
 	page, next, err := valuePage(records, byCreation, func(r *statev1.Record) *apigatewayv1.DomainName {
 		d := r.GetDomainName().GetDomain()
 		if r.GetKey().GetAccount() != who.Account {
-			// Hide both policies from other accounts.
+			// Hide the domain name's resource policy, management policy and tags from other accounts.
 			d = proto.CloneOf(d)
 			d.Policy = nil
 			d.ManagementPolicy = nil

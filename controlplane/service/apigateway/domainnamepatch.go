@@ -140,8 +140,8 @@ func patchManagementPolicy(d *apigatewayv1.DomainName, p *patch) error {
 	return setDocument(&d.ManagementPolicy, p.value, func(*policy.Document) bool { return true })
 }
 
-// patchDomainType changes a public name between EDGE and REGIONAL. The path ends in a type
-// or in an index.
+// patchDomainType switches a public domain name's endpoint type between EDGE and REGIONAL. The patch path
+// ends in a type name or a list index, as in /endpointConfiguration/types/0.
 func patchDomainType(d *apigatewayv1.DomainName, p *patch) error {
 	kind := d.GetEndpointConfiguration().GetTypes().GetValues()[0]
 	if _, err := strconv.ParseUint(p.args[0], 10, 8); err != nil && p.args[0] != kind {

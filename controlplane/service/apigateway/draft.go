@@ -5,8 +5,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// draft holds the records that an API will have after a write. It lets the checks written for individual
-// operations validate a whole API before it is stored.
+// draft holds the records that an API will have after a pending write, such as an import. The validation
+// code of single operations can read from a draft, and so check the whole API before it is stored.
 type draft struct {
 	records map[state.Key]*statev1.Record
 	byType  map[statev1.Type][]*statev1.Record

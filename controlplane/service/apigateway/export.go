@@ -50,7 +50,7 @@ func (s *server) GetExport(ctx context.Context, req *apigatewayv1.GetExportReque
 			e.Authorizers = true
 			e.ListDocumentation = true
 		case "", "postman":
-		// Postman can import a plain definition.
+		// The "postman" option adds nothing, because Postman can import a plain OpenAPI definition.
 		default:
 			return nil, apierr.BadRequest(
 				"Invalid extensions specified: %s. Valid options are integrations,authorizers,documentation,apigateway,postman",

@@ -27,7 +27,8 @@ const (
 // setting returns its warning.
 var gaps = service.NewGaps(service.GapRows{
 	"postern.apigateway.v1.RestApi.endpoint_configuration": service.GapIf(func(a *apigatewayv1.RestApi) bool {
-		// Private APIs are always dualstack, even if their endpoints have IPv4 only.
+		// Warn only for public APIs. A private API always has the type dualstack, even if its VPC endpoints
+		// have only IPv4 addresses.
 		return !isPrivate(a) && a.GetEndpointConfiguration().GetIpAddressType() == dualstack
 	}, "ipAddressType dualstack: the names of APIs have IPv4 addresses only"),
 
@@ -102,8 +103,8 @@ func doubtful(field string, templates map[string]*awsv1.NullableString) string {
 	for _, contentType := range slices.Sorted(maps.Keys(templates)) {
 		t, err := template.Parse(templates[contentType].GetValue())
 		if err != nil {
-			// Templates are now validated when saved, so only an older release can have stored this invalid
-			// one. The edges report the error.
+			// Skip a template that does not parse, because the edges report that error. Only an older
+			// release can have stored it, since templates are now validated when they are saved.
 			continue
 		}
 		if found := t.Doubts(); len(found) > 0 {
@@ -152,8 +153,8 @@ func importedDoubts(d *statev1.Deployment) []string {
 	return f.Warnings()
 }
 
-// servedSince returns the deployments that a stage, or its canary, serves after a
-// change and did not serve before.
+// servedSince returns the deployments that a change to a stage puts into service. These are the deployments
+// of the stage and its canary in after that were not served in before.
 func servedSince(a *restAPI, before, after *apigatewayv1.Stage) []*statev1.Deployment {
 	old := []string{before.GetDeploymentId(), before.GetCanarySettings().GetDeploymentId()}
 	var out []*statev1.Deployment

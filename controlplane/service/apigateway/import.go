@@ -20,8 +20,9 @@ import (
 )
 
 const (
-	// maxImportedResources is higher than AWS's default quota of resources per API, because AWS raises that
-	// quota on request. The setting resources-per-api, which limits individual calls, has the same maximum.
+	// maxImportedResources limits the resources in an imported API. It exceeds AWS's default quota, because
+	// AWS raises that quota on request. It is also the largest allowed value of the setting
+	// resources-per-api, which applies to resources that are created one by one.
 	maxImportedResources = 3000
 	// maxImportedBytes limits the size of an API's content after references are expanded. A deployment
 	// copies the content and must fit into one transaction.
@@ -179,7 +180,8 @@ type imported struct {
 	policy []string
 }
 
-// adopt merges the definition's content with the API's previous content.
+// adopt merges the objects in the imported OpenAPI definition, such as resources and models, with the API's
+// existing objects in before.
 func (i *imported) adopt(before *statev1.Deployment, a *apigatewayv1.RestApi, overwrite bool) {
 	i.used = make(map[string]bool)
 	for _, r := range before.GetResources() {
@@ -230,8 +232,9 @@ func (i *imported) records(apiID string) []*statev1.Record {
 	return out
 }
 
-// adoptSettings sets the fields of the API itself. A field that the definition omits is reset to its
-// default by an overwrite and kept by a merge. An omitted name is kept in both modes.
+// adoptSettings copies the API-wide settings from the imported definition (read) to a. If the definition
+// omits a setting, an overwrite resets it to its default, and a merge leaves it unchanged. An omitted name
+// is left unchanged in both modes.
 func (i *imported) adoptSettings(a, read *apigatewayv1.RestApi, overwrite bool) {
 	if read.Name != nil {
 		a.Name = read.Name
@@ -259,7 +262,8 @@ func (i *imported) adoptSettings(a, read *apigatewayv1.RestApi, overwrite bool) 
 	}
 }
 
-// importedOr returns the value from the definition. In a merge it falls back to the previous value.
+// importedOr returns a setting's value from the imported definition (read). If the definition omits the
+// setting and the import is a merge, it returns the previous value.
 func importedOr[T any](before, read *T, overwrite bool) *T {
 	if read == nil && !overwrite {
 		return before
@@ -319,7 +323,8 @@ func (i *imported) adoptResources(before *statev1.Deployment, read []*apigateway
 		known[r.GetPath()] = r
 	}
 	ids := map[string]string{"/": i.after.GetRestApi().GetRootResourceId()}
-	// Parents precede their children in read.
+	// The imported resources (read) list each parent before its children, so the parent's ID is always
+	// known.
 	for _, r := range read {
 		path := r.GetPath()
 		old := known[path]
@@ -333,8 +338,8 @@ func (i *imported) adoptResources(before *statev1.Deployment, read []*apigateway
 		if r.ParentId != nil {
 			r.ParentId = new(ids[r.GetParentId()])
 		}
-		// When API Gateway overwrites an existing resource, it gives the resource's methods a new cache
-		// namespace.
+		// An integration's cache namespace defaults to its resource's ID. Like API Gateway, generate a new
+		// namespace if the import overwrites an existing resource.
 		namespace := r.GetId()
 		if old != nil && overwrite {
 			namespace = i.newID()
@@ -388,7 +393,8 @@ func (i *imported) result(failOnWarnings bool) error {
 	return apierr.BadRequest("%s", message)
 }
 
-// answer returns the API with the warnings, which are not stored.
+// answer returns the response to an import: the API together with the import's warnings. The warnings are
+// not stored.
 func (i *imported) answer(a *apigatewayv1.RestApi) *apigatewayv1.RestApi {
 	out := proto.CloneOf(a)
 	out.Warnings = i.definition.Warnings

@@ -33,7 +33,7 @@ func (i *imported) fail(about proto.Message, format string, args ...any) {
 	i.errors = append(i.errors, message)
 }
 
-// reason returns an error's message without its kind.
+// reason returns only the message of an API error, without its error type.
 func reason(err error) string {
 	if e, ok := errors.AsType[*apierr.Error](err); ok {
 		return e.Message
@@ -60,8 +60,9 @@ func FillDefaults(c *statev1.Deployment) {
 	}
 }
 
-// check validates the imported API by the rules of the individual operations that could have built it, and
-// applies the defaults of those operations. It collects all errors instead of stopping at the first.
+// check validates the imported API with the same rules as PutMethod and the other operations that build an
+// API piece by piece. It also applies their defaults. It collects all errors instead of stopping at the
+// first.
 func (i *imported) check(before *apigatewayv1.RestApi) {
 	for _, e := range i.definition.Errors {
 		i.errors = append(i.errors, atPlace(e))
@@ -162,9 +163,9 @@ func (i *imported) checkGatewayResponse(m *apigatewayv1.GatewayResponse) {
 	}
 }
 
-// checkPlaces checks that each imported resource may have its path part under its parent. It gives
-// resourceTree.checkPlace a tree with only the parent and its variable child, such as {id}, to avoid
-// scanning all siblings for each resource.
+// checkPlaces checks that each imported resource's path part is allowed under its parent. The only sibling
+// that can conflict is a variable such as {id}. So resourceTree.checkPlace gets a tree with just the parent
+// and that sibling, which avoids scanning all siblings for each resource.
 func (i *imported) checkPlaces() {
 	parents := make(map[string]*apigatewayv1.Resource)
 	// variables maps the ID of a resource to the path part of its child that is a variable, such as {id}.

@@ -129,7 +129,7 @@ func checkURI(in *apigatewayv1.Integration) error {
 			return apierr.BadRequest("Invalid HTTP endpoint specified for URI")
 		}
 	case integrationAWS, integrationAWSProxy:
-		// arn:aws:apigateway:{region}:{service}:{path|action}/{...}
+		// The URI has the form arn:aws:apigateway:{region}:{service}:{path|action}/{...}.
 		parts := strings.SplitN(in.GetUri(), ":", 6)
 		if len(parts) < 6 || parts[0] != "arn" {
 			return apierr.BadRequest("Invalid ARN specified in the request")
@@ -262,8 +262,8 @@ func patchContentHandling[M proto.Message](member func(M) **string) func(M, *pat
 	}
 }
 
-// patchCacheKeys changes the cache key parameters. Like patchMediaTypes, it takes the affected element from
-// the patch path.
+// patchCacheKeys applies a PATCH operation to an integration's cache key parameters. The parameter's name
+// comes from the patch path.
 func patchCacheKeys(in *apigatewayv1.Integration, p *patch) error {
 	name := p.args[0]
 	keys := slices.DeleteFunc(slices.Clone(in.GetCacheKeyParameters().GetValues()), func(k string) bool { return k == name })

@@ -18,7 +18,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// maxKeyWarnings is the maximum number of warnings in the error of a failed import.
+// maxKeyWarnings is the maximum number of warnings listed in the error of a failed import of API keys.
 const maxKeyWarnings = 10
 
 // rowErrors lists the kinds of errors that affect only one row and not the whole import.
@@ -82,7 +82,7 @@ type keyImport struct {
 	v   *state.View
 	who service.Caller
 	txn *statev1.Txn
-	// touched is the set of usage plans that the Txn already rewrites.
+	// touched is the set of usage plans whose records the import's transaction already rewrites.
 	touched map[string]bool
 	// more is the number of keys that may still be created.
 	more int

@@ -13,14 +13,14 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// Parameter mappings copy parts of one request or response to another.
-// Destinations and sources are dotted expressions.
+// This file validates parameter mappings, which copy a value from one request or response to another. A
+// mapping's source and destination are expressions such as method.request.header.Accept.
 
 // parameterName matches what may follow "header.", "querystring." or "path.".
 var parameterName = pattern.Lazy(`^[a-zA-Z0-9._$:\[\]~!#%^&*+|'@-]+$`)
 
-// cutParameter splits an expression such as method.request.header.Accept after
-// the prefix. locations lists the allowed locations.
+// cutParameter splits an expression such as method.request.header.Accept into the location ("header") and
+// the name ("Accept") that follow prefix. ok is false unless the location is one of locations.
 func cutParameter(expression, prefix string, locations ...string) (location, name string, ok bool) {
 	rest, ok := strings.CutPrefix(expression, prefix)
 	if !ok {
@@ -51,7 +51,8 @@ func isGeneralSource(expression string) bool {
 	return false
 }
 
-// isBody reports whether an expression is a body or a JSON path into one.
+// isBody reports whether a mapping expression refers to the whole body, such as method.request.body, or to
+// a JSON path within that body.
 func isBody(expression, body string) bool {
 	rest, ok := strings.CutPrefix(expression, body)
 	return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
@@ -76,8 +77,8 @@ func checkRequestMapping(m *apigatewayv1.Method, destination, source string) (fa
 	return ""
 }
 
-// checkResponseMapping is checkRequestMapping for an integration response. The
-// method response for the status must declare the destination.
+// checkResponseMapping is like checkRequestMapping, for a parameter mapping of an integration response. The
+// method response with the same status code must declare the destination header.
 func checkResponseMapping(m *apigatewayv1.Method, status, destination, source string) (fault string) {
 	if _, _, ok := cutParameter(destination, "method.response.", "header"); !ok {
 		return "Invalid mapping expression specified: " + destination
@@ -141,8 +142,8 @@ func checkTexts(templates map[string]*awsv1.NullableString, parse func(text stri
 	return apierr.BadRequest("Validation Result: warnings : [], errors : [%s]", strings.Join(faults, ", "))
 }
 
-// storedTemplates returns a template map as it is stored. An empty template
-// reads back as null.
+// storedTemplates returns the stored form of a map of mapping templates. An empty template becomes null,
+// which is how later responses show it.
 func storedTemplates(given *awsv1.NullableStringMap) *awsv1.NullableStringMap {
 	if given == nil {
 		return nil

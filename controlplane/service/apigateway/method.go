@@ -29,8 +29,9 @@ func checkVerb(verb string) error {
 	return nil
 }
 
-// inResource returns a decision function for a request that changes one resource. change receives a copy of
-// the resource and returns the response. An unknown API causes the same error as an unknown resource.
+// inResource returns the body of a write operation on one resource of an API. change receives a copy of the
+// resource to modify, and returns the response. An unknown API causes the same error as an unknown
+// resource.
 func inResource[M proto.Message](apiID, resourceID string, change func(a *restAPI, r *apigatewayv1.Resource) (M, error)) service.Decide[M] {
 	return inside(statev1.Type_TYPE_RESOURCE, apiID, resourceID, errNoResource(), func(
 		a *restAPI, record *statev1.Record,
@@ -44,8 +45,8 @@ func inResource[M proto.Message](apiID, resourceID string, change func(a *restAP
 	})
 }
 
-// inMethod is like inResource, for a request that changes one method of a resource. It returns the error
-// missing if the method does not exist.
+// inMethod is like inResource, for a request that changes one method of a resource. If the method does not
+// exist, it returns the error passed in missing.
 func inMethod[M proto.Message](
 	apiID, resourceID, verb string, missing error, change func(a *restAPI, m *apigatewayv1.Method) (M, error),
 ) service.Decide[M] {

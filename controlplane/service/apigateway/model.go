@@ -78,7 +78,8 @@ func (s *server) DeleteModel(ctx context.Context, req *apigatewayv1.DeleteModelR
 	})
 }
 
-// modelUser returns a method that uses the model, "" if none does.
+// modelUser describes a method that uses the model, as in "method request: /pets/GET". It returns "" if no
+// method uses the model.
 func (a *restAPI) modelUser(model string) string {
 	for method, m := range a.methods() {
 		for _, name := range m.GetRequestModels().GetEntries() {

@@ -50,8 +50,8 @@ func (t *sample) schema(text, from string, depth int) {
 	t.value(v, v, from, depth)
 }
 
-// value writes the template text for the schema v. from is the template expression for the corresponding
-// part of the input.
+// value writes the part of a generated mapping template that corresponds to the JSON schema v. from is the
+// template expression that selects the matching part of the input body.
 func (t *sample) value(root, v *document.Value, from string, depth int) {
 	if depth > maxSampleDepth || t.Len() > maxSample {
 		t.WriteString("null")
@@ -99,7 +99,8 @@ func (t *sample) value(root, v *document.Value, from string, depth int) {
 
 var plainName = pattern.Lazy(`^[a-zA-Z][a-zA-Z0-9_]*$`)
 
-// member returns the template expression that selects the field name of the expression from.
+// member returns the template expression for a field of an object. from is the expression for the object,
+// and name is the field's name.
 func member(from, name string) string {
 	if plainName().MatchString(name) {
 		return from + "." + name

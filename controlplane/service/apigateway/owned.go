@@ -16,8 +16,8 @@ import (
 // API keys, usage plans and VPC links belong to the account rather than to an API. Every write to such an
 // object guards and rewrites the object's own record, so that concurrent writes to it conflict.
 
-// owned returns a service.Finder that looks up one of the caller's records of type t by ID. If there is no
-// such record, the Finder returns the error that unknown creates.
+// owned returns a function that looks up one of the caller's records of type t by ID. If there is no such
+// record, that function calls unknown to create the error.
 func owned(t statev1.Type, unknown func() error) service.Finder {
 	return func(v *state.View, who service.Caller, id string) (*statev1.Record, error) {
 		if r := v.Get(who.Key(t, id)); r != nil {
@@ -73,13 +73,14 @@ func touch(txn *statev1.Txn, r *statev1.Record) {
 	txn.Puts = append(txn.Puts, &statev1.Record{Key: r.Key, Value: r.Value})
 }
 
-// newestFirst orders records by the log entry that created them, the last one first.
+// newestFirst returns a sort key that orders records by creation, newest first. It uses the index of the
+// Raft log entry that created the record.
 func newestFirst(r state.Ref) string {
 	return ordinal(math.MaxUint64-r.CreateIndex, r.Key.ID)
 }
 
-// withTags returns m with an empty tag map if it has no tags, as AWS does in responses about a single
-// object.
+// withTags gives m an empty tag map if it has no tags, and returns m. AWS's responses about a single object
+// always contain the map.
 func withTags[M interface {
 	proto.Message
 	GetTags() *awsv1.StringMap

@@ -18,8 +18,8 @@ const maxPatchOperations = 1000
 // are tried in order.
 type patchTable[M proto.Message] struct {
 	rows []patchRow[M]
-	// refuse returns the error for an operation that no row accepts. ops holds the
-	// operations of the rows whose path matches, and is empty if none does.
+	// refuse returns the error for a PATCH operation that the table does not allow. ops lists the
+	// operations that are allowed on the same path, and is empty if the path is unknown.
 	refuse func(t *patchTable[M], p *patch, ops []string) error
 }
 
@@ -49,8 +49,8 @@ type patch struct {
 	// value is "" if the operation has no value.
 	value string
 	from  string
-	// args are the unescaped elements that the row's wildcards matched; raw are the
-	// same elements as given.
+	// args holds the path elements that matched the wildcards of the patchRow's path, with JSON Pointer
+	// escapes such as ~1 decoded. raw holds the same elements undecoded.
 	args, raw []string
 }
 
@@ -98,8 +98,8 @@ func (t *patchTable[M]) applyOne(m M, p *patch) error {
 	return t.refuse(t, p, allowed)
 }
 
-// matchPath matches a row's path against a request's path and returns the elements that
-// the wildcards matched. A wildcard never matches an empty element.
+// matchPath matches the path of a PATCH operation against the pattern row, such as "/variables/{}". It
+// returns the path elements that the wildcards matched. A wildcard never matches an empty element.
 func matchPath(row, path string) (args []string, ok bool) {
 	literal, _, wild := strings.Cut(row, "{")
 	if !wild || !strings.HasPrefix(path, literal) {
@@ -109,8 +109,8 @@ func matchPath(row, path string) (args []string, ok bool) {
 	for i, w := range want {
 		switch {
 		case w == "{...}":
-			// "{...}" takes n elements, which leaves exactly enough for the part of the row's path that
-			// follows it.
+			// The wildcard "{...}" matches n path elements: all remaining elements, except those that the
+			// rest of the pattern needs.
 			n := len(elements) - i - (len(want) - i - 1)
 			if n < 1 {
 				return nil, false
@@ -155,7 +155,8 @@ func refuseModern[M proto.Message](t *patchTable[M], p *patch, _ []string) error
 	return refuseListed(t, p, func(path string) string { return path })
 }
 
-// refuseListed is like refuseModern, for resources whose paths AWS lists in a different notation.
+// refuseListed returns AWS's error for an unsupported PATCH operation, with the list of valid paths. shown
+// converts each path to the notation that AWS uses for this type of resource.
 func refuseListed[M proto.Message](t *patchTable[M], p *patch, shown func(path string) string) error {
 	if !slices.Contains(opsEdit, p.op) {
 		return apierr.BadRequest("Invalid patch operation specified. Must be 'add'|'remove'|'replace'")
@@ -213,7 +214,8 @@ func errEmptyDescription() error {
 	return apierr.BadRequest("Description cannot be an empty string")
 }
 
-// lacks returns a patch function that rejects a field which AWS supports and Postern does not.
+// lacks returns a patch function that always fails. It is for fields that AWS supports and Postern does
+// not.
 func lacks[M proto.Message](member string) func(M, *patch) error {
 	return func(M, *patch) error { return apierr.Unsupported("Postern does not implement %s", member) }
 }
@@ -256,11 +258,12 @@ type mapEntry[M proto.Message, V any] struct {
 	parse func(string) (V, error)
 	// missing returns the error for an entry that should exist but does not.
 	missing func(*patch) error
-	// upsert lets replace create a missing entry.
+	// If upsert is true, a "replace" operation creates a missing entry instead of failing.
 	upsert bool
 }
 
-// apply is the patch function for a row whose last wildcard matches the entry's key.
+// apply adds, replaces or removes one map entry in m. The entry's key is the path element that matched the
+// last wildcard, as in /variables/{}.
 func (e mapEntry[M, V]) apply(m M, p *patch) error {
 	key := p.args[len(p.args)-1]
 	entries := e.entries(m)
@@ -270,7 +273,7 @@ func (e mapEntry[M, V]) apply(m M, p *patch) error {
 	if p.op == "remove" {
 		delete(entries, key)
 		if len(entries) == 0 {
-			// A map that a PATCH has emptied is omitted from responses.
+			// Set the emptied map to nil, so that responses omit it.
 			entries = nil
 		}
 		e.set(m, entries)
@@ -288,7 +291,8 @@ func (e mapEntry[M, V]) apply(m M, p *patch) error {
 	return nil
 }
 
-// stringEntries returns the mapEntry of a StringMap member.
+// stringEntries describes how PATCH operations change a map of strings. member returns a pointer to the
+// map's field.
 func stringEntries[M proto.Message](member func(M) **awsv1.StringMap) mapEntry[M, string] {
 	return mapEntry[M, string]{
 		entries: func(m M) map[string]string { return (*member(m)).GetEntries() },
@@ -303,7 +307,8 @@ func stringEntries[M proto.Message](member func(M) **awsv1.StringMap) mapEntry[M
 	}
 }
 
-// boolEntries returns the mapEntry of a BoolMap member.
+// boolEntries describes how PATCH operations change a map of booleans. member returns a pointer to the
+// map's field.
 func boolEntries[M proto.Message](member func(M) **awsv1.BoolMap) mapEntry[M, bool] {
 	return mapEntry[M, bool]{
 		entries: func(m M) map[string]bool { return (*member(m)).GetEntries() },
@@ -318,7 +323,7 @@ func boolEntries[M proto.Message](member func(M) **awsv1.BoolMap) mapEntry[M, bo
 	}
 }
 
-// templateEntries returns the mapEntry of a map of templates by content type.
+// templateEntries describes how PATCH operations change a map from content types to mapping templates.
 func templateEntries[M proto.Message](member func(M) **awsv1.NullableStringMap) mapEntry[M, *awsv1.NullableString] {
 	return mapEntry[M, *awsv1.NullableString]{
 		entries: func(m M) map[string]*awsv1.NullableString { return (*member(m)).GetEntries() },

@@ -10,11 +10,11 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// policyChange holds the policy that a stage serves, and the one with which a
-// deployment replaces it.
+// policyChange holds a stage's current resource policy (live), and the policy that a new deployment gives
+// it (next).
 type policyChange struct {
 	api, stage string
-	// under is the ARN prefix of the stage's resources.
+	// under is the prefix that the ARNs of all the stage's methods share.
 	under      string
 	live, next string
 }

@@ -46,7 +46,7 @@ func (a *restAPI) tree() *resourceTree {
 	return t
 }
 
-// own returns a resource that may be modified, or nil if there is none with that id.
+// own returns a modifiable copy of the resource with the given ID, or nil if there is no such resource.
 func (t *resourceTree) own(id string) *apigatewayv1.Resource {
 	r := t.byID[id]
 	if r == nil || t.changed[id] {
@@ -67,7 +67,7 @@ func (t *resourceTree) children(id string) []*apigatewayv1.Resource {
 	return out
 }
 
-// below reports whether a resource is top or one of its descendants.
+// below reports whether the resource id is the resource top or a descendant of top.
 func (t *resourceTree) below(id, top string) bool {
 	for range len(t.byID) + 1 {
 		if id == top {
@@ -79,7 +79,7 @@ func (t *resourceTree) below(id, top string) bool {
 		}
 		id = r.GetParentId()
 	}
-	// The parents form a cycle, so make the caller reject the change.
+	// The chain of parents contains a cycle. Return true, which makes the caller reject the change.
 	return true
 }
 

@@ -86,7 +86,8 @@ func (s *server) CreateRestApi(ctx context.Context, req *apigatewayv1.CreateRest
 	})
 }
 
-// rename adds the DNS changes that a write to an API causes to txn.
+// rename adds to txn the change of DNS names, if any, that results from changing the API from before to
+// after.
 func (s *server) rename(txn *statev1.Txn, v *state.View, before, after *apigatewayv1.RestApi, key state.Key) {
 	dnschange.TouchEndpoints(txn, v, before, after, key.Region)
 	if change := s.changes.OfAPI(v, before, after, key); change != nil {
@@ -239,9 +240,9 @@ func endpointExists(v *state.View, region, id string) bool {
 	return dnschange.ServesAPIs(v.Find(statev1.Type_TYPE_VPC_ENDPOINT, region, id).GetVpcEndpoint())
 }
 
-// setPolicy validates a policy document and stores its normal form in a. An
-// empty text clears the policy. It returns the parsed document, or nil if the
-// text is empty. now is the DNS clock's time.
+// setPolicy validates a resource policy and stores its normalized form in the API a. It returns the parsed
+// document. An empty text clears the policy and returns nil. now is the current time on the simulated DNS
+// clock.
 func setPolicy(v *state.View, now time.Time, a *apigatewayv1.RestApi, text string, who service.Caller) (*policy.Document, error) {
 	if text == "" {
 		a.Policy = nil

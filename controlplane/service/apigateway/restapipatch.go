@@ -19,7 +19,7 @@ import (
 // restAPIPatch is one PATCH request for an API.
 type restAPIPatch struct {
 	view *state.View
-	// now is the current time on the DNS clock.
+	// now is the current time on the simulated clock that times DNS and IAM propagation.
 	now time.Time
 	who service.Caller
 	// doc is the policy that the request sets, or nil.
@@ -77,8 +77,8 @@ func (c *restAPIPatch) patchPolicy(a *apigatewayv1.RestApi, p *patch) error {
 	return err
 }
 
-// warnings returns warnings about a policy that the request sets, or whose
-// meaning changes because the request makes the API private or public.
+// warnings returns warnings about the API's resource policy. It checks the policy if the request sets it,
+// or if the request switches the API between private and public, which changes the policy's meaning.
 func (c *restAPIPatch) warnings(before, after *apigatewayv1.RestApi) []string {
 	doc := c.doc
 	if doc == nil && after.Policy != nil && isPrivate(before) != isPrivate(after) {

@@ -37,7 +37,8 @@ var stages = collection[*apigatewayv1.Stage]{
 
 func errNoStage() error { return apierr.NotFound("Invalid stage identifier specified") }
 
-// inStage returns a decision function that looks up the request's stage first.
+// inStage returns the body of a write operation on a stage. The returned function looks up the stage in the
+// request before it runs the operation.
 func inStage[A proto.Message](req interface {
 	GetRestApiId() string
 	GetStageName() string
@@ -295,8 +296,8 @@ func checkLogging(a *restAPI, before, after *apigatewayv1.Stage) error {
 	return nil
 }
 
-// logsOf returns the logs that a stage writes to CloudWatch: "access", and the methods
-// with execution logs.
+// logsOf lists the logs that a stage writes to CloudWatch. The list contains "access" if access logs are
+// on, and the key of each method that has execution logs on.
 func logsOf(s *apigatewayv1.Stage) []string {
 	var out []string
 	// Access logs that go to Firehose do not need the account's CloudWatch role, so they do not count.

@@ -16,8 +16,8 @@ import (
 
 type stageTable = patchTable[*apigatewayv1.Stage]
 
-// allMethods is the key of the settings that apply to all methods. New settings for a single method start
-// as a copy of them.
+// allMethods is the key of a stage's default method settings, which apply to all methods. New settings for
+// a single method start as a copy of these defaults.
 const allMethods = "*/*"
 
 // stagePatch returns the table of PATCH operations that a stage supports.
@@ -97,7 +97,7 @@ func stagePatch(deploymentExists func(id string) bool) *stageTable {
 			return setting.apply(settingsOf(s, p.raw), p)
 		}})
 	}
-	// This row must be last, since it matches almost any path.
+	// Patch paths are tried in order, and this pattern matches almost any path, so it must come last.
 	rows = append(rows, patchRow[stage]{"/{...}/{}", opsRemove, func(s stage, p *patch) error {
 		key := strings.Join(p.raw, "/")
 		if s.GetMethodSettings().GetEntries()[key] == nil {
@@ -109,7 +109,7 @@ func stagePatch(deploymentExists func(id string) bool) *stageTable {
 	return &stageTable{rows: rows, refuse: refuseStage}
 }
 
-// refuseStage returns errors in AWS's wording for stages.
+// refuseStage returns the error for an unsupported PATCH operation on a stage, in AWS's wording.
 func refuseStage(_ *stageTable, p *patch, ops []string) error {
 	known := slices.ContainsFunc(ops, func(op string) bool { return op != "remove" })
 	switch {
@@ -125,7 +125,7 @@ func refuseStage(_ *stageTable, p *patch, ops []string) error {
 	return apierr.BadRequest("Invalid method setting path: %s. Must be one of: %s", p.path, stagePaths)
 }
 
-// nothingToRemove is the error for removing anything that does not exist.
+// nothingToRemove returns the error for a PATCH "remove" operation whose target does not exist.
 func nothingToRemove(p *patch) error {
 	return apierr.BadRequest("Cannot remove method setting %s because there is no method setting for this method ",
 		strings.TrimPrefix(p.path, "/"))
@@ -241,9 +241,9 @@ func settingOneOf(member func(*apigatewayv1.MethodSetting) **string, valid ...st
 	}
 }
 
-// settingsOf returns a method's settings for modification. They are keyed by the path as the request gave
-// it. New settings start as a copy of the settings for all methods, and do not follow later changes to
-// those defaults.
+// settingsOf returns a stage's settings for one method, for the caller to modify. The settings are keyed by
+// the method's path exactly as the request spelled it. New settings start as a copy of the stage's defaults
+// ("*/*"), and do not follow later changes to those defaults.
 func settingsOf(s *apigatewayv1.Stage, raw []string) *apigatewayv1.MethodSetting {
 	key := strings.Join(raw, "/")
 	if s.MethodSettings == nil {

@@ -25,8 +25,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// TestInvokeMethod invokes the current method, deployed or not, without
-// authorization or resource policy.
+// TestInvokeMethod invokes a method as it is currently configured, whether or not it is deployed. It skips
+// the method's authorization and the API's resource policy.
 func (s *server) TestInvokeMethod(
 	ctx context.Context, req *apigatewayv1.TestInvokeMethodRequest,
 ) (*apigatewayv1.TestInvokeMethodResponse, error) {
@@ -74,7 +74,7 @@ func (s *server) TestInvokeMethod(
 // testStage is the stage name that test invocations use, for example in method ARNs.
 const testStage = "test-invoke-stage"
 
-// invocationRequest is what requests for test invocations have in common.
+// invocationRequest holds the parameters that TestInvokeMethod and TestInvokeAuthorizer share.
 type invocationRequest interface {
 	GetPathWithQueryString() string
 	GetBody() string
@@ -147,8 +147,8 @@ func (t *testInvocation) invocation(method string) service.TestInvocation {
 	}
 }
 
-// run executes the test call and logs it. configured is the HTTP method under which the API defines the
-// method, which may be ANY.
+// run executes the test call and logs it. configured is the HTTP method as the API defines it. It may be
+// ANY, and so differ from the test request's method.
 func (t *testInvocation) run(ctx context.Context, configured string) *apigatewayv1.TestInvokeMethodResponse {
 	query, _ := url.ParseQuery(t.input.RawQuery)
 	t.logf("Starting execution for request: %s", t.id)
@@ -188,8 +188,8 @@ func (t *testInvocation) answer(ctx context.Context, invocation service.TestInvo
 	return t.cfg.TestInvoker.Method(ctx, invocation, t.integration)
 }
 
-// access returns the checker that decides whether the policies of functions in other accounts allow this
-// invocation.
+// access returns the permission checker for Lambda functions in other accounts. It decides whether such a
+// function's policy allows this test invocation.
 func (t *testInvocation) access() *functionaccess.Stage {
 	return &functionaccess.Stage{View: t.api.view, Account: t.api.who.Account, Region: t.api.who.Region, Variables: t.variables}
 }
@@ -328,8 +328,8 @@ func joined(headers map[string][]string) map[string]string {
 // valid replaces invalid UTF-8, which a backend may send but a response must not contain.
 func valid(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }
 
-// pathParameters returns the values of a resource path's variables in a request path;
-// none if the paths do not match.
+// pathParameters matches a request path such as /pets/1 against a resource path such as /pets/{id}, and
+// returns the values of the variables. It returns no values if the paths do not match.
 func pathParameters(template, path string) *route.Params {
 	params := &route.Params{}
 	router, err := route.NewRouter([]route.Route[bool]{{Path: template, Method: "ANY"}})

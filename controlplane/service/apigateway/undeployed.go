@@ -9,8 +9,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Undeployed lists the changes to an API that a stage does not serve yet, in the words of
-// `postern api diff`. It leaves out the resource policy. It does not authorize the caller.
+// Undeployed lists the changes to an API that have not been deployed to a stage yet, formatted as `postern
+// api diff` prints them. It ignores the resource policy, and does not check the caller's permissions.
 func Undeployed(v *state.View, who service.Caller, apiID, stageName string) ([]string, error) {
 	a, err := findAPI(v, who, apiID, nil)
 	if err != nil {
@@ -23,8 +23,8 @@ func Undeployed(v *state.View, who service.Caller, apiID, stageName string) ([]s
 	served := withNamesForIDs(a.child(statev1.Type_TYPE_DEPLOYMENT, stage.GetDeploymentId()).GetDeployment())
 	saved := withNamesForIDs(a.content())
 	if old := served.GetRestApi(); old != nil {
-		// Changes to these fields take effect without a deployment, and the policy is not compared here.
-		// Copy the served values, so that they are not reported as differences.
+		// Copy these fields from the deployed version, so that they are not reported as differences. They
+		// take effect without a deployment, except for the policy, which this function ignores.
 		saved.RestApi.Name = old.Name
 		saved.RestApi.Description = old.Description
 		saved.RestApi.Version = old.Version

@@ -59,7 +59,7 @@ func (s *server) GetUsage(ctx context.Context, req *apigatewayv1.GetUsageRequest
 	return out, nil
 }
 
-// usageRange parses the days of a request.
+// usageRange parses the start and end dates of a usage request into day numbers.
 func usageRange(start, end string) (first, last int32, err error) {
 	from, err := time.Parse(time.DateOnly, start)
 	if err != nil {
@@ -123,8 +123,8 @@ func (s *server) UpdateUsage(ctx context.Context, req *apigatewayv1.UpdateUsageR
 	})
 }
 
-// usagePatch is the patch table of UpdateUsage. It changes the remaining quota, which is the only element
-// of Counts.
+// usagePatch lists the PATCH operations that UpdateUsage supports. They change an API key's remaining
+// quota, which is passed as the only element of Counts.
 var usagePatch = modernTable([]patchRow[*apigatewayv1.DailyUsage]{
 	{"/remaining", opsReplace, func(u *apigatewayv1.DailyUsage, p *patch) error {
 		// Limit the value to 54 bits, so that sums cannot overflow.

@@ -62,7 +62,7 @@ func (s *server) CreateUsagePlan(ctx context.Context, req *apigatewayv1.CreateUs
 	})
 }
 
-// filledThrottle returns a copy in which a missing limit is 0, as on AWS.
+// filledThrottle returns a copy of the throttle settings in which a missing limit is set to 0, as on AWS.
 func filledThrottle(t *apigatewayv1.ThrottleSettings) *apigatewayv1.ThrottleSettings {
 	if t == nil {
 		return nil
@@ -182,9 +182,9 @@ func errQuotaLimit() error {
 	return apierr.BadRequest("Usage Plan quota limit must be a non-negative numeric")
 }
 
-// openStages validates the stages that a change adds to a usage plan. The stages must exist, and none of
-// the plan's keys may already have access to them through another plan. It adds guards to txn that keep
-// both conditions true until the commit.
+// openStages validates the stages that a change adds to a usage plan. Each stage must exist. No API key of
+// the plan may already have access to the stage through another plan. openStages adds guards to txn, so
+// that the commit fails if either condition stops being true.
 func openStages(v *state.View, who service.Caller, txn *statev1.Txn, before, after *apigatewayv1.UsagePlan) error {
 	had := stageSet(before)
 	added := slices.DeleteFunc(slices.Clone(after.GetApiStages()), func(m *apigatewayv1.ApiStage) bool { return had[stageOf(m)] })

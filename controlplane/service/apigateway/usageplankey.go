@@ -50,7 +50,8 @@ func (s *server) CreateUsagePlanKey(ctx context.Context, req *apigatewayv1.Creat
 		if r == nil {
 			return nil, errNoAPIKey()
 		}
-		// The response that is stored for retries omits the value, so read it from the key's record.
+		// If the client retried the request, the response comes from storage and lacks the API key's value.
+		// So always read the value from the key's record.
 		value, err := s.openAPIKey(r)
 		if err != nil {
 			return nil, err

@@ -12,8 +12,8 @@ import (
 
 type plan = *apigatewayv1.UsagePlan
 
-// planPaths rewrites the patch paths below to the notation of AWS's error message, including AWS's
-// misspelling.
+// planPaths converts the patch paths of a usage plan to the notation in AWS's error message. "apidId" is
+// AWS's own misspelling.
 var planPaths = strings.NewReplacer("/apiStages/{}", "/apiStages/<apidId:stageName>", "{...}/{}", "<resourcePath>/<httpMethod>")
 
 // usagePlanPatch is the table of PATCH operations that a usage plan supports. Its rows are in the order in
@@ -104,7 +104,8 @@ func setBurst(t *apigatewayv1.ThrottleSettings, value string) error {
 	return nil
 }
 
-// patchStages adds or removes the stage "API id:stage name".
+// patchStages adds a stage to a usage plan or removes it. The operation names the stage as "API id:stage
+// name".
 func patchStages(m plan, p *patch) error {
 	apiID, name, ok := strings.Cut(p.value, ":")
 	if !ok {

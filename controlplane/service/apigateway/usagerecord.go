@@ -21,9 +21,9 @@ const maxCalls = 1 << 40
 // with reports from other nodes.
 const recordAttempts = 8
 
-// RecordUsage adds the calls that edges have counted to the usage of API keys. It stores the identity of
-// each report together with the counts, and so ignores a repeated report. Only the leader calls it. It
-// writes no audit events, because it does not handle an API request.
+// RecordUsage adds the call counts that edges have reported to the usage of API keys. It stores each
+// report's identity together with the counts, so that it can ignore a repeated report. Only the leader
+// calls it. It is background work rather than an API request, so it writes no audit events.
 func RecordUsage(ctx context.Context, cfg service.Config, reports []*clusterv1.EdgeUsage) error {
 	cfg = cfg.WithDefaults()
 	for range recordAttempts {
@@ -91,7 +91,7 @@ func usageTxn(v *state.View, reports []*clusterv1.EdgeUsage, today int32) *state
 	return txn
 }
 
-// clearedAtOnce is how many records one write of ClearUsage changes.
+// clearedAtOnce is the maximum number of records that ClearUsage changes in one transaction.
 const clearedAtOnce = 500
 
 // ClearUsage deletes usage that is older than the retention period, and the records about edges that no

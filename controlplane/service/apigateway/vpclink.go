@@ -126,7 +126,7 @@ func (s *server) DeleteVpcLink(ctx context.Context, req *apigatewayv1.DeleteVpcL
 // maxLinkUsers is the maximum number of methods listed in the error for deleting a link that is in use.
 const maxLinkUsers = 20
 
-// usersOfLink returns the methods that stages serve through a link.
+// usersOfLink returns the deployed methods whose integrations use the VPC link with the given ID.
 func usersOfLink(v *state.View, who service.Caller, id string) (users []string) {
 	for r := range v.List(statev1.Type_TYPE_STAGE, who.Account, who.Region, "") {
 		apiID, name, _ := strings.Cut(r.GetKey().GetId(), "/")

@@ -61,12 +61,12 @@ func (l *Ledger) OfEndpoint(v *state.View, before, after *statev1.VpcEndpoint, e
 	return l.ofNames(v, key, had, has)
 }
 
-// TouchEndpoints makes a Txn that newly associates an API with VPC endpoints conflict with all other writes
-// to those endpoints: it guards their records and puts them again. Otherwise an endpoint could lose an
-// interface, or be deleted, before the commit, and the API's DNS name for that endpoint would get outdated
-// addresses.
+// TouchEndpoints prepares a Txn that newly associates an API with VPC endpoints. It guards and rewrites the
+// endpoints' records, so that the Txn conflicts with any other write to them. Otherwise an endpoint could
+// lose an interface or be deleted before the commit, and the API's DNS name would get outdated addresses.
 //
-// The guards go first in txn. Writes queue on their first guard, so writers of one endpoint take turns.
+// The guards go first in txn. Writes with the same first guard are queued, so writers of one endpoint take
+// turns.
 func TouchEndpoints(txn *statev1.Txn, v *state.View, before, after *apigatewayv1.RestApi, region string) {
 	known := before.GetEndpointConfiguration().GetVpcEndpointIds()
 	added := slices.DeleteFunc(slices.Clone(after.GetEndpointConfiguration().GetVpcEndpointIds()), func(id string) bool {
@@ -89,9 +89,9 @@ func TouchEndpoints(txn *statev1.Txn, v *state.View, before, after *apigatewayv1
 	txn.Guards = append(guards, txn.Guards...)
 }
 
-// maxAttempts is the maximum number of delivery attempts stored in a DNS change's record, which limits the
-// record's size. The limit does no harm: a change is practically never lost that often, and attempts made
-// while the DNS clock is frozen have no effect anyway.
+// maxAttempts limits the delivery attempts that are stored in a DNS change's record, to bound the record's
+// size. The limit is harmless, because a change is practically never lost that often. Attempts can also
+// pile up while the simulated DNS clock is frozen, but those have no effect anyway.
 const maxAttempts = 64
 
 // Retry resubmits an API's DNS changes after a new deployment, and returns the updated records. It adds a
@@ -118,8 +118,8 @@ func (l *Ledger) Retry(v *state.View, key state.Key) []*statev1.Record {
 // subject identifies the API or VPC endpoint whose names a DNS change affects.
 type subject struct{ region, id string }
 
-// subjectsOf returns the resources that a DNS change concerns: the API or VPC endpoint that caused it, and
-// each API whose endpoint-specific name (see aliasName) it changes.
+// subjectsOf returns the resources that a DNS change concerns. These are the API or VPC endpoint that
+// caused the change, and each API whose per-endpoint DNS name (see aliasName) is affected.
 func subjectsOf(c *statev1.DnsChange) []subject {
 	all := []subject{{c.GetRegion(), c.GetSubject()}}
 	for _, r := range c.GetRecords() {
@@ -130,9 +130,9 @@ func subjectsOf(c *statev1.DnsChange) []subject {
 	return all
 }
 
-// ofNames returns the record of the change from one set of names to the other,
-// or nil if they are equal. Unchanged names are not part of the change, so a
-// write that removes and recreates a name causes none.
+// ofNames returns the record of the DNS change that turns the names in before into the names in after, or
+// nil if they are equal. Only differences count, so a write that removes a name and recreates it unchanged
+// causes no DNS change.
 func (l *Ledger) ofNames(v *state.View, key state.Key, before, after nameSet) *statev1.Record {
 	ttl := positiveTTL(v)
 	all := maps.Clone(before)
@@ -176,7 +176,8 @@ func (l *Ledger) OfRecords(v *state.View, records []*statev1.RecordChange) *stat
 	return c
 }
 
-// positiveTTL returns the TTL of Postern's own names in seconds.
+// positiveTTL returns the TTL, in seconds, of the DNS records that Postern creates for APIs and VPC
+// endpoints.
 func positiveTTL(v *state.View) uint32 {
 	settings := v.Settings()
 	p, err := propagation.Resolve(settings.GetDnsProfile(), settings.GetCustomDnsProfile())
@@ -199,7 +200,7 @@ func Record(change *statev1.DnsChange) *statev1.Record {
 	return state.NewRecord(id, change)
 }
 
-// Faults returns all recorded faults, including past ones.
+// Faults returns all injected DNS faults that are stored in v, including faults that have ended.
 func Faults(v *state.View) []*statev1.DnsFault {
 	var faults []*statev1.DnsFault
 	for r := range v.All(statev1.Type_TYPE_DNS_FAULT) {
@@ -208,7 +209,8 @@ func Faults(v *state.View) []*statev1.DnsFault {
 	return faults
 }
 
-// Now returns the time of the DNS clock, which also drives endpoint states.
+// Now returns the current time on the simulated clock that times DNS propagation. The state transitions of
+// VPC endpoints use the same clock.
 func Now(cfg service.Config, v *state.View) time.Time {
 	return propagation.ClockOf(v.Settings().GetDnsClock()).Now(cfg.Now())
 }

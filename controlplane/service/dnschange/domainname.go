@@ -14,8 +14,9 @@ const (
 	DistributionZone   = "Z2FDTNDATAQYW2"
 )
 
-// OfDomain returns the records for the DNS changes to a custom domain name's target names, which are its
-// regional name and its distribution's name. before is nil for a create, and after is nil for a delete.
+// OfDomain returns the DNS change records for a write to a custom domain name. They cover the host names
+// that API Gateway generates for it: the regional name and the CloudFront distribution's name. before is
+// nil for a create, and after is nil for a delete.
 func (l *Ledger) OfDomain(v *state.View, before, after *apigatewayv1.DomainName, key state.Key) []*statev1.Record {
 	var out []*statev1.Record
 	if c := l.ofNames(v, key, regionalNames(before), regionalNames(after)); c != nil {
@@ -42,8 +43,9 @@ func regionalNames(d *apigatewayv1.DomainName) nameSet {
 	return names
 }
 
-// distribution returns the change that creates or removes the name of a distribution. Each such name is a
-// public zone of its own, so that the rest of the domain still resolves through its real name servers.
+// distribution returns the DNS change that creates or removes the host name of a CloudFront distribution.
+// Each such name is a public zone of its own, so that the rest of cloudfront.net still resolves through its
+// real name servers.
 func (l *Ledger) distribution(v *state.View, key state.Key, name string, exists bool) *statev1.Record {
 	apex, ttl := name+".", positiveTTL(v)
 	soa := &statev1.RRset{Ttl: ttl, Values: []string{rdata.NameServer(0) + " " + rdata.Hostmaster + " 1 7200 900 1209600 60"}}

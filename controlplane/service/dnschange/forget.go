@@ -25,8 +25,9 @@ const (
 	// before it treats a DNS change as no longer needed, so that servers with slow clocks are done with it
 	// too.
 	skew = 10 * time.Second
-	// orphanRetry is the interval, on the DNS clock, between automatic retries of a DNS change that was
-	// lost on its way to the name servers and that no new deployment can resubmit (see orphans).
+	// orphanRetry is the interval between automatic retries of a DNS change that was lost on its way to the
+	// name servers. It applies only to changes that a new deployment cannot resubmit (see orphans), and is
+	// measured on the simulated DNS clock.
 	orphanRetry = time.Hour
 	// maxForgotten and maxForgottenBytes limit the number and the size of the DNS changes that one write of
 	// Forget deletes or marks as no longer used.
@@ -34,8 +35,9 @@ const (
 	maxForgottenBytes = 512 << 10
 )
 
-// Forget marks the changes that no name server will use again as spent, and deletes spent changes that are
-// too old or too many. It returns the number of changes that it marked or deleted.
+// Forget garbage-collects DNS changes. It marks a change as spent once no name server will use it again,
+// and deletes spent changes that are too old or too many. It returns the number of changes that it marked
+// or deleted.
 //
 // Only the leader calls it, as a background task. Its writes affect no DNS answer, so they have no audit
 // events.
@@ -104,8 +106,8 @@ type forgotten struct {
 	delete bool
 }
 
-// forgettable returns the DNS changes that no name server will use again (see propagation.Spent) and that
-// Forget must now mark as spent or delete, oldest first.
+// forgettable returns the DNS changes that Forget must now garbage-collect, oldest first. No name server
+// will use these changes again (see propagation.Spent). Each is to be either marked as such or deleted.
 func forgettable(v *state.View, now time.Time) []forgotten {
 	var live []propagation.Committed
 	var spent []*statev1.Record
@@ -118,7 +120,8 @@ func forgettable(v *state.View, now time.Time) []forgotten {
 			records[c.GetId()] = r
 		}
 	}
-	// certain is the DNS time that even a machine with a slow clock has reached.
+	// certain is a time on the simulated DNS clock that every machine has reached, even if its own clock is
+	// behind by skew.
 	certain := propagation.ClockOf(v.Settings().GetDnsClock()).Now(now.Add(-skew))
 	for _, c := range propagation.Spent(live, certain) {
 		spent = append(spent, records[c.Change.GetId()])
@@ -136,7 +139,8 @@ func forgettable(v *state.View, now time.Time) []forgotten {
 	return plan
 }
 
-// fitting returns how many changes, at least one, fit into one write.
+// fitting returns how many DNS changes from the start of plan fit into one transaction. The result is at
+// least 1.
 func fitting(plan []forgotten) int {
 	size := 0
 	for i, f := range plan {
@@ -150,8 +154,8 @@ func fitting(plan []forgotten) int {
 	return len(plan)
 }
 
-// forgetting returns the Txn that deletes the given DNS changes or marks them as spent. The Txn fails if
-// one of the changes or the DNS history record was written in the meantime.
+// forgetting returns the Txn that deletes the given DNS changes or marks them as no longer used (spent).
+// The Txn fails if one of the changes or the DnsHistory record was written in the meantime.
 func forgetting(v *state.View, part []forgotten) *statev1.Txn {
 	txn := &statev1.Txn{}
 	serials := uint64(0)

@@ -25,16 +25,16 @@ type Ledger struct {
 	// tidyAt is the number of entries in pending above which tidy removes the changes that have finished
 	// propagating.
 	tidyAt int
-	// of indexes the pending changes by the APIs whose names they affect.
+	// of maps each API to the still propagating DNS changes that affect its names.
 	of map[subject]map[string]*statev1.DnsChange
 }
 
 // NewLedger returns a Ledger. The defaults of cfg must be filled in.
 func NewLedger(cfg service.Config) *Ledger { return &Ledger{cfg: cfg} }
 
-// commitTime returns the timestamp for a new DNS change, in Unix nanoseconds. That is the DNS clock's
-// current time, but never earlier than the timestamp of any change in v, which a node with a faster clock
-// may have written.
+// commitTime returns the timestamp for a new DNS change, in Unix nanoseconds. It is normally the current
+// time on the simulated DNS clock. It is never earlier than any change in v, even if a node with a faster
+// clock wrote that change.
 func (l *Ledger) commitTime(v *state.View, wall time.Time) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -63,9 +63,9 @@ func (l *Ledger) underway(v *state.View, api state.Key, now time.Time) (ids []st
 	return ids
 }
 
-// tidy removes fully propagated (settled) changes from the cache. They stay settled, because the DNS clock
-// only moves forward. tidy runs again when the cache has doubled in size, so its amortized cost is O(1) per
-// change.
+// tidy removes the DNS changes that have finished propagating from the cache. They cannot become pending
+// again, because the DNS clock only moves forward. tidy next runs when the cache has doubled in size, so
+// its amortized cost is O(1) per change.
 func (l *Ledger) tidy(now time.Time) {
 	for id, c := range l.pending {
 		if propagation.AllSettled(c, now) {

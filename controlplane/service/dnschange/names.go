@@ -11,7 +11,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// publicEdgeAddress is the address of the edges' public listener when all run on one host.
+// publicEdgeAddress is the IP address at which edges serve public APIs when the whole cluster runs on one
+// host.
 const publicEdgeAddress = "127.0.0.1"
 
 const idAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
@@ -29,7 +30,7 @@ type ZonalAddress struct {
 	Zone, Address string
 }
 
-// nameSet maps a name to its addresses. A name without addresses is not in it.
+// nameSet maps DNS names to their IP addresses. Names without addresses are left out.
 type nameSet map[string][]string
 
 func (s nameSet) add(name string, exists bool, enis []ZonalAddress) {
@@ -42,8 +43,8 @@ func (s nameSet) add(name string, exists bool, enis []ZonalAddress) {
 	slices.Sort(s[name])
 }
 
-// apiNames returns the public names of an API: its default host unless it is
-// private, and an alias for each associated endpoint that exists.
+// apiNames returns the public DNS names of an API. A public API has its default host name. An API also has
+// one name for each existing VPC endpoint that it is associated with.
 func apiNames(v *state.View, api *apigatewayv1.RestApi, region string) nameSet {
 	names := nameSet{}
 	if api == nil {
@@ -139,8 +140,8 @@ func PrivateZone(v *state.View, account, name, vpc string) string {
 	return ""
 }
 
-// EndpointZone returns the hosted zone id of a region's endpoint names: AWS's
-// id where it is known, else one of the same form.
+// EndpointZone returns the ID of the hosted zone that contains a region's VPC endpoint names. It returns
+// AWS's real ID if that is known, and otherwise a made-up ID in the same format.
 func EndpointZone(region string) string {
 	switch region {
 	case "us-east-1":
@@ -153,8 +154,8 @@ func EndpointZone(region string) string {
 	return "Z" + strings.ToUpper(strings.TrimPrefix(service.DerivedID("zone", region), "zone-")[:13])
 }
 
-// APIZone returns the hosted zone id of a region's API names: AWS's id where it
-// is known, else one of the same form.
+// APIZone returns the ID of the hosted zone that contains a region's API host names. It returns AWS's real
+// ID if that is known, and otherwise a made-up ID in the same format.
 func APIZone(region string) string {
 	switch region {
 	case "us-east-1":

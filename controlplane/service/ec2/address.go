@@ -131,7 +131,8 @@ func unmap(a *ec2v1.Address) {
 	a.PrivateIpAddress = nil
 }
 
-// notYours returns the error for an attempt to change a resource that another resource manages.
+// notYours returns the error for an attempt to change a resource directly although another resource manages
+// it.
 func notYours() error {
 	return apierr.New(apierr.KindAccessDenied, "AuthFailure", "You do not have permission to access the specified resource.")
 }

@@ -11,8 +11,8 @@ import (
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
-// zone is an availability zone, with its name in the account and its id, which
-// is the same in all accounts.
+// zone is an availability zone. Its name, such as us-east-1a, is specific to the account. Its id, such as
+// use1-az6, is the same in all accounts.
 type zone struct{ name, id string }
 
 // zoneNumbers holds the numbers in the IDs of zones a, b and c, for regions where AWS was observed not to
@@ -169,8 +169,8 @@ var regionFilters = members[*ec2v1.Region](
 	"region-name", "endpoint=region_endpoint", "opt-in-status",
 )
 
-// DescribeRegions lists the regions in regionNames and the caller's region. Any
-// other name in the form of an AWS region works too, but is not listed.
+// DescribeRegions lists the regions in regionNames and the caller's region. Postern also accepts any other
+// name that looks like an AWS region, but does not list it.
 func (s *server) DescribeRegions(ctx context.Context, req *ec2v1.DescribeRegionsRequest) (*ec2v1.DescribeRegionsResponse, error) {
 	_, c, err := s.read(ctx, req.DryRun)
 	if err != nil {

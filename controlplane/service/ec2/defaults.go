@@ -19,13 +19,13 @@ import (
 
 var defaultNetwork = netip.MustParsePrefix("172.31.0.0/16")
 
-// defaultsMarker is the key of the record that marks that an account's default
-// VPC in a region was created. A deleted default VPC is not created again.
+// defaultsMarker returns the key of a marker record, which says that the account's default VPC in this
+// region has been created. The marker keeps a deleted default VPC from being recreated automatically.
 func defaultsMarker(c service.Caller) state.Key { return c.Key(statev1.Type_TYPE_TOKEN, "default-vpc") }
 
-// ensureDefaults creates the default VPC at an account's first call in a region, and stores a marker record
-// to remember that. Only a reset deletes the marker, so later calls can look for it in this node's own View
-// without contacting the leader.
+// ensureDefaults creates the default VPC on an account's first call in a region, and stores a marker record
+// to remember that. Later calls look for the marker in this node's local state, without contacting the
+// leader. That is safe because only a cluster reset deletes the marker.
 func (s *server) ensureDefaults(ctx context.Context, c service.Caller) error {
 	marker := defaultsMarker(c)
 	if s.cfg.Cluster.StaleView().Get(marker) != nil {

@@ -13,7 +13,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// listing configures the function describe for one kind of resource.
+// listing tells the generic function describe, which implements EC2's Describe actions, how to list and
+// filter one kind of resource.
 type listing[T proto.Message] struct {
 	kind ec2kind.ID
 	// idsParameter is the name of the request parameter that holds the IDs, for use in error messages.
@@ -86,8 +87,8 @@ func describe[T proto.Message](
 	return things, next, nil
 }
 
-// stored returns a function for listing.all that converts each record of type t with show. It includes only
-// records whose ID starts with prefix.
+// stored returns a function for listing.all. That function lists the caller's records of type t whose ID
+// starts with prefix, and converts each to its response form with show.
 func stored[T any](t statev1.Type, prefix string, show func(*statev1.Record) T) func(*server, *state.View, service.Caller) []T {
 	return func(_ *server, v *state.View, c service.Caller) []T {
 		var all []T

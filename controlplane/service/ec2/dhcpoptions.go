@@ -19,7 +19,8 @@ import (
 // tagged.
 
 const (
-	// noDHCPOptions is how a request and a VPC name the region's default set.
+	// noDHCPOptions is the value that stands for the region's default DHCP option set, in requests and in a
+	// VPC's description.
 	noDHCPOptions = "default"
 	amazonDNS     = "AmazonProvidedDNS"
 )
@@ -173,8 +174,9 @@ func (s *server) DescribeDhcpOptions(
 	return &ec2v1.DescribeDhcpOptionsResponse{DhcpOptions: found, NextToken: next}, err
 }
 
-// storedDHCPOptions returns a modifiable copy of an option set's record, and a guard for the record. The
-// default set may not be stored yet.
+// storedDHCPOptions returns a modifiable copy of a DHCP option set's record, and a guard that fails the
+// write if the record changes. It also works for the region's default set, which may have no stored record
+// yet.
 func storedDHCPOptions(v *state.View, c service.Caller, key state.Key) (*statev1.Record, *statev1.Guard) {
 	if r := v.Get(key); r != nil {
 		return proto.CloneOf(r), service.Guard(r)

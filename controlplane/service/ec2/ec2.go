@@ -1,10 +1,9 @@
-// Package ec2 implements the part of Amazon EC2 that private APIs need: VPCs,
-// subnets, security groups, interface endpoints and their network interfaces.
+// Package ec2 implements the part of Amazon EC2 that private APIs need: VPCs, subnets, security groups,
+// interface endpoints and their network interfaces.
 //
-// The VPC's record guards everything inside the VPC: each write guards the
-// record and puts it again. The server is safe for concurrent use. The DNS
-// names of endpoints are written through package dnschange. The edges enforce
-// who may reach an endpoint.
+// Each write inside a VPC requires the VPC's record to be unchanged and rewrites it, so concurrent writes
+// to one VPC conflict. The server is safe for concurrent use. The DNS names of endpoints are written
+// through package dnschange. The edges enforce who may reach an endpoint.
 package ec2
 
 import (
@@ -36,8 +35,9 @@ func New(cfg service.Config) ec2v1.EC2Server {
 	return &server{cfg: cfg, changes: dnschange.NewLedger(cfg)}
 }
 
-// read starts a read-only action. The account's first action in a region
-// creates its default VPC, unless it is a stale read.
+// read returns the state and the caller for a read-only action. It first creates the account's default VPC
+// if this is the account's first action in the region. It skips that for a stale read, which must not
+// write.
 func (s *server) read(ctx context.Context, dryRun *bool) (*state.View, service.Caller, error) {
 	c := service.CallerOf(ctx)
 	if !service.Stale(ctx) {
@@ -112,7 +112,8 @@ type vpcWrite struct {
 	txn *statev1.Txn
 }
 
-// openVPC starts a write in the VPC. The write also removes the VPC's expired endpoints.
+// openVPC starts a transaction that changes resources in the VPC id. The transaction also removes the
+// records of the VPC's endpoints whose deletion has finished.
 func openVPC(cfg service.Config, v *state.View, c service.Caller, id string) (*vpcWrite, error) {
 	r, err := find(v, c, ec2kind.VPC, id)
 	if err != nil {
@@ -130,7 +131,8 @@ func openVPC(cfg service.Config, v *state.View, c service.Caller, id string) (*v
 	return w, nil
 }
 
-// openChild finds a resource that belongs to a VPC and starts a write in that VPC.
+// openChild finds a resource that belongs to a VPC, such as a subnet. It returns a new transaction on that
+// VPC, and the resource's record.
 func openChild(cfg service.Config, v *state.View, c service.Caller, k *ec2kind.Kind, id string) (*vpcWrite, *statev1.Record, error) {
 	r, err := findChild(v, c, k, id)
 	if err != nil {
@@ -153,13 +155,14 @@ func (w *vpcWrite) child(t statev1.Type, id string) state.Key {
 	return w.sibling(t, w.id()+"/"+id)
 }
 
-// put adds a record to the transaction. value must be one of the message types that EC2 stores.
+// put adds a write of value under key to the transaction. value must be one of the message types that EC2
+// stores.
 func (w *vpcWrite) put(key state.Key, value proto.Message) {
 	w.txn.Puts = append(w.txn.Puts, state.NewRecord(key, value))
 }
 
-// open returns a copy of a record that the action may modify. The transaction writes the copy. The record
-// must exist.
+// open returns a modifiable copy of an existing record. The copy is part of the transaction, so changes to
+// it are committed.
 func (w *vpcWrite) open(key state.Key) *statev1.Record {
 	for _, r := range w.txn.Puts {
 		if state.KeyOf(r.GetKey()) == key {
@@ -178,8 +181,8 @@ func (w *vpcWrite) guarded(r *statev1.Record) *statev1.Record {
 	return w.open(state.KeyOf(r.GetKey()))
 }
 
-// drop deletes a record. It also cancels any write of the record in the same Txn, because deletes are
-// applied before writes.
+// drop adds the deletion of a record to the transaction. It also cancels any pending write of that record,
+// which would otherwise recreate it, because deletes are applied before writes.
 func (w *vpcWrite) drop(key *statev1.Key) {
 	w.txn.Deletes = append(w.txn.Deletes, key)
 	w.txn.Puts = slices.DeleteFunc(w.txn.Puts, func(r *statev1.Record) bool { return state.KeyOf(r.GetKey()) == state.KeyOf(key) })

@@ -15,9 +15,9 @@ import (
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
-// filters holds the filters of one Describe action: for each name, a function
-// that returns an item's values. An item matches a filter if any value matches,
-// and a request if all its filters match.
+// filters maps each filter name of a Describe action, such as "vpc-id", to a function that returns an
+// item's values for that filter. An item passes a filter if any of its values matches. It must pass all
+// filters in the request.
 type filters[T proto.Message] map[string]func(T) []string
 
 // These limits apply to a single request.
@@ -67,8 +67,8 @@ func (f filters[T]) compile(given []*ec2v1.Filter) (match func(T) bool, err erro
 	}, nil
 }
 
-// members returns filters that match fields of T. The name "vpc-id" matches the field vpc_id, and
-// "cidr=cidr_block" defines a filter whose name differs from its field's.
+// members returns filters on fields of the message T, one for each name. The name "vpc-id" filters on the
+// field vpc_id. The form "cidr=cidr_block" defines the filter "cidr" on the field cidr_block.
 func members[T proto.Message](names ...string) filters[T] {
 	f := filters[T]{}
 	for _, name := range names {
@@ -144,7 +144,8 @@ func valuesAt(m protoreflect.Message, way []protoreflect.FieldDescriptor) (all [
 	return all
 }
 
-// nothing implements a filter on an attribute that no resource in Postern has.
+// nothing returns no values, so a filter that uses it never matches. It is for attributes that no resource
+// in Postern has.
 func nothing[T any](T) []string { return []string{} }
 
 func tagged(pairs []string, key string) []string {

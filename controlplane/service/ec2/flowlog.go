@@ -18,7 +18,8 @@ import (
 
 const defaultLogFormat = "${version} ${account-id} ${interface-id} ${srcaddr} ${dstaddr} ${srcport} ${dstport} ${protocol} ${packets} ${bytes} ${start} ${end} ${action} ${log-status}"
 
-// logged maps each resourceType that supports flow logs to its kind.
+// logged maps each ResourceType for which a flow log can be created to the description of that kind of
+// resource.
 var logged = map[string]*ec2kind.Kind{
 	"VPC": ec2kind.VPC, "Subnet": ec2kind.Subnet, "NetworkInterface": ec2kind.NetworkInterface,
 }

@@ -17,14 +17,15 @@ import (
 // that record exists. The claim is needed because VPCs of different accounts share no other record on which
 // concurrent writes could conflict.
 
-// loopbackClaim returns the key of the record that reserves the range 127.octet.0.0/16 for one VPC.
+// loopbackClaim returns the key of the record that reserves the loopback range 127.octet.0.0/16 for one
+// VPC.
 func loopbackClaim(octet uint32) state.Key {
 	return state.Key{Type: statev1.Type_TYPE_TOKEN, ID: "loopback/" + strconv.FormatUint(uint64(octet), 10)}
 }
 
 // claimLoopback chooses x for a new VPC's loopback range 127.x.0.0/16, and adds a record that reserves x to
-// txn. A VPC in 10.x gets the same x if that is free, to keep addresses recognizable. Other VPCs get the
-// highest free value. 0 is reserved for the host and 255 for the on-premises network.
+// txn. A VPC in 10.x.0.0 gets the same x if it is free, to keep addresses recognizable. Other VPCs get the
+// highest free x. The values 0 and 255 are reserved for the host and the on-premises network.
 func claimLoopback(v *state.View, txn *statev1.Txn, cidr netip.Prefix) (uint32, error) {
 	if v.Settings().GetAddresses() != "loopback" {
 		return 0, nil
@@ -49,9 +50,9 @@ func claimLoopback(v *state.View, txn *statev1.Txn, cidr netip.Prefix) (uint32, 
 	return octet, nil
 }
 
-// bound returns an error if the addresses of a subnet cannot be bound on this host. The mapping to
-// 127.x.0.0/16 keeps only the last 16 bits of an address, so only addresses in the VPC's first CIDR block
-// are sure to be distinct.
+// bound returns an error if a subnet's addresses cannot be mapped to loopback addresses on this host. The
+// mapping to 127.x.0.0/16 keeps only the last 16 bits of an address. Addresses outside the VPC's first CIDR
+// block could therefore collide.
 func (w *vpcWrite) bound(subnet *ec2v1.Subnet) error {
 	first, err := netip.ParsePrefix(w.vpc.GetVpc().GetCidrBlock())
 	cidr, wrong := netip.ParsePrefix(subnet.GetCidrBlock())

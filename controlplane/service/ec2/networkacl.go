@@ -41,8 +41,8 @@ func openACL(cfg service.Config, v *state.View, c service.Caller, id string) (*v
 	return w, w.networkACL(id), nil
 }
 
-// networkACL returns a modifiable copy of one of the VPC's ACLs. The copy contains only the explicitly
-// stored associations.
+// networkACL returns a modifiable copy of one of the VPC's network ACLs. The copy lists only the stored
+// subnet associations, and not the implicit associations with the default ACL.
 func (w *vpcWrite) networkACL(id string) *ec2v1.NetworkAcl {
 	key := w.child(statev1.Type_TYPE_NETWORK_ACL, id)
 	put := slices.ContainsFunc(w.txn.Puts, func(r *statev1.Record) bool { return state.KeyOf(r.GetKey()) == key })

@@ -17,7 +17,7 @@ import (
 func sortEntries(acl *ec2v1.NetworkAcl) {
 	order := func(e *ec2v1.NetworkAclEntry) int32 {
 		if e.GetEgress() {
-			// Egress entries sort before all ingress entries.
+			// Make the sort key negative, so that egress entries sort before all ingress entries.
 			return e.GetRuleNumber() - reach.LastEntry - 1
 		}
 		return e.GetRuleNumber()

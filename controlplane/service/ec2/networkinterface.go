@@ -23,8 +23,8 @@ func isClient(eni *ec2v1.NetworkInterface) bool {
 	return slices.ContainsFunc(eni.GetTags(), func(t *ec2v1.Tag) bool { return t.GetKey() == tagClient })
 }
 
-// inVPC reports whether an interface belongs to a VPC. The interfaces of on-premises clients do not, and
-// EC2 does not list them.
+// inVPC reports whether a network interface belongs to a VPC. The interfaces of simulated on-premises
+// clients belong to no VPC, and EC2 does not list them.
 func inVPC(eni *statev1.Record) bool { return strings.HasPrefix(eni.GetKey().GetId(), "vpc-") }
 
 func memberOf(eni *ec2v1.NetworkInterface, group string) bool {
@@ -238,7 +238,7 @@ var interfaceFilters = members[*ec2v1.NetworkInterface](
 	"operator.principal": nothing[*ec2v1.NetworkInterface],
 	"availability-zone-id": func(e *ec2v1.NetworkInterface) []string {
 		name := e.GetAvailabilityZone()
-		// A zone name is the region's name followed by one letter.
+		// Drop the last letter of the zone's name to get its region: us-east-1a is in us-east-1.
 		z, _ := zoneNamed(name[:max(0, len(name)-1)], name)
 		return []string{z.id}
 	},

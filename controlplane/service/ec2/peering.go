@@ -20,7 +20,7 @@ import (
 // acceptWithin is how long a request for a peering connection waits for its accepter.
 const acceptWithin = 7 * 24 * time.Hour
 
-// States of a peering connection.
+// These are the states of a VPC peering connection.
 const (
 	peeringPending  = "pending-acceptance"
 	peeringActive   = "active"
@@ -33,7 +33,7 @@ func peeringStatus(code, message string) *ec2v1.VpcPeeringConnectionStateReason 
 	return &ec2v1.VpcPeeringConnectionStateReason{Code: &code, Message: &message}
 }
 
-// peeringSide describes one VPC of a connection.
+// peeringSide returns the description of one of the two VPCs in a peering connection.
 func peeringSide(k state.Key, vpc *ec2v1.Vpc) *ec2v1.VpcPeeringConnectionVpcInfo {
 	side := &ec2v1.VpcPeeringConnectionVpcInfo{
 		VpcId: &k.ID, OwnerId: &k.Account, Region: &k.Region, CidrBlock: vpc.CidrBlock,
@@ -115,7 +115,8 @@ func connects(p *ec2v1.VpcPeeringConnection, a, b string) bool {
 	return from == a && to == b || from == b && to == a
 }
 
-// current returns the connection's state at the present time. A pending request expires without any write.
+// current returns the peering connection with its status as of now. The status must be computed, because
+// nothing updates the record when a pending request expires.
 func (s *server) current(p *ec2v1.VpcPeeringConnection) *ec2v1.VpcPeeringConnection {
 	if expired(s.cfg, p) {
 		p = proto.CloneOf(p)
@@ -133,8 +134,9 @@ func owns(c service.Caller, side *ec2v1.VpcPeeringConnectionVpcInfo) bool {
 	return side.GetOwnerId() == c.Account && side.GetRegion() == c.Region
 }
 
-// editPeering returns the Txn that applies edit to the records of both sides of a connection, and the
-// connection as the caller sees it. If edit returns nil, both records are deleted.
+// editPeering returns the Txn that applies edit to a peering connection, which has one record for each of
+// its two VPCs. It also returns the connection as the caller sees it. If edit returns nil, both records are
+// deleted.
 func (s *server) editPeering(
 	v *state.View,
 	c service.Caller,

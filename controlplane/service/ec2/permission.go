@@ -14,10 +14,11 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Clients write and read security group rules as permissions. A permission has
-// one protocol, one port range and many sources; a rule has one source.
+// EC2's API groups security group rules into permissions (IpPermission). A permission has one protocol, one
+// port range and many sources, whereas a rule has a single source. This file converts between the two.
 
-// permissions returns the request's permissions, from either form of the request.
+// permissions returns the security group rules in a request. A request gives them either as an
+// IpPermissions list, or as a single rule in top-level parameters such as IpProtocol and CidrIp.
 func (r ruleRequest) permissions() ([]*ec2v1.IpPermission, error) {
 	simple := r.protocol != "" || r.cidr != "" || r.from != nil || r.to != nil || r.sourceGroup != ""
 	switch {
@@ -57,7 +58,8 @@ func (r ruleRequest) permissions() ([]*ec2v1.IpPermission, error) {
 // prefix list or security group).
 func specs(v *state.View, c service.Caller, vpc string, perms []*ec2v1.IpPermission) ([]ruleSpec, error) {
 	var out []ruleSpec
-	// add takes the result of parsing one source and appends its spec.
+	// add appends the rule for one source, such as a CIDR range. It returns err, the error from parsing
+	// that source, or else an error for an invalid description or a duplicate rule.
 	add := func(spec ruleSpec, err error, description *string) error {
 		if err == nil {
 			spec.description, err = ruleDescription(description)
@@ -142,7 +144,7 @@ func protocolAndPorts(p *ec2v1.IpPermission) (ruleSpec, error) {
 			return spec, invalidValue("ICMP code (%d) out of range", max(spec.from, spec.to))
 		}
 	default:
-		// Other protocols have no ports; any given are ignored.
+		// Any other protocol is given by its number. It has no ports, so ports in the request are ignored.
 		n, err := strconv.Atoi(spec.protocol)
 		if err != nil || n < -1 || n > 255 {
 			return spec, invalidValue("Invalid value '%s' for IP protocol. Unknown protocol.", p.GetIpProtocol())
@@ -223,7 +225,8 @@ func (r ruleSpec) fromPair(v *state.View, c service.Caller, vpc string, pair *ec
 	return r, ec2kind.SecurityGroup.Missing(id)
 }
 
-// mergeRule adds a rule to the permission with the same protocol and ports, or to a new one.
+// mergeRule adds a rule's source to the entry of perms that has the same protocol and ports. If there is no
+// such entry, it appends a new one.
 func mergeRule(perms []*ec2v1.IpPermission, rule *ec2v1.SecurityGroupRule) []*ec2v1.IpPermission {
 	spec := specOf(rule)
 	want := &ec2v1.IpPermission{IpProtocol: new(spec.protocol)}

@@ -54,7 +54,8 @@ func servicePrefixLists(region string) []*statev1.PrefixList {
 // servicePrefixList returns the id of the list with the addresses of an AWS service.
 func servicePrefixList(region, name string) string { return service.DerivedID("pl", region, name) }
 
-// gatewayService returns the name of a service with gateway endpoints.
+// gatewayService returns the full endpoint service name, such as com.amazonaws.us-east-1.s3, of a service
+// that offers gateway endpoints.
 func gatewayService(region, name string) string { return partition.EndpointService(region, name) }
 
 // prefixLists returns the AWS-managed prefix lists and the caller's own lists.
@@ -78,7 +79,8 @@ func findPrefixList(v *state.View, c service.Caller, id string) (*statev1.Prefix
 	return all[i], nil
 }
 
-// ownPrefixList returns the record of a list that the caller may change.
+// ownPrefixList returns the record of one of the caller's own prefix lists. AWS-managed lists cannot be
+// changed, so it does not return them.
 func ownPrefixList(v *state.View, c service.Caller, id string) (*statev1.Record, error) {
 	if _, err := findPrefixList(v, c, id); err != nil {
 		return nil, err
@@ -354,7 +356,7 @@ var prefixListListing = listing[*ec2v1.PrefixList]{
 	},
 }
 
-// DescribePrefixLists shows the lists of AWS's services.
+// DescribePrefixLists returns the prefix lists that hold the addresses of AWS services, such as S3.
 func (s *server) DescribePrefixLists(
 	ctx context.Context, req *ec2v1.DescribePrefixListsRequest,
 ) (*ec2v1.DescribePrefixListsResponse, error) {

@@ -211,8 +211,8 @@ func (w *vpcWrite) attached(table, gateway string) error {
 	return nil
 }
 
-// editRoutes handles a request that changes the routes of a table. edit receives the stored table t and the
-// table as EC2 shows it, which includes implicit routes.
+// editRoutes handles a request that changes the routes of a route table. edit receives two forms of the
+// table: the stored form t, and the form in responses, which adds implicit routes such as the local route.
 func editRoutes[Q interface {
 	proto.Message
 	destinationRequest
@@ -294,7 +294,8 @@ func (s *server) ReplaceRoute(ctx context.Context, req *ec2v1.ReplaceRouteReques
 			t.Routes = slices.DeleteFunc(t.Routes, func(r *ec2v1.Route) bool { return r == stored })
 			return &ec2v1.ReplaceRouteResponse{Return: new(true)}, nil
 		}
-		// This is the local route, which is stored only after its target has been replaced.
+		// If the route is not stored, it is the VPC's implicit local route. Store it now, because its
+		// target is being replaced.
 		if stored == nil {
 			stored = d.route()
 			stored.Origin = known.Origin

@@ -117,8 +117,8 @@ var routeTableListing = listing[*ec2v1.RouteTable]{
 	},
 }
 
-// addEndpointRoutes adds a route for each gateway endpoint that uses the table. These routes lead to AWS
-// services and never carry calls to a private API.
+// addEndpointRoutes adds to t a route for each gateway endpoint (S3 or DynamoDB) that uses the route table.
+// These routes never carry calls to a private API.
 func addEndpointRoutes(v *state.View, c service.Caller, t *ec2v1.RouteTable) {
 	for r := range v.List(statev1.Type_TYPE_VPC_ENDPOINT, c.Account, c.Region, "") {
 		e := r.GetVpcEndpoint().GetEndpoint()
@@ -279,7 +279,7 @@ func (w *vpcWrite) forgetSubnet(subnet string) {
 	}
 }
 
-// gatewayKind returns the kind of gateway that an ID refers to, which determines the error codes.
+// gatewayKind returns the kind of gateway that id refers to. Each kind has its own error codes.
 func gatewayKind(id string) ec2kind.ID {
 	if strings.HasPrefix(id, ec2kind.EgressOnlyInternetGateway.Prefix) {
 		return ec2kind.EgressOnlyInternetGateway.ID

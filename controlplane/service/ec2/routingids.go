@@ -11,7 +11,8 @@ var (
 		Prefix: "rtbassoc-", NotFound: "InvalidAssociationID.NotFound", Malformed: "InvalidAssociationID.Malformed",
 		Noun: "association ID", MalformedText: `Invalid id: "%s" (expecting "rtbassoc-...")`,
 	}
-	// idRouteGateway is an internet gateway as the target of a route.
+	// idRouteGateway holds the ID format and error codes for an internet gateway that a request names as a
+	// route's target.
 	idRouteGateway = ec2kind.ID{
 		Prefix: "igw-", NotFound: "InvalidGatewayID.NotFound", Malformed: "InvalidGatewayID.Malformed",
 		Noun: "gateway ID", MalformedText: `Invalid id: "%s" (expecting "igw-...")`,

@@ -153,8 +153,8 @@ func (s *server) DeleteSecurityGroup(
 		}
 		for eni := range v.List(statev1.Type_TYPE_NETWORK_INTERFACE, c.Account, c.Region, w.id()+"/") {
 			if memberOf(eni.GetNetworkInterface(), id) {
-				// The interface belongs to a local client and does not block the deletion, because users
-				// cannot delete it themselves.
+				// The interface belongs to a local client (`postern vpc exec`). Users cannot delete such an
+				// interface, so delete it here rather than let it block the group's deletion.
 				w.drop(eni.GetKey())
 			}
 		}
@@ -162,8 +162,8 @@ func (s *server) DeleteSecurityGroup(
 	})
 }
 
-// groupInUse reports whether an endpoint, a rule of another group, or an
-// interface other than a local client's refers to the group.
+// groupInUse reports whether a VPC endpoint, a rule of another group or a network interface refers to the
+// security group. The interfaces of local clients (`postern vpc exec`) do not count.
 func groupInUse(v *state.View, c service.Caller, group *ec2v1.SecurityGroup) bool {
 	id := group.GetGroupId()
 	for r := range v.List(statev1.Type_TYPE_VPC_ENDPOINT, c.Account, c.Region, "") {
@@ -234,8 +234,8 @@ func (s *server) DescribeSecurityGroups(
 	return &ec2v1.DescribeSecurityGroupsResponse{SecurityGroups: found, NextToken: next}, err
 }
 
-// byGroupID translates filters on the group names in rules into filters on group IDs, because rules store
-// only the ID.
+// byGroupID rewrites the filters that select rules by the name of a referenced security group, so that they
+// use the group's ID instead. Stored rules contain only the ID.
 func (s *server) byGroupID(ctx context.Context, given []*ec2v1.Filter) ([]*ec2v1.Filter, error) {
 	given = slices.Clone(given)
 	for i, f := range given {

@@ -21,9 +21,12 @@ const maxRules = 60
 // ruleSpec describes the traffic that one security group rule allows: a protocol, a port range and a single
 // source. It has no rule ID.
 type ruleSpec struct {
-	protocol string // tcp, udp, icmp, icmpv6, -1, or another number
-	from, to int32  // ports, or ICMP type and code; -1 means all
-	// Exactly one of these is set.
+	// protocol is tcp, udp, icmp, icmpv6, -1 for all protocols, or another protocol number.
+	protocol string
+	// from and to hold the port range, or the ICMP type and code. -1 means all.
+	from, to int32
+	// These fields hold the rule's source, or its destination for an egress rule. Exactly one of them is
+	// set.
 	cidr4, cidr6, group, prefixList string
 	// groupVPC and peering are set if the group is in a peered VPC.
 	groupOwner, groupVPC, peering string
@@ -210,7 +213,7 @@ func ruleGaps(rules []*ec2v1.SecurityGroupRule) []string {
 	return found.Warnings()
 }
 
-// ruleNamed returns the index of the rule with an id.
+// ruleNamed returns the index of the security group's rule that has the given rule ID.
 func ruleNamed(group *statev1.SecurityGroup, id string) (int, error) {
 	if err := ec2kind.SecurityGroupRule.Check(id); err != nil {
 		return 0, err
@@ -228,8 +231,8 @@ func ruleIndex(group *statev1.SecurityGroup, egress bool, spec ruleSpec) int {
 	})
 }
 
-// revoke removes rules from a group. A permission that matches no rule is returned in unknown if the group
-// is in the default VPC, and is an error otherwise.
+// revoke removes rules from a security group. Revoking a rule that does not exist is an error, except in
+// the default VPC, where such rules are returned in unknown.
 func (s *server) revoke(v *state.View, c service.Caller, req ruleRequest) (txn *statev1.Txn, unknown []*ec2v1.IpPermission, err error) {
 	perms, err := req.permissions()
 	if err != nil {
@@ -344,7 +347,8 @@ func (s *server) RevokeSecurityGroupEgress(
 		if err != nil {
 			return nil, err
 		}
-		// Warn here too, because removing an egress rule blocks traffic on AWS but not in Postern.
+		// Return warnings for a revocation too. On AWS, removing an egress rule blocks traffic, but Postern
+		// does not enforce egress rules.
 		return service.Decided(txn, &ec2v1.RevokeSecurityGroupEgressResponse{
 			Return:               new(true),
 			UnknownIpPermissions: unknown,

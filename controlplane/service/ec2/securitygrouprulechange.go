@@ -84,7 +84,8 @@ func (s *server) ModifySecurityGroupRules(
 	})
 }
 
-// permissionOf returns a rule of ModifySecurityGroupRules as a permission with one source.
+// permissionOf converts a rule in a ModifySecurityGroupRules request to an IpPermission with a single
+// source.
 func permissionOf(r *ec2v1.SecurityGroupRuleRequest) (*ec2v1.IpPermission, error) {
 	p := &ec2v1.IpPermission{IpProtocol: r.IpProtocol, FromPort: r.FromPort, ToPort: r.ToPort}
 	sources := 0

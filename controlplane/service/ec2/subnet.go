@@ -283,8 +283,8 @@ func (s *server) DeleteSubnet(ctx context.Context, req *ec2v1.DeleteSubnetReques
 			if !isClient(eni.GetNetworkInterface()) {
 				return nil, dependencyViolation("The subnet '%s' has dependencies and cannot be deleted.", req.GetSubnetId())
 			}
-			// The interface of a local client does not block the deletion, since users
-			// can't delete it themselves.
+			// The interface belongs to a local client (`postern vpc exec`). Users cannot delete such an
+			// interface, so delete it here rather than let it block the subnet's deletion.
 			w.drop(eni.GetKey())
 		}
 		w.leaveACL(req.GetSubnetId())

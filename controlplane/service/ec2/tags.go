@@ -24,8 +24,8 @@ const (
 	maxTagValue = 255
 )
 
-// newTags returns the tags for a new resource from the request's
-// TagSpecifications, which must be for its kind.
+// newTags returns the tags for a new resource from the request's TagSpecifications. Each specification must
+// name the type of the resource that is being created.
 func newTags(specs []*ec2v1.TagSpecification, kind *ec2kind.Kind) ([]*ec2v1.Tag, error) {
 	var tags []*ec2v1.Tag
 	for _, spec := range specs {
@@ -42,7 +42,8 @@ func newTags(specs []*ec2v1.TagSpecification, kind *ec2kind.Kind) ([]*ec2v1.Tag,
 	return setTags(nil, tags)
 }
 
-// setTags returns tags with more added or replaced, sorted by key.
+// setTags merges the tags in more into tags, replacing those with the same key. The result is sorted by
+// key.
 func setTags(tags, more []*ec2v1.Tag) ([]*ec2v1.Tag, error) {
 	out := slices.Clone(tags)
 	for _, t := range more {
@@ -56,7 +57,7 @@ func setTags(tags, more []*ec2v1.Tag) ([]*ec2v1.Tag, error) {
 		case service.ReservedTag(t.GetKey()):
 			return nil, invalidValue("Tag keys starting with 'aws:' are reserved for internal use")
 		}
-		// A missing value means an empty one.
+		// Store a tag without a value with the empty string as its value.
 		t = &ec2v1.Tag{Key: new(t.GetKey()), Value: new(t.GetValue())}
 		i := slices.IndexFunc(out, func(known *ec2v1.Tag) bool { return known.GetKey() == t.GetKey() })
 		if i >= 0 {
@@ -72,8 +73,9 @@ func setTags(tags, more []*ec2v1.Tag) ([]*ec2v1.Tag, error) {
 	return out, nil
 }
 
-// unsetTags returns tags without the tags that match an entry in less. An entry matches by key, and also by
-// value if it has a value. If less is empty, all tags are removed.
+// unsetTags returns tags minus the tags listed in the parameter less. An entry of less with only a key
+// removes that tag, and an entry with a value removes it only if the value matches too. If less is empty,
+// all tags are removed.
 func unsetTags(tags, less []*ec2v1.Tag) []*ec2v1.Tag {
 	if len(less) == 0 {
 		return nil

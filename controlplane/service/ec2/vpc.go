@@ -15,7 +15,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// reservedRanges can't be used by VPCs.
+// reservedRanges lists the address ranges that a VPC must not use.
 var reservedRanges = []netip.Prefix{
 	netip.MustParsePrefix("0.0.0.0/8"),
 	netip.MustParsePrefix("127.0.0.0/8"),
@@ -79,9 +79,9 @@ func (s *server) CreateVpc(ctx context.Context, req *ec2v1.CreateVpcRequest) (*e
 	})
 }
 
-// newVPC adds a VPC with its default security group to a Txn and returns the
-// VPC, which the caller may still modify. The main route table and the default
-// network ACL are only ids in its record until something writes to them.
+// newVPC adds a VPC and its default security group to txn. It returns the VPC, which the caller may still
+// modify. The main route table and the default network ACL get IDs now, but get records of their own only
+// when they are first changed.
 func newVPC(cfg service.Config, v *state.View, c service.Caller, txn *statev1.Txn, cidr netip.Prefix) (*statev1.Vpc, error) {
 	octet, err := claimLoopback(v, txn, cidr)
 	if err != nil {

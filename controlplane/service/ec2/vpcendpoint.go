@@ -25,7 +25,7 @@ import (
 // maxEndpoints is AWS's quota of interface endpoints per VPC.
 const maxEndpoints = 50
 
-// fullAccess is the policy that AWS shows for an endpoint without one.
+// fullAccess is the default policy, which AWS shows for a VPC endpoint that was given no policy.
 const fullAccess = `{
   "Statement": [
     {
@@ -37,8 +37,8 @@ const fullAccess = `{
   ]
 }`
 
-// endpointGone reports whether an endpoint has left the state "deleting". Such an endpoint is no longer
-// visible, and the next write in its VPC removes the record.
+// endpointGone reports whether a deleted VPC endpoint's time in the state "deleting" is over. Such an
+// endpoint is no longer visible, and the next write in its VPC removes the record.
 func endpointGone(cfg service.Config, v *state.View, e *statev1.VpcEndpoint) bool {
 	return e.GetDeletedAt() != 0 && !dnschange.Now(cfg, v).Before(time.Unix(0, e.GetDeletedAt()))
 }
@@ -89,7 +89,7 @@ func (s *server) CreateVpcEndpoint(ctx context.Context, req *ec2v1.CreateVpcEndp
 	})
 }
 
-// newEndpoint adds an endpoint with its interfaces and names to the write.
+// newEndpoint adds a new VPC endpoint, its network interfaces and its DNS names to the transaction in w.
 func (s *server) newEndpoint(w *vpcWrite, c service.Caller, req *ec2v1.CreateVpcEndpointRequest) (*statev1.VpcEndpoint, error) {
 	offered, err := serviceNamed(c.Region, req.GetServiceName())
 	if err != nil {
@@ -222,8 +222,9 @@ func checkAddressing(ipAddressType string, options *ec2v1.DnsOptions) error {
 	return nil
 }
 
-// checkEndpointPolicy returns an error if the policy cannot be evaluated, and otherwise warnings about its
-// unusual parts. The warnings concern API calls, so they are returned only if forAPIs is set.
+// checkEndpointPolicy returns an error if a VPC endpoint policy cannot be evaluated. If forAPIs is set, it
+// also returns warnings about unusual parts of the policy. Those warnings apply only to endpoints that
+// carry calls to APIs.
 func checkEndpointPolicy(text string, forAPIs bool) (warnings []string, err error) {
 	if text == "" {
 		return nil, nil
@@ -248,7 +249,8 @@ func checkEndpointPolicy(text string, forAPIs bool) (warnings []string, err erro
 	return service.PolicyWarnings(unusual), nil
 }
 
-// endpointEdit changes the subnets of an endpoint and its interfaces accordingly.
+// endpointEdit is a pending change to a VPC endpoint. It creates and deletes network interfaces as the
+// endpoint's subnets change.
 type endpointEdit struct {
 	w *vpcWrite
 	e *statev1.VpcEndpoint
@@ -393,9 +395,10 @@ func (d *endpointEdit) addresses() []dnschange.ZonalAddress {
 	return out
 }
 
-// late applies injected faults that delay new network interfaces. For each added interface in an affected
-// zone, it records in the endpoint when the interface starts to accept connections. there is the time at
-// which the interfaces would be ready without a fault.
+// late applies the injected faults that delay new network interfaces. For each added interface in an
+// affected availability zone, it stores in the endpoint the time from which the interface accepts
+// connections. The parameter named there is the time at which the interfaces would be ready without a
+// fault.
 func (d *endpointEdit) late(there time.Time) {
 	now := dnschange.Now(d.w.cfg, d.w.view).UnixNano()
 	for _, eni := range d.added {
@@ -407,8 +410,9 @@ func (d *endpointEdit) late(there time.Time) {
 	}
 }
 
-// describeEndpoint returns the endpoint as responses show it. It computes the endpoint's state from the DNS
-// clock, and its DNS names from its subnets.
+// describeEndpoint returns a VPC endpoint as responses show it. It computes the endpoint's state, such as
+// "pending", from the simulated clock that also times DNS propagation. It derives the DNS names from the
+// endpoint's subnets.
 func describeEndpoint(cfg service.Config, v *state.View, key state.Key, vpc *statev1.Vpc, e *statev1.VpcEndpoint) *ec2v1.VpcEndpoint {
 	shown := proto.CloneOf(e.GetEndpoint())
 	now := dnschange.Now(cfg, v)

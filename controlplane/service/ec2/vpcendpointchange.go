@@ -57,7 +57,8 @@ func (s *server) ModifyVpcEndpoint(ctx context.Context, req *ec2v1.ModifyVpcEndp
 
 func (s *server) modifyEndpoint(w *vpcWrite, key state.Key, before *statev1.VpcEndpoint, req *ec2v1.ModifyVpcEndpointRequest) error {
 	opened := w.open(key)
-	// Guard the endpoint itself, because associating an API rewrites its record. See
+	// Fail the write if the endpoint's record has changed. Associating an API with the endpoint rewrites
+	// that record but not the VPC's, so checking the VPC's record is not enough. See
 	// dnschange.TouchEndpoints.
 	w.txn.Guards = append(w.txn.Guards, service.Guard(opened))
 	e := opened.GetVpcEndpoint()
@@ -149,8 +150,8 @@ func (d *endpointEdit) changeGroups(add, remove []string) error {
 	return nil
 }
 
-// DeleteVpcEndpoints deletes each endpoint separately. The response lists ids
-// that do not exist; they do not prevent the deletion of the others.
+// DeleteVpcEndpoints deletes each endpoint separately. An ID that does not exist is listed in the response,
+// and does not prevent the deletion of the remaining endpoints.
 func (s *server) DeleteVpcEndpoints(ctx context.Context, req *ec2v1.DeleteVpcEndpointsRequest) (*ec2v1.DeleteVpcEndpointsResponse, error) {
 	for _, id := range req.GetVpcEndpointIds() {
 		if err := ec2kind.VPCEndpoint.Check(id); err != nil {
@@ -189,8 +190,8 @@ func (s *server) DeleteVpcEndpoints(ctx context.Context, req *ec2v1.DeleteVpcEnd
 		service.SetVersion(ctx, last)
 		return answer, nil
 	}
-	// Nothing was deleted, so there is no commit whose version the response could report. service.View sets
-	// the version header instead.
+	// Every response carries a header with the state version, which a commit normally sets. Nothing was
+	// committed here, so call service.View to set the header.
 	_, err := service.View(ctx, s.cfg)
 	return answer, err
 }
@@ -215,7 +216,8 @@ func (s *server) deleteEndpoint(v *state.View, c service.Caller, id string) (*st
 	if err != nil {
 		return nil, err
 	}
-	// Guard the endpoint itself, because associating an API rewrites its record. See
+	// Fail the write if the endpoint's record has changed. Associating an API with the endpoint rewrites
+	// that record but not the VPC's, so checking the VPC's record is not enough. See
 	// dnschange.TouchEndpoints.
 	w.txn.Guards = append(w.txn.Guards, service.Guard(r))
 	key := state.KeyOf(r.GetKey())
@@ -240,8 +242,8 @@ var endpointFilters = members[*ec2v1.VpcEndpoint](
 	"vpc-endpoint-id", "vpc-id", "service-name", "service-region", "vpc-endpoint-type", "ip-address-type", "owner-id",
 ).and(filters[*ec2v1.VpcEndpoint]{
 	"vpc-endpoint-state": func(e *ec2v1.VpcEndpoint) []string {
-		// AWS's documentation writes "Available", its responses "available". Clients
-		// filter by either.
+		// AWS's documentation spells the state "Available", but its responses say "available". Clients
+		// filter by either spelling, so match both.
 		state := e.GetState()
 		return []string{state, strings.ToUpper(state[:1]) + state[1:]}
 	},

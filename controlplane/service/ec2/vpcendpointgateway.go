@@ -9,8 +9,8 @@ import (
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
-// Gateway endpoints belong to route tables instead of subnets. They have neither
-// interfaces nor names.
+// This file implements gateway endpoints, as used for S3 and DynamoDB. They belong to route tables instead
+// of subnets, and have neither network interfaces nor DNS names.
 
 // route adds a new gateway endpoint to the route tables of a request.
 func (d *endpointEdit) route(s *server, req *ec2v1.CreateVpcEndpointRequest) error {

@@ -14,7 +14,7 @@ import (
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
-// Types of endpoints.
+// These are the types of VPC endpoints.
 const (
 	typeInterface = "Interface"
 	typeGateway   = "Gateway"
@@ -48,7 +48,8 @@ var listedServices = strings.Fields(`
 	redshift-data s3 sagemaker.api sagemaker.runtime scheduler secretsmanager securityhub servicediscovery sns sqs ssm ssmmessages
 	states storagegateway sts sync-states textract transcribe transfer xray`)
 
-// serviceName returns the name of the service that Postern serves.
+// serviceName returns the region's endpoint service name for API Gateway, such as
+// com.amazonaws.us-east-1.execute-api.
 func serviceName(region string) string { return partition.EndpointService(region, apiService) }
 
 var foreignService = pattern.Lazy(`^vpce-svc-[0-9a-f]{8,17}$`)
@@ -59,7 +60,8 @@ func serviceNamed(region, name string) (endpointService, error) {
 	if name == serviceName(region) {
 		return endpointService{name, apiService}, nil
 	}
-	// Some services use the name of the "aws" partition in every partition.
+	// Try more than one prefix, because some services keep their com.amazonaws name in other AWS
+	// partitions, such as China.
 	for _, prefix := range []string{
 		partition.EndpointService(region, ""), "com.amazonaws." + region + ".", "aws.sagemaker." + region + ".",
 	} {
@@ -172,8 +174,8 @@ func (s *server) DescribeVpcEndpointServices(
 		id: func(d *ec2v1.ServiceDetail) string {
 			id := d.GetServiceName() + " " + d.GetServiceTypes()[0].GetServiceType()
 			if strings.HasSuffix(d.GetServiceName(), "."+apiService) {
-				// Sort execute-api first. It is the only service whose endpoints work, and it used to be
-				// the only entry.
+				// The leading space sorts execute-api first. It is the only service whose endpoints work,
+				// and earlier versions of Postern listed no other service.
 				id = " " + id
 			}
 			return id

@@ -25,15 +25,16 @@ func accessKeyRecord(k *statev1.AccessKey) *statev1.Record {
 	return state.NewRecord(identity.AccessKeyKey(k.GetId()), k)
 }
 
-// newAccessKey creates an access key with a secret. The secret is returned only
-// here; the record holds it in sealed form.
+// newAccessKey creates an access key and returns its secret. The record holds the secret only in encrypted
+// form, and no later call returns it.
 func newAccessKey(cfg service.Config, v *state.View, account, user string) (k *statev1.AccessKey, secret string, err error) {
 	k = &statev1.AccessKey{Id: "AKIA" + cfg.Pick(idAlphabet, 16), Account: account, User: user, CreatedAt: cfg.Now().Unix()}
 	secret, k.Secret, err = newSecret(cfg, v, account, k.GetId())
 	return k, secret, err
 }
 
-// newSecret generates a secret and seals it for an access key id.
+// newSecret generates the secret for the access key id. It returns the secret both in plain text and
+// encrypted.
 func newSecret(cfg service.Config, v *state.View, account, id string) (string, *statev1.Sealed, error) {
 	if err := identity.CheckKeyring(cfg.Keyring, v); err != nil {
 		return "", nil, err
@@ -184,7 +185,8 @@ func (s *server) DeleteAccessKey(ctx context.Context, req *iamv1.DeleteAccessKey
 	})
 }
 
-// changeKey commits the changes that do makes to one of an owner's access keys.
+// changeKey passes one of a user's access keys to the callback do, and commits the changes that the
+// callback makes.
 func (s *server) changeKey(
 	ctx context.Context,
 	req proto.Message,

@@ -9,9 +9,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// NewAccount returns the Txn that creates an account's record and the first access
-// key of its root user, and sets its alias unless that is empty. The secret is
-// returned only here.
+// NewAccount returns the Txn that creates an account and the first access key of its root user. A non-empty
+// alias becomes the account's alias. No later call returns the key's secret.
 func NewAccount(
 	cfg service.Config, v *state.View, id, alias string,
 ) (account *statev1.IamAccount, secret string, txn *statev1.Txn, err error) {
@@ -40,8 +39,8 @@ func NewAccount(
 	return account, secret, txn, nil
 }
 
-// openAccount returns a copy of the account's record that may be changed and put,
-// and its guard. If there is no record yet, it returns a new one.
+// openAccount returns a modifiable copy of the account's record, and a guard that fails the write if the
+// record changes. If there is no record yet, it returns a new record.
 func openAccount(cfg service.Config, v *state.View, account string) (*statev1.IamAccount, *statev1.Guard) {
 	if r := v.Get(identity.AccountKey(account)); r != nil {
 		return proto.CloneOf(r.GetIamAccount()), service.Guard(r)

@@ -24,8 +24,8 @@ type assumption struct {
 	account string
 	role    *statev1.Role
 	session *statev1.Session
-	// mfa is set if the request contains a valid MFA code. As on AWS, the code satisfies policy conditions
-	// on the AssumeRole call itself, but the resulting session does not count as authenticated with MFA.
+	// mfa is true if the request contains a valid MFA code. As on AWS, the code satisfies policy conditions
+	// on the AssumeRole call itself. The resulting session does not count as authenticated with MFA.
 	mfa bool
 }
 
@@ -65,8 +65,8 @@ func (s *sts) assumeRole(
 	if err != nil {
 		return nil, err
 	}
-	// The role's record needs no guard. If the role is deleted concurrently, the new session is unusable
-	// anyway, because identity.Find rejects sessions whose role does not exist.
+	// The transaction does not check that the role still exists. If the role is deleted concurrently, the
+	// new session is unusable anyway, because identity.Find rejects sessions of a missing role.
 	made, err := begin(s.cfg, v, txn, a.caller, a.session, seconds)
 	if err != nil {
 		return nil, err
@@ -113,7 +113,7 @@ func (a *assumption) seconds() (int32, error) {
 	return seconds, nil
 }
 
-// describe creates the session and fills it in from the request.
+// describe builds the role session (a.session) from the parameters of the AssumeRole request.
 func (a *assumption) describe(v *state.View) error {
 	a.session = &statev1.Session{
 		Account: a.account, Role: a.role.GetName(), PrincipalId: a.role.GetId(), Name: a.req.GetRoleSessionName(),
@@ -190,7 +190,8 @@ func containsFold(list []string, s string) bool {
 	return slices.ContainsFunc(list, func(x string) bool { return strings.EqualFold(x, s) })
 }
 
-// authorize evaluates the policies for each action that the request implies.
+// authorize checks that the policies allow the AssumeRole request. Besides sts:AssumeRole, it checks the
+// actions that optional parameters require, such as sts:SetSourceIdentity.
 func (s *sts) authorize(ctx context.Context, a *assumption, v *state.View) error {
 	actions := []string{"sts:AssumeRole"}
 	if len(a.session.GetTags()) > 0 {
@@ -240,7 +241,7 @@ func (s *sts) authorize(ctx context.Context, a *assumption, v *state.View) error
 	return nil
 }
 
-// request returns the policy request that represents this call.
+// request describes this AssumeRole call, with the given action, as input for the policy evaluator.
 func (a *assumption) request(ctx context.Context, cfg service.Config, action string) *policy.Request {
 	r := &policy.Request{Action: action, Resource: []byte(a.caller.Partition.Local(a.req.GetRoleArn())), Time: cfg.Now()}
 	envelope.Describe(ctx, r)

@@ -24,8 +24,8 @@ func (e *entity) uses(arn string) (attached, limits bool) {
 	return slices.Contains(e.permissions().GetAttached(), arn), e.permissions().GetBoundary() == arn
 }
 
-// count changes the usage counters in a policy's record. AWS managed policies have
-// no record, so their use is not counted.
+// count applies the callback do to a managed policy's record in txn, to change the counters of how many
+// entities use the policy. AWS managed policies have no record, so their use is not counted.
 func count(v *state.View, txn *statev1.Txn, account, arn string, do func(m *statev1.ManagedPolicy)) error {
 	m := visiblePolicy(v, account, arn)
 	switch {
@@ -36,8 +36,8 @@ func count(v *state.View, txn *statev1.Txn, account, arn string, do func(m *stat
 	case policyOwner(arn) != account:
 		return nil
 	}
-	// txn may already write this policy's record, if the entity uses it both as an attached policy and as
-	// its permissions boundary. In that case, update the pending record.
+	// txn may already write this policy's record, because a user or role can use one policy both as an
+	// attached policy and as its permissions boundary. In that case, update the record in txn.
 	key := identity.NamedKey(statev1.Type_TYPE_MANAGED_POLICY, account, m.GetName())
 	for _, put := range txn.GetPuts() {
 		if state.KeyOf(put.GetKey()) == key {

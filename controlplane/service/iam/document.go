@@ -33,8 +33,8 @@ func checkDocument(document string) (size int, warnings []string, err error) {
 	}
 	problems, unusual := doc.Validate(policy.IdentityPolicy)
 	for _, p := range problems {
-		// Skip the problem without a path, which reports that the size limit for managed policies is
-		// exceeded. The caller checks the size against the applicable limit instead.
+		// A problem without a path says that the document exceeds the size limit for managed policies. Skip
+		// it, because the caller checks the size against the limit for this kind of policy.
 		if p.Path != "" {
 			return 0, nil, malformedDocument(p.String())
 		}

@@ -18,9 +18,10 @@ import (
 type entityKind struct {
 	word, title string
 	table       statev1.Type
-	// most is the maximum number of entities per account.
+	// most is the maximum number of users, roles or groups (whichever this kind is) per account.
 	most int
-	// mostQuota is AWS's name for the limit in most, as it appears in error messages.
+	// mostQuota is AWS's name for the quota on the number of these entities per account. It appears in
+	// error messages.
 	mostQuota string
 	// inline is the maximum total size of the inline policies, in characters.
 	inline int
@@ -66,7 +67,7 @@ type entity struct {
 	account string
 	// record is the record as it was read, or nil for a new entity.
 	record *statev1.Record
-	// Exactly one of these is set.
+	// Exactly one of user, role and group is set.
 	user  *statev1.User
 	role  *statev1.Role
 	group *statev1.Group
@@ -145,8 +146,9 @@ func (k *entityKind) add(v *state.View, txn *statev1.Txn, e *entity) error {
 	return err
 }
 
-// addition returns the Txn that adds the record r. It returns the error exists if the record already
-// exists, and a quota error if the account already has most records of that type.
+// addition returns the Txn that adds the record r. If the record already exists, it returns the error
+// passed in exists. If the account has reached its limit (most) for records of that type, it returns an
+// error that names quota.
 func addition(v *state.View, r *statev1.Record, exists error, most int, quota string) (*statev1.Txn, error) {
 	key := state.KeyOf(r.GetKey())
 	switch {
@@ -207,8 +209,8 @@ func (s *server) read(ctx context.Context, k *entityKind, name string) (*state.V
 	return v, e, err
 }
 
-// change commits the changes that do makes to a user, role or group. do may run
-// several times, and may add other records to the Txn.
+// change passes a copy of a user, role or group to the callback do, and commits the modified copy. The
+// callback may add other records to the Txn, and runs again after a conflict.
 func (s *server) change(
 	ctx context.Context,
 	req proto.Message,
@@ -231,8 +233,8 @@ func (s *server) change(
 	})
 }
 
-// move renames an entity or changes its path. If the name changes, follow adds to
-// the Txn the records that refer to the old name.
+// move renames an entity or changes its path. If the name changes, it calls the callback follow, which adds
+// updates of the records that refer to the old name to the Txn.
 func (s *server) move(
 	ctx context.Context,
 	req proto.Message,

@@ -21,8 +21,9 @@ const (
 	functionSessionRenewal = time.Hour
 )
 
-// EnsureFunctionSession starts a session for a function's execution role, unless the caller's current
-// session, identified by the access key held, is still usable. The Txn is nil if no session starts.
+// EnsureFunctionSession issues temporary credentials (a session) for a Lambda function's execution role.
+// held is the access key ID of the caller's current session. If that session is still usable, no new
+// session starts and the Txn is nil.
 //
 // If Lambda could not assume the role, the response explains why. Without authentication, functions often
 // name a role that was never created, and then get a session of the account's default user.
@@ -45,7 +46,7 @@ func EnsureFunctionSession(
 		session.User = user.GetName()
 		session.PrincipalId = user.GetId()
 	}
-	// Make the function, not its role, the owner of the session for the limit on live sessions (maxLive),
+	// Count the session against the function's own limit on live sessions (maxLive) rather than the role's,
 	// so that functions cannot use up their role's limit.
 	owner := partition.ARN("lambda", c.Region, c.Account, "function:"+function.GetFunctionName())
 	old, _ := identity.Find(v, held, cfg.Now())
@@ -64,7 +65,8 @@ func EnsureFunctionSession(
 	return response, txn, nil
 }
 
-// executionRole returns the role with an ARN if Lambda can assume it for a function of the caller's account.
+// executionRole looks up a role by its ARN. It returns an error unless Lambda can assume the role for a
+// function in the caller's account.
 func executionRole(v *state.View, c service.Caller, arn string) (*statev1.Role, error) {
 	account, _, name, _ := identity.SplitARN(identity.GlobalARN(arn), "role")
 	if account != c.Account {

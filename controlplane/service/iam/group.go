@@ -105,8 +105,8 @@ func (s *server) DeleteGroup(ctx context.Context, req *iamv1.DeleteGroupRequest)
 	return s.remove(ctx, req, groups, req.GetGroupName())
 }
 
-// AddUserToGroup adds a user to a group. It also rewrites the group's record unchanged, so that a
-// concurrent deletion or renaming of the group conflicts and looks up the group's users again.
+// AddUserToGroup adds a user to a group. It also rewrites the group's record unchanged. A concurrent
+// deletion or renaming of the group then conflicts, and sees the new member when it retries.
 func (s *server) AddUserToGroup(ctx context.Context, req *iamv1.AddUserToGroupRequest) (*iamv1.EmptyResponse, error) {
 	return s.change(ctx, req, groups, req.GetGroupName(), func(v *state.View, txn *statev1.Txn, e *entity) error {
 		u, err := users.find(v, e.account, req.GetUserName())

@@ -19,8 +19,8 @@ import (
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 )
 
-// server implements IAM. IAM is global, so the keys of its records have an account but no region. The keys
-// of access key and session records have neither. Errors use AWS's wording where it is known.
+// server implements IAM. IAM is global, so its records are keyed by account without a region. The records
+// of access keys and sessions are keyed by ID alone. Errors use AWS's wording where it is known.
 type server struct {
 	iamv1.UnimplementedIAMServer
 	cfg service.Config
@@ -70,8 +70,8 @@ func limitExceeded(format string, args ...any) error {
 	return apierr.New(apierr.KindLimit, "LimitExceeded", format, args...)
 }
 
-// invalidInput is the error for a value that breaks a rule which no .proto file
-// states.
+// invalidInput returns the error for an invalid parameter value. It is for rules that are not declared in
+// the .proto files, which are checked before a handler runs.
 func invalidInput(format string, args ...any) error {
 	return apierr.New(apierr.KindInvalid, "InvalidInput", format, args...)
 }

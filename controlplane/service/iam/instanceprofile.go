@@ -75,7 +75,7 @@ func (s *server) GetInstanceProfile(ctx context.Context, req *iamv1.GetInstanceP
 	return &iamv1.GetInstanceProfileResponse{InstanceProfile: shownProfile(v, c.Account, r.GetInstanceProfile())}, nil
 }
 
-// profiles returns the instance profiles of the caller's account that want accepts.
+// profiles returns the instance profiles of the caller's account for which the function want returns true.
 func (s *server) profiles(ctx context.Context, want func(*statev1.InstanceProfile) bool) ([]*iamv1.InstanceProfile, error) {
 	v, err := service.View(ctx, s.cfg)
 	if err != nil {

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// maxDevices is the maximum number of MFA devices per user. The limit per account equals the limit on
-	// the account's users.
+	// maxDevices is the maximum number of MFA devices per user. An account can have as many devices in
+	// total as it can have users.
 	maxDevices = 8
 	// seedLength is the length of a seed in base32 characters.
 	seedLength = 64
@@ -81,8 +81,8 @@ func (d *device) codes(cfg service.Config) (func(step int64) string, error) {
 	return func(step int64) string { return totp.Code(seed, step) }, err
 }
 
-// take reports whether a code is valid for the device's current time step, or the
-// one before or after it. A valid code is used up.
+// take reports whether an MFA code is valid for the device's current 30-second time step or an adjacent
+// step. It marks a valid code as used, so that the code cannot be used again.
 func (d *device) take(cfg service.Config, code string) (bool, error) {
 	shown, err := d.codes(cfg)
 	if err != nil {
@@ -98,7 +98,8 @@ func (d *device) take(cfg service.Config, code string) (bool, error) {
 	return false, nil
 }
 
-// set synchronizes the device's clock with two consecutive codes, and uses them up.
+// set synchronizes an MFA device: it finds the device's clock drift from two consecutive codes, and marks
+// both codes as used.
 func (d *device) set(cfg service.Config, first, second string) error {
 	shown, err := d.codes(cfg)
 	if err != nil {
@@ -186,8 +187,9 @@ func (s *server) ListVirtualMFADevices(
 	return answer, nil
 }
 
-// changeDevice commits the changes that do makes to a user's MFA device. It also rewrites the user's record
-// unchanged, so that a concurrent deletion of the user conflicts and looks for devices again.
+// changeDevice passes a user's MFA device to the callback do, and commits the changes. It also rewrites the
+// user's record unchanged. A concurrent deletion of the user then conflicts, and sees the device when it
+// retries.
 func (s *server) changeDevice(
 	ctx context.Context, req proto.Message, user, serial string, do func(v *state.View, u *entity, d *device) error,
 ) (*iamv1.EmptyResponse, error) {

@@ -125,7 +125,8 @@ func (s *server) ListOpenIDConnectProviders(
 	return answer, nil
 }
 
-// changeProvider commits the changes that do makes to an identity provider.
+// changeProvider passes an OpenID Connect provider to the callback do, and commits the changes that the
+// callback makes.
 func (s *server) changeProvider(
 	ctx context.Context, req proto.Message, arn string, do func(p *statev1.OidcProvider) error,
 ) (*iamv1.EmptyResponse, error) {

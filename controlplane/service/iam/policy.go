@@ -101,7 +101,7 @@ func shownPolicy(account string, m *statev1.ManagedPolicy) *iamv1.Policy {
 	return p
 }
 
-// policyOwner is the account in the ARN of a policy.
+// policyOwner returns the account part of a policy's ARN.
 func policyOwner(arn string) string {
 	owner, _, _, _ := identity.SplitARN(arn, "policy")
 	return owner

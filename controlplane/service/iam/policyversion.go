@@ -14,8 +14,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// changePolicy commits the changes that do makes to one of the account's managed
-// policies.
+// changePolicy passes one of the account's managed policies to the callback do, and commits the changes
+// that the callback makes.
 func (s *server) changePolicy(
 	ctx context.Context, req proto.Message, arn string, do func(m *statev1.ManagedPolicy) error,
 ) (*iamv1.EmptyResponse, error) {

@@ -11,7 +11,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-const defaultRoleSession = 3600 // seconds
+// defaultRoleSession is the default duration of a role session, in seconds.
+const defaultRoleSession = 3600
 
 func (s *server) CreateRole(ctx context.Context, req *iamv1.CreateRoleRequest) (*iamv1.CreateRoleResponse, error) {
 	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*iamv1.CreateRoleResponse], error) {

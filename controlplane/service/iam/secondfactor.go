@@ -19,8 +19,8 @@ func noSecondFactor(why string) error {
 
 func rateExceeded() error { return apierr.New(apierr.KindTooMany, "Throttling", "Rate exceeded") }
 
-// secondFactor reports whether a request contains a valid code of one of the
-// caller's own MFA devices. Committing the Txn uses the code up.
+// secondFactor reports whether a request contains a valid code from one of the caller's own MFA devices. It
+// adds a write to txn that marks the code as used.
 func (s *sts) secondFactor(v *state.View, txn *statev1.Txn, h *identity.Holder, serial, code *string) (shown bool, err error) {
 	switch {
 	case serial == nil && code == nil:

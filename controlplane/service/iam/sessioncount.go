@@ -17,9 +17,11 @@ import (
 // update to every edge.
 const maxLive = 1000
 
-// countSession records the new session s in the list of sessions that the principal by has started, and
-// fails if that exceeds maxLive. It puts the list's guard first in txn. Writes queue on their first guard,
-// so the principal's concurrent requests take turns instead of conflicting (see service.Change).
+// countSession adds the new session s to the sessions of the principal that started it (by). It fails if
+// the principal would then have more than maxLive sessions.
+//
+// It puts the guard for that list of sessions first in txn. Writes with the same first guard are queued, so
+// one principal's concurrent requests take turns instead of conflicting (see service.Change).
 func countSession(v *state.View, txn *statev1.Txn, by *identity.Holder, s *statev1.Session) error {
 	s.BegunBy = by.ID()
 	key := identity.SessionCountKey(s.GetBegunBy()).Proto()

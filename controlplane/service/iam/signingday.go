@@ -10,9 +10,10 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// WriteSigningDay stores today's date, which determines the days for which edges get signing keys. It
-// skips the write if all access keys were created today, because their creation date serves instead. Only
-// the leader calls it, as a background task.
+// WriteSigningDay stores today's date in the state. Edges verify signatures with per-day SigV4 signing
+// keys, and the stored date determines the days for which they get keys. The write is skipped if all access
+// keys were created today, because their creation date serves instead. Only the leader calls it, as a
+// background task.
 func WriteSigningDay(ctx context.Context, cfg service.Config) error {
 	cfg = cfg.WithDefaults()
 	_, err := service.Commit(ctx, cfg, func(v *state.View) (*statev1.Txn, error) {
@@ -21,8 +22,9 @@ func WriteSigningDay(ctx context.Context, cfg service.Config) error {
 	return err
 }
 
-// dayTxn returns the Txn that stores today as the signing day, or nil if no write is needed. If a leader
-// with a wrong clock has stored a future day, dayTxn resets it, unless it is only one day ahead.
+// dayTxn returns the Txn that stores today as the date for which edges get SigV4 signing keys, or nil if no
+// write is needed. It also corrects a stored date that is more than one day in the future, which a leader
+// with a wrong clock can have written.
 func dayTxn(v *state.View, today int64) *statev1.Txn {
 	r := v.Get(identity.SigningDayKey())
 	switch day := r.GetSigningDay().GetDay(); {

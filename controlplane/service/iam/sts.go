@@ -83,8 +83,8 @@ const (
 	tokenLength  = 256
 )
 
-// begin starts the session s for the principal by. It sets the session's ID, expiry and secret, adds the
-// session to txn, and returns its credentials.
+// begin starts the STS session s. The parameter by is the principal that asked for it. begin sets the
+// session's ID, expiry and secret, adds the session to txn, and returns its credentials.
 func begin(
 	cfg service.Config, v *state.View, txn *statev1.Txn, by *identity.Holder, s *statev1.Session, seconds int32,
 ) (*stsv1.Credentials, error) {

@@ -76,9 +76,9 @@ func (s *server) GetUser(ctx context.Context, req *iamv1.GetUserRequest) (*iamv1
 	return &iamv1.GetUserResponse{User: shownUser(e)}, nil
 }
 
-// ownName returns the caller's user name, for a request that names no user. The name is "" for the root
-// user, and for identity.Anyone, which has no record that could hold access keys. A role session is not a
-// user and causes an error.
+// ownName returns the caller's user name, for a request that names no user. It returns "" for the root user
+// and for the default identity that applies without authentication (identity.Anyone). It returns an error
+// for a role session, which is not a user.
 func ownName(h *identity.Holder) (string, error) {
 	if h.Role != nil {
 		return "", apierr.New(apierr.KindInvalid, "ValidationError", "Must specify userName when calling with non-User credentials")
@@ -89,8 +89,8 @@ func ownName(h *identity.Holder) (string, error) {
 	return h.User.GetName(), nil
 }
 
-// named returns the user that a request is about, by default the caller: "" for the
-// root user.
+// named returns the name of the user that a request applies to. If the request names no user, that is the
+// caller. The root user's name is "".
 func (s *server) named(ctx context.Context, name *string) (string, error) {
 	if name != nil {
 		return *name, nil

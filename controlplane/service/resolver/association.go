@@ -13,7 +13,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// associations returns the records of the caller's associations.
+// associations returns the records of the caller's associations between Resolver rules and VPCs.
 func associations(v *state.View, c service.Caller) iter.Seq[*statev1.Record] {
 	return v.List(statev1.Type_TYPE_RESOLVER_RULE_ASSOCIATION, c.Account, c.Region, "")
 }

@@ -236,8 +236,8 @@ func (s *server) ListResolverEndpointIpAddresses(
 	return &resolverv1.ListResolverEndpointIpAddressesResponse{IpAddresses: some, NextToken: next, MaxResults: req.MaxResults}, err
 }
 
-// change returns the Txn that applies edit to an endpoint, and the endpoint in the form used in responses.
-// edit may return a Txn with other changes, or nil, and change adds the endpoint's record to it.
+// change returns the Txn that applies edit to a Resolver endpoint, and the updated endpoint in the form
+// used in responses. edit may return a Txn with further writes, to which change adds the endpoint's record.
 func (s *server) change(
 	v *state.View, c service.Caller, id string, edit func(*statev1.ResolverEndpoint) (*statev1.Txn, error),
 ) (*statev1.Txn, *resolverv1.ResolverEndpoint, error) {

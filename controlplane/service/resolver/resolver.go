@@ -99,8 +99,8 @@ func ofEC2(err error) error {
 	return err
 }
 
-// page returns a page of a list, and the token of the next one. Tokens are the ids after
-// which a page begins.
+// page returns one page of a list, and the pagination token for the next page. A token is the ID of the
+// last item on the previous page.
 func page[T any](all []T, id func(T) string, max *int32, token string) (some []T, next *string, err error) {
 	if token != "" && !strings.HasPrefix(token, "r") {
 		return nil, nil, apierr.New(apierr.KindInvalid, "InvalidNextTokenException",

@@ -77,8 +77,8 @@ func (s *server) CreateResolverRule(
 	})
 }
 
-// aim sets the addresses to which a rule forwards queries, and the endpoint through which it does so. It
-// makes txn conflict with a concurrent deletion of the endpoint.
+// aim sets the IP addresses to which a Resolver rule forwards DNS queries, and the outbound endpoint that
+// sends them. It makes txn conflict with a concurrent deletion of the endpoint.
 func (s *server) aim(
 	v *state.View,
 	c service.Caller,

@@ -41,8 +41,8 @@ func zoneNameClaim(name string) state.Key {
 	return state.Key{Type: statev1.Type_TYPE_TOKEN, ID: "hosted-zone/" + name}
 }
 
-// zoneReferenceClaim is the key of the record that reserves a caller reference,
-// so that it can't create a second zone.
+// zoneReferenceClaim returns the key of the record that marks a CallerReference as used. CallerReference is
+// CreateHostedZone's idempotency token, and must not create a second zone.
 func zoneReferenceClaim(c service.Caller, reference string) state.Key {
 	return global(c, statev1.Type_TYPE_TOKEN, "hosted-zone-reference/"+reference)
 }
@@ -175,8 +175,8 @@ func openingSets(name string) []*statev1.ResourceRecordSet {
 	}
 }
 
-// delegationSet returns the name servers of every public zone. Unlike the values of
-// the NS set, their names have no trailing dot.
+// delegationSet returns the name servers that all public zones share. Their names have no trailing dot
+// here, although they do in the zone's NS record.
 func delegationSet() *route53v1.DelegationSet {
 	set := &route53v1.DelegationSet{}
 	for i := range rdata.NameServers {
@@ -289,7 +289,7 @@ func (s *server) deleteZone(v *state.View, c service.Caller, txn *statev1.Txn, r
 	return change
 }
 
-// requiredSet reports whether the set is one that every zone must have.
+// requiredSet reports whether a record set is the zone's own SOA or NS set, which every zone must have.
 func requiredSet(z *statev1.HostedZone, set *statev1.ResourceRecordSet) bool {
 	return set.GetName() == z.GetName() && (set.GetType() == "SOA" || set.GetType() == "NS")
 }
@@ -297,9 +297,9 @@ func requiredSet(z *statev1.HostedZone, set *statev1.ResourceRecordSet) bool {
 // never is the start time of a VPC association that will not take effect, because its DNS change was lost.
 const never = math.MaxInt64
 
-// associationStart returns the time at which a VPC association takes effect, which is when all name servers
-// have its DNS change. The time is on the DNS clock, in Unix nanoseconds. If the change is lost, the result
-// is the constant never.
+// associationStart returns the time at which a VPC's association with a private zone takes effect, in Unix
+// nanoseconds on the simulated DNS clock. That is when the DNS change has reached all name servers. If the
+// change is lost, the result is the constant never.
 func associationStart(change *statev1.DnsChange) int64 {
 	if at, ok := propagation.Insync(change); ok {
 		return at.UnixNano()

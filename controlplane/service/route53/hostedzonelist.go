@@ -23,8 +23,8 @@ func zonesOfAccount(v *state.View, c service.Caller) []*statev1.HostedZone {
 	return all
 }
 
-// zonePage returns a page of sorted zones, starting at the first one for which
-// from returns true. next is the first zone of the following page.
+// zonePage returns one page of a sorted list of hosted zones. The page starts at the first zone for which
+// the predicate from returns true. next is the first zone of the following page.
 func zonePage(
 	all []*statev1.HostedZone, n int, from func(*statev1.HostedZone) bool,
 ) (page []*statev1.HostedZone, next *statev1.HostedZone) {
@@ -77,7 +77,8 @@ func (s *server) ListHostedZones(ctx context.Context, req *route53v1.ListHostedZ
 	return answer, nil
 }
 
-// ListHostedZonesByName lists the account's zones by name with reversed labels.
+// ListHostedZonesByName lists the account's zones, sorted by name with the labels reversed: www.example.com
+// sorts as com.example.www.
 func (s *server) ListHostedZonesByName(
 	ctx context.Context, req *route53v1.ListHostedZonesByNameRequest,
 ) (*route53v1.ListHostedZonesByNameResponse, error) {

@@ -17,9 +17,9 @@ import (
 // maxZoneVPCs is AWS's quota on the VPCs of a private zone.
 const maxZoneVPCs = 300
 
-// associate associates a VPC with a private zone. The association takes effect together with the DNS
-// change. It rewrites the VPC's record, so that it conflicts with other writes to the VPC's private names,
-// including the names of endpoints.
+// associate associates a VPC with a private zone. The association takes effect when the DNS change has
+// propagated. associate also rewrites the VPC's record, so that it conflicts with concurrent changes to the
+// VPC's private DNS names, including those of VPC endpoints.
 func associate(
 	v *state.View,
 	c service.Caller,

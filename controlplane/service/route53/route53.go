@@ -1,10 +1,9 @@
-// Package route53 implements Amazon Route 53: public and private hosted zones,
-// their record sets and tags, and the status of changes.
+// Package route53 implements Amazon Route 53: public and private hosted zones, their record sets and tags,
+// and the status of changes.
 //
-// The zone's record guards everything inside the zone: each write guards the
-// record and puts it again. The server is safe for concurrent use. It answers
-// no DNS queries: it writes changes through package dnschange, and the name
-// servers follow them.
+// Each write inside a zone requires the zone's record to be unchanged and rewrites it, so concurrent writes
+// to one zone conflict. The server is safe for concurrent use. It answers no DNS queries: it writes changes
+// through package dnschange, and the name servers apply them.
 package route53
 
 import (
@@ -37,7 +36,8 @@ func New(cfg service.Config) route53v1.Route53Server {
 	return &server{cfg: cfg, changes: dnschange.NewLedger(cfg)}
 }
 
-// global returns the key of a record of the caller that belongs to no region.
+// global returns the state key for a record in the caller's account. The key has no region, because Route
+// 53 is a global service.
 func global(c service.Caller, t statev1.Type, id string) state.Key {
 	return state.Key{Type: t, Account: c.Account, ID: id}
 }
@@ -91,8 +91,9 @@ func (s *server) zoneChange(
 	return change
 }
 
-// usable validates a change with the same code that the DNS servers use to read it. If they rejected the
-// change, they would drop its whole batch, yet its status would still become INSYNC.
+// usable validates a DNS change with the same code that the DNS servers use to read it. This must happen
+// before the commit: the servers would drop the whole batch of an invalid change, yet its status would
+// still become INSYNC.
 func usable(change *statev1.DnsChange) error {
 	if _, err := zone.NewChange(&dnsv1.Change{Change: change, Index: 1}); err != nil {
 		return invalidBatch([]string{"Invalid Resource Record: " + err.Error()})

@@ -28,9 +28,9 @@ const (
 	maxTTL             = 1<<31 - 1
 )
 
-// setID returns the id of a record set. Ids sort as Route 53 lists the sets: by
-// name with reversed labels, then by type. The space sorts before every byte of
-// a name, so a name comes before the longer ones that begin with it.
+// setID returns the ID of a record set. IDs sort in the order in which Route 53 lists record sets: by name
+// with reversed labels, then by type. A space separates the name from the type. It sorts before every
+// character of a name, so com.example. comes before com.example.www.
 func setID(z *statev1.HostedZone, name, rtype string) string {
 	return z.GetId() + " " + reversedName(name) + " " + rtype
 }
@@ -53,7 +53,8 @@ func setsOf(v *state.View, c service.Caller, z *statev1.HostedZone) iter.Seq[*st
 	return v.List(statev1.Type_TYPE_RRSET, c.Account, "", z.GetId()+" ")
 }
 
-// recordChange returns the change from one set to the other. Either may be nil, but not both.
+// recordChange returns the DNS change that replaces the record set before with after. One of the two may be
+// nil, for a creation or a deletion.
 func recordChange(before, after *statev1.ResourceRecordSet) *statev1.RecordChange {
 	named := after
 	if named == nil {
@@ -62,7 +63,7 @@ func recordChange(before, after *statev1.ResourceRecordSet) *statev1.RecordChang
 	return &statev1.RecordChange{Name: named.GetName(), Type: named.GetType(), Before: plainSet(before), After: plainSet(after)}
 }
 
-// plainSet returns a set in the form that name servers use.
+// plainSet converts a stored Route 53 record set to the RRset form that name servers use.
 func plainSet(set *statev1.ResourceRecordSet) *statev1.RRset {
 	switch {
 	case set == nil:
@@ -215,7 +216,8 @@ func readChange(in *route53v1.Change) (setChange, error) {
 	return c, nil
 }
 
-// batch is the content of a zone while changes are applied to it.
+// batch holds the working state of a hosted zone while the changes of one ChangeResourceRecordSets request
+// are applied.
 type batch struct {
 	view   *state.View
 	caller service.Caller
@@ -287,7 +289,8 @@ func sameSet(a, b *statev1.ResourceRecordSet) bool {
 		slices.Equal(slices.Sorted(slices.Values(a.GetValues())), slices.Sorted(slices.Values(b.GetValues())))
 }
 
-// check validates the changed names and the apex.
+// check validates the record sets that result from the changes, at each changed name and at the zone's
+// apex.
 func (b *batch) check(changes []setChange) {
 	apex := b.zone.GetName()
 	if b.get(apex, "SOA") == nil {
@@ -319,7 +322,7 @@ func (b *batch) check(changes []setChange) {
 	}
 }
 
-// others reports whether a name has sets other than a CNAME.
+// others reports whether a DNS name has record sets of any type other than CNAME.
 func (b *batch) others(name string) bool {
 	return slices.ContainsFunc(rdata.Types(), func(rtype string) bool { return rtype != "CNAME" && b.get(name, rtype) != nil })
 }

@@ -24,9 +24,9 @@ func readAlias(in *route53v1.AliasTarget) (*statev1.ZoneAlias, error) {
 	}, nil
 }
 
-// checkAlias refuses a target outside its zone, and a missing target in the
-// same zone. It does not check whether an endpoint or an API has the target
-// name, which may be created later.
+// checkAlias validates the target of an alias record. The target must lie in the hosted zone that the alias
+// names, and must exist if that is the alias's own zone. The name of a VPC endpoint or an API need not
+// exist, because it may be created later.
 func (b *batch) checkAlias(set *statev1.ResourceRecordSet) {
 	target := set.GetAlias()
 	what := "Tried to create an alias that targets " + rdata.Shown(target.GetDnsName()) + ", type " + set.GetType() +
@@ -47,8 +47,8 @@ func (b *batch) checkAlias(set *statev1.ResourceRecordSet) {
 	}
 }
 
-// aliasZone returns the apex of the zone that an alias refers to. That is the alias's own zone, the zone of
-// a region's endpoint names or API names, or the zone of CloudFront distributions.
+// aliasZone returns the apex of the hosted zone that an alias record points to. The possible zones are the
+// alias's own zone, a region's zone for VPC endpoints or for APIs, and CloudFront's zone.
 func (b *batch) aliasZone(target *statev1.ZoneAlias) (apex string, ok bool) {
 	if target.GetHostedZoneId() == b.zone.GetId() {
 		return b.zone.GetName(), true

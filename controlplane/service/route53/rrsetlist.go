@@ -16,7 +16,7 @@ const (
 	maxListedZones = 100
 )
 
-// maxItems parses the requested page size and limits it to the value of most.
+// maxItems parses the page size in a request. The parameter most is the largest size that it returns.
 func maxItems(text *string, most int) (int, error) {
 	if text == nil {
 		return most, nil
@@ -28,7 +28,8 @@ func maxItems(text *string, most int) (int, error) {
 	return min(n, most), nil
 }
 
-// ListResourceRecordSets lists a zone's sets by name with reversed labels, then by type.
+// ListResourceRecordSets lists a zone's record sets, sorted by name and then by type. Names are compared
+// with their labels reversed, as in com.example.www.
 func (s *server) ListResourceRecordSets(
 	ctx context.Context, req *route53v1.ListResourceRecordSetsRequest,
 ) (*route53v1.ListResourceRecordSetsResponse, error) {

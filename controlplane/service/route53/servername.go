@@ -23,15 +23,15 @@ const (
 	// serverTTL is the TTL of servers' DNS records. It is short, because programs on a developer's machine
 	// start and stop often.
 	serverTTL = 10
-	// zoneOfServers is the zone comment by which Names recognizes the hosted zones that it created and may
-	// delete. It deletes a zone for a single name when the last server with that name is removed, and a
-	// PlainDomain zone after the VPC is deleted.
+	// zoneOfServers is the comment on the hosted zones that Postern creates for `postern vpc exec --name`.
+	// It marks the zones that may be deleted automatically. A zone for a single name is deleted when the
+	// last server with that name is removed, and a PlainDomain zone after its VPC is deleted.
 	zoneOfServers = "names of servers in the VPC (postern vpc exec --name)"
 )
 
-// Names writes the DNS names of servers on this host into private hosted zones, where Route 53 clients see
-// them as ordinary records. Its methods add to the caller's Txn, so that a server and its name appear
-// together.
+// Names writes the DNS names of local servers (`postern vpc exec --name`) into private hosted zones, where
+// Route 53 clients see them as ordinary records. Its methods add to the caller's Txn, so that a server and
+// its name are committed together.
 type Names struct{ server *server }
 
 // NewNames returns a Names.
@@ -40,10 +40,14 @@ func NewNames(cfg service.Config) *Names {
 	return &Names{&server{cfg: cfg, changes: dnschange.NewLedger(cfg)}}
 }
 
-// Add adds an address to a name's A record in the VPC's most specific zone for that name. If there is no
-// such zone, Add creates PlainDomain for a name inside that domain, and otherwise a zone for the single
-// name, which hides no other name from the VPC. ours reports whether an address belongs to a server. Add
-// never changes a record with other addresses.
+// Add adds a server's address to the A record of name, in the VPC's most specific private zone that
+// contains the name.
+//
+// If there is no such zone, Add creates one. For a name under PlainDomain, that is the zone PlainDomain.
+// Any other name gets a zone of its own, so that no other name is hidden from the VPC.
+//
+// The callback ours reports whether an address belongs to a server. Add never changes a record that
+// contains other addresses.
 func (n *Names) Add(v *state.View, c service.Caller, txn *statev1.Txn, vpc, name, address string, ours func(string) bool) error {
 	r := zoneOfName(v, c, vpc, name)
 	if r == nil {
@@ -92,8 +96,9 @@ func (n *Names) Remove(v *state.View, c service.Caller, txn *statev1.Txn, vpc, n
 	return nil
 }
 
-// unused reports whether a zone created by Names contains only the records of servers. A zone whose comment
-// has changed or that has a second VPC now belongs to the user.
+// unused reports whether a hosted zone that Postern created for local servers contains only those servers'
+// records. It returns false if the user has taken the zone over, by changing its comment or adding a second
+// VPC.
 func unused(z *statev1.HostedZone, servers uint32) bool {
 	return z.GetComment() == zoneOfServers && len(z.GetVpcs()) == 1 && z.GetRrsets() == openingCount+servers
 }

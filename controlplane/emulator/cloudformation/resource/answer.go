@@ -13,8 +13,8 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// Answer is a service's response, or a structure within a response. The keys are member names as plainName
-// returns them. Scalars are strings, and unset members are nil.
+// Answer is a service's response, or a structure within a response, as a generic map. The keys are field
+// names in lower case without underscores (see plainName). Scalars are strings, and unset fields are nil.
 type Answer map[string]any
 
 func answerOf(m protoreflect.Message) Answer {

@@ -15,9 +15,8 @@ func (r row) isApart(name string) bool {
 	return slices.ContainsFunc(r.apart, func(part separate) bool { return part.property == name })
 }
 
-// setApart applies the changes to those properties that the create and update operations do not set, such
-// as a security group's rules. It calls each property's own operations to remove old values and add new
-// ones.
+// setApart applies changes to the properties that need their own API calls, such as a security group's
+// rules. For each such property, it calls one operation to remove old values and another to add new values.
 func (s *Step) setApart() {
 	for _, part := range s.row.apart {
 		set, unset := part.set, part.unset
@@ -28,8 +27,8 @@ func (s *Step) setApart() {
 		calls := func(operation string, of values) []any { return s.requests(operation, part.property, part.member, of) }
 		for _, in := range tree.Lacking(calls(unset, s.values), calls(unset, s.old)) {
 			if part.member == "IpPermissions" && s.undoing && !s.restoring && !s.authorized[unset+tree.String(in)] {
-				// Do not revoke a rule that the failed step did not add. Either the step stopped earlier,
-				// or the rule already existed.
+				// While undoing a failed change, revoke only the security group rules that the change
+				// really added. It may have stopped before this rule, or the rule may have existed already.
 				continue
 			}
 			s.runBut(s.service()+"."+unset, in.(values), s.isUndone)
@@ -49,7 +48,8 @@ func (s *Step) setApart() {
 	}
 }
 
-// requests returns one request to the operation for each value of a property.
+// requests builds the requests that add or remove a property's values with the given operation. It returns
+// one request for each value.
 func (s *Step) requests(operation, property, member string, of values) (all []any) {
 	if operation == "" || of[property] == nil {
 		return nil
@@ -78,10 +78,10 @@ func (s *Step) requests(operation, property, member string, of values) (all []an
 	return all
 }
 
-// unset removes the values of all properties that setApart manages, such as a role's attached policies.
-// This detaches the resource from other resources.
+// unset detaches a resource from other resources. It removes the values of all properties that have their
+// own API calls (see setApart), such as a role's attached policies.
 func unset(s *Step) {
-	// A role must always have a trust policy.
+	// Treat all properties as removed, except the trust policy, which a role must always have.
 	s.old, s.values = s.values, tree.Only(s.values, "AssumeRolePolicyDocument")
 	s.setApart()
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// RestAPI is the resource type of a REST API. For rollbacks, the API's content is saved under the name
-// Definition.
+// RestAPI is the CloudFormation resource type of a REST API. The undo log saves the API's content
+// separately for rollbacks (see the constant Definition).
 const RestAPI = "AWS::ApiGateway::RestApi"
 
 func operation(op, path string, value any) any {
@@ -44,7 +44,8 @@ func patch(path string, before, now any) (out []any) {
 	switch tree.Or(now, before).(type) {
 	case map[string]any:
 		a, b := tree.Map(before), tree.Map(now)
-		// The user chooses the keys of these maps, so they keep their spelling.
+		// The keys of these maps, such as stage variable names, are chosen by the user. Use them in the
+		// patch path exactly as written.
 		verbatim := name == "variables" ||
 			strings.HasSuffix(name, "Templates") ||
 			strings.HasSuffix(name, "Parameters") ||
@@ -77,8 +78,9 @@ func patch(path string, before, now any) (out []any) {
 	return out
 }
 
-// endpointPatches returns the patches for an API's endpoint configuration. They remove VPC endpoints, then
-// change the type, then add endpoints, because only a private API can have endpoints.
+// endpointPatches returns the PATCH operations that change an API's endpoint configuration. The order is:
+// remove VPC endpoints, change the type, add VPC endpoints. It matters because only a private API can have
+// VPC endpoints.
 func endpointPatches(path string, before, now values) []any {
 	was, is := tree.List(before["VpcEndpointIds"]), tree.List(now["VpcEndpointIds"])
 	kept := tree.Common(was, is)
@@ -87,7 +89,7 @@ func endpointPatches(path string, before, now values) []any {
 	if !tree.Same(before["Types"], now["Types"]) {
 		out = append(out, operation("replace", path+"/types/0", kind))
 	}
-	// A private API is always dualstack.
+	// Patch the IP address type only for a public API, because a private API is always dualstack.
 	if kind != "PRIVATE" {
 		was := before["IpAddressType"]
 		if slices.Contains(tree.List(before["Types"]), "PRIVATE") {
@@ -138,7 +140,8 @@ func createAPI(s *Step) {
 		in["EndpointConfigurationTypes"], in["VpcEndpointIds"] = tree.Joined(endpoint["Types"]), tree.Joined(endpoint["VpcEndpointIds"])
 	}
 	s.learn(s.run("apigateway.ImportRestApi", in))
-	// The resource's other properties override the values in the OpenAPI definition.
+	// Mark only the properties that the import used as applied. The update that follows then sets the
+	// remaining properties, which override the values in the OpenAPI definition.
 	s.old = tree.Only(s.values, "EndpointConfiguration", "Body", "BodyS3Location")
 	if endpoint := s.old["EndpointConfiguration"]; endpoint != nil {
 		s.old["EndpointConfiguration"] = tree.Only(tree.Map(endpoint), "Types", "VpcEndpointIds")
@@ -162,9 +165,9 @@ func updateAPI(s *Step) {
 		s.do("UpdateRestApi", values{"PatchOperations": operation("remove", "/description", nil)})
 		s.old = tree.Merged(s.old, values{"Description": nil})
 	}
-	// Import the document only when updating. A rollback instead restores a saved copy of the API (see
-	// Definition), because importing the former document would not undo a merge, and would delete the parts
-	// that other resources have added.
+	// Import the OpenAPI document during an update, but not during a rollback, which restores a saved copy
+	// of the API (see Definition). Importing the old document would not undo a merge, and would delete the
+	// parts that other stack resources have added to the API.
 	if changed := s.changed(); !s.restoring && !s.undoing &&
 		(slices.Contains(changed, "Body") || slices.Contains(changed, "BodyS3Location")) {
 		if body := s.definition(); body != "" {
@@ -175,15 +178,17 @@ func updateAPI(s *Step) {
 	s.change("UpdateRestApi")
 }
 
-// readPolicy returns an API's policy as the patch that sets it, so that an empty policy is restored too.
-// readLogRole does the same for the account's log role.
+// readPolicy returns an API's resource policy, to be saved for a rollback. The result is the PATCH
+// operation that sets the policy, so that an empty policy can be restored too. readLogRole does the same
+// for the account's CloudWatch role.
 func readPolicy(s *Step) string {
 	return tree.String(operation("replace", "/policy", s.do("GetRestApi", nil).Get("policy")))
 }
 
 func readLogRole(s *Step) string {
 	arn := s.do("GetAccount", nil).Get("cloudwatch_role_arn")
-	// The account keeps the ARN of a deleted role, but that ARN cannot be set again.
+	// If the role has been deleted, save nothing. The account's settings still show its ARN, but a rollback
+	// could not set that ARN again.
 	if arn != "" {
 		if _, err := s.call("iam.GetRole", values{"RoleName": arn[strings.LastIndex(arn, "/")+1:]}); IsNotFound(err) {
 			return ""
@@ -204,16 +209,17 @@ func readDefinition(s *Step) string {
 
 func writeDefinition(s *Step, was, _ string) {
 	empty := values{"openapi": "3.0.1", "info": values{"title": "", "version": ""}, "paths": values{}}
-	// Merging an empty document changes nothing, but checks that the caller may replace the definition.
+	// Restore checks no permissions, so first merge an empty OpenAPI document. That changes nothing, but
+	// fails unless the caller may call PutRestApi.
 	if s.do("PutRestApi", values{"Body": empty, "Mode": "merge"}); s.err == nil {
 		s.err = s.client.APIs.Restore(s.ctx, s.text("RestApiId"), []byte(was))
 	}
 }
 
-// redefined resets s.old after a new OpenAPI document has been imported into the API, so that the following
-// update applies all of the template's properties again. That is needed because the document may have
-// overwritten any of them. List elements that come only from the document, such as binary media types, are
-// left alone.
+// redefined runs after a new OpenAPI document has been imported into the API. The document may have
+// overwritten any of the template's properties. So redefined resets s.old, which makes the following update
+// apply all properties again. List elements that come only from the document, such as binary media types,
+// are left alone.
 func (s *Step) redefined(is Answer) {
 	ours := func(name string, before, now values, of Answer) []any {
 		return tree.Common(tree.List(of[plainName(name)]), slices.Concat(tree.List(before[name]), tree.List(now[name])))
@@ -247,8 +253,9 @@ func createMethod(s *Step) {
 	}
 }
 
-// linked returns the stages in before and now that the usage plan actually has. A plan loses a stage when
-// the stage is deleted. If both lists contain a stage, the entry in before is used.
+// linked returns the API stages, out of the template's old list (before) and new list (now), that the usage
+// plan really has. A plan loses a stage when the stage is deleted. If both lists contain a stage, the entry
+// in before is used.
 func (s *Step) linked(before, now any) (all []any) {
 	plan, err := s.call("apigateway.GetUsagePlan", values{"UsagePlanId": s.physical})
 	// Ignore the error here, because the next call fails with the same problem.

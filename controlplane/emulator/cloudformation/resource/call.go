@@ -66,7 +66,7 @@ func (s *Step) run(operation string, in values) Answer {
 	return response
 }
 
-// drop calls an operation that removes something, which may be gone already.
+// drop calls an operation that deletes something, and ignores a not-found error.
 func (s *Step) drop(operation string, in values) { s.runBut(operation, in, IsNotFound) }
 
 // runBut is like run, but ignores the errors for which harmless returns true.
@@ -123,7 +123,7 @@ func fieldOf(d protoreflect.MessageDescriptor, name string) protoreflect.FieldDe
 	return nil
 }
 
-// fill sets the fields of a message.
+// fill sets the fields of the protobuf request m from the entries of in, which are matched by name.
 func fill(m protoreflect.Message, in values) error {
 	for name, v := range in {
 		if v == nil {
@@ -184,7 +184,8 @@ func valueOf(empty func() protoreflect.Value, f protoreflect.FieldDescriptor, v 
 		m := value.Message()
 		in, ok := v.(map[string]any)
 		_, isList := v.([]any)
-		// A wrapper message receives the value in its only field.
+		// Some messages only wrap a single value, such as a list or a map. For those, store v in the
+		// message's first field.
 		only := m.Descriptor().Fields().Get(0)
 		if isTransparent(m) || isList && only.IsList() || !ok && m.Descriptor().Fields().Len() == 1 {
 			return value, set(m, only, v)
@@ -195,7 +196,8 @@ func valueOf(empty func() protoreflect.Value, f protoreflect.FieldDescriptor, v 
 		return value, fill(m, in)
 	}
 	word, scalar := tree.Text(v)
-	// The value is a JSON document, such as a policy, which services take as a string.
+	// A template writes a JSON document, such as a policy, as a map. Encode it, because services take it as
+	// a string.
 	if !scalar {
 		out, err := json.Marshal(v)
 		if err != nil {

@@ -42,7 +42,8 @@ func CanExistOnAWS(kind string) bool {
 	if slices.Contains(reservedOrganizations, strings.ToLower(parts[0])) {
 		return false
 	}
-	// AWZ::ApiGateway::RestApi is a typo, not an extension.
+	// If the type exists under the prefix AWS, as for AWZ::ApiGateway::RestApi, treat the name as a typo
+	// rather than as a third party's extension.
 	_, misspelt := catalog()["AWS::"+parts[1]+"::"+parts[2]]
 	return !misspelt || len(parts[0]) > len("AWS")+1
 }

@@ -20,8 +20,8 @@ import (
 
 const customResource = "AWS::CloudFormation::CustomResource"
 
-// patience returns how long to wait for a response: the number of seconds in the property, or one hour by
-// default, as on AWS.
+// patience returns how long to wait for the response of a custom resource or wait condition. That is the
+// number of seconds in the given property, or AWS's default of one hour.
 func (s *Step) patience(property string) time.Duration {
 	if n, err := strconv.Atoi(s.text(property)); err == nil {
 		return time.Duration(n) * time.Second
@@ -67,14 +67,14 @@ func (s *Step) letterbox(name string) (key, address string) {
 	if s.err != nil {
 		return "", ""
 	}
-	// Use the secret from the response, because a previous leader may already have created the object with
-	// a different secret.
+	// Take the URL's secret from the stored object rather than using the secret just generated. A previous
+	// leader may already have created the object with a different secret.
 	secret = made.Get("object.headers." + s3.LetterboxSecret)
 	return key, s.client.URL() + s3.LetterboxPath + key + "/" + secret
 }
 
-// readLetter returns the response stored in a letterbox (see s3.Letterboxes). The result is empty until a
-// response has arrived.
+// readLetter returns the response that a custom resource or wait condition has sent to the S3 object key
+// (see s3.Letterboxes). The result is empty until a response has arrived.
 func (s *Step) readLetter(key string) ([]byte, error) {
 	ctx := ownContext(s.ctx)
 	found, err := s3v1.NewS3Client(s.client.Conn).GetObject(ctx, &s3v1.GetObjectRequest{Bucket: s3.Letterboxes, Key: key})
@@ -84,11 +84,13 @@ func (s *Step) readLetter(key string) ([]byte, error) {
 	if text := found.GetObject().GetHeaders()[s3.Letter]; text != "" {
 		return base64.StdEncoding.DecodeString(text)
 	}
-	// A node of an earlier version stores the answer as the content of the object.
+	// The header has no response. Check the object's content too, because nodes that run an earlier version
+	// of Postern store the response there.
 	return s.client.Read(ctx, s3.Letterboxes, key, "", 1<<20)
 }
 
-// letter decodes the response in a letterbox, and reports whether one has arrived.
+// letter decodes the response that a custom resource or wait condition has sent to the S3 object key. It
+// reports whether a response has arrived.
 func (s *Step) letter(key string, into any) bool {
 	content, err := s.readLetter(key)
 	switch {
@@ -101,9 +103,9 @@ func (s *Step) letter(key string, into any) bool {
 	return s.err == nil && len(content) > 0
 }
 
-// custom returns a function that asks a custom resource's Lambda function to create, update or delete the
-// resource, as request says. The Lambda function sends its response to an S3 object (see letterbox), which
-// the returned function polls.
+// custom returns the function that creates, updates or deletes a custom resource; request says which. That
+// function invokes the resource's Lambda function, and then polls the S3 object to which the Lambda
+// function sends its response (see letterbox).
 func custom(request string) func(*Step) {
 	return func(s *Step) {
 		if request == "Update" && !tree.Same(s.old["ServiceToken"], s.values["ServiceToken"]) {
@@ -147,7 +149,8 @@ func custom(request string) func(*Step) {
 		case said.Status != "SUCCESS" && said.Status != "FAILED":
 			s.err = apierr.BadRequest("Invalid Response object: '%s' is not a valid ResponseStatus", said.Status)
 		case said.Status == "FAILED":
-			// Keep the ID even on failure, so that a failed creation is followed by a Delete request.
+			// Keep the physical ID even if the function reports a failure. A failed creation must be
+			// followed by a Delete request with that ID.
 			s.physical = cmp.Or(s.physical, said.PhysicalResourceId)
 			s.err = apierr.BadRequest("Received response status [FAILED] from custom resource. Message returned: %s (RequestId: %s)", said.Reason, id)
 		case said.PhysicalResourceId == "":

@@ -64,8 +64,8 @@ func (s *Step) Drift(state *State, declared values) (*cfnv1.StackResourceDrift, 
 	return found, nil
 }
 
-// aligned holds the actual value for each element of a declared list of structures, in the same order. An
-// element is nil if it no longer exists.
+// aligned holds the actual values of a list property for drift detection, in the order in which the
+// template declares the elements. An element is nil if it no longer exists.
 type aligned []any
 
 // byStatus matches the actual responses of a method to the declared responses by status code.
@@ -76,8 +76,8 @@ func byStatus(wanted, found any) (all aligned) {
 	return all
 }
 
-// readRest adds to a resource's description the properties that are missing from it or have a different
-// form.
+// readRest completes a service's description of a resource (is) for drift detection. It adds the properties
+// that the description lacks, or has in a different form than templates use.
 func (s *Step) readRest(is Answer) {
 	switch s.noun() {
 	case "Method":
@@ -90,8 +90,8 @@ func (s *Step) readRest(is Answer) {
 		var all aligned
 		for _, setting := range tree.List(s.values["MethodSettings"]) {
 			found := tree.Map(is["methodsettings"])[methodPath(setting)[1:]]
-			// If the template's entry names a method but sets no values, the stage stores nothing for it,
-			// which is not drift.
+			// The template's MethodSettings entry names a method but sets no values. The stage stores
+			// nothing for such an entry, so its absence is not drift.
 			if len(settingPatches(nil, []any{setting})) == 0 {
 				found = Answer{}
 			}
@@ -129,9 +129,9 @@ func (s *Step) readRest(is Answer) {
 // may refer to it.
 type comparison struct{ policy.Target }
 
-// shownLike converts a member of a service's response to the form of the template property want, so that
-// the two can be compared. comparable is false if the service has no such member, or returns a list of
-// structures in a different form.
+// shownLike returns the actual value of the property name for drift detection. It takes the value from the
+// service's response (is), and converts it to the form of the template's value (want). comparable is false
+// if the response has no such field, or has a list of structures in a different form.
 func (c comparison) shownLike(is Answer, name string, want any) (got any, comparable bool) {
 	word, scalar := tree.Text(want)
 	got, known := is[plainName(name)]
@@ -177,8 +177,8 @@ func (c comparison) shownLike(is Answer, name string, want any) (got any, compar
 	return nil, known && word != "" && word != "false" && word != "0"
 }
 
-// document decodes a document that a service stores as a string. Services rewrite policies in their own
-// form, so an equivalent policy counts as equal.
+// document decodes a JSON document, such as a policy, that a service returns as a string, for comparison
+// with the template's value (want). Services normalize policies, so an equivalent policy counts as equal.
 func (c comparison) document(stored string, want any) (got any, comparable bool) {
 	// IAM returns documents URL-encoded.
 	if plain, err := url.PathUnescape(stored); err == nil && strings.HasPrefix(stored, "%") {

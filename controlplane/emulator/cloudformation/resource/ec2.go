@@ -49,15 +49,16 @@ func ipv6Blocks(all map[string]*statev1.StackResource, vpc string) []any {
 	return blocks
 }
 
-// subnetBlock replaces a subnet's IPv6 block with the block in its template. It stores the association's ID
-// as an attribute, so that it knows which association to remove. If it looked the ID up instead, a new
-// leader that repeats the step would find the new association and remove that.
+// subnetBlock replaces a subnet's IPv6 block with the block in the template. It stores the ID of the
+// block's association as an attribute, to know later which association to remove. Looking up the ID would
+// be unsafe: a new leader that repeats this work would find the new association and remove that.
 func subnetBlock(s *Step) {
 	const association = "Ipv6CidrBlockAssociation"
 	block := s.values["Ipv6CidrBlock"]
 	current := func() string { return s.read().Get("ipv6_cidr_block_associations.0.association_id") }
 	if !tree.Same(s.old["Ipv6CidrBlock"], block) {
-		// An imported subnet does not have the attribute yet.
+		// Fall back to the subnet's current association, because an imported subnet has no stored
+		// association ID yet.
 		if id := tree.Or(s.attributes[association], current()); id != "" {
 			s.drop("ec2.DisassociateSubnetCidrBlock", values{"AssociationId": id})
 		}
@@ -84,7 +85,8 @@ func (s *Step) currentACL() (association string, acl Answer) {
 			}
 		}
 	}
-	// This call produces the error for a subnet that does not exist.
+	// No association was found. Call DescribeSubnets only to get EC2's error for a subnet that does not
+	// exist.
 	s.run("ec2.DescribeSubnets", tree.Only(s.values, "SubnetId=SubnetIds"))
 	return "", nil
 }
@@ -114,8 +116,8 @@ func associateACL(s *Step) {
 }
 
 func updateACL(s *Step) {
-	// Replace the association in one call. The subnet then never has the default ACL in between, and a
-	// failure leaves nothing to undo.
+	// If the subnet is the same, switch its network ACL in a single call. The subnet then never falls back
+	// to the default ACL in between, and a failure leaves nothing to undo.
 	if tree.Same(s.old["SubnetId"], s.values["SubnetId"]) {
 		associateACL(s)
 	} else {
@@ -137,8 +139,8 @@ func routeAttributes(s *Step) {
 
 func releaseAddress(s *Step) { s.run("ec2.ReleaseAddress", tree.Only(s.attributes, "AllocationId")) }
 
-// gateway returns the suffix of the operations that attach the resource's gateway, and CloudFormation's
-// name for that kind of gateway.
+// gateway tells whether the resource attaches an internet gateway or a VPN gateway. noun is the suffix of
+// EC2's Attach and Detach operations for it, and kind is CloudFormation's name for that kind of gateway.
 func (s *Step) gateway() (noun, kind string) {
 	if s.text("InternetGatewayId") == "" {
 		return "VpnGateway", "VGW"

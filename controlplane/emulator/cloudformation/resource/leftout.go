@@ -9,9 +9,9 @@ import (
 	"github.com/posternhq/postern/controlplane/service"
 )
 
-// references holds the format of the made-up ARN that Ref returns for a skipped resource of an unsupported
-// type. Only types whose ARNs other resources validate are listed. "@" stands for the region and the
-// account.
+// references maps an unsupported resource type to the format of a made-up ARN. Ref returns that ARN if the
+// stack skips such a resource. A type is listed only if other resources validate its ARN. "@" stands for
+// the region and the account.
 var references = map[string]string{
 	"AWS::CertificateManager::Certificate":      "acm:@:certificate/{uuid}",
 	"AWS::ElasticLoadBalancingV2::Listener":     "elasticloadbalancing:@:listener/net/{word}/{word}/{word}",
@@ -24,8 +24,8 @@ var references = map[string]string{
 
 var leftOutRow = row{create: leftOut, update: nothing, remove: nothing}
 
-// leftOutMark is the attribute that marks a skipped resource. The resource stays skipped even if a later
-// version of Postern supports its type.
+// leftOutMark is the attribute that marks a resource which the stack skipped because its type is
+// unsupported. The resource stays skipped even if a later version of Postern supports the type.
 const leftOutMark = "LeftOut"
 
 // leftOut invents an ID and an ARN for a skipped resource of an unsupported type.
@@ -45,8 +45,8 @@ func leftOut(s *Step) {
 	s.attributes["Arn"], s.attributes[leftOutMark] = arn, true
 }
 
-// invented returns a made-up attribute of a skipped resource. An attribute that is not an ARN is valid as a
-// host name.
+// invented returns a made-up Fn::GetAtt value for a resource that the stack skipped because its type is
+// unsupported. The value is either an ARN or a valid host name.
 func invented(id string, state *State, attribute string) any {
 	host := strings.ToLower(attribute+"."+id) + ".invalid"
 	switch lower := strings.ToLower(attribute); {

@@ -11,9 +11,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// The update of a nested stack pauses before its cleanup. Until the parent has succeeded, the parent may
-// still use the resources that the cleanup would delete, or roll back to them. A paused stack has a cleanup
-// status but no operation.
+// The update of a nested stack pauses before its cleanup phase, which deletes the resources that are no
+// longer needed. Until the parent's update has succeeded, the parent may still use those resources or roll
+// back to them. A paused stack has a cleanup status but no running operation.
 const (
 	NestedStack = "AWS::CloudFormation::Stack"
 	// Pausing is the client token with which a parent stack starts an operation on a nested stack. It tells
@@ -55,7 +55,8 @@ func updateNested(s *Step) {
 		s.nestedDone("updated", s.nestedStatus())
 		return
 	}
-	// A nested stack whose update fails rolls itself back, so this step has nothing to undo.
+	// Clear the flag that would make the parent revert this failed update. A nested stack rolls itself
+	// back.
 	s.wrote = false
 	s.nestedDone("updated", status.UpdateComplete, status.UpdateCleanup)
 }
@@ -97,7 +98,7 @@ func (s *Step) nested() values {
 	return values{"TemplateURL": s.values["TemplateURL"], "Parameters": parameters, "Tags": tags, "Capabilities": s.operation.Capabilities}
 }
 
-// nestedEnd waits until the nested stack's operation has ended or paused, and returns the stack.
+// nestedEnd waits until the nested stack's operation has ended or paused, and returns the nested stack.
 func (s *Step) nestedEnd() (stack *statev1.Stack) {
 	s.await(func() bool {
 		stack, s.err = s.client.Stack(s.ctx, s.physical)
@@ -108,7 +109,8 @@ func (s *Step) nestedEnd() (stack *statev1.Stack) {
 
 func (s *Step) nestedStatus() status.Status { return status.OfStack(s.nestedEnd().GetStack()) }
 
-// resumeNested starts an operation, with the status next, on a nested stack that has paused or failed.
+// resumeNested starts an operation on a nested stack that has paused or failed. next is the status that the
+// nested stack moves to.
 func (s *Step) resumeNested(next status.Status, token string) {
 	stack := s.nestedEnd().GetStack()
 	var skipped []string
@@ -137,7 +139,8 @@ func (s *Step) nestedDone(verb string, wanted ...status.Status) {
 		return
 	}
 	why := stack.GetStackStatusReason()
-	// After a rollback, the reason appears only in the event that started the rollback.
+	// After a rollback, the stack's status has no reason for the failure. Take the reason from the event
+	// that started the rollback.
 	if why == "" {
 		for _, e := range s.run("cloudformation.DescribeStackEvents", values{"StackName": s.physical}).List("stack_events") {
 			if why == "" && status.Status(e.Get("resource_status")).Phase() == status.RollBack {

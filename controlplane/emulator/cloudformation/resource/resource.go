@@ -1,10 +1,11 @@
-// Package resource creates, updates and deletes one resource of a stack. It calls the resource's own
-// service with the permissions of the deploying actor, so a stack can do nothing that its actor could not.
+// Package resource creates, updates and deletes one resource of a CloudFormation stack. It calls the
+// resource's own service with the permissions of the stack's service role or of the caller, so a stack
+// grants no extra permissions.
 //
-// Each resource type is a row in rows.go. By default, the names of the operations are derived from the name
-// of the type (step.go), and each request is filled from the properties (call.go). The files named after
-// services contain the exceptions. setting.go defines the settings that calls can overwrite, and undo.go
-// restores them.
+// Each resource type is a row of the table in rows.go. By default, the names of the operations are derived
+// from the name of the type (step.go), and each request is filled from the properties (call.go). The files
+// named after services contain the exceptions. setting.go defines the existing settings that calls can
+// overwrite, and undo.go restores them.
 package resource
 
 import (
@@ -39,14 +40,15 @@ type Client struct {
 	Read func(ctx context.Context, bucket, key, version string, limit int64) ([]byte, error)
 	APIs Checkpoints
 
-	// Stack returns a stack as soon as its operation has ended or paused, and at the latest after some
-	// seconds.
+	// Stack waits until a stack's operation has ended or paused, and returns the stack. It returns after a
+	// few seconds even if the operation is still running.
 	Stack func(ctx context.Context, id string) (*statev1.Stack, error)
-	// Resume starts an operation with the status next on a paused or failed stack. A rollback leaves the
-	// skipped resources alone.
+	// Resume starts an operation on a paused or failed stack, and moves the stack to the status next. If
+	// the operation is a rollback, it leaves the resources listed in skipped unchanged.
 	Resume func(ctx context.Context, id string, next status.Status, token string, skipped []string) error
 	// Properties returns the properties that a stack has given a resource, or none if the resource is in no
-	// stack. The property values in with distinguish resources that have the same physical ID.
+	// stack. If several resources have the same physical ID, the last argument selects one by its property
+	// values.
 	Properties func(ctx context.Context, kind, physical string, with values) values
 }
 
@@ -79,8 +81,8 @@ func (c *Client) Call(ctx context.Context, operation string, in values) (Answer,
 
 // Operation holds the data that all steps of one stack operation share.
 type Operation struct {
-	// ID is the prefix of the invocation IDs of all service calls. If a new leader repeats a step, the
-	// services therefore treat its calls as retries and return the original responses.
+	// ID is the prefix of the invocation IDs of all service calls in this stack operation. Services detect
+	// retries by those IDs. If a new leader repeats a call, it therefore gets the original response.
 	ID                 string
 	StackName, StackID string
 	// Capabilities lists the capabilities that the caller has acknowledged. Nested stacks inherit them.
@@ -96,8 +98,8 @@ type Operation struct {
 	// Unwanted, if not nil, reports whether the operation has been cancelled or has timed out.
 	Unwanted func() bool
 	// Remember, if not nil, saves the current value of a setting that a call is about to overwrite, so that
-	// a rollback can restore it. If ofStep is true, it returns the value that the setting had before this
-	// step.
+	// a rollback can restore it. If ofStep is true, it returns the value that the setting had before the
+	// work on the current resource began.
 	Remember func(u *Undo, ofStep bool) ([]byte, error)
 	// Err is the error that has stopped the operation. If it is set, steps make no calls.
 	Err error
@@ -106,7 +108,8 @@ type Operation struct {
 // State is the stored state of a resource after a step.
 type State = statev1.StackResourceState
 
-// Step returns a new Step for a resource. Use it for a single action, such as Create, Update or Remove.
+// Step returns a Step, which makes the service calls for one resource of the stack. Use it for a single
+// action, such as Create, Update or Remove.
 func (c *Client) Step(ctx context.Context, operation Operation, kind, id string) *Step {
 	return &Step{
 		client: c, ctx: ctx, operation: operation, kind: kind, id: id, row: rowOf(kind), err: operation.Err,
@@ -120,7 +123,7 @@ func (s *Step) State(declared string) *State {
 	return &State{PhysicalId: s.physical, Properties: tree.String(s.values), Attributes: tree.String(s.attributes), Declared: declared}
 }
 
-// Note returns the text to add to the step's event, such as warnings.
+// Note returns extra text, such as warnings, for the stack event that reports this resource's change.
 func (s *Step) Note() string { return s.note }
 
 // Create creates a resource. If it fails, it deletes what it has created. The exception is a nested stack
@@ -129,8 +132,8 @@ func (s *Step) Create(properties values) error {
 	s.values = properties
 	s.name()
 	err := s.create()
-	// Do not clean up if a service was unavailable. The leader repeats the step later and builds on the
-	// calls that have succeeded.
+	// If a service was unavailable, do not delete the partly created resource. The leader retries the
+	// creation later, and continues after the calls that have succeeded.
 	if err == nil || IsUnavailable(err) {
 		return err
 	}
@@ -186,17 +189,17 @@ func (s *Step) Restore(from, before *State, failed bool) error {
 	if err := s.update(); err != nil || !s.operation.Undoable {
 		return err
 	}
-	// If a security group rule could not be restored because it already exists, the existing rule may
-	// belong to a resource that the update created and the cleanup will delete. Return that error, so that
-	// the restore is retried after the cleanup.
+	// A security group rule could not be restored because an identical rule exists. That rule may belong to
+	// a resource that the update created, in which case the cleanup phase will revoke it. Return the error,
+	// so that the restore is retried after the cleanup.
 	return s.duplicate
 }
 
 // Remove deletes a resource. It succeeds if the resource is already gone.
 //
-// others are the stack's other resources. One of them may stand for the same physical setting, for example
-// after the template renamed the resource's logical ID. In that case Remove applies that resource's
-// properties instead of deleting the setting.
+// The parameter others lists the stack's remaining resources. One of them may manage the same physical
+// object, for example after the template renamed a logical ID. Remove then applies that resource's
+// properties instead of deleting the object.
 func (s *Step) Remove(from *State, others []*statev1.StackResource) error {
 	s.calls = removeCalls
 	for _, other := range others {
@@ -248,8 +251,9 @@ func differing(old, now values) []string {
 	return slices.DeleteFunc(tree.Keys(old, now), func(name string) bool { return tree.Same(old[name], now[name]) })
 }
 
-// withName adds a resource's current name to properties that contain no name. The exception is a name that
-// the template used to declare and that cannot change in place: removing it replaces the resource.
+// withName fills in a resource's current name if the new properties specify no name. It does not do so if
+// the template used to declare the name and the name cannot change in place, because removing such a name
+// must replace the resource.
 func withName(kind string, from *State, properties values) values {
 	name := rowOf(kind).name
 	if name == "" || properties[name] != nil || tree.Decode(from.GetDeclared())[name] != nil && SchemaOf(kind).Properties[name].Replaces == "yes" {

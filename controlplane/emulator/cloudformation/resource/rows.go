@@ -4,20 +4,21 @@ import (
 	"strings"
 )
 
-// row says how to create, update and delete the resources of a type. Most of this follows from AWS's names:
-// AWS::EC2::Subnet uses EC2's operations CreateSubnet, UpdateSubnet and DeleteSubnet, and each operation
-// receives the properties that its request has members for. See step.go.
+// row describes how to create, update and delete the resources of one CloudFormation type. The defaults
+// follow from AWS's naming: AWS::EC2::Subnet uses EC2's operations CreateSubnet, UpdateSubnet and
+// DeleteSubnet. Each request is filled with the properties that match its field names. See step.go.
 type row struct {
-	// id is the request member that identifies a resource. If id is empty, the resource is identified by
-	// its name property (see the field name).
+	// id names the field by which the service's requests identify a resource of this type. If id is empty,
+	// requests identify the resource by its name (see the field name).
 	id string
-	// ref is the format of the value of Ref, if that value is not the ID. It may contain {Property} and
+	// ref is the format of the value that Ref returns, for types where that is not the resource's ID.
+	// Placeholders in braces stand for a property or a response field, as in {Property} and
 	// {response_member}.
 	ref string
 	// noun is the type's name in operation names, if it differs from the last part of the resource type.
 	noun string
-	// name is the property that holds the resource's name. If the template omits it, a name of at most
-	// longest characters is generated.
+	// name is the property that holds the resource's name. If the template omits that property, a name is
+	// generated. The field longest limits the generated name's length.
 	name    string
 	longest int
 	// lower is true if names must be in lower case.
@@ -28,9 +29,9 @@ type row struct {
 	iam bool
 	// tag is the ResourceType by which EC2's TagSpecifications refer to this type.
 	tag string
-	// read is the operation that describes a resource, optionally followed by a space and the response
-	// member that holds the description. Types without it cannot be imported, and their drift is not
-	// checked.
+	// read names the operation that describes a resource of this type. The name may be followed by a space
+	// and the response field that holds the description. If read is empty, the type supports neither import
+	// nor drift detection.
 	read string
 	// sole is true if a resource cannot exist beside its replacement, so an update deletes it first.
 	sole bool
@@ -60,11 +61,12 @@ type row struct {
 // separate describes a property that is set separately from the rest of its resource.
 type separate struct {
 	property string
-	// set and unset are the operations that add and remove a value. For a list, they are called once per element. If
-	// set is empty, one of the row's functions handles the property, or nothing does.
+	// set and unset name the operations that add and remove a value of the property. For a list, they are
+	// called once per element. If set is empty, the property is either handled by one of the resource
+	// type's custom functions or ignored.
 	set, unset string
-	// member is the request member that receives the value. If member is empty, the member with the property's name
-	// receives it. If the request has no such member, the value's own fields become members of the request.
+	// member names the request field that receives the property's value. It defaults to the property's
+	// name. If the request has no such field, the value's own fields are copied into the request instead.
 	member string
 }
 
@@ -569,8 +571,8 @@ func Capability(kind string, properties values) string {
 }
 
 // rowOf returns the description of how to create, update and delete a resource type. For an unsupported
-// type it returns leftOutRow, which only pretends to create the resource. Only stacks that are tagged to
-// skip unsupported types get that far.
+// type it returns leftOutRow, which only pretends to create the resource. Only stacks with the tag
+// postern:skip-unknown can contain such types.
 func rowOf(kind string) row {
 	if IsCustom(kind) {
 		kind = customResource

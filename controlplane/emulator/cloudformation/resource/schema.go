@@ -15,8 +15,9 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// types.json has the resource types of rows.go and their structures, as schema_test.go takes them from the
-// npm package @aws-cdk/aws-service-spec. Copyright Amazon.com, Inc. or its affiliates, Apache License 2.0.
+// types.json holds the schemas of the resource types in rows.go and of their nested structures.
+// schema_test.go extracts them from the npm package @aws-cdk/aws-service-spec.
+// Copyright Amazon.com, Inc. or its affiliates, Apache License 2.0.
 //
 //go:generate sh -c "cd \"$(mktemp -d)\" && npm pack @aws-cdk/aws-service-spec && tar xzf *.tgz && cd - && go test -run TestTypes . -database \"$OLDPWD/package/db.json.gz\""
 //go:embed types.json
@@ -70,15 +71,16 @@ func SchemaOf(kind string) *Schema {
 }
 
 // Typed converts properties to the types in their schema, because templates often write "true" for true. It
-// omits the properties that the schema does not have, and returns their paths in strange.
+// drops the properties that the schema does not define, and returns their paths in the result named
+// strange.
 func (s *Schema) Typed(v values) (out values, strange []string, err error) {
 	var t typing
 	out = t.structure(s, v, "")
 	return out, t.strange, t.err
 }
 
-// typing holds the state of one call of Typed. It continues after an error, so that it finds all unknown
-// properties.
+// typing holds the state of one call of Schema.Typed, which converts properties to their schema's types.
+// The conversion continues after an error, so that it finds all unknown properties.
 type typing struct {
 	strange []string
 	err     error

@@ -67,7 +67,8 @@ func removeRule(s *Step) {
 // takeAllEgress revokes a group's default egress rule, unless a template has declared that same rule.
 func (s *Step) takeAllEgress(group string) {
 	filter := values{"Name": "group-id", "Values": []any{group}}
-	// The error is ignored, because AWS does not require the permission for this call.
+	// Ignore the error. On AWS, a stack does not need permission for DescribeSecurityGroupRules, so a
+	// denial must not fail the deployment.
 	found, _ := s.call("ec2.DescribeSecurityGroupRules", values{"Filters": []any{filter}})
 	for _, rule := range found.List("security_group_rules") {
 		if rule.Get("is_egress") == "true" && rule.Get("ip_protocol") == "-1" && rule.Get("cidr_ipv4") == "0.0.0.0/0" &&
@@ -92,9 +93,9 @@ func createEgress(s *Step) {
 	createRule(s)
 }
 
-// readAllEgress returns a group's default egress rule, which allows all traffic, or "" if the group does
-// not have it. The value is saved so that a rollback can restore the rule. Nothing else restores it,
-// because deleting a template's egress rule must not open the group to all traffic.
+// readAllEgress returns a security group's default egress rule, which allows all traffic, or "" if the
+// group does not have it. The value is saved so that a rollback can restore the rule. Only a rollback
+// restores it: deleting a template's egress rule must not open the group to all traffic.
 func readAllEgress(s *Step) string {
 	for _, group := range s.do("DescribeSecurityGroups", nil).List("security_groups") {
 		for _, rule := range group.List("ip_permissions_egress") {

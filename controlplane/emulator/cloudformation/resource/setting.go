@@ -9,16 +9,19 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// setting is a value that a call overwrites or removes regardless of who set it, such as an inline policy
-// of a role. Undoing the resource that made the call does not bring the value back, so the undo log stores
-// it.
+// setting describes an existing value that a stack's service call can overwrite or remove, such as an
+// inline policy of a role. Deleting the stack resource that made the call does not bring the old value
+// back. So the old value is saved in an undo log, from which a rollback restores it.
 type setting struct {
 	// calls lists the operations that change the setting.
 	calls []string
-	// key lists the request members, or else the properties, that identify one instance of the setting.
+	// key names the request fields that identify which value a call overwrites, such as the role name and
+	// policy name of an inline policy. A field that the request lacks is taken from the resource's
+	// properties.
 	key []string
-	// read returns the setting's value, or "" if it is not set. It fails the step if the setting's owner is
-	// gone. Both read and write find the key in the step's values.
+	// read returns the setting's current value, or "" if it is not set. It sets the Step's error if the
+	// resource that owns the setting no longer exists. Both read and write take the fields listed in key
+	// from the Step's values.
 	read  func(*Step) string
 	write func(s *Step, was, now string)
 }
@@ -89,12 +92,14 @@ var settings = map[string]setting{
 	"AWS::S3::BucketSetting":                 whole("BucketSetting", "Bucket", "Setting"),
 }
 
-// whole returns the setting for a value that is read, written and deleted as a whole, with the operations
-// Get<noun>, Put<noun> and Delete<noun>. The Put operation must accept what the Get operation returns.
+// whole describes how to save and restore a value for a rollback, if the operations Get<noun>, Put<noun>
+// and Delete<noun> handle the value as a whole. The Put operation must accept what the Get operation
+// returns.
 func whole(noun string, key ...string) setting {
 	read := func(s *Step) string {
 		is := s.do("Get"+noun, nil)
-		// IAM and Lambda report a setting that is not set as not found.
+		// IAM and Lambda return a not-found error for a value that is simply not set, so that error is not
+		// a failure here.
 		if IsNotFound(s.err) && (s.service() == "iam" || s.service() == "lambda") {
 			s.err = nil
 		}
@@ -116,9 +121,12 @@ func whole(noun string, key ...string) setting {
 	}}
 }
 
-// item returns a setting that represents the membership of an element in a list. add and remove are the
-// operations that change the membership. The request members owner and name identify the list and the
-// element. The operation listing returns all elements, in the response member that list names.
+// item describes how to save and restore, for a rollback, whether an element belongs to a list, such as a
+// policy attached to a role.
+//
+// add and remove are the operations that change the list. owner and name are the request fields that
+// identify the list and the element. listing is the operation that returns all elements, and list is the
+// response field that holds them.
 func item(add, remove, owner, name, listing, list string) setting {
 	read := func(s *Step) string {
 		if slices.ContainsFunc(s.do(listing, nil).List(list), func(one Answer) bool {

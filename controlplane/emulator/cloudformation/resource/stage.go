@@ -12,8 +12,9 @@ import (
 
 const stageType = "AWS::ApiGateway::Stage"
 
-// formerDeployment returns the name of the attribute in which a deployment stores the previous deployment
-// of its stage. Earlier versions of Postern stored the attribute without the stage's name.
+// formerDeployment returns the name of an attribute of a Deployment resource. The attribute holds the ID of
+// the deployment that the stage served before this one. Earlier versions of Postern left the stage's name
+// out of the attribute's name.
 func formerDeployment(of values) string { return fmt.Sprint("FormerDeployment/", of["StageName"]) }
 
 func createDeployment(s *Step) {
@@ -23,7 +24,8 @@ func createDeployment(s *Step) {
 	s.old = tree.Merged(s.values, values{"StageDescription": nil})
 }
 
-// tookStage records, as an attribute of this deployment, the deployment that the stage pointed to before.
+// tookStage saves the ID of the deployment that the stage served before this Deployment resource took it
+// over. The ID is stored in the resource's attributes.
 func (s *Step) tookStage() {
 	before := s.touched[stageType+tree.String(tree.Only(s.values, "RestApiId", "StageName"))]
 	if former := tree.Decode(string(before.GetValue()))["DeploymentId"]; s.err == nil && former != nil && former != s.physical {
@@ -49,7 +51,8 @@ func deploymentStage(s *Step) {
 		before = nil
 		s.leaveStage(s.old)
 		if stage := s.stage(s.values); stage != nil && (s.restoring || s.undoing) {
-			// If the update changed this stage, the undo log restores it.
+			// There is nothing to do here. If the update changed this stage, the rollback restores the
+			// saved copy of the stage from the undo log.
 			return
 		} else if stage != nil {
 			s.pointStage(s.values, s.physical)
@@ -61,7 +64,8 @@ func deploymentStage(s *Step) {
 	s.describeStage(s.values, before, s.values["StageDescription"])
 }
 
-// describeStage changes a deployment's stage from the StageDescription before to the StageDescription now.
+// describeStage updates a Deployment resource's stage when the StageDescription property changes. before
+// and now are the property's old and new values.
 func (s *Step) describeStage(of values, before, now any) {
 	if of["StageName"] == nil || s.err != nil {
 		return
@@ -92,9 +96,9 @@ func (s *Step) pointStage(of values, deployment any) {
 		values{"PatchOperations": operation("replace", "/deploymentId", deployment)}))
 }
 
-// leaveStage detaches a deployment from its stage. It points the stage at the previous deployment if that
-// still exists, as in a rollback, and otherwise deletes the stage. A stage that a newer deployment has
-// taken over stays, and only loses a canary of this deployment.
+// leaveStage detaches a deployment from its stage. If the stage's previous deployment still exists, as in a
+// rollback, the stage is pointed back at it. Otherwise the stage is deleted. If the stage already serves a
+// newer deployment, it is left in place, and only a canary that uses this deployment is removed.
 func (s *Step) leaveStage(of values) {
 	stage := s.stage(of)
 	if stage.Get("canary_settings.deployment_id") == s.physical {
@@ -108,8 +112,9 @@ func (s *Step) leaveStage(of values) {
 	}
 	if former, _ := tree.Text(tree.Or(s.attributes[formerDeployment(of)], s.attributes["FormerDeployment"])); former != "" {
 		if _, err := s.call("apigateway.GetDeployment", values{"RestApiId": of["RestApiId"], "DeploymentId": former}); !IsNotFound(err) {
-			// When undoing a failed step, skip the former StageDescription, because the step may never have
-			// applied the new one. The undo log restores the stage's settings in that case.
+			// Point the stage back at its previous deployment. When undoing a failed change, do not revert
+			// the StageDescription too, because the new one may never have been applied. The undo log
+			// restores the stage's settings in that case.
 			if s.pointStage(of, former); !s.undoing {
 				s.describeStage(of, of["StageDescription"], s.client.Properties(s.ctx, s.kind, former, nil)["StageDescription"])
 			}
@@ -126,11 +131,12 @@ func removeDeployment(s *Step) {
 	s.do("DeleteDeployment", nil)
 }
 
-// settingPatches returns the patches that replace all method settings of a stage. API Gateway cannot remove
-// a single setting.
+// settingPatches returns the PATCH operations that change a stage's method settings from before to now.
+// They remove and recreate all settings, because API Gateway cannot remove a single setting of a method.
 func settingPatches(before, now any) (patches []any) {
 	for _, setting := range tree.List(before) {
-		// Removing settings that the stage does not have is an error, so set one first.
+		// Removing a method's settings fails if the stage has none for that method. So set one value first,
+		// to make sure that they exist.
 		path := methodPath(setting)
 		patches = append(patches, operation("replace", path+"/metrics/enabled", false), operation("remove", path, nil))
 	}
@@ -195,7 +201,8 @@ func readStage(s *Step) string {
 		stage["CanarySetting"] = canary.only("DeploymentId", "PercentTraffic", "StageVariableOverrides", "UseStageCache")
 	}
 	methods := tree.Map(is["methodsettings"])
-	// Put */* last. Otherwise the settings of the other methods would start as copies of it.
+	// List the stage-wide defaults (*/*) last, so that they are restored last. New settings for a method
+	// start as a copy of the defaults, and would otherwise pick up their values.
 	for _, key := range slices.Backward(tree.Keys(methods)) {
 		setting := tree.Merged(methods[key].(Answer).only(slices.Collect(maps.Keys(settingPaths))...), values{storedPath: "/" + key})
 		stage["MethodSettings"] = append(tree.List(stage["MethodSettings"]), setting)

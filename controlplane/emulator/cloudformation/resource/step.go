@@ -20,7 +20,7 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// Step is the work that one stack operation does on one resource.
+// Step makes the service calls that create, update or delete one resource during a stack operation.
 type Step struct {
 	client    *Client
 	ctx       context.Context
@@ -32,22 +32,24 @@ type Step struct {
 	old, values values
 	physical    string
 	attributes  values
-	// beforeWrite runs before each call that writes, and saves the values that the call will overwrite. It
-	// is nil in a step that itself reads or restores such a value.
+	// beforeWrite runs before each service call that writes. It saves the existing values that the call
+	// will overwrite, for a rollback. It is nil in a Step that itself saves or restores such a value.
 	beforeWrite func(s *Step, operation string, in values) error
-	// touched holds the values that settings had before the step, by setting name and key.
+	// touched holds the original values of the existing settings that this Step has overwritten, so that it
+	// can restore them if it fails. The map's key is the setting's name and key.
 	touched map[string]*Undo
-	// authorized is the set of security group rules that this step has added. The key is the operation and
-	// request that would revoke the rule.
+	// authorized is the set of security group rules that this Step has added. Each rule is represented by
+	// the operation name and request that would revoke it.
 	authorized map[string]bool
 	calls      int
 	// wrote is true once a call has changed something.
 	wrote bool
-	// note collects text for the step's event, such as properties without effect.
+	// note collects extra text for the resource's stack event, such as a list of properties that have no
+	// effect.
 	note string
 	// err is the error of the first call that failed.
 	err error
-	// duplicate is the error from adding a rule that already existed.
+	// duplicate is EC2's error from adding a security group rule that already existed.
 	duplicate error
 	// undoing is true while reverting a failed change, which may have been applied only in part.
 	undoing bool
@@ -95,8 +97,8 @@ func (s *Step) noun() string { return cmp.Or(s.row.noun, nounOf(s.kind)) }
 
 func nounOf(kind string) string { return kind[strings.LastIndex(kind, ":")+1:] }
 
-// random returns 12 characters for a generated name. They derive from the operation, so a leader that
-// repeats the step makes the same calls.
+// random returns 12 random-looking characters for a generated resource name. They are derived from the
+// stack operation, so that a new leader that repeats the creation generates the same name.
 func (s *Step) random() string {
 	sum := sha256.Sum256([]byte(s.operation.ID + "/" + s.id))
 	return base32.StdEncoding.EncodeToString(sum[:])[:12]
@@ -104,7 +106,8 @@ func (s *Step) random() string {
 
 // name generates a name for a resource if the template gives it none.
 func (s *Step) name() {
-	// An API with a definition takes its name from the definition.
+	// Generate no name for an API that has an OpenAPI definition (Body or BodyS3Location), because the
+	// definition supplies the name.
 	if s.row.name != "" && s.values[s.row.name] == nil && s.values["Body"] == nil && s.values["BodyS3Location"] == nil {
 		s.values[s.row.name] = s.ownName()
 	}
@@ -151,7 +154,8 @@ func (s *Step) update() error {
 	}
 	switch {
 	case len(s.changes()) == 0 && s.kind != NestedStack:
-		// A nested stack is always updated, because the template at its URL may have changed.
+		// No property has changed, so there is nothing to do. Nested stacks are excluded from this case,
+		// because the template at their URL may have changed.
 	case s.row.update != nil:
 		s.row.update(s)
 	default:
@@ -169,9 +173,9 @@ func (s *Step) update() error {
 	return s.err
 }
 
-// Each service call's invocation ID contains the step's call counter. A step that undoes, removes or
-// restores a resource offsets the counter by one of these values, so that its calls are not mistaken for
-// retries of an earlier step on the same resource.
+// Services detect retried calls by their invocation ID, which contains the Step's call counter. A Step that
+// undoes, removes or restores a resource adds one of these offsets to the counter. Its calls are then not
+// mistaken for retries of earlier calls for the same resource.
 const (
 	undoCalls    = 500
 	removeCalls  = 1000
@@ -185,14 +189,15 @@ func (s *Step) remove() error {
 	} else {
 		s.do("Delete"+s.noun(), nil)
 	}
-	// Wait until the resource is gone, because it blocks the deletion of others.
+	// Wait until the resource is gone, because until then the resources that it depends on cannot be
+	// deleted.
 	if s.row.wait {
 		s.await(func() bool { return s.read().Get("state") != "deleting" })
 	}
 	return s.err
 }
 
-// tell adds a sentence to the step's event, unless the event already contains it.
+// tell adds a sentence to the resource's stack event, unless the event already contains that sentence.
 func (s *Step) tell(sentence string) {
 	if !strings.Contains(s.note, sentence) {
 		s.note = strings.TrimSpace(s.note + " " + strings.TrimSuffix(sentence, ".") + ".")
@@ -278,7 +283,8 @@ func initial(name string, was any) any {
 	return nil
 }
 
-// known returns all values that the step can pass to an operation, by request member name.
+// known returns all values from which a service request for this resource can be filled, such as its
+// properties and its ID. They are keyed by request field name.
 func (s *Step) known() values {
 	all := maps.Clone(s.row.usual)
 	if all == nil {
@@ -293,7 +299,8 @@ func (s *Step) known() values {
 	if id := cmp.Or(s.row.id, s.row.name); id != "" && all[id] == nil && s.physical != "" {
 		all[id] = s.physical
 	}
-	// The qualifier identifies a version or an alias of a function.
+	// Lambda's requests select a function's version or alias with the field Qualifier. Fill it from the
+	// version number or the alias name.
 	if version := tree.Or(s.attributes["Version"], s.values["Name"]); all["Qualifier"] == nil {
 		all["Qualifier"] = version
 	}
@@ -316,8 +323,8 @@ func (s *Step) input(operation string) protoreflect.MessageDescriptor {
 	return method.Input()
 }
 
-// do calls an operation of the resource's service. The request contains each known value for which it has a
-// member, and the values in more.
+// do calls an operation of the resource's service. It fills the request's fields from the resource's
+// properties and ID (see known), and then adds the values in more.
 func (s *Step) do(operation string, more values) Answer {
 	input := s.input(operation)
 	if s.err != nil {
@@ -325,7 +332,8 @@ func (s *Step) do(operation string, more values) Answer {
 	}
 	in := values{}
 	for name, v := range s.known() {
-		// Some operations take a list or a prefix, because they apply to several resources.
+		// Also try the plural and the prefix form of the field's name. Some operations apply to several
+		// resources, and take a list of IDs or a name prefix.
 		for _, member := range []string{name, name + "s", name + "Prefix"} {
 			if fieldOf(input, member) != nil && v != "" {
 				in[member] = v
@@ -348,8 +356,8 @@ func making(operation string) func(*Step) {
 	return func(s *Step) { s.make(operation, nil) }
 }
 
-// make calls the operation that creates the resource. It sets s.old to the properties that the operation
-// accepted, so that the following update sets the rest.
+// make calls the operation that creates the resource. It records in s.old the properties that this
+// operation accepted, so that the update that follows sets only the remaining properties.
 func (s *Step) make(operation string, more values) {
 	made := s.do(operation, more)
 	if s.err != nil {
@@ -421,7 +429,8 @@ func (s *Step) read() Answer {
 	if one, ok := is[plainName(where)].(Answer); ok {
 		return one
 	}
-	// The response can list several resources. Log groups, for example, are looked up by prefix.
+	// The response can list several resources, so pick the right one. Log groups, for example, are looked
+	// up by name prefix.
 	for _, one := range is.List(where) {
 		for _, v := range one {
 			if v == s.physical {

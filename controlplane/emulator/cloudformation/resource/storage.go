@@ -9,7 +9,8 @@ func overwriteParameter(s *Step) {
 		"Overwrite":      true,
 		"Description":    s.text("Description"),
 		"AllowedPattern": s.text("AllowedPattern"),
-		"Tags":           nil, // PutParameter accepts tags only for a new parameter.
+		// Omit the tags, because PutParameter accepts them only for a new parameter.
+		"Tags": nil,
 	})
 }
 

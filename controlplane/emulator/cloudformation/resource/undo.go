@@ -18,7 +18,8 @@ import (
 // rollback restores.
 type Undo = statev1.StackUndo
 
-// touches returns the settings that a call is about to change, without their values.
+// touches returns undo log entries for the existing settings, such as an inline policy, that a service call
+// is about to overwrite. The entries' values are not filled in yet.
 func (s *Step) touches(operation string, in values) (all []*Undo) {
 	of, name, _ := strings.Cut(operation, ".")
 	known := values{}
@@ -32,9 +33,9 @@ func (s *Step) touches(operation string, in values) (all []*Undo) {
 		if kind == apiPolicy && name == "UpdateRestApi" {
 			changes = slices.ContainsFunc(tree.List(in["PatchOperations"]), func(p any) bool { return tree.Map(p)["Path"] == "/policy" })
 		}
-		// Save the API's content already now if a later call may replace it with an imported definition.
-		// Such a call can follow a change to the API resource itself or, if rollback is disabled, a change
-		// to any part of the API.
+		// Save the API's content early if a later call may replace it by importing an OpenAPI definition.
+		// An import can follow any call for the RestApi resource itself. If rollback is disabled, it can
+		// also follow a call for any part of the API.
 		precedes := kind == Definition && (s.kind == RestAPI || s.operation.DisableRollback)
 		if serviceOf(kind) != of || !changes && !precedes {
 			continue
@@ -50,8 +51,8 @@ func (s *Step) touches(operation string, in values) (all []*Undo) {
 	return all
 }
 
-// remember saves the settings that a call is about to change, both in the step and in the operation's undo
-// log.
+// remember saves the current values of the settings that a service call is about to overwrite. It saves
+// them in the Step, in case this resource fails, and in the undo log, in case the stack rolls back.
 func (s *Step) remember(operation string, in values) (err error) {
 	for _, u := range s.touches(operation, in) {
 		name := u.GetSetting() + u.GetKey()
@@ -74,15 +75,17 @@ func (s *Step) remember(operation string, in values) (err error) {
 // takeBack restores the existing values, such as an inline policy, that a failed step has overwritten. The
 // step cannot leave this to the stack's rollback, because rollback may be disabled.
 func (s *Step) takeBack() {
-	// The reverse order of names restores a stage before its usage plans.
+	// Restore in reverse order of the settings' names. That order puts a stage before its usage plan
+	// entries.
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(s.touched))) {
 		// Ignore this error, and report the error that failed the step instead.
 		_, _ = s.client.PutBack(s.ctx, s.touched[name])
 	}
 }
 
-// Value returns the current value of a setting. It needs no permission, because the caller never sees the
-// value. exists is false if the setting's owner does not exist, or if the service rejects the key.
+// Value reads the current value of the setting u, so that it can be saved for a rollback. It needs no
+// permission, because the user never sees the value. exists is false if the resource that owns the setting
+// does not exist, or if the service rejects the setting's key.
 func (c *Client) Value(ctx context.Context, u *Undo) (value []byte, exists bool, err error) {
 	caller := service.CallerOf(ctx)
 	s := c.at(envelope.As(ctx, map[string]string{envelope.Account: caller.Account, envelope.Region: caller.Region}), u)
@@ -95,8 +98,9 @@ func (c *Client) Value(ctx context.Context, u *Undo) (value []byte, exists bool,
 	return nil, false, nil
 }
 
-// PutBack restores the former value of a setting, unless the setting's owner is gone. If restoring changes
-// the physical ID of the resource that the setting stands for, PutBack returns the new ID.
+// PutBack restores the saved value of a setting that the stack overwrote. It does nothing if the resource
+// that owns the setting no longer exists. Restoring can give a resource a new physical ID, as with a
+// network ACL association, and PutBack then returns that ID.
 func (c *Client) PutBack(ctx context.Context, u *Undo) (physical string, err error) {
 	if len(u.GetValue()) == 0 || u.GetDormant() {
 		return "", nil
@@ -112,8 +116,8 @@ func (c *Client) PutBack(ctx context.Context, u *Undo) (physical string, err err
 	return s.physical, s.err
 }
 
-// at returns a Step for reading or writing a setting. Its calls need no stable invocation IDs, because
-// PutBack compares before it writes.
+// at returns a Step for reading or restoring the setting u. Its calls need no protection against being
+// repeated by a new leader, because PutBack writes only if the current value differs.
 func (c *Client) at(ctx context.Context, u *Undo) *Step {
 	return &Step{client: c, ctx: ctx, operation: Operation{ID: c.UUID()}, kind: u.GetSetting(), values: tree.Decode(u.GetKey())}
 }

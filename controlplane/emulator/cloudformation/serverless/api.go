@@ -67,7 +67,8 @@ func (r *resource) setEndpoint(api object) {
 	api["EndpointConfiguration"], api["Parameters"] = endpoint, object{"endpointConfigurationTypes": given}
 }
 
-// define returns the API's OpenAPI definition, extended by its events and its other properties.
+// define returns the API's OpenAPI definition, with the methods from functions' Api events and the settings
+// from the API's properties added.
 func (r *resource) define() any {
 	p := r.properties
 	isOurs := !isSet(p["DefinitionBody"]) && !isSet(p["DefinitionUri"])
@@ -227,8 +228,8 @@ func (r *resource) addUsagePlan() {
 	case "PER_API":
 		r.addPlan(r.id, plan, r.inherited(), []*resource{r})
 	case "SHARED":
-		// Merge this API's settings into the shared usage plan. If APIs disagree, AWS uses the settings of
-		// an unpredictable one, so any choice is valid.
+		// Merge this API's settings into the usage plan that all APIs share. The last API wins a conflict.
+		// That is compatible with AWS, where the winner is unpredictable.
 		maps.Copy(r.plan, plan)
 		r.sharing = append(r.sharing, r)
 	default:

@@ -8,8 +8,8 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// authorize adds to the method m the authorization settings in which its event overrides the API's
-// defaults.
+// authorize applies an Api event's Auth settings, which override the API's defaults, to the OpenAPI method
+// m.
 func (v *event) authorize(api, definition, m object) {
 	auth, _ := v.properties["Auth"].(object)
 	defaults, _ := api["Auth"].(object)
@@ -54,7 +54,7 @@ func (v *event) authorize(api, definition, m object) {
 	}
 }
 
-// schemes contains the security schemes that need no authorizer.
+// schemes holds the OpenAPI security schemes that need no authorizer.
 var schemes = map[string]object{
 	"api_key": {"type": "apiKey", "name": "x-api-key", "in": "header"},
 	"AWS_IAM": {"x-amazon-apigateway-authtype": "awsSigv4", "type": "apiKey", "name": "Authorization", "in": "header"},
@@ -66,7 +66,8 @@ func define(definition object, name string) {
 	}
 }
 
-// defineIAM adds the security scheme AWS_IAM to the definition when the first method uses it.
+// defineIAM adds the security scheme AWS_IAM to the OpenAPI definition, if the method m is the first to use
+// that scheme.
 func defineIAM(definition, m object) {
 	if hasKey(first(tree.List(m["security"])), "AWS_IAM") {
 		define(definition, "AWS_IAM")
@@ -114,7 +115,8 @@ func (r *resource) secure(definition, auth, authorizers object) {
 	switch {
 	case !isSet(auth["DefaultAuthorizer"]):
 	case len(authorizers) == 0 && name != "AWS_IAM":
-		// AWS also ignores a default authorizer if the API defines no authorizers, so the API is open.
+		// The API defines no authorizers, so ignore its DefaultAuthorizer. That leaves the API open, as it
+		// does on AWS.
 		name = ""
 	case !isName:
 		r.fail("DefaultAuthorizer is not a string.")
@@ -243,9 +245,9 @@ func addStatements(definition object, statements any) {
 	}
 }
 
-// addResourcePolicy converts the allow and deny lists of a ResourcePolicy to policy statements for the
-// methods of one path. As on AWS, it ignores a list with a misspelt name, and an entry that is neither a
-// VPC ID nor an endpoint ID.
+// addResourcePolicy converts the allow and deny lists of SAM's ResourcePolicy to policy statements for the
+// methods of one path. Like AWS, it ignores a list whose name is misspelled. It also ignores a VPC list
+// entry that is neither a VPC ID nor an endpoint ID.
 func (r *resource) addResourcePolicy(definition, given object, path string, stage any) {
 	resources := list{}
 	item, _ := pathsOf(definition)[path].(object)

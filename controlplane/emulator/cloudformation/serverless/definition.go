@@ -117,7 +117,7 @@ func (r *resource) addCORS(definition object) {
 	paths := pathsOf(definition)
 	for path, item := range paths {
 		if bare := strings.TrimRight(path, "/"); bare != path && bare != "" && paths[bare] != nil {
-			// API Gateway treats /a and /a/ as the same resource.
+			// Skip this path, because API Gateway treats /a and /a/ as the same resource.
 			continue
 		}
 		if methods := item.(object); methods["options"] == nil {

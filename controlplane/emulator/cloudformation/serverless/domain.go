@@ -70,7 +70,8 @@ func (r *resource) addBasePaths(domain object, id, version string) {
 		}
 		r.add(r.id+part+"BasePathMapping", "AWS::ApiGateway::BasePathMapping"+version, r.inherited(), mapping)
 	}
-	// AWS maps the root path if BasePath is absent or is a function call.
+	// If BasePath is absent or is an intrinsic function such as Ref, map the API to the domain's root path,
+	// as AWS does.
 	if !isSet(domain["BasePath"]) || isFunction(domain["BasePath"]) {
 		add("", nil)
 		return
@@ -121,7 +122,7 @@ func (r *resource) addRecords(domain, route53 object, id, endpoint string) {
 	if isSet(route53["SeparateRecordSetGroup"]) {
 		group = "RecordSetGroup" + digest(list{zone, domain["DomainName"]})
 	}
-	// Another API has already added a record set group for the same zone.
+	// If another API has already created a record set group for this hosted zone, add to that group.
 	if known, ok := r.made[group].(object); ok {
 		appendTo(known["Properties"].(object), "RecordSets", records...)
 		return

@@ -25,9 +25,9 @@ func (v *event) fail(format string, args ...any) {
 	v.resource.fail("Event with id ["+v.name+"] is invalid. "+format, args...)
 }
 
-// addEvents expands the events through which APIs and buckets invoke the function. Postern has no other
-// event sources. Those events become resources of their AWS types, which the engine then treats like any
-// other unsupported type.
+// addEvents expands the SAM function's Events. Postern supports only API and S3 events. Any other event
+// becomes a resource of the type that AWS would generate, which CloudFormation then handles as an
+// unsupported type.
 func (r *resource) addEvents(to callee) {
 	events, _ := r.properties["Events"].(object)
 	for _, name := range slices.Sorted(maps.Keys(events)) {
@@ -61,7 +61,8 @@ func (r *resource) addEvents(to callee) {
 	}
 }
 
-// foreignEvents and foreignResources are the types that SAM has and Postern lacks.
+// foreignEvents and foreignResources list the SAM event types and resource types that Postern does not
+// support.
 var (
 	foreignEvents = []string{
 		"AlexaSkill", "CloudWatchEvent", "CloudWatchLogs", "Cognito", "DocumentDB", "DynamoDB", "EventBridgeRule", "HttpApi",

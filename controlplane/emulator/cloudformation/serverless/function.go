@@ -112,7 +112,8 @@ func (r *resource) publish(f object) callee {
 	if given := p["AutoPublishCodeSha256"]; given != nil {
 		sum, ok := r.resolve(given).(string)
 		r.failIf(!ok, "AutoPublishCodeSha256 must be a string")
-		// The function itself must change too, or Lambda publishes no new version.
+		// Lambda publishes a new version only if the function has changed, so change the function's
+		// description too.
 		switch description := r.resolve(f["Description"]).(type) {
 		case nil:
 			f["Description"] = sum
@@ -142,7 +143,8 @@ func (r *resource) publish(f object) callee {
 	return callee{name: ref(alias), arn: ref(alias), text: "${" + alias + "}"}
 }
 
-// versioned returns the properties of a function whose change causes a new version to be published.
+// versioned returns the subset of a function's properties that determines its version. A change to any of
+// them publishes a new version.
 func (r *resource) versioned(f object) object {
 	if !isSet(r.properties["AutoPublishAliasAllProperties"]) {
 		v := maps.Clone(f["Code"].(object))

@@ -21,9 +21,9 @@ var notGlobal = map[string][]string{
 	},
 }
 
-// OverrideGlobals merges SAM's Globals early into each resource property that contains AWS::NoValue. A
-// template uses AWS::NoValue to unset a global value, and applying conditions removes AWS::NoValue, so
-// OverrideGlobals must run before conditions are applied.
+// OverrideGlobals merges SAM's Globals into the resource properties that contain AWS::NoValue, ahead of the
+// SAM transform. A template uses AWS::NoValue to unset a global value. Call OverrideGlobals before applying
+// conditions, because that step removes AWS::NoValue.
 func OverrideGlobals(template map[string]any) {
 	sections, _ := template["Globals"].(object)
 	resources, _ := template["Resources"].(object)

@@ -32,16 +32,16 @@ func (e *expansion) addImplicitAPI() {
 	}
 }
 
-// inheritFrom gives the API that SAM generates (ServerlessRestApi) the deletion policies, replacement
-// policies and propagated tags of the functions whose events use it.
+// inheritFrom copies attributes to ServerlessRestApi, the API that SAM generates, from the functions whose
+// events use that API. It copies their deletion policies, replacement policies and propagated tags.
 func (e *expansion) inheritFrom(functions []object) {
 	api := e.resources[implicitAPI].(object)
 	globals, _ := e.template["Globals"].(object)
 	defaults, _ := globals["Function"].(object)
 	for _, f := range functions {
 		for _, name := range []string{"DeletionPolicy", "UpdateReplacePolicy"} {
-			// If the functions' policies differ, use the one that preserves the most, which is the last in
-			// this list.
+			// If the functions have different deletion or replacement policies, use the safest one. This
+			// list is ordered from least to most safe.
 			order := list{nil, "Delete", "Snapshot", "Retain"}
 			if slices.Index(order, f[name]) > slices.Index(order, api[name]) {
 				api[name] = f[name]
@@ -112,8 +112,9 @@ func (v *event) addMethod() {
 	v.events[id] = append(v.events[id], v)
 }
 
-// addMethods adds the methods of events to the API's definition. If the template supplies the definition,
-// events can only set authorization, unless the API has MergeDefinitions.
+// addMethods adds a method for each Api event to the API's OpenAPI definition. If the template supplies its
+// own definition, the events can only set the authorization of its methods, unless the API has
+// MergeDefinitions.
 func (r *resource) addMethods(definition object, isOurs bool) {
 	var restricted []*event
 	for _, v := range r.events[r.id] {
@@ -127,8 +128,9 @@ func (r *resource) addMethods(definition object, isOurs bool) {
 			}
 			m := object{integrationKey: v.integration(r.properties), "responses": object{}}
 			whole := definition
-			// If the template supplies the definition, AWS adds only the methods to it, and not the
-			// validators and security schemes that they refer to. So write those to a throwaway copy.
+			// If the template supplies its own OpenAPI definition, AWS adds the events' methods to it, but
+			// not the validators and security schemes that they refer to. To match that, write the
+			// validators and schemes to a throwaway copy.
 			if !isOurs {
 				whole = only(definition, "swagger")
 			}

@@ -17,9 +17,10 @@ type resource struct {
 	// attributes is the whole declaration: Type, Properties, DependsOn and so on.
 	attributes object
 	properties object
-	// ids lists the logical IDs of the resources generated from this one.
+	// ids lists the logical IDs of the CloudFormation resources that this SAM resource expands to.
 	ids []string
-	// policies lists the extra policies that a function's role needs for the generated resources.
+	// policies lists the extra IAM policies that a function's role needs to use the resources that SAM
+	// generates for the function.
 	policies list
 }
 
@@ -41,7 +42,8 @@ func (r *resource) own() object {
 		"DependsOn", "DeletionPolicy", "UpdateReplacePolicy", "UpdatePolicy", "Metadata")
 }
 
-// inherited returns the resource attributes that are copied to all other generated resources.
+// inherited returns the resource attributes that SAM copies to the secondary resources it generates, such
+// as a function's role.
 func (r *resource) inherited() object {
 	return only(r.attributes, "DeletionPolicy", "UpdateReplacePolicy")
 }

@@ -111,7 +111,7 @@ var policyStatements = sync.OnceValue(func() map[string][]string {
 		name, statement, _ := strings.Cut(line, " ")
 		statements[name] = append(statements[name], statement)
 	}
-	// Lines that begin with # are comments.
+	// Comment lines in the file begin with "#" and were collected under that name, so drop them.
 	delete(statements, "#")
 	return statements
 })

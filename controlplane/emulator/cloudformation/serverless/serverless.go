@@ -40,7 +40,7 @@ type expansion struct {
 	partition  string
 	// events holds the events of each API, by the API's logical ID.
 	events map[string][]*event
-	// plan is the usage plan that APIs share.
+	// plan holds the settings of the usage plan that the template's APIs share.
 	plan    object
 	sharing []*resource
 	// derived maps a name such as "Function.Alias" to the logical ID of the generated resource.

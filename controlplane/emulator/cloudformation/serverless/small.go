@@ -34,8 +34,8 @@ func (r *resource) tagsOfSAM() list {
 	return append(list{object{"Key": "lambda:createdBy", "Value": "SAM"}}, tagList(tags)...)
 }
 
-// layer expands a layer version. Its logical ID changes with its content, because a version cannot be
-// updated, and the old version is retained.
+// layer expands an AWS::Serverless::LayerVersion. Layer versions cannot be updated, so the generated
+// logical ID changes whenever the content does. The old version is retained.
 func (r *resource) layer() {
 	p := r.properties
 	if !r.check() {

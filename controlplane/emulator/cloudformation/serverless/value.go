@@ -118,7 +118,7 @@ func tagList(tags object) list {
 // idDigits is the number of hash digits at the end of a generated logical ID.
 const idDigits = 10
 
-// digest returns the suffix for a logical ID that must change whenever v does.
+// digest returns a hash of v to append to a logical ID, so that the ID changes whenever v does.
 func digest(v any) string {
 	if !isSet(v) {
 		return ""
@@ -126,7 +126,8 @@ func digest(v any) string {
 	return hash(v)[:idDigits]
 }
 
-// hash computes the same hash as AWS's translator, except for values with characters that JSON may escape.
+// hash hashes a value as AWS's SAM translator does. The results differ only if the value contains
+// characters that JSON encoders may escape differently.
 func hash(v any) string {
 	text, ok := v.(string)
 	if !ok {
@@ -188,15 +189,16 @@ func (e *expansion) resolve(v any) any {
 	})
 }
 
-// relink rewrites references to names that differ in the output template, such as "Function.Alias" or a
-// layer's ID.
+// relink rewrites the Ref, Fn::Sub and Fn::GetAtt references in o to use the logical IDs of the expanded
+// template. For example, "Function.Alias" becomes the ID of the generated alias resource.
 func (e *expansion) relink(o object) any {
 	withoutNil(o)
 	if name, ok := o["Ref"].(string); ok {
 		o["Ref"] = e.target(name)
 	}
 	substitute(o, func(name string) string { return "${" + e.target(name) + "}" })
-	// Both ["Function.Alias", "Arn"] and ["Function", "Alias.Arn"] are in use.
+	// Templates write both ["Function.Alias", "Arn"] and ["Function", "Alias.Arn"], so join the two parts
+	// before translating the name.
 	if parts, _ := o["Fn::GetAtt"].(list); len(parts) == 2 {
 		whole := fmt.Sprint(parts[0], ".", parts[1])
 		if to := e.target(whole); to != whole {
@@ -217,7 +219,8 @@ func (e *expansion) relink(o object) any {
 	return o
 }
 
-// target translates "Id", "Id.Attribute" or "Id.Property.Attribute" to its name in the output template.
+// target translates a reference of the form "Id", "Id.Attribute" or "Id.Property.Attribute" to the
+// corresponding reference in the expanded template.
 func (e *expansion) target(name string) string {
 	id, rest, _ := strings.Cut(name, ".")
 	if to := e.renamed[id]; to != "" {

@@ -14,7 +14,7 @@ import "slices"
 // Status is the status of a stack or a resource. The values are AWS's, and are stored and returned as they are.
 type Status string
 
-// The statuses of stacks.
+// These are the statuses that a stack can have.
 const (
 	// None is the status of a stack that has not been stored yet.
 	None Status = ""
@@ -53,18 +53,26 @@ const (
 // DeleteSkipped appears only in the events of resources that are retained.
 const DeleteSkipped Status = "DELETE_SKIPPED"
 
-// Phase is the work that the engine does while a stack has a status, or the outcome if that work has ended.
+// Phase groups stack statuses. It names the kind of work in progress, such as Apply or RollBack, or the
+// outcome once that work has ended.
 type Phase int
 
-// The phases.
+// These are the phases of a stack.
 const (
-	Idle     Phase = iota // Nothing has been deployed yet.
-	Apply                 // Resources are created, updated or imported.
-	RollBack              // The work of Apply is undone.
-	CleanUp               // Resources that an update or its rollback left over are deleted.
-	Delete                // All resources are deleted.
-	Complete              // The last operation, or its rollback, has succeeded.
-	Failed                // The last operation has stopped halfway.
+	// Idle means that nothing has been deployed yet.
+	Idle Phase = iota
+	// Apply means that resources are being created, updated or imported.
+	Apply
+	// RollBack means that a failed creation, update or import is being undone.
+	RollBack
+	// CleanUp means that the resources left over by an update or its rollback are being deleted.
+	CleanUp
+	// Delete means that all resources are being deleted.
+	Delete
+	// Complete means that the last operation, or its rollback, has succeeded.
+	Complete
+	// Failed means that the last operation has stopped halfway.
+	Failed
 )
 
 // row describes one stack status: its phase and the statuses that can follow it.
@@ -72,10 +80,10 @@ type row struct {
 	phase Phase
 	// rollback is true for the statuses that a stack has during and after a rollback.
 	rollback bool
-	// failure is the status that the stack gets if the work of this status fails and no rollback follows.
+	// failure is the status that the stack moves to if the work in progress fails and no rollback follows.
 	failure Status
-	// engine lists the statuses, besides failure, to which a running operation can move the stack by
-	// itself.
+	// engine lists the statuses that a running stack operation can move to without an API request. The
+	// status in failure is allowed too.
 	engine []Status
 	// requests lists the statuses to which a request, or the operation of a parent stack, can move the stack.
 	requests []Status
@@ -83,9 +91,9 @@ type row struct {
 
 // table is the state machine of a stack.
 //
-// A cleanup status accepts requests only while it is paused. A nested stack pauses there, without an operation,
-// until its parent resumes the cleanup or rolls the nested stack back. A parent also rolls back any nested stack that
-// has failed.
+// A stack in a cleanup status accepts requests only while it is paused. Only nested stacks pause: they wait
+// until the parent stack resumes the cleanup or rolls them back. A parent also rolls back any nested stack
+// that has failed.
 var table = map[Status]row{
 	None:             {requests: []Status{ReviewInProgress, CreateInProgress}},
 	ReviewInProgress: {requests: []Status{CreateInProgress, ImportInProgress, DeleteInProgress}},
@@ -143,8 +151,8 @@ var table = map[Status]row{
 	DeleteFailed:     {phase: Failed, requests: []Status{DeleteInProgress, UpdateRollbackInProgress}},
 }
 
-// deployable returns the statuses to which a request can move an updatable stack, followed by the statuses
-// in more.
+// deployable returns the statuses that an API request can lead to from a status that allows updates. It
+// appends the statuses in more.
 func deployable(more ...Status) []Status {
 	return append([]Status{UpdateInProgress, ImportInProgress, DeleteInProgress}, more...)
 }
@@ -163,7 +171,8 @@ func (s Status) Proto() *string { return new(string(s)) }
 // Phase returns the phase to which the status belongs.
 func (s Status) Phase() Phase { return table[s].phase }
 
-// InProgress reports whether the engine still has work to do. It is false for ReviewInProgress.
+// InProgress reports whether a stack with this status has an unfinished operation. It is false for
+// ReviewInProgress.
 func (s Status) InProgress() bool { return s.Failure() != None }
 
 // IsComplete reports whether the last operation, or its rollback, has succeeded.
@@ -175,7 +184,8 @@ func (s Status) IsFailed() bool { return s.Phase() == Failed }
 // IsRollback reports whether a rollback is running, or was the last thing that happened to the stack.
 func (s Status) IsRollback() bool { return table[s].rollback }
 
-// Failure returns the status that follows if the work of s fails. It returns None unless s is in progress.
+// Failure returns the status that a stack moves to if its operation fails while in status s. It returns
+// None unless s is an in-progress status.
 func (s Status) Failure() Status { return table[s].failure }
 
 // LeadsTo reports whether a running operation can move a stack from s to next by itself, without a request.

@@ -38,9 +38,9 @@ func (s *Scope) ApplyConditions() error {
 	return err
 }
 
-// pruned returns a value in which each Fn::If is replaced by its chosen branch, and AWS::NoValue entries
-// are removed. AWS::NoValue stays in the arguments of other functions, because each function handles it in
-// its own way.
+// pruned returns v with each Fn::If replaced by its chosen branch and with AWS::NoValue entries removed. It
+// keeps AWS::NoValue in the arguments of other intrinsic functions, because each function handles that
+// value differently.
 func (s *Scope) pruned(v any, isArgument bool) any {
 	name, argument := function(v)
 	if name == "Fn::If" {

@@ -22,8 +22,8 @@ type Scope struct {
 	Resolve func(id, attribute string) (any, error)
 	Outside LookUp
 
-	// visit, if not nil, is called for each reference. References then evaluate to tree.Unknown, as does
-	// everything computed from them.
+	// visit, if not nil, is called for each reference to a parameter or resource. References are then not
+	// resolved: they evaluate to tree.Unknown, as does everything computed from them.
 	visit            func(Reference)
 	resourcesVisited int
 
@@ -32,7 +32,8 @@ type Scope struct {
 
 	// produced is the total size, as estimated by Weight, of all function results in this evaluation.
 	produced int
-	depth    int // depth counts the functions and conditions that are being evaluated.
+	// depth is the current nesting depth of the function calls and conditions that are being evaluated.
+	depth int
 
 	// conditions caches the result of each condition as "true" or "false".
 	conditions map[string]string
@@ -80,7 +81,8 @@ func (s *Scope) holds(condition string) bool {
 	if !s.enter() {
 		return false
 	}
-	// The empty string marks a condition that is being evaluated, which detects cycles.
+	// Mark the condition as in progress with an empty string. Finding that mark again reveals a cycle among
+	// conditions.
 	s.conditions[condition] = ""
 	word, _ := tree.Text(s.truth(declared))
 	if word != "true" && word != "false" {
@@ -92,7 +94,8 @@ func (s *Scope) holds(condition string) bool {
 	return word == "true"
 }
 
-// truth evaluates an operand of a condition. {Condition: NAME} is a function call only in this position.
+// truth evaluates an operand of a condition, such as an argument of Fn::And. Only in such an operand does
+// {Condition: NAME} refer to another condition.
 func (s *Scope) truth(v any) any {
 	if name, ok := tree.Map(v)["Condition"].(string); ok {
 		return s.holds(name)
@@ -245,8 +248,8 @@ func unsupportedFunction(name string) error {
 	return invalid("Template Error: Encountered unsupported function: %s", name)
 }
 
-// tooLong fails the evaluation if a function would produce a string longer than a template may be. Nested
-// functions can double a string at each level.
+// tooLong reports whether a string of the given length exceeds the maximum size of a template, and fails
+// the evaluation if so. The limit is needed because nested functions can double a string at each level.
 func (s *Scope) tooLong(length int) bool {
 	if length > MaxSize {
 		s.fail(templateError("a function produces a string of more than %d bytes", MaxSize))

@@ -93,8 +93,8 @@ var functions = map[string]struct {
 		from, ok := list[1].([]any)
 		switch {
 		case err != nil || !ok || s.visit != nil && at >= len(from):
-			// Return nil, which makes the caller report the function's usage. AWS gives no more specific
-			// error for malformed arguments, or for a literal index that is out of range.
+			// Return nil, which makes the caller report the function's general usage message. AWS gives no
+			// more specific error for malformed arguments, or for a literal index that is out of range.
 			return nil
 		case at < 0 || at >= len(from):
 			return s.fail(templateError("Fn::Select cannot select nonexistent value at index %d", at))
@@ -117,7 +117,9 @@ func arguments(v any, n int) []any {
 
 func eachMemberIn(s *Scope, v any) any {
 	list := arguments(v, 2)
-	if !s.spend(len(tree.List(list[0])) * len(tree.List(list[1]))) { // Each pair is compared.
+	// Every element of one list is compared with every element of the other, so count the product against
+	// the evaluation's limit.
+	if !s.spend(len(tree.List(list[0])) * len(tree.List(list[1]))) {
 		return false
 	}
 	return len(tree.Lacking(tree.List(list[1]), tree.List(list[0]))) == 0

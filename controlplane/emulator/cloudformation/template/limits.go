@@ -6,19 +6,21 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// A small template can describe a huge one: loops, includes and SAM's Globals repeat values, and
-// functions can double a string at each level. So every step counts the bytes that it is about to
-// produce, and stops at a limit instead of checking the result.
+// A small template can expand to a huge one: loops, includes and SAM's Globals repeat values, and functions
+// can double a string at each level. So each step counts the bytes that it is about to produce, and stops
+// at a limit before it allocates them.
 
 const (
 	// MaxSize limits a template in bytes, both as it is written and after its transforms.
 	MaxSize = 1 << 20
 	// maxResources limits the resources of one template.
 	maxResources = 500
-	// maxExpanded limits the bytes that loops and includes read and write. It exceeds MaxSize
-	// because some of these bytes, such as the collection of a loop, are not part of the result.
+	// maxExpanded limits the bytes that Fn::ForEach loops and AWS::Include read and produce. It exceeds
+	// MaxSize because some of these bytes, such as the list that a loop iterates over, are not part of the
+	// final template.
 	maxExpanded = 2 * MaxSize
-	// MaxEvaluated limits the results of all functions in a template, as Weight counts them.
+	// MaxEvaluated limits the total size in bytes, as estimated by Weight, of the results of all intrinsic
+	// functions in a template.
 	MaxEvaluated = 16 << 20
 	// maxCallDepth limits nested function calls and conditions that refer to other conditions.
 	maxCallDepth = 1000

@@ -38,7 +38,8 @@ type Resource struct {
 	Type, Condition string
 	Properties      map[string]any
 	dependsOn       []string
-	// The policies are not evaluated yet, because they may depend on parameters.
+	// These policies are stored unevaluated, because they may be intrinsic functions that depend on
+	// parameters.
 	DeletionPolicy, UpdateReplacePolicy any
 	Metadata                            any
 }
@@ -132,7 +133,8 @@ func plain(v *document.Value) any {
 	default:
 		out = v.Any()
 		if n, ok := out.(json.Number); ok && strings.Contains(v.Text, ".") && !strings.ContainsAny(n.String(), ".e") {
-			// On AWS, the number 1.0 stays 1.0, while 1.10 becomes 1.1.
+			// Decoding dropped the fraction of a number such as 1.0. Put it back, because AWS keeps 1.0 as
+			// 1.0 (although it shortens 1.10 to 1.1).
 			out = n + ".0"
 		}
 	}
@@ -190,7 +192,7 @@ func Read(body map[string]any) (*Template, error) {
 			m, ok := all[name].(map[string]any)
 			switch {
 			case strings.HasPrefix(name, "Fn::"):
-				// This is a loop or an include, which a transform resolves later.
+				// Skip an Fn::ForEach loop or an Fn::Transform include, which a transform expands later.
 				continue
 			case !ok:
 				return nil, badFormat("Every %s member must be an object.", section)
@@ -199,7 +201,8 @@ func Read(body map[string]any) (*Template, error) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(resources)) {
-		// This is a loop or an include, which a transform resolves later.
+		// A key that starts with "Fn::" is an Fn::ForEach loop or an Fn::Transform include, which a
+		// transform expands later.
 		if strings.HasPrefix(id, "Fn::") {
 			continue
 		}
@@ -221,7 +224,7 @@ func null(v any, path string) string {
 	case nil:
 		return path
 	case map[string]any:
-		// SAM allows null, and treats it as an absent value.
+		// Do not look for nulls in SAM's Globals and resources, because SAM treats null as an absent value.
 		if kind, _ := v["Type"].(string); path == "/Globals" || strings.HasPrefix(kind, "AWS::Serverless::") {
 			return ""
 		}

@@ -87,9 +87,11 @@ type expansion struct {
 	changed  bool
 	includes int
 	// turns counts the iterations of all loops.
-	turns     int
-	size      int // size counts the bytes that were read and written.
-	evaluated int // evaluated counts the bytes that functions have produced.
+	turns int
+	// size counts the bytes that the expansion has read and written.
+	size int
+	// evaluated counts the bytes that intrinsic functions have produced.
+	evaluated int
 	included  int // included counts the bytes of included files.
 	err       error
 }
@@ -141,7 +143,7 @@ func (x *expansion) expand(v any, loop map[string]string) any {
 			case x.extended && strings.HasPrefix(key, "Fn::ForEach::"):
 				x.each(v[key], out, loop)
 			case key == "Fn::Transform":
-				// Includes are handled below, after all other keys.
+				// Skip the include (Fn::Transform) for now. The loop below expands it after all other keys.
 			default:
 				out[x.named(key, loop)] = x.expand(v[key], loop)
 			}
@@ -159,8 +161,8 @@ func (x *expansion) expand(v any, loop map[string]string) any {
 	return v
 }
 
-// names expands the argument of a function. In Ref and Fn::GetAtt, the names may themselves be computed by
-// functions.
+// names expands loop variables in the argument of an intrinsic function. In Ref and Fn::GetAtt, it also
+// evaluates nested functions that compute the logical ID or the attribute name.
 func (x *expansion) names(function string, argument any, loop map[string]string) any {
 	if argument = x.expand(argument, loop); function == "Ref" || function == "Fn::GetAtt" {
 		return x.resolved(argument)
@@ -193,7 +195,7 @@ func (x *expansion) evaluate(v any) (any, error) {
 
 var plainWords = pattern.Lazy(`[^A-Za-z0-9]`)
 
-// named replaces the identifiers of loops in a string by their values.
+// named replaces the Fn::ForEach loop variables in text with their current values from loop.
 func (x *expansion) named(text string, loop map[string]string) string {
 	x.spend(len(text))
 	replace := func(identifier, value string) {
@@ -210,7 +212,8 @@ func (x *expansion) named(text string, loop map[string]string) string {
 	return text
 }
 
-// each expands an Fn::ForEach: it adds the loop's body to into once for each element of the collection.
+// each expands an Fn::ForEach. For each element of the collection, it adds a copy of the loop's body to the
+// destination map.
 func (x *expansion) each(argument any, into map[string]any, loop map[string]string) {
 	x.changed = true
 	list := arguments(argument, 3)
@@ -311,11 +314,12 @@ func (s *Scope) expandSAM() (values, error) {
 	var removed []string
 	for id, r := range tree.Map(written.Body["Resources"]) {
 		if kind := tree.Map(r)["Type"]; resources[id] == nil && strings.HasPrefix(tree.String(kind), "AWS::Serverless::") {
-			// The resources that SAM would have generated have IDs that begin with one of these prefixes.
+			// A condition has removed this SAM resource. Note the logical ID prefixes of the resources that
+			// SAM would have generated for it: its own ID, and "Serverless".
 			removed = append(removed, id, "Serverless")
 		} else if resources[id] != nil && kind == "AWS::Serverless::Api" {
-			// SAM derives the IDs of an API's stage and domain from these properties as they are written,
-			// before conditions are applied.
+			// Restore the API's StageName and Domain as the template wrote them, before conditions were
+			// applied. SAM derives the logical IDs of the stage and the domain from that original form.
 			asWritten := tree.Only(tree.Map(tree.Map(r)["Properties"]), "StageName", "Domain")
 			maps.Copy(tree.Map(tree.Map(resources[id])["Properties"]), asWritten)
 		}

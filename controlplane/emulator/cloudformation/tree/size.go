@@ -2,9 +2,9 @@ package tree
 
 import "encoding/json"
 
-// Size returns the number of bytes in the strings and keys of a value, plus overhead for the value
-// and for each value inside it. A value that occurs in several places is counted each time, as it
-// would be in JSON. Size stops counting soon after the result exceeds limit.
+// Size estimates the size of a value. It adds up the bytes of all strings and keys, plus overhead bytes for
+// each nested value and for the value itself. A value that occurs in several places is counted each time,
+// as it would be in JSON. Size stops counting soon after the result exceeds limit.
 func Size(v any, overhead, limit int) int {
 	size := overhead
 	switch v := v.(type) {

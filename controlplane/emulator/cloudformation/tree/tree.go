@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// Only returns the named members of a map. A name of the form NAME=OTHER returns the member NAME under the
-// key OTHER.
+// Only returns a map with just the given keys of from. A name of the form "A=B" copies the value of key A
+// and stores it under key B.
 func Only(from map[string]any, names ...string) map[string]any {
 	out := map[string]any{}
 	for _, name := range names {
@@ -26,7 +26,8 @@ func Only(from map[string]any, names ...string) map[string]any {
 	return out
 }
 
-// Merged returns a new map with the members of both arguments. The members of more win.
+// Merged returns a new map with the entries of both arguments. If both have a key, the value in more is
+// used.
 func Merged(at map[string]any, more any) map[string]any {
 	out := maps.Clone(at)
 	if out == nil {

@@ -20,11 +20,12 @@ type Effect string
 const (
 	Gain Effect = "gain"
 	Lose Effect = "lose"
-	// Unclear means that the outcome depends on an authorizer's function.
+	// Unclear means that it is unknown whether callers gain or lose access, because that depends on what an
+	// authorizer's Lambda function decides.
 	Unclear Effect = "unclear"
 )
 
-// Access says that someone gains or loses access to methods.
+// Access describes a group of callers that gains or loses access to some methods of an API.
 type Access struct {
 	Effect  Effect   `json:"effect"`
 	Who     string   `json:"who"`
@@ -169,7 +170,7 @@ func (c collector) authorizer(name string, a, b *apigatewayv1.Authorizer) {
 // private.
 const open = `{"Statement":{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*"}}`
 
-// policies compares the resource policies.
+// policies compares the resource policies of two versions of an API.
 func policies(before, after *apigatewayv1.RestApi, at Stage) (*diff.Result, error) {
 	if before == nil || before.GetPolicy() == after.GetPolicy() {
 		return nil, nil

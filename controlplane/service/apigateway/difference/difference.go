@@ -23,7 +23,8 @@ import (
 type Difference struct {
 	// Changes has a line for each method, model or setting that differs.
 	Changes []string `json:"changes"`
-	// Access says who gains and who loses access, apart from the resource policy.
+	// Access lists the callers that gain or lose access. It excludes the effects of the resource policy,
+	// which are in Policy.
 	Access []Access `json:"access"`
 	// Policy is the comparison of the resource policies, or nil if their texts are equal.
 	Policy *diff.Result `json:"policy,omitempty"`
@@ -170,7 +171,8 @@ func changedParts(a, b *apigatewayv1.Method) []string {
 
 func same[M any](m M) M { return m }
 
-// plainAuthorizer returns a normalized authorizer whose result TTL is set even if it is the default.
+// plainAuthorizer normalizes an authorizer for comparison. It fills in the default result TTL, so that an
+// unset TTL equals the default.
 func plainAuthorizer(m *apigatewayv1.Authorizer) *apigatewayv1.Authorizer {
 	if m.AuthorizerResultTtlInSeconds != nil || m.GetType() == "COGNITO_USER_POOLS" {
 		return m
@@ -206,9 +208,9 @@ func byName[M any](list []M, name func(M) string) map[string]M {
 	return all
 }
 
-// settings lists the API-wide settings that differ, such as the description. It ignores the name if after
-// has none, because an import then keeps the old name. It also ignores the version if after has none,
-// because an exported definition contains a version even if the API has none.
+// settings lists the API-wide settings that differ, such as the description. The name and the version are
+// compared only if after sets them. An import without a name keeps the old name, and an exported definition
+// contains a version even if the API has none.
 func settings(before, after *apigatewayv1.RestApi) (out []string) {
 	if before == nil {
 		// The API is new, so there are no settings to compare.

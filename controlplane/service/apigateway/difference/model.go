@@ -13,8 +13,9 @@ import (
 // name is a hash of the schema's text, so it changes when the keys are reordered.
 var derived = pattern.Lazy(`^MODEL[0-9a-f]{6,}$`)
 
-// withOldNames returns after with each generated model name replaced by the name of the equivalent model in
-// before, if there is one.
+// withOldNames renames the models in after whose names were generated from a hash of their schema. Each
+// gets the name of the equivalent model in before, if there is one, so that a new hash alone is not
+// reported as a change.
 func withOldNames(before, after *statev1.Deployment) *statev1.Deployment {
 	old := map[string]string{}
 	for _, m := range before.GetModels() {

@@ -10,7 +10,8 @@ import (
 	"github.com/posternhq/postern/internal/file/textfile"
 )
 
-// MaxBytes is the largest definition, as on AWS (API Gateway Developer Guide, "Important notes").
+// MaxBytes is the maximum size of an OpenAPI definition, as on AWS (API Gateway Developer Guide, "Important
+// notes").
 const MaxBytes = 6 << 20
 
 // ErrNoDefinition is returned for input that is not an OpenAPI definition at all, so that no error position
@@ -22,7 +23,8 @@ type Definition struct {
 	root *document.Value
 	// old is true for Swagger 2.0 and false for OpenAPI 3.0.
 	old bool
-	// fields indexes the keys of large maps, which references look up often.
+	// fields caches a key index for each large map in the document, so that resolving a $ref does not scan
+	// the map.
 	fields map[*document.Value]map[string]*document.Value
 }
 
@@ -106,7 +108,7 @@ func (d *Definition) resolve(v *document.Value) *document.Value {
 	return nil
 }
 
-// unescape reads a part of a JSON pointer (RFC 6901, section 4).
+// unescape decodes the escapes ~0 and ~1 in one segment of a JSON pointer (RFC 6901, section 4).
 func unescape(part string) string {
 	return strings.NewReplacer("~1", "/", "~0", "~").Replace(part)
 }

@@ -65,8 +65,9 @@ func (r *reader) document(l *location, properties *document.Value) {
 	m.Properties = new(string(JSON(r.literal(properties, 0), "")))
 }
 
-// noticed creates a documentation part from the inline documentation of an object in the current method. It
-// does nothing if the definition has the documentation extension, which then lists all parts.
+// noticed creates a documentation part from the inline documentation, such as "description", of the OpenAPI
+// object v in the current method. It does nothing if the definition has the extension
+// x-amazon-apigateway-documentation, which then lists all parts.
 func (r *reader) noticed(v *document.Value, kind, status, name string, members ...string) {
 	if r.options.NoDocumentation || v == nil || r.d.get(r.d.root, extDocumentation) != nil {
 		return
@@ -88,8 +89,8 @@ func (r *reader) noticed(v *document.Value, kind, status, name string, members .
 	}
 }
 
-// describe adds the documentation for location l to the object v. It copies the properties that are listed
-// in members, and extension properties.
+// describe copies the documentation part for location l into the OpenAPI object v that is being exported.
+// It copies the properties named in members, and any extension properties (x-...).
 func (w *writer) describe(v *document.Value, l *location, members ...string) {
 	m := w.documentation.about(l)
 	if w.described += len(m.GetProperties()); m != nil && w.described <= maxDescribed {
@@ -122,7 +123,8 @@ func describe(v, properties *document.Value, members ...string) {
 	v.Fields = append(first, v.Fields...)
 }
 
-// inMethod returns a location in the current method.
+// inMethod returns the documentation location of an element, such as a header or a response, of the method
+// that is being exported.
 func (w *writer) inMethod(kind, status, name string) *location {
 	return &location{Type: &kind, Path: w.resource.Path, Method: &w.verb, StatusCode: &status, Name: &name}
 }
@@ -138,8 +140,8 @@ func (w *writer) describeAPI(root, info *document.Value) {
 	}
 }
 
-// documentationParts returns the extension that lists documentation parts, or nil if the export does not
-// request it.
+// documentationParts returns the value of the OpenAPI extension that lists documentation parts. It returns
+// nil if the export does not ask for that extension.
 func (w *writer) documentationParts() *document.Value {
 	if !w.ListDocumentation || w.Documentation == nil {
 		return nil

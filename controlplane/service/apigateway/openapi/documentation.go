@@ -21,7 +21,7 @@ type location = apigatewayv1.DocumentationPartLocation
 // can have. For example, the type METHOD has a path and a method.
 type place struct {
 	path, method, status, name bool
-	// nameless is true if the name is optional.
+	// nameless is true if a documentation location of this type may omit the name.
 	nameless bool
 	// inherited is true if the documentation also applies to paths below the location's path, unless they
 	// have their own.

@@ -50,8 +50,9 @@ var extensions = func() map[string]bool {
 	return all
 }()
 
-// expect warns about unknown fields in an object, which are usually misspellings. The warnings use the
-// wording of AWS's parser, which identifies the object by its place in the definition.
+// expect warns about unknown fields in the OpenAPI object v, which are usually misspellings. The warnings
+// use the wording of AWS's parser. place is the object's dotted path in the definition, which the warnings
+// include.
 func (r *reader) expect(v *document.Value, what expected, place string) {
 	if v == nil || !r.step(len(v.Fields)) {
 		return
@@ -89,8 +90,9 @@ var ofVersion2 = map[string]bool{
 	"enableSimpleResponses":          true,
 }
 
-// own adds a note to the import's result for each field of the extension v that the table does not know.
-// AWS ignores such fields silently. what names the extension in the note.
+// own reports unknown fields in the OpenAPI extension v, that is, fields that table t has no row for. AWS
+// ignores them silently, so they become Postern's own notes rather than warnings. The parameter what is the
+// extension's name for the note.
 func (t table[M]) own(r *reader, v *document.Value, what string) {
 	if v == nil || !r.step(len(v.Fields)) {
 		return

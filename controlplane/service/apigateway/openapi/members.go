@@ -24,9 +24,8 @@ const (
 	extValidator   = ext + "request-validator"
 )
 
-// These are Postern's own OpenAPI extensions, which record a method's models by content type. They are
-// needed where Swagger 2.0, which allows only one model for all content types, cannot express the models.
-// AWS ignores them.
+// These are Postern's own OpenAPI extensions, which record a method's model for each content type. Swagger
+// 2.0 needs them, because it allows only one model for all content types. AWS ignores them.
 const (
 	extRequestModels  = "x-postern-request-models"
 	extResponseModels = "x-postern-response-models"
@@ -95,7 +94,8 @@ func contentHandling[M any](of func(M) **string) row[M] {
 	return wordRow("contentHandling", of, false, "", "CONVERT_TO_TEXT", "CONVERT_TO_BINARY")
 }
 
-// cacheNamespace is the row for an integration's cache namespace, which defaults to the ID of the resource.
+// cacheNamespace imports and exports an integration's cacheNamespace field, which defaults to the ID of the
+// resource.
 var cacheNamespace = func() row[*apigatewayv1.Integration] {
 	row := textRow("cacheNamespace", func(in *apigatewayv1.Integration) **string { return &in.CacheNamespace })
 	write := row.write
@@ -188,8 +188,8 @@ var authorizerMembers = table[*apigatewayv1.Authorizer]{
 
 const cognito = "COGNITO_USER_POOLS"
 
-// identitySource is the table row for the field identitySource, which only REQUEST authorizers have. Other
-// authorizers use the header that the security scheme names.
+// identitySource imports and exports an authorizer's identitySource field. Only REQUEST authorizers have
+// that field. Other authorizers use the header that their security scheme names.
 var identitySource = func() row[*apigatewayv1.Authorizer] {
 	row := textRow("identitySource", func(m *apigatewayv1.Authorizer) **string { return &m.IdentitySource })
 	write := row.write

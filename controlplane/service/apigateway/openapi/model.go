@@ -48,8 +48,8 @@ func (r *reader) addModel(name string, schema, v, at *document.Value) {
 	r.out.Content.Models = append(r.out.Content.Models, m)
 }
 
-// unsupported is the set of OpenAPI keywords that JSON Schema lacks. They either do not affect which bodies
-// are valid, or do so in a way that draft 4 cannot express.
+// unsupported is the set of OpenAPI schema keywords that JSON Schema draft 4 lacks. Some do not affect
+// validation at all, and draft 4 has no way to express the others.
 var unsupported = map[string]bool{
 	"example": true, "examples": true, "discriminator": true, "readOnly": true, "writeOnly": true, "nullable": true,
 	"xml": true, "externalDocs": true, "deprecated": true,
@@ -78,7 +78,7 @@ func (r *reader) schema(v *document.Value, depth int) *document.Value {
 				value = text(r.canonical(value.Text))
 			}
 		case "$schema":
-			// Models always use JSON Schema draft 4.
+			// Drop this keyword, because models always use JSON Schema draft 4.
 			continue
 		case "properties", "patternProperties", "definitions", "dependencies":
 			if value.Kind == document.Map {
@@ -128,7 +128,8 @@ func localModel(ref string) (name, rest string, ok bool) {
 	return unescape(name), rest, ok
 }
 
-// canonical converts a reference to a schema into a reference to the corresponding model.
+// canonical converts a $ref to one of the definition's schemas into the URL by which API Gateway refers to
+// the corresponding model.
 func (r *reader) canonical(ref string) string {
 	name, rest, ok := localModel(ref)
 	if !ok {
@@ -140,8 +141,8 @@ func (r *reader) canonical(ref string) string {
 	return modelURL + r.options.APIID + "/models/" + name + rest
 }
 
-// model returns the name of the model for a body's schema, or "" if there is none. An inline schema becomes
-// a model of its own. where identifies the body within the current method, for use in warnings.
+// model returns the name of the model for the schema v of a request or response body, or "" if there is
+// none. For an inline schema, it creates a new model. The parameter where names the body in warnings.
 func (r *reader) model(v *document.Value, where string) string {
 	if v.IsNull() || v.Kind != document.Map {
 		return ""
@@ -177,7 +178,8 @@ func (r *reader) model(v *document.Value, where string) string {
 	}
 	read := r.schema(v, 0)
 	schema := string(JSON(read, ""))
-	// Equal schemas share a model, and keep it when they are imported again.
+	// Derive the model's name from a hash of the schema. Equal schemas then share one model, and get the
+	// same name in every import.
 	sum := sha256.Sum256([]byte(strings.ReplaceAll(schema, modelURL+r.options.APIID+"/", modelURL)))
 	digits := hex.EncodeToString(sum[:])
 	name := "MODEL" + digits[:6]

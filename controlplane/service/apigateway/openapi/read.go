@@ -16,14 +16,15 @@ import (
 
 // Options holds the import settings that do not come from the definition.
 type Options struct {
-	// APIID is the id of the API, to which the models refer.
+	// APIID is the ID of the API that is being imported. References between models are URLs that contain
+	// it.
 	APIID string
 	// BasePath is "ignore", "prepend" or "split". The empty string means "ignore".
 	BasePath string
-	// Models is the set of names of existing models that the API keeps. The definition may refer to them
-	// without defining them.
+	// Models is the set of names of the API's existing models that survive the import. The definition may
+	// refer to them without defining them.
 	Models map[string]bool
-	// NoDocumentation leaves out the documentation.
+	// If NoDocumentation is true, the import ignores the documentation in the definition.
 	NoDocumentation bool
 }
 
@@ -35,7 +36,8 @@ type API struct {
 	Documentation []*apigatewayv1.DocumentationPart
 	// Warnings holds the warnings that AWS would report, in AWS's wording.
 	Warnings []string
-	// Notes describes the parts that were ignored without a warning from AWS.
+	// Notes holds Postern's own messages about ignored parts of the definition. AWS ignores those parts
+	// silently.
 	Notes []string
 	// Errors holds the errors in the definition, in document order.
 	Errors []*document.Error
@@ -191,7 +193,8 @@ func (r *reader) note(format string, args ...any) {
 	}
 }
 
-// step charges n units of work and reports whether the total is still within maxSteps.
+// step counts n units of work toward maxSteps, the limit for reading one definition. It reports whether the
+// total is still within the limit.
 func (r *reader) step(n int) bool {
 	r.steps += n
 	return r.steps <= maxSteps
@@ -248,8 +251,8 @@ func (r *reader) part(v *document.Value) *document.Value {
 	return value
 }
 
-// search counts the cost of looking up fields in v against maxSteps. A lookup is a linear scan, and any
-// number of references can point to the same large value.
+// search counts the cost of looking up fields in v toward the work limit for one definition (maxSteps). The
+// cost matters because a lookup is a linear scan, and many references can point to the same large value.
 func (r *reader) search(v *document.Value) { r.step(len(v.Fields) / 16) }
 
 // text returns a scalar as it is written.
@@ -309,8 +312,9 @@ func shortened(v *document.Value) string {
 	return v.Text
 }
 
-// literal returns a value that is to be copied verbatim, after counting its expanded size against maxSteps.
-// It returns an empty value if YAML aliases make v too large or too deep.
+// literal returns a value, such as a policy, that is copied from the definition unchanged. YAML aliases can
+// make such a value huge, so its expanded size counts toward the work limit (maxSteps). If v is too large
+// or too deep, the result is empty.
 func (r *reader) literal(v *document.Value, depth int) *document.Value {
 	if !r.step(1+len(v.Text)/16) || depth > maxDepth {
 		r.steps = maxSteps + 1
@@ -375,7 +379,8 @@ func (r *reader) basePath() string {
 		base = r.serverPath()
 	}
 	base = strings.Trim(base, "/")
-	// In split mode, the first path segment is taken to be the stage.
+	// With the import option basepath=split, the first segment of the base path is the stage's name and is
+	// dropped.
 	if r.options.BasePath == "split" {
 		_, base, _ = strings.Cut(base, "/")
 	}

@@ -18,12 +18,12 @@ type table[M any] []row[M]
 type row[M any] struct {
 	name string
 	read func(r *reader, v *document.Value, m M)
-	// write returns nil if the member is left out.
+	// write returns the field's value for an exported definition, or nil to omit the field.
 	write func(w *writer, m M) *document.Value
 }
 
-// read copies the fields of v that the table knows into m. It ignores other fields, which may be meant for
-// other tools.
+// read copies into m each field of the OpenAPI object v that has a row in the table. It ignores other
+// fields, which may be meant for other tools.
 func (t table[M]) read(r *reader, v *document.Value, m M) {
 	for f := range r.fields(v) {
 		for i := range t {
@@ -43,7 +43,8 @@ func (t table[M]) write(w *writer, m M) *document.Value {
 	return v
 }
 
-// textRow returns a row for a string.
+// textRow returns a table row that imports and exports the string field name. The function of returns a
+// pointer to that field in M.
 func textRow[M any](name string, of func(M) **string) row[M] {
 	return row[M]{
 		name: name,
@@ -61,8 +62,9 @@ func textRow[M any](name string, of func(M) **string) row[M] {
 	}
 }
 
-// wordRow returns a row for a string field whose value must be one of words. The API stores the value in
-// upper case. words[0] is the default, which exports omit; it is "" if the field has no default.
+// wordRow returns a table row that imports and exports an enum field, whose value must be one of words. The
+// API stores the value in upper case. words[0] is the default, which exports omit; it is "" if the field
+// has no default.
 func wordRow[M any](name string, of func(M) **string, lower bool, words ...string) row[M] {
 	allowed := strings.Join(slices.DeleteFunc(slices.Clone(words), func(s string) bool { return s == "" }), ", ")
 	if lower {
@@ -91,7 +93,8 @@ func wordRow[M any](name string, of func(M) **string, lower bool, words ...strin
 	}
 }
 
-// numberRow returns a row for an integer field. Exports omit the field if it has the default value, usual.
+// numberRow returns a table row that imports and exports an integer field. usual is the field's default
+// value, which exports omit.
 func numberRow[M any](name string, of func(M) **int32, usual int32) row[M] {
 	return row[M]{
 		name: name,
@@ -112,7 +115,8 @@ func numberRow[M any](name string, of func(M) **int32, usual int32) row[M] {
 	}
 }
 
-// boolRow returns a row for a boolean field. If sparse is true, exports omit the field when it is false.
+// boolRow returns a table row that imports and exports a boolean field. If sparse is true, exports omit the
+// field when it is false.
 func boolRow[M any](name string, of func(M) **bool, sparse bool) row[M] {
 	return row[M]{
 		name: name,
@@ -133,7 +137,7 @@ func boolRow[M any](name string, of func(M) **bool, sparse bool) row[M] {
 	}
 }
 
-// listRow returns a row for a list of strings. An empty list is not written.
+// listRow returns a table row that imports and exports a list of strings. Exports omit an empty list.
 func listRow[M any](name string, of func(M) []string, set func(M, []string)) row[M] {
 	return row[M]{
 		name: name,
@@ -153,7 +157,7 @@ func listRow[M any](name string, of func(M) []string, set func(M, []string)) row
 	}
 }
 
-// mapRow returns a row for a map of strings. An empty map is not written.
+// mapRow returns a table row that imports and exports a map of strings. Exports omit an empty map.
 func mapRow[M any](name string, of func(M) **awsv1.StringMap) row[M] {
 	return row[M]{
 		name: name,
@@ -177,7 +181,8 @@ func textMap(entries map[string]string) *document.Value {
 	return v
 }
 
-// templateRow is a row for templates by content type. An empty template is stored as null.
+// templateRow returns a table row that imports and exports a map from content types to mapping templates.
+// An empty template is stored as null.
 func templateRow[M any](name string, of func(M) **awsv1.NullableStringMap) row[M] {
 	return row[M]{
 		name: name,
@@ -203,7 +208,8 @@ func templateRow[M any](name string, of func(M) **awsv1.NullableStringMap) row[M
 	}
 }
 
-// or returns s, or a pointer to otherwise if s has no value.
+// or returns s if it has a value. If not, it returns a pointer to the fallback string in the second
+// argument.
 func or(s *string, otherwise string) *string {
 	if s == nil {
 		return &otherwise

@@ -33,7 +33,8 @@ func texts(list []string) *document.Value {
 	return v
 }
 
-// field returns a map field. The function object omits fields whose value is nil.
+// field returns a key and value for a map in the exported definition. If v is nil, object leaves the field
+// out of the map.
 func field(key string, v *document.Value) document.Field {
 	return document.Field{Key: key, Value: v}
 }

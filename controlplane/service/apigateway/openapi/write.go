@@ -17,7 +17,7 @@ import (
 
 // Export holds the options of an export and the information that it needs besides the API's content.
 type Export struct {
-	// Swagger writes Swagger 2.0 in place of OpenAPI 3.0.
+	// If Swagger is true, the export is in Swagger 2.0 format instead of OpenAPI 3.0.
 	Swagger bool
 	Account string
 	Region  string
@@ -217,7 +217,8 @@ func (w *writer) operation(m *apigatewayv1.Method) *document.Value {
 	return op
 }
 
-// parameters returns the parameters of a method, with all variables of its path.
+// parameters returns the OpenAPI parameter list of a method. The list includes every variable in the
+// method's path.
 func (w *writer) parameters(m *apigatewayv1.Method) *document.Value {
 	declared := maps.Clone(m.GetRequestParameters().GetEntries())
 	for _, name := range variables(w.resource.GetPath()) {
@@ -454,7 +455,7 @@ func (w *writer) policy(policy string) *document.Value {
 	return v
 }
 
-// listed returns the items of a list, or a single value.
+// listed returns the items of v if v is a list, and otherwise a slice that contains only v.
 func listed(v *document.Value) []*document.Value {
 	switch {
 	case v == nil:

@@ -17,7 +17,7 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// API is the stage that a library calls.
+// API describes the deployed stage that the generated client library calls.
 type API struct {
 	Name   string
 	URL    string
@@ -26,7 +26,7 @@ type API struct {
 	Resources []*apigatewayv1.Resource
 }
 
-// Method is a function of the library.
+// Method describes one function of the generated client library, which calls one method of the API.
 type Method struct {
 	Verb string `json:"verb"`
 	Path string `json:"path"`

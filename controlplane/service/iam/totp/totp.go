@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	period = 30 // seconds
+	// period is the length of a time step in seconds.
+	period = 30
 	digits = 1_000_000
 )
 
