@@ -1,8 +1,8 @@
-// Package dataplane assembles one edge from its parts: the snapshot stream, the compiler, the listeners and
-// the serving certificate.
+// Package dataplane assembles one edge (a gateway server) from its parts: the stream of configuration
+// updates, their compiler, the listeners and the TLS certificate.
 //
 // It owns the edge's data directory, and deregisters the edge on exit if asked to (--leave). The packages
-// that it composes decide what is served, and to whom. A Node can be run only once.
+// that it assembles decide which requests are served. A Node can be run only once.
 package dataplane
 
 import (
@@ -48,7 +48,7 @@ type Config struct {
 	Identity *pki.Identity
 	// Seal holds the edge's own key, which encrypts the snapshot that is cached in Dir.
 	Seal *pki.Keyring
-	// Servers are gRPC addresses of control-plane nodes; any of them will do.
+	// Servers lists the gRPC addresses of control-plane nodes. The edge can use any one of them.
 	Servers []string
 	// Dial connects to one of the Servers.
 	Dial func(address string) (grpc.ClientConnInterface, error)
@@ -56,8 +56,8 @@ type Config struct {
 	// endpoints that the control plane sends to the edge. An empty list means all.
 	AZs  []string
 	VPCs []string
-	// Port is the port of the network interfaces; Public is host:port of the
-	// public listener, empty for none.
+	// Port is the port on which the edge listens at the addresses of VPC endpoints. Public is the host:port
+	// of the public listener, or empty if there is none.
 	Port    int
 	Public  string
 	Network netx.Network
@@ -65,22 +65,22 @@ type Config struct {
 	Credentials aws.Credentials
 	// Faults injects disk faults into operations on Dir. It may be nil.
 	Faults *fault.Set
-	// MaxStaleness is how old the edge's last confirmed state may be before the
-	// edge denies everything; 0 means no limit.
+	// MaxStaleness limits how long the edge may serve without confirming that its configuration is current.
+	// After that, it denies every request. Zero means no limit.
 	MaxStaleness   time.Duration
 	TrustedProxies []netip.Prefix
 	// NoPosternHeaders leaves x-postern-version and x-postern-decision out of answers.
 	NoPosternHeaders bool
-	// Denials is how many denials are kept so that they can be explained; 0 means
-	// edge.DefaultDenials, a negative number none.
+	// Denials is how many recently denied requests the edge stores, so that it can explain them later. Zero
+	// means edge.DefaultDenials, and a negative number stores none.
 	Denials int
 	// BodyMemory limits the memory for bodies of signed requests, in bytes; 0
 	// means edge.DefaultBodyMemory.
 	BodyMemory int64
 	// APILog receives the logs of APIs. If it is nil, the logs are available only through "postern logs".
 	APILog io.Writer
-	// Lab is the state shared by the edges of one process, so that they behave like a single edge. It may
-	// be nil.
+	// Lab holds the rate limits, quotas and caches that several edges in one process share, so that they
+	// behave like a single edge. It may be nil.
 	Lab *edge.Lab
 	// Leave, if set, deregisters the edge from the cluster, so that callers who wait for every edge to
 	// apply a change no longer wait for this one. Run calls Leave when its context is canceled, after it
@@ -91,7 +91,8 @@ type Config struct {
 	Registerer prometheus.Registerer
 }
 
-// Node is one edge.
+// Node is one edge: a gateway server that follows the control plane's configuration and serves API
+// requests.
 type Node struct {
 	cfg     Config
 	edge    *edge.Edge
@@ -100,7 +101,7 @@ type Node struct {
 	removed atomic.Bool
 }
 
-// New opens the data folder and assembles the edge; nothing is started before Run.
+// New opens the data directory and assembles the edge. Nothing is started until Run is called.
 func New(cfg Config) (*Node, error) {
 	n := &Node{cfg: cfg}
 	logger := cfg.Logger.With("node", cfg.ID)
@@ -180,8 +181,9 @@ const signSilence = 5 * time.Second
 
 var errSilent = errors.New("the node stopped sending")
 
-// sign asks a control-plane node to sign the edge's serving key. It tries the node that the edge follows
-// first, and the other nodes if that fails, including when a node's clock is wrong.
+// sign asks a control-plane node to sign the edge's TLS certificate request. It first tries the node from
+// which the edge receives its configuration. If that fails, for example because that node's clock is wrong,
+// it tries the other nodes.
 func (n *Node) sign(ctx context.Context, csr []byte) ([][]byte, error) {
 	servers := slices.Clone(n.cfg.Servers)
 	rand.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
@@ -225,8 +227,9 @@ func (n *Node) signAt(ctx context.Context, server string, csr []byte) ([][]byte,
 	return answer.GetChain(), nil
 }
 
-// Run serves until ctx ends. An edge that an operator removed keeps running and
-// denies everything: if it exited, nothing would answer at its addresses.
+// Run serves requests until ctx is done. If an operator removes the edge from the cluster, Run keeps
+// running and denies every request. Exiting instead would leave clients of the edge's addresses without any
+// response.
 func (n *Node) Run(ctx context.Context) error {
 	defer n.writeLogs(ctx)()
 	g, gctx := errgroup.WithContext(ctx)
@@ -292,5 +295,5 @@ func (n *Node) Ready() error {
 	return n.edge.Ready()
 }
 
-// Instance returns the instance number of the data folder.
+// Instance returns the instance number that is stored in the edge's data directory.
 func (n *Node) Instance() string { return n.receive.Instance() }

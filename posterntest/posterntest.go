@@ -1,6 +1,5 @@
-// Package posterntest runs Postern inside Go tests: a whole cluster in the process of the test, on free
-// ports of this machine, without an installation. Clusters and their methods can be used by several
-// goroutines.
+// Package posterntest runs a whole Postern cluster inside a Go test process. It uses free ports on this
+// machine and needs no installation. A Cluster is safe for concurrent use.
 package posterntest
 
 import (
@@ -86,8 +85,8 @@ func (c *Cluster) Close() error {
 // with each other. The same string is the account's ID.
 func (c *Cluster) Account() string { return fmt.Sprintf("%012d", 200_000_000_000+c.accounts.Add(1)) }
 
-// Client returns a client that calls from a VPC, which is given by its id, or from outside all VPCs if it is
-// "internet".
+// Client returns an HTTP client whose requests come from the VPC with the given ID. If vpc is "internet",
+// they come from outside all VPCs.
 func (c *Cluster) Client(vpc string) *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		Proxy:           http.ProxyURL(&url.URL{Scheme: "http", User: url.User(vpc), Host: c.Addresses.Proxy}),
@@ -95,7 +94,7 @@ func (c *Cluster) Client(vpc string) *http.Client {
 	}}
 }
 
-// Wait returns when all edges and DNS servers show every earlier write.
+// Wait blocks until all edges (gateway servers) and DNS servers have applied every change made so far.
 func (c *Cluster) Wait(ctx context.Context) error {
 	conn, err := channel.ToCluster("passthrough:///"+c.Addresses.API, insecure.NewCredentials())
 	if err != nil {

@@ -20,14 +20,15 @@ type Answer struct {
 	Token *issuer.Token
 	// Context has the values of $context.authorizer, principalId among them.
 	Context map[string]string
-	// UsageIdentifier is the API key of APIs whose keys come from authorizers.
+	// UsageIdentifier is the API key that the authorizer returned. It is used if the API's key source is
+	// AUTHORIZER.
 	UsageIdentifier string
 }
 
 // ErrUnauthorized means that the authorizer did not accept the caller's identity.
 var ErrUnauthorized = errors.New("the authorizer refused the caller")
 
-// unauthorized is the message of an error by which a function refuses a caller.
+// unauthorized is the error message with which a Lambda authorizer rejects a caller.
 const unauthorized = "Unauthorized"
 
 // Parse parses a function's response. An error other than ErrUnauthorized means that the authorizer is

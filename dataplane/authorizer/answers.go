@@ -69,7 +69,8 @@ func (a *Answers) keep(key string, answer *Answer, until time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.kept == nil {
-		a.kept, _ = simplelru.NewLRU[string, kept](maxKept, nil) // the size is valid
+		// NewLRU fails only for a size that is not positive.
+		a.kept, _ = simplelru.NewLRU[string, kept](maxKept, nil)
 	}
 	a.kept.Add(key, kept{answer, until})
 }
@@ -77,7 +78,8 @@ func (a *Answers) keep(key string, answer *Answer, until time.Time) {
 func keyOf(p *Plan, identity []string) string {
 	h := sha256.New()
 	for _, part := range append([]string{p.key}, identity...) {
-		_ = binary.Write(h, binary.BigEndian, uint64(len(part))) // hashes don't fail
+		// Writing to a hash never fails.
+		_ = binary.Write(h, binary.BigEndian, uint64(len(part)))
 		_, _ = h.Write([]byte(part))
 	}
 	return string(h.Sum(nil))

@@ -1,9 +1,10 @@
-// Package authorizer implements an API's authorizers for the edge: it extracts the caller's identity from a
-// request, builds the event for a function, parses the function's response or verifies a user pool token,
-// and caches the answers.
+// Package authorizer implements an API's authorizers for the edge. It extracts the caller's identity from a
+// request, builds the event for a Lambda authorizer, and parses that function's response. It also verifies
+// user pool tokens, and caches the results of both kinds of authorizer.
 //
-// An answer is a policy that is evaluated again for each request, so the answer cached for one method can
-// deny another. Cached answers outlive the edge's tables.
+// A Lambda authorizer's result is a policy, which is evaluated again for each request. A result that was
+// cached for one method can therefore deny another. Cached results survive updates of the edge's
+// configuration.
 //
-// The package calls no function itself, and knows no HTTP.
+// The package does not invoke functions or handle HTTP itself.
 package authorizer

@@ -16,8 +16,8 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// defaultTTL is how long an answer is kept if the authorizer doesn't say (API Gateway
-// Developer Guide, "Use API Gateway Lambda authorizers").
+// defaultTTL is how long an authorizer's result is cached if the authorizer has no TTL configured (API
+// Gateway Developer Guide, "Use API Gateway Lambda authorizers").
 const defaultTTL = 5 * time.Minute
 
 // Timeout is how long an authorizer's function may take, as on AWS.
@@ -35,13 +35,14 @@ type Plan struct {
 	Pools []string
 
 	// token is true if the identity is a single token from one source.
-	token      bool
-	sources    []mapping.Parameter
-	expression *selection.Pattern // what a token must match; nil: anything
+	token   bool
+	sources []mapping.Parameter
+	// expression is the pattern that a token must match. Nil accepts any token.
+	expression *selection.Pattern
 	ttl        time.Duration
 	variables  map[string]string
-	// key is the prefix of this authorizer's cache keys. It changes when the authorizer does, and differs
-	// between stages, whose variables can name different functions.
+	// key is the prefix of this authorizer's cache keys. It changes whenever the authorizer's configuration
+	// changes. It also differs between stages, because stage variables can select different functions.
 	key string
 
 	broken error
@@ -100,7 +101,7 @@ func (p *Plan) compile(a *apigatewayv1.Authorizer) (err error) {
 	return nil
 }
 
-// Broken returns why the authorizer can't be used, nil if it can.
+// Broken returns the reason why the authorizer can't be used, or nil if it is usable.
 func (p *Plan) Broken() error { return p.broken }
 
 // Identify extracts the caller's identity from a request. ok is false if a required identity source is

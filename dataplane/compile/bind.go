@@ -8,25 +8,25 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// Policies are the programs that decide a request; nil if there is no such policy.
+// Policies holds the compiled policies that decide a request. A field is nil if that policy does not exist.
 type Policies struct {
 	Resource *policy.Program
 	Endpoint *policy.Program
 }
 
 const (
-	// maxWays limits the entries in a stage's cache of specialized policies. There is one entry (type way)
-	// for each VPC endpoint through which the stage is called. The limit is small because a lookup scans
-	// the list.
+	// maxWays limits the size of a stage's cache of partly evaluated policies, which has one entry for each
+	// VPC endpoint through which the stage is called. The limit is small because a lookup scans all
+	// entries.
 	maxWays = 16
-	// wayEvery limits evictions from a full cache of specialized policies: only one in this many cache
-	// misses replaces an entry. This eventually evicts deleted endpoints, without making every miss pay for
-	// specializing the policies.
+	// wayEvery limits evictions from a stage's full cache of partly evaluated policies: only one in this
+	// many cache misses replaces an entry. Entries for deleted endpoints are still evicted eventually, but
+	// most misses avoid the cost of building a new entry.
 	wayEvery = 1024
 )
 
-// place is where requests come in: an endpoint and its VPC, or the public side
-// for the zero place. Places are compared by pointer.
+// place identifies where requests arrive: a VPC endpoint and its VPC. The zero value stands for the public
+// listener. Its strings are interned, so comparing two places only compares pointers.
 type place struct {
 	endpoint unique.Handle[endpointPlace]
 	vpc      unique.Handle[string] // the ARN of the VPC
@@ -34,27 +34,29 @@ type place struct {
 
 type endpointPlace struct{ id, vpc string }
 
-// way is a cache entry for one route by which requests reach a stage: through a particular endpoint and
-// VPC, or from the public side. It holds the policies, specialized (bound) for those requests, and every
-// input that the specialization depended on, apart from the stage itself. The entry is used only if all of
-// those inputs match, so it can't be stale: an endpoint that moved to another VPC gets a new entry.
+// way is a cache entry for the requests that reach a stage through one VPC endpoint, or through the public
+// listener. It holds the policies, partly evaluated for those requests (see policy.Program.Bind). It also
+// holds the inputs of that evaluation: the endpoint, its VPC and its policy. An entry is used only if all
+// inputs match, so it can't be stale. For example, an endpoint that moved to another VPC gets a new entry.
 type way struct {
 	place
-	base *policy.Program // the endpoint's policy
+	// base is the endpoint's original policy, before partial evaluation.
+	base *policy.Program
 	Policies
 }
 
-// ways is a stage's cache of specialized policies, with one entry for each route to the stage. An entry is
-// created by the first request that takes its route. The list is replaced, never modified, so readers need
-// no lock.
+// ways is a stage's cache of partly evaluated policies. It has one entry for each VPC endpoint, or the
+// public listener, through which the stage has been called. The first such request creates the entry. The
+// list is replaced, never modified, so readers need no lock.
 type ways struct {
-	// api is the last API that was checked to have the stage's ID, region and account (see agrees).
-	// Remembering it saves that check on later requests.
+	// api remembers the last API value that was verified to have the stage's API ID, region and account
+	// (see agrees). Later requests with the same pointer skip that check.
 	api    atomic.Pointer[API]
 	list   atomic.Pointer[[]way]
 	missed atomic.Uint32
 	mu     sync.Mutex // held to replace the list
-	next   int        // index of the entry that is replaced next
+	// next is the index of the cache entry that will be evicted next.
+	next int
 }
 
 // stageKnows returns the values that are the same for every anonymous request to a stage, such as its ARN
@@ -127,13 +129,13 @@ func (e *Endpoint) bind() {
 	_, e.settled = e.bound.Constant()
 }
 
-// PoliciesFor returns the compiled policies to evaluate for anonymous requests to the stage. api is the API
-// of the stage. e is the endpoint that the requests come through, in the same region, or nil for the public
-// side; vpc is the endpoint's VPC, or nil if it is unknown.
+// PoliciesFor returns the compiled policies to evaluate for anonymous requests to the stage. api is the
+// stage's API. e is the VPC endpoint that the requests come through, which must be in the same region, or
+// nil for the public listener. vpc is the endpoint's VPC, or nil if it is unknown.
 //
-// The policies are specialized for everything that is known about such requests, and give exactly the same
-// decisions as the Policy of the stage and of the endpoint. They are cached, so only the first call with
-// the same arguments allocates.
+// The returned policies are partly evaluated with all the values that such requests share. They give
+// exactly the same decisions as the stage's and the endpoint's Policy, only faster. They are cached, so
+// only the first call with the same arguments allocates.
 func (s *Stage) PoliciesFor(api *API, e *Endpoint, vpc *VPC) Policies {
 	w := way{Policies: Policies{Resource: s.bound}}
 	settled := s.settled
@@ -177,9 +179,9 @@ func (s *Stage) agrees(api *API) bool {
 	return true
 }
 
-// learn handles a cache miss: it specializes the policies for the requests that w describes, and caches the
-// result. If another goroutine is already updating the cache, learn returns the less specialized policies
-// instead of waiting.
+// learn handles a miss in the stage's policy cache. It partly evaluates the policies for requests that
+// arrive as w describes, and caches the result. If another goroutine is already updating the cache, learn
+// does not wait. It returns the more general policies instead, which give the same decisions.
 func (s *Stage) learn(w way) Policies {
 	if !s.ways.mu.TryLock() {
 		return w.Policies
@@ -217,7 +219,7 @@ func (s *Stage) learn(w way) Policies {
 	return w.Policies
 }
 
-// of returns the id of the endpoint, empty for the public side.
+// of returns the ID of the cache entry's VPC endpoint, or "" for the public listener.
 func (w *way) of() string {
 	if w.endpoint == (place{}).endpoint {
 		return ""

@@ -14,8 +14,9 @@ import (
 // Cache says how a method uses its stage's cache.
 type Cache struct {
 	TTL time.Duration
-	// NeedsPermission is true if only callers with execute-api:InvalidateCache may bypass the cache.
-	// Otherwise is the unauthorizedCacheControlHeaderStrategy, which says how other callers are treated.
+	// NeedsPermission is true if only callers with execute-api:InvalidateCache may bypass the cache. The
+	// field Otherwise says how a bypass request from any other caller is handled. It holds the method's
+	// unauthorizedCacheControlHeaderStrategy.
 	NeedsPermission bool
 	Otherwise       string
 
@@ -71,7 +72,8 @@ func (l limits) cache(m *edgev1.Stage, r *edgev1.Route) *Cache {
 		// If the cache key parameter is an integration request parameter, read its value from the source
 		// that it is mapped from, such as method.request.header.X.
 		expression := cmp.Or(in.GetRequestParameters().GetEntries()[name], name)
-		// An expression that can't be parsed has no value, as in mappings.
+		// Skip a cache key parameter whose expression can't be parsed. Parameter mappings also treat such
+		// an expression as having no value.
 		if p, err := mapping.ParseParameter(expression, m.GetVariables().GetEntries()); err == nil {
 			c.keys = append(c.keys, p)
 		}

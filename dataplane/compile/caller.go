@@ -39,7 +39,7 @@ type Session struct {
 	// MFAAt is when the user authenticated with MFA, in Unix seconds; 0 means
 	// without MFA.
 	MFAAt int64
-	// Extra are condition keys that have no policy.Key.
+	// Extra holds the session's values for condition keys that have no policy.Key constant.
 	Extra map[string][]string
 	// Policies are the session policies, evaluated together as one; without any,
 	// the session is not limited.
@@ -64,8 +64,8 @@ var rootPrincipal = &Principal{}
 
 const daySeconds = 24 * 60 * 60
 
-// SigningKey returns the key for a region and the day of a time (UTC), nil if
-// there is none.
+// SigningKey returns the caller's SigV4 signing key for a region and for the UTC day that contains t. It
+// returns nil if the edge has no such key.
 func (c *Caller) SigningKey(region string, t time.Time) *SigningKey {
 	keys := c.keys[region]
 	i := t.Unix()/daySeconds - c.firstDay
@@ -200,7 +200,8 @@ func (s *Stage) Names(r *policy.Request) bool {
 
 func namedProgram(p *policy.Program) func() *policy.Program {
 	return func() *policy.Program {
-		// CompileNamed accepts every document that Compile accepted.
+		// Ignore the error. The document has already passed Compile, and CompileNamed accepts every such
+		// document.
 		named, _ := policy.CompileNamed(p.Document())
 		return named
 	}

@@ -41,7 +41,8 @@ type next struct {
 	principals *edit[*Principal]
 	plans      *edit[*UsagePlan]
 	links      *edit[*vpcLink]
-	planKeys   *edit[planKey] // by plan/key
+	// planKeys holds the API keys of usage plans, keyed by "plan ID/key ID".
+	planKeys *edit[planKey]
 	// keysByHash is keyed by the hash of the API key's value.
 	keysByHash *edit[[]planKey]
 	rejected   map[string]string
@@ -49,11 +50,15 @@ type next struct {
 	domains      *edit[*Domain]
 	domainsByKey *edit[[]*Domain]
 
-	ownAPI     map[string]bool // APIs copied for this table
-	unresolved map[string]bool // endpoints whose sources are to be resolved
+	// ownAPI marks the APIs that were already copied from the previous table, and so may be modified.
+	ownAPI map[string]bool
+	// unresolved marks the VPC endpoints whose set of admitted client addresses must be recomputed.
+	unresolved map[string]bool
 	relisten   bool
-	revpc      bool // a VPC has changed
-	redomain   bool // a domain name has changed
+	// revpc is true if the update has changed a VPC.
+	revpc bool
+	// redomain is true if the update has changed a custom domain name.
+	redomain bool
 }
 
 func newNext(prev *Table, full bool) *next {

@@ -19,7 +19,8 @@ type Domain struct {
 	// Name may contain a wildcard.
 	Name   string
 	Region string
-	// Private is true if the name can be called only through certain endpoints, subject to its policy.
+	// Private is true for a private domain name. Such a name can be called only through certain VPC
+	// endpoints, and only if the domain name's own policy allows the call.
 	Private bool
 	Policy  *policy.Program
 	// ARN is the ARN of a private domain name, as its own policy and endpoint policies refer to it.
@@ -84,7 +85,7 @@ func importedCertificate(m *edgev1.Domain) (*tls.Certificate, error) {
 	}
 	c, err := tls.X509KeyPair(chain, []byte(m.GetPrivateKey()))
 	if err != nil {
-		// The original error is dropped, because the key's content must not reach a log.
+		// Return a generic error, because the original error could put parts of the private key into a log.
 		return nil, errors.New("the certificate does not match its key")
 	}
 	return &c, nil
@@ -149,9 +150,10 @@ func certified(domains *shards[*Domain]) []string {
 	return slices.Compact(names)
 }
 
-// Domain returns the custom domain name that matches a lower-case host name, or nil. For a request through
-// an endpoint, the endpoint's private names take precedence over the public names of its region. A nil
-// endpoint means the public side, where the first region wins if several regions have the name.
+// Domain returns the custom domain name that matches a lower-case host name, or nil. e is the VPC endpoint
+// that the request came through. Its private domain names take precedence over the public names of its
+// region. e is nil for the public listener. In that case, if several regions have the name, the first
+// region wins.
 func (t *Table) Domain(e *Endpoint, host string) *Domain {
 	if t == nil || t.domains.pieces == nil {
 		return nil

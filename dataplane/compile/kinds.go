@@ -48,7 +48,8 @@ type kind struct {
 	keep func(n *next, nm name)
 }
 
-// kinds are all kinds of resources.
+// kinds maps each kind of resource in the edge's configuration to the functions that add it to a table and
+// remove it.
 var kinds = map[string]kind{
 	"settings": {
 		put:    (*next).putSettings,
@@ -110,16 +111,17 @@ var kinds = map[string]kind{
 		nil)),
 }
 
-// store is where a table holds the compiled resources of one kind.
+// store gives access to the part of a table that holds the compiled resources of one kind.
 type store[V any] struct {
 	set    func(n *next, id string, v V)
 	remove func(n *next, id string)
 	last   func(t *Table, id string) (V, bool)
 }
 
-// ownShards returns a store for a kind of resource that is kept in a map of its own in the table. in
-// returns that map in the table under construction, and before returns it in the previous table. touch, if
-// not nil, is called for each changed ID, to mark whatever must be recomputed.
+// ownShards returns the accessors for a kind of resource that has its own map in the table. The function in
+// returns that map in the table under construction, and the function before returns it in the previous
+// table. touch may be nil. Otherwise it is called for each changed ID, to mark derived data that must be
+// recomputed.
 func ownShards[V any](in func(*next) *edit[V], before func(*Table) *shards[V], touch func(n *next, id string)) store[V] {
 	if touch == nil {
 		touch = func(*next, string) {}
@@ -138,8 +140,8 @@ type message[T any] interface {
 	GetId() string
 }
 
-// plain returns the kind for simple resources, which are compiled independently of each other and have
-// names of the form kind/id.
+// plain returns the handlers for a simple kind of resource. Such resources have names of the form kind/id,
+// and each is compiled independently of the others.
 func plain[T, V any, M message[T]](compile func(M) (V, error), at store[V]) kind {
 	return kind{
 		named: true,

@@ -19,8 +19,8 @@ import (
 // stage is compiled, and is immutable. State that changes, such as rate limit counters, is stored elsewhere
 // under Key.
 type Method struct {
-	// Key is api/stage/resource/verb. It stays the same for all tables, and is shared by
-	// a stage and its canary.
+	// Key identifies the method as api/stage/resource/verb. It stays the same across configuration updates,
+	// and a stage and its canary share it.
 	Key string
 
 	ResourceID   string
@@ -45,13 +45,14 @@ type Method struct {
 	// Bodies are the models that the body has to match, nil for none.
 	Bodies      Bodies
 	Integration *mapping.Integration
-	// IntegrationPermission and AuthorizerPermission are nil unless the function belongs to
-	// another account.
+	// IntegrationPermission and AuthorizerPermission hold the permission policies of the integration's and
+	// the authorizer's Lambda functions. Each is nil unless that function belongs to another account than
+	// the API.
 	IntegrationPermission, AuthorizerPermission *permission.Function
 	// Cache is nil if the method does not use the stage's cache.
 	Cache *Cache
-	// LogLevel says what the method writes to the execution log, LogsData whether headers
-	// and bodies are part of it.
+	// LogLevel selects which lines the method writes to the execution log. LogsData is true if the log
+	// includes headers and bodies.
 	LogLevel stagelog.Level
 	LogsData bool
 }
@@ -147,7 +148,9 @@ func (l limits) of(r *edgev1.Route) *usage.Limit {
 		}
 	}
 	if rate < 0 || burst < 0 {
-		return nil // -1: only the account's limit applies
+		// A rate or burst of -1 means that the method has no limit of its own, so only the account's limit
+		// applies.
+		return nil
 	}
 	return &usage.Limit{Rate: rate, Burst: int(burst)}
 }

@@ -22,18 +22,19 @@ type Endpoint struct {
 	Account string
 	Region  string
 	VPC     string
-	// Policy is nil for full access.
+	// Policy is the endpoint's policy. If it is nil, the endpoint allows every request.
 	Policy *policy.Program
 	ENIs   []Eni
 
 	// bound is Policy, partly evaluated with the values that all anonymous requests through the endpoint
 	// share, such as aws:SourceVpce.
 	bound *policy.Program
-	// settled is true if bound gives the same decision for every request.
+	// settled is true if the partly evaluated policy in the field bound gives the same decision for every
+	// request.
 	settled bool
 	place   unique.Handle[endpointPlace]
 
-	// filters holds the packet filters of each interface.
+	// filters holds the network ACL rules for each of the endpoint's network interfaces.
 	filters []packetFilters
 
 	cidrs  []netip.Prefix
@@ -41,7 +42,8 @@ type Endpoint struct {
 	admit  *bart.Lite
 }
 
-// Eni is an interface of an endpoint: its address in the VPC and on this machine.
+// Eni is a network interface of a VPC endpoint. It has an address in the VPC and a corresponding address on
+// this machine.
 type Eni struct {
 	ID      string
 	AZ      string
@@ -180,12 +182,13 @@ type VPC struct {
 	Region  string
 	ARN     string
 	CIDRs   []netip.Prefix
-	// LoopbackOctet is x in 127.x.0.0/16, the range that represents the VPC on a
-	// single machine; 0 if addresses are not mapped.
+	// LoopbackOctet is the x in 127.x.0.0/16, the loopback range that stands in for the VPC when it is
+	// simulated on one machine. It is 0 if the VPC's addresses are used as they are.
 	LoopbackOctet uint8
 
 	arn unique.Handle[string]
-	// routed is keyed by the client's address on this machine.
+	// routed holds the clients outside the VPC that have a route into it, keyed by their address on this
+	// machine.
 	routed  map[netip.Addr]routedClient
 	servers []*Server
 }
@@ -229,7 +232,8 @@ func (v *VPC) Source(peer, to netip.Addr) (source netip.Addr, reachable bool) {
 		return c.address, !to.IsValid() || len(c.reaches) == 0 || slices.Contains(c.reaches, to)
 	}
 	if v.LoopbackOctet == 0 {
-		// Addresses are not mapped, so this is a real network, and it has already delivered the connection.
+		// The VPC is not simulated with loopback addresses. The peer's address is real, and the network has
+		// already shown that it has a route.
 		return peer, true
 	}
 	if !peer.Is4() {

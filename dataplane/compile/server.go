@@ -14,8 +14,8 @@ type Server struct {
 	Name    string
 	Address netip.Addr
 	VPC     string
-	// From is the source address of calls from APIs. It is the local address that represents the VPC's base
-	// address + 1, which AWS reserves for the VPC's router.
+	// From is the source address from which APIs connect to the server. It is the local address that stands
+	// for the VPC's router, which on AWS has the VPC's base address + 1.
 	From netip.Addr
 
 	ports map[uint16]netip.AddrPort

@@ -6,8 +6,9 @@ import (
 	"maps"
 )
 
-// shards is an immutable map with string keys, split into pieces so that the next version copies only the
-// pieces that change. With ten thousand entries, changing one entry copies about forty.
+// shards is an immutable map with string keys. It is split into sub-maps, so that a modified version has to
+// copy only the sub-maps that change. In a map of ten thousand entries, changing one entry copies about
+// forty.
 type shards[V any] struct {
 	// pieces holds the sub-maps, indexed by a hash of the key. It is nil while there are no entries.
 	pieces *[shardCount]map[string]V
@@ -59,8 +60,8 @@ func (s *shards[V]) len() (n int) {
 	return n
 }
 
-// edit is a copy-on-write version of a shards map that is being modified for the next table. It belongs to
-// one goroutine until another version is based on it.
+// edit is a mutable, copy-on-write version of a shards map, which is used while the next table is built.
+// Only one goroutine may use it until another version is derived from it.
 type edit[V any] struct {
 	shards[V]
 	// owned marks the pieces that were already copied and so may be modified. It is nil until something

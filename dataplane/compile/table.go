@@ -20,9 +20,9 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// Table is everything that an edge serves at one version. It is immutable and
-// safe for concurrent use. A nil Table behaves like an empty one, which denies
-// everything.
+// Table is an edge's complete compiled configuration at one version: its APIs, VPC endpoints, callers and
+// settings. It is immutable and safe for concurrent use. A nil Table behaves like an empty one, which
+// denies everything.
 type Table struct {
 	index     uint64
 	settings  Settings
@@ -37,11 +37,13 @@ type Table struct {
 	principals shards[*Principal]
 	plans      shards[*UsagePlan]
 	links      shards[*vpcLink]
-	planKeys   shards[planKey] // by plan/key
+	// planKeys holds the API keys of usage plans, keyed by "plan ID/key ID".
+	planKeys shards[planKey]
 	// keysByHash is keyed by the hash of the API key's value.
 	keysByHash shards[[]planKey]
 	domains    shards[*Domain]
-	// domainsByKey indexes the domain names by Domain.keys. One key can match names in several regions.
+	// domainsByKey indexes the custom domain names for lookup by host name (see Domain.keys). Each entry is
+	// a list, because several regions can have the same name.
 	domainsByKey shards[[]*Domain]
 	certified    []string
 	listeners    []Listener
@@ -51,16 +53,20 @@ type Table struct {
 
 // Settings are the settings that affect an edge's decisions and responses.
 type Settings struct {
-	TLSMax            string // 1.2, 1.3
-	DenyDetail        string // detailed, classic
-	SourceIPOnPrivate string // absent, eni, client
+	// TLSMax is the highest TLS version that VPC endpoints accept: "1.2" or "1.3".
+	TLSMax string
+	// DenyDetail selects the wording of denial messages: "detailed" or "classic".
+	DenyDetail string
+	// SourceIPOnPrivate selects the value of aws:SourceIp for calls through a VPC endpoint: "absent", "eni"
+	// (the endpoint's address) or "client".
+	SourceIPOnPrivate string
 	// AccountLimit is the combined rate limit for an account's APIs in one region, or nil for no limit.
 	AccountLimit *usage.Limit
 	// Functions says where functions are invoked.
 	Functions *lambda.Endpoints
 	// Issuers says who issues the tokens of user pools.
 	Issuers *issuer.Pools
-	// Balancers says where load balancers are.
+	// Balancers maps load balancers to their network addresses.
 	Balancers *loadbalancer.Balancers
 	// Assigned holds the address ranges that the edge must not connect to on a real network when it calls
 	// backends and authorizers (see netx.Fence).
@@ -85,7 +91,8 @@ type API struct {
 	// ARN is arn:partition:execute-api:region:account:id, the prefix of the ARN of
 	// every request to the API.
 	ARN string
-	// Owner is account/{account}/{region}, the key under which an account's calls are counted.
+	// Owner is the key under which the API's calls are counted against the account's rate limit. It has the
+	// form account/{account}/{region}.
 	Owner string
 
 	// declared is true once the API's own resource has arrived. Its stages may arrive earlier, but the API
@@ -132,10 +139,12 @@ type Stage struct {
 	// bound is Policy, partly evaluated with the values that all anonymous requests to the stage share,
 	// such as its ARN prefix.
 	bound *policy.Program
-	// settled is true if bound gives the same decision for every request.
+	// settled is true if the partly evaluated policy in the field bound gives the same decision for every
+	// request.
 	settled bool
 	ways    *ways
-	// named compiles the program for Names on first use.
+	// named returns a program with only those statements of Policy that allow individual callers by ARN.
+	// The method Names uses it. It is compiled on first use.
 	named func() *policy.Program
 }
 
@@ -145,7 +154,7 @@ type Canary struct {
 	Stage          *Stage
 }
 
-// Index is the version of the table; 0 for a nil one.
+// Index returns the configuration version of the table, or 0 for a nil table.
 func (t *Table) Index() uint64 {
 	if t == nil {
 		return 0
@@ -235,9 +244,9 @@ func (t *Table) VPCs() iter.Seq[*VPC] {
 	}
 }
 
-// Listener is an address that the edge has to accept connections on. It holds
-// the endpoint's id, not the endpoint itself: a connection uses the endpoint of
-// the Table that is current when it arrives.
+// Listener is a VPC endpoint address on which the edge must accept connections. It holds only the
+// endpoint's ID, so that each new connection looks the endpoint up in the Table that is current at that
+// time.
 type Listener struct {
 	// Bind is the address on this machine, Address the one in the VPC.
 	Bind     netip.Addr

@@ -14,12 +14,14 @@ import (
 // UsagePlan holds the limits for the stages that its API keys may call. The limits apply to each key
 // separately.
 type UsagePlan struct {
-	ID       string
-	Quota    *usage.Quota // nil: none
-	account  string
-	region   string
-	limit    *usage.Limit
-	byStages map[string]map[string]*usage.Limit // api/stage -> path/VERB -> limit
+	ID string
+	// Quota is nil if the plan has no quota.
+	Quota   *usage.Quota
+	account string
+	region  string
+	limit   *usage.Limit
+	// byStages holds the per-method rate limits, keyed first by "api/stage" and then by "path/VERB".
+	byStages map[string]map[string]*usage.Limit
 }
 
 // planKey is an API key in a usage plan.
@@ -54,10 +56,10 @@ func (t *Table) Client(s *Stage, value string) (c Client, ok bool) {
 	return Client{}, false
 }
 
-// Limit returns a client's rate limit for a method, or nil if the plan has none, and the key under which
-// its calls are counted. A per-method limit replaces the plan's limit, which counts the client's calls to
-// all stages of the plan together (API Gateway Developer Guide, "Usage plans and API keys for REST APIs in
-// API Gateway").
+// Limit returns the rate limit for the client's calls to a method, or nil if the usage plan has none. key
+// identifies the counter for those calls. A per-method limit takes precedence over the plan's overall
+// limit. The overall limit counts the client's calls to all stages of the plan together (API Gateway
+// Developer Guide, "Usage plans and API keys for REST APIs in API Gateway").
 func (c Client) Limit(s *Stage, m *Method) (key string, limit *usage.Limit) {
 	key = c.Plan.ID + "/" + c.KeyID
 	if methods := c.Plan.byStages[s.APIID+"/"+s.Name]; len(methods) > 0 {

@@ -8,8 +8,8 @@ import (
 	"github.com/posternhq/postern/dataplane/integration"
 )
 
-// answer calls the method's integration, which writes the response. If no response was written, the verdict
-// gives the reason.
+// answer calls the method's integration, which writes the response. If the call fails before a response is
+// written, the returned verdict says why.
 func (e *Edge) answer(q *request, r *http.Request) verdict {
 	q.outgoing = integration.Call{
 		Request:     r,
@@ -32,8 +32,8 @@ func (e *Edge) answer(q *request, r *http.Request) verdict {
 	case q.method.Integration.Calls(), q.method.Integration.Transforms() && (q.record != nil || q.cached.plan != nil):
 		q.forwarded(r)
 	case q.method.Integration.Transforms():
-		// Few templates read X-Forwarded-For and the other headers that q.forwarded adds, so add them only
-		// when a template asks for one.
+		// Add X-Forwarded-For and the gateway's other headers lazily, when a template first asks for one.
+		// Few templates read them.
 		q.outgoing.Input.Late = q
 	}
 	if q.method.Integration.Calls() {
@@ -83,7 +83,8 @@ func (e *Edge) answer(q *request, r *http.Request) verdict {
 		}
 		e.log.LogAttrs(r.Context(), slog.LevelDebug, "response aborted", slog.String("api_id", q.api.ID),
 			slog.String("stage", q.stage.Name), slog.String("request_id", q.requestID), slog.String("reason", q.reason))
-		// A truncated response must not look complete.
+		// The response has already begun. Abort the connection, so that the client does not mistake the
+		// truncated body for a complete one.
 		panic(http.ErrAbortHandler)
 	}
 	delete(header, "X-Amzn-Trace-Id")

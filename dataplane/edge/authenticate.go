@@ -25,8 +25,8 @@ func authenticate(_ *Edge, q *request, r *http.Request) verdict {
 	return q.identify(r)
 }
 
-// identify determines who signed a request. It checks the request head completely before it reads the body,
-// which the signature also covers.
+// identify determines who signed the request. The signature also covers the body, but identify does not
+// read the body until all checks on the request line and headers have passed.
 func (q *request) identify(r *http.Request) verdict {
 	q.verifier.Routed = true
 	claim, err := q.verifier.Parse(q.signed(r))
@@ -105,8 +105,9 @@ func (q *request) checkToken(s *compile.Session, token []byte) verdict {
 	return allowed
 }
 
-// astray returns the verdict for a path that does not exist in the stage. AWS inspects the Authorization
-// header first, and reports an error if it contains anything other than a signature.
+// astray chooses the error for a request whose path does not exist in the stage. Like AWS, it first checks
+// the Authorization header, and reports that header as malformed if it holds anything other than a
+// signature.
 func (q *request) astray(r *http.Request) verdict {
 	if len(r.Header["Authorization"]) == 0 {
 		return noRoute
@@ -136,7 +137,8 @@ func (q *request) complain(err error) verdict {
 const mismatch = "The request signature we calculated does not match the signature you provided. " +
 	"Check your AWS Secret Access Key and signing method. Consult the service documentation for details."
 
-// hasSignature reports whether the Authorization header claims to be a signature of version 4 or 4a.
+// hasSignature reports whether the Authorization header uses the SigV4 or SigV4a scheme. It does not verify
+// the signature.
 func hasSignature(r *http.Request) bool {
 	values := r.Header["Authorization"]
 	return len(values) > 0 && strings.HasPrefix(values[0], "AWS4-")

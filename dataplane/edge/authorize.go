@@ -7,8 +7,8 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// authorize evaluates the policies in this order: API, endpoint, caller
-// (dataplane/policy/DESIGN.md, "Combining policies").
+// authorize evaluates the API's resource policy, then the VPC endpoint's policy, and then the caller's own
+// policies. See dataplane/policy/DESIGN.md, "Combining policies".
 func authorize(e *Edge, q *request, r *http.Request) verdict {
 	signed := q.method.Auth == policy.AuthIAM
 	by := q.programs()
@@ -78,8 +78,8 @@ func (q *request) ask(c *policy.Combination) {
 	if s := q.caller.Session; s != nil && len(s.Policies) > 0 {
 		c.Session, q.deciding.session = compile.Decide(s.Policies, &q.policy)
 	}
-	// A resource policy that names the caller's ARN overrides an implicit deny by the permissions boundary
-	// or the session policy, but no other denial.
+	// limited is true if the permissions boundary or the session policy has no statement that applies. This
+	// is the only kind of denial that a resource policy can override, by naming the caller's own ARN.
 	limited := c.Boundary.Attached && c.Boundary.Effect == policy.Silent || c.Session.Attached && c.Session.Effect == policy.Silent
 	c.Named = limited && c.SameAccount && c.Resource.Effect == policy.Allow && q.stage.Names(&q.policy)
 }
@@ -92,7 +92,8 @@ func ofOutcome(o policy.Outcome) verdict {
 	pair, ok := denialsBySource[o.Source]
 	switch {
 	case !ok:
-		return policySilent // can't happen: no other policies are evaluated
+		// This is unreachable, because denialsBySource lists every kind of policy that the edge evaluates.
+		return policySilent
 	case o.Effect == policy.ExplicitDeny:
 		return pair.deny
 	}

@@ -54,8 +54,8 @@ func (e *Edge) askAuthorizer(q *request, r *http.Request, c *policy.Combination)
 		if err != nil {
 			return nil, err
 		}
-		// Other requests may be waiting for the same result, so the call continues if this client
-		// disconnects.
+		// Detach the authorizer call from this client's context. Other requests may be waiting for the same
+		// result, so the call must continue if this client disconnects.
 		client := context.WithoutCancel(r.Context())
 		asked := time.Now()
 		said, fault, err := e.cfg.Backends.Invoke(client, authorizer.Timeout, integration.Function{

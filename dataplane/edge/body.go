@@ -26,8 +26,8 @@ type body struct {
 	share bodies.Share
 }
 
-// readBody reads the body that a signature covers, once. The backend then gets
-// it from memory; release frees the memory.
+// readBody reads a signed request's body into memory, because verifying the signature requires it. The body
+// is read only once, and the backend later gets the stored copy. release frees the memory.
 func (q *request) readBody(r *http.Request) verdict {
 	if q.body.read {
 		return allowed

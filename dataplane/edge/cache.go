@@ -10,8 +10,9 @@ import (
 	"github.com/posternhq/postern/dataplane/stagecache"
 )
 
-// A stage's cache responds in place of the integration (API Gateway Developer Guide, "Cache settings for
-// REST APIs in API Gateway"). Each edge has its own cache.
+// This file implements stage caching, in which a cached response is served instead of calling the
+// integration (API Gateway Developer Guide, "Cache settings for REST APIs in API Gateway"). Each edge has
+// its own cache.
 
 // cached describes how a request uses the stage's cache.
 type cached struct {
@@ -77,7 +78,7 @@ func (q *request) mayInvalidate() bool {
 	}
 	for _, policies := range [][]compile.NamedPolicy{q.principal.Boundary, sessionOf(q.caller)} {
 		if len(policies) == 0 {
-			// An absent policy imposes no limit.
+			// A caller without a permissions boundary or session policy is not restricted by it.
 			continue
 		}
 		if v, _ := compile.Decide(policies, &q.policy); !allows(v) {
@@ -178,5 +179,5 @@ func (k *keeper) Write(p []byte) (int, error) {
 	return k.ResponseWriter.Write(p)
 }
 
-// Unwrap is for http.ResponseController.
+// Unwrap returns the underlying ResponseWriter, so that http.ResponseController can reach it.
 func (k *keeper) Unwrap() http.ResponseWriter { return k.ResponseWriter }

@@ -152,14 +152,14 @@ func (q *request) errorValue(name string) string {
 	case "validationErrorString":
 		if q.refused == missingParameters || q.refused == bodyInvalid {
 			text := quote(q.detail())
-			// Templates supply the surrounding quotes.
+			// Strip the JSON string's quotes, because templates put their own quotes around this value.
 			return text[1 : len(text)-1]
 		}
 	}
 	return ""
 }
 
-// errorMessage returns the message in the gateway's own answer.
+// errorMessage returns the message in the error response that the gateway itself generated.
 func (q *request) errorMessage() string {
 	body := refusals[q.refused].body
 	if body == "" {
@@ -193,7 +193,8 @@ func (q *request) LogValue(name string) (string, bool) {
 	case "integrationErrorMessage":
 		v = q.integrationError()
 	case "identity.apiKey":
-		// The key is masked. identity.apiKeyId still identifies its owner.
+		// Mask the API key, which is a secret. The log can still identify the key through
+		// identity.apiKeyId.
 		v = stagelog.Hide(q.apiKey)
 	default:
 		group, rest, _ := strings.Cut(name, ".")
@@ -258,14 +259,16 @@ func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseco
 // newExtendedID returns an ID in AWS's format: 16 base64 characters, of which the last is "=".
 func newExtendedID() string {
 	var raw [11]byte
-	_, _ = crand.Read(raw[:]) // never fails
-	// URL-safe, as AWS's are: the id is used in paths.
+	// crypto/rand's Read never returns an error.
+	_, _ = crand.Read(raw[:])
+	// Use URL-safe base64, as AWS does, because the ID appears in URL paths.
 	return base64.URLEncoding.EncodeToString(raw[:])
 }
 
-const decisionAlphabet = "0123456789abcdefghjkmnpqrstvwxyz" // without i, l, o and u
+// decisionAlphabet holds the characters of decision IDs. It omits the easily misread letters i, l, o and u.
+const decisionAlphabet = "0123456789abcdefghjkmnpqrstvwxyz"
 
-// newDecisionID returns an id for a denial, for the response and the log.
+// newDecisionID returns an ID for a denied request. The ID appears in the response and in the log.
 func newDecisionID() string {
 	var out [10]byte
 	v := rand.Uint64()

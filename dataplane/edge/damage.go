@@ -2,8 +2,8 @@ package edge
 
 import "log/slog"
 
-// tellDamage warns that a binary body was decoded as text. AWS corrupts such a body silently, and the cause
-// is hard to find from the bytes that arrive.
+// tellDamage warns that a binary body was corrupted by being decoded as UTF-8 text. AWS corrupts such a
+// body in the same way but without a warning, which makes the cause hard to find.
 func (e *Edge) tellDamage(q *request) {
 	if !e.notices.due(q, "damage") {
 		return

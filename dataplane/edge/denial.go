@@ -44,9 +44,9 @@ type denial struct {
 	endpoint, vpc                          string
 	accessKey                              string
 	source                                 netip.Addr
-	// detail supplements the verdict's reason.
+	// detail adds request-specific information to the general reason for the denial.
 	detail string
-	// shortened names the values that were truncated.
+	// shortened lists the names of the request's values that were too long to store in full.
 	shortened []string
 
 	// policies holds the decision of each policy that was evaluated, and request holds the values that they
@@ -55,10 +55,10 @@ type denial struct {
 	request  *policy.Request
 }
 
-// evidence is the decision of one policy.
+// evidence records one policy and its decision on a denied request.
 type evidence struct {
 	source policy.Source
-	// name distinguishes policies that have the same source.
+	// name distinguishes several policies of the same kind, such as a caller's identity policies.
 	name string
 	// program is nil if a required policy is missing.
 	program  *policy.Program
@@ -69,7 +69,8 @@ type evidence struct {
 	anonymous bool
 }
 
-// newDenial copies everything that explains a denial.
+// newDenial builds the record of a denied request, by copying from q and r everything that is needed to
+// explain the denial later.
 func newDenial(id string, q *request, r *http.Request, v verdict) *denial {
 	d := &denial{id: id, time: q.time, verdict: v, requestID: q.requestID}
 	keep := func(name, value string, limit int) string {
@@ -117,7 +118,8 @@ func newDenial(id string, q *request, r *http.Request, v verdict) *denial {
 	return d
 }
 
-// detail returns request-specific information that supplements the verdict's reason.
+// detail returns information about this particular request, to be added to the general reason why it was
+// refused.
 func (q *request) detail() string {
 	if len(q.missing) > 0 {
 		return strings.Join(q.missing, ", ")

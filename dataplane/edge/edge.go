@@ -59,18 +59,19 @@ type Config struct {
 	// Backends calls the backends of the methods; nil means a Pool with defaults.
 	Backends *integration.Pool
 
-	// MaxStaleness limits how long the edge may serve without confirming that it has the newest version, as
-	// reported by Freshness. After that it denies every request. Zero means no limit.
+	// MaxStaleness limits how long the edge may serve without confirming that its configuration is current.
+	// Freshness reports the time since the last confirmation. Beyond the limit, the edge denies every
+	// request. Zero means no limit.
 	MaxStaleness time.Duration
 	Freshness    func() time.Duration
 	// Headers adds x-postern-version to responses and x-postern-decision to denials.
 	Headers bool
-	// Denials is how many denials are kept for FindDecision; 0 means
-	// DefaultDenials, a negative number none.
+	// Denials is how many recently denied requests are stored for FindDecision. Zero means DefaultDenials,
+	// and a negative number stores none.
 	Denials int
 	// Lab holds the rate limits, quotas and caches that this edge shares with the other edges in its
-	// process, or nil if it shares none. With a Lab, responses also tell clients why a call failed, which
-	// can be confidential.
+	// process. It is nil if the edge shares nothing. If Lab is set, error responses also include the
+	// detailed cause of a failure, which may be confidential.
 	Lab *Lab
 	// Logs receives the logs of all stages. If it is nil, logs are available only through ReadLogs.
 	Logs *stagelog.Writer
@@ -79,8 +80,8 @@ type Config struct {
 	BodyMemory int64
 }
 
-// DefaultMaxConnections is the limit for one edge, endpoints and public side
-// together.
+// DefaultMaxConnections is the default limit on an edge's open connections, counting VPC endpoints and
+// public listeners together.
 const DefaultMaxConnections = 8192
 
 // Edge serves requests.
@@ -110,8 +111,9 @@ type installed struct {
 	// classic is true if the setting deny-detail is "classic". Denial messages then add at most "with an
 	// explicit deny", without naming the kind of policy.
 	classic bool
-	// sourceIP is the setting source-ip-on-private. It selects the value of aws:SourceIp for calls through
-	// a VPC endpoint: the client's address ("client"), the network interface's ("eni"), or else none.
+	// sourceIP holds the setting source-ip-on-private, which selects the value of aws:SourceIp for calls
+	// through a VPC endpoint. "client" selects the client's address, and "eni" the address of the
+	// endpoint's network interface. With any other value, the key is absent.
 	sourceIP string
 }
 
@@ -177,9 +179,9 @@ func New(cfg Config) (*Edge, error) {
 	return e, nil
 }
 
-// Install replaces the table and binds the network interfaces that are new in
-// it. It does not wait for requests or connections. With a nil table the edge
-// denies everything from then on.
+// Install replaces the configuration table that the edge serves, and starts listening on any VPC endpoint
+// addresses that are new in it. It does not wait for requests or connections. After Install(nil), the edge
+// denies every request.
 func (e *Edge) Install(t *compile.Table) {
 	s := t.Settings()
 	in := &installed{
@@ -223,15 +225,15 @@ func (e *Edge) Ready() error {
 	return e.listen.Ready()
 }
 
-// Unbound returns the addresses of endpoints that the edge can't serve.
+// Unbound returns the VPC endpoint addresses on which the edge failed to listen.
 func (e *Edge) Unbound() []listen.Unbound { return e.listen.Unbound() }
 
 // Degraded describes what is not working although the edge is serving, namely the VPC endpoint addresses
 // that it can't listen on. It is empty if the edge is healthy.
 func (e *Edge) Degraded() string { return e.listen.Degraded() }
 
-// Run serves until ctx ends. Then it answers waiting connections and requests in
-// flight, closes the listeners, and returns when all its goroutines have ended.
+// Run serves requests until ctx is done. It then finishes the pending connections and requests, closes the
+// listeners, and returns once all its goroutines have exited.
 func (e *Edge) Run(ctx context.Context) error {
 	err := e.listen.Run(ctx)
 	e.issuers.Close()
@@ -239,9 +241,10 @@ func (e *Edge) Run(ctx context.Context) error {
 	return err
 }
 
-// ServeFrom serves a request without a connection, as if it had been sent from the local address from to
-// the local address to. An invalid address stands for the public listener. ServeFrom reports whether the
-// client is admitted; if not, the request gets no response.
+// ServeFrom serves a request in memory, without a network connection. The request is treated as if it had
+// been sent from the address from to the address to, both on this machine. An invalid address stands for
+// the public listener. ServeFrom returns false, and writes no response, if such a connection would not be
+// admitted.
 func (e *Edge) ServeFrom(from, to netip.Addr, w http.ResponseWriter, r *http.Request) (admitted bool) {
 	return e.listen.ServeFrom(from, to, w, r)
 }

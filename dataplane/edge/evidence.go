@@ -11,8 +11,8 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// maxExplanation bounds the explanation of one policy, in bytes: the whole
-// answer has to fit into the largest message that clients accept.
+// maxExplanation limits the size of one policy's explanation, in bytes, so that the whole response fits
+// into the largest message that clients accept.
 const maxExplanation = 1 << 20
 
 // FindDecision returns the denial with this ID, explained by the policies that decided it. If the edge does
@@ -88,7 +88,7 @@ func (e *evidence) explain(d *denial) *edgev1.PolicyEvidence {
 		return m
 	}
 	m.Sid = sidOf(e.program, e.decision.Statement)
-	// Each evaluation needs its own copy, because it writes to the request.
+	// Clone the stored request, because evaluating a policy writes to the request's scratch buffers.
 	r := d.request.Clone()
 	if e.anonymous {
 		forget(r)
@@ -107,7 +107,8 @@ func (e *evidence) explain(d *denial) *edgev1.PolicyEvidence {
 	words := text(x.String())
 	document := text(string(program.Document().Text()))
 	if n := len(explanation) + len(words) + len(document); n > maxExplanation {
-		m.Unexplained = fmt.Sprintf("the explanation of %d statements has %d bytes, which is too long to send; run `postern policy explain` with the policy", e.program.Document().Statements(), n)
+		m.Unexplained = fmt.Sprintf("the explanation of %d statements has %d bytes, which is too long to send; run `postern policy explain` with the policy",
+			e.program.Document().Statements(), n)
 		return m
 	}
 	m.Explanation = explanation
@@ -116,8 +117,8 @@ func (e *evidence) explain(d *denial) *edgev1.PolicyEvidence {
 	return m
 }
 
-// legible reformats a policy with one value per line. Policies are stored as a single line, in which a
-// position is hard to find.
+// legible reformats a policy with one value per line, so that the line numbers in an explanation are
+// useful. Policies are stored as a single line.
 func legible(p *policy.Program) *policy.Program {
 	var b bytes.Buffer
 	stored := p.Document().Text()

@@ -100,14 +100,16 @@ func (x *execution) write() {
 		method := q.head.Method + " " + q.method.ResourcePath
 		switch {
 		case q.refused == noAPIKey:
-			x.failure("API Key %s not authorized because method '%s' requires API Key and API Key is not associated with a Usage Plan for API Stage %s: %s", key, method, stage, q.reason)
+			x.failure("API Key %s not authorized because method '%s' requires API Key and API Key is not associated with a Usage Plan for API Stage %s: %s",
+				key, method, stage, q.reason)
 		case q.refused == throttled:
 			x.failure("%s", x.throttled())
 		case q.refused == quotaUsed:
 			reason := cmp.Or(q.reason, refusals[quotaUsed].reason)
 			x.failure("Usage Plan check failed for API Key %s and API Stage %s: %s", key, stage, reason)
 		case !q.method.NeedsKey:
-			x.info("API Key %s authorized because method '%s' does not require API Key. Request will not contribute to throttle or quota limits", key, method)
+			x.info("API Key %s authorized because method '%s' does not require API Key. Request will not contribute to throttle or quota limits",
+				key, method)
 			x.info("Usage Plan check succeeded for API Key %s and API Stage %s", key, stage)
 		default:
 			x.info("Usage Plan check succeeded for API Key %s and API Stage %s", key, stage)
@@ -117,7 +119,8 @@ func (x *execution) write() {
 	case q.outgoing.Integration != nil:
 		x.call()
 	case q.refused > quotaUsed:
-		// A later step, such as a request validator, refused the request.
+		// The request passed the rate limits and quota, but a later check, such as a request validator,
+		// refused it.
 		x.failure("%s", x.why())
 	}
 	x.end()
@@ -127,7 +130,8 @@ func (x *execution) write() {
 // key, the account or the method was reached.
 func (x *execution) throttled() string {
 	q := x.q
-	text := fmt.Sprintf("throttle limit exceeded for RestApi %s, Stage %s, Resource %s, HttpMethod %s", q.stage.APIID, q.stage.Name, q.method.ResourceID, q.head.Method)
+	text := fmt.Sprintf("throttle limit exceeded for RestApi %s, Stage %s, Resource %s, HttpMethod %s",
+		q.stage.APIID, q.stage.Name, q.method.ResourceID, q.head.Method)
 	switch {
 	case q.client.Plan != nil && q.reason != "":
 		return "Key " + text + ": " + q.reason
@@ -204,8 +208,8 @@ func (x *execution) call() {
 	x.failure("%s", x.why())
 }
 
-// malformed is AWS's log message for an invalid function response. AWS does not add what is wrong with the
-// response.
+// malformed is the message that AWS logs for an invalid Lambda proxy response. AWS's own message does not
+// say what is wrong with the response.
 const malformed = "Execution failed due to configuration error: Malformed Lambda proxy response: "
 
 // why returns the reason why the integration did not respond.
@@ -250,8 +254,8 @@ func (x *execution) end() {
 	}
 }
 
-// failure logs a line at both the ERROR and INFO levels, info logs at INFO only, and data logs only for
-// methods that log headers and bodies.
+// failure, info and data each add a line to the execution log. failure writes if the logging level is ERROR
+// or INFO, and info only if it is INFO. data writes only for methods that log headers and bodies.
 func (x *execution) failure(format string, args ...any) { x.line(fmt.Sprintf(format, args...)) }
 
 func (x *execution) info(format string, args ...any) {
@@ -294,7 +298,8 @@ func pairs(m map[string][]string) string {
 	var b strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(m)) {
 		if len(m[name]) == 0 {
-			// An entry without values only suppresses one of net/http's default headers.
+			// Skip a header without values. It is never sent, and exists only to stop net/http from adding
+			// a default value.
 			continue
 		}
 		if b.Len() > 0 {

@@ -21,7 +21,8 @@ func (q *request) explanation(v verdict) string {
 	reason, detail := refusals[v].reason, q.detail()
 	switch v {
 	case functionFailed, authorizerFailed:
-		// The detail already names the function that failed.
+		// For these failures the detail already names the function that failed, so omit the general reason
+		// unless there is no detail.
 		return cmp.Or(detail, reason)
 	}
 	return strings.TrimSuffix(reason+": "+detail, ": ")

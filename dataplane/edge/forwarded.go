@@ -26,7 +26,7 @@ var (
 // headers.
 func (q *request) forwarded(r *http.Request) {
 	if q.hasForwardedHeaders {
-		// The headers were already added for the authorizer's function.
+		// The headers were already added when the Lambda authorizer was called. Don't add them twice.
 		return
 	}
 	q.hasForwardedHeaders = true
@@ -64,8 +64,8 @@ func (q *request) WrittenNames() map[string]string { return http1.WrittenNames(q
 // known.
 func (q *request) Known() bool { return http1.NamesKnown(q.head) }
 
-// methodARN returns the ARN that function permissions match. It contains the method's configured verb and
-// path, not those of the request.
+// methodARN returns the source ARN that is checked against a Lambda function's permissions. It contains the
+// method's configured verb and path, not the request's actual ones.
 func (q *request) methodARN() string {
 	return q.api.ARN + "/" + q.stage.Name + "/" + q.method.HTTPMethod + q.method.ResourcePath
 }

@@ -7,8 +7,9 @@ import (
 	"github.com/posternhq/postern/dataplane/mapping"
 )
 
-// ownAnswer returns the API's custom gateway response for a refusal, or nil. No custom response applies
-// before the stage is known, and AWS ignores the one for requests that are too large.
+// ownAnswer returns the custom gateway response that the API defines for the refusal a, or nil if the
+// default response applies. The default always applies if the stage is not known yet. As on AWS, it also
+// always applies to requests that are too large.
 func (q *request) ownAnswer(a *refusal) *mapping.GatewayResponse {
 	if q.stage == nil || q.stage.GatewayResponses == nil || a.kind == "" || a.kind == "REQUEST_TOO_LARGE" {
 		return nil

@@ -72,8 +72,8 @@ func (q *request) resolve(r *http.Request) verdict {
 	if q.arrival.Private() {
 		header = r.Header.Get("X-Apigw-Api-Id")
 	} else if host.Kind != route.HostAPI {
-		// Host names that contain a VPC endpoint ID, and other names that don't identify an API, work only
-		// through a VPC endpoint.
+		// The request arrived at the public listener, where the host name must identify the API directly.
+		// Other host names, such as those that contain a VPC endpoint ID, work only through a VPC endpoint.
 		return unknownAPI
 	}
 	id, region, ok := route.ResolveAPI(host, header)

@@ -38,9 +38,10 @@ func newMetrics(reg prometheus.Registerer, waiting *bodies.Memory, caches *stage
 			Help: "Requests by the HTTP status of the response.",
 		}, []string{"code"}),
 		answers: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name:    "postern_edge_request_seconds",
-			Help:    "Time until a request was answered completely, with that of its backend and its client.",
-			Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30}, // backends have at most 29 s by default
+			Name: "postern_edge_request_seconds",
+			Help: "Time until a request was answered completely, with that of its backend and its client.",
+			// The largest bucket covers the default integration timeout of 29 seconds.
+			Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30},
 		}),
 		evaluations: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "postern_policy_eval_seconds",

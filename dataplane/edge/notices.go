@@ -8,16 +8,17 @@ import (
 const (
 	// noticeTime is the minimum interval between identical warnings about a method.
 	noticeTime = time.Minute
-	// maxReasons limits the number of distinct warnings about a method per interval, because some reasons
-	// contain a request ID.
+	// maxReasons limits how many different warnings are logged about one method per noticeTime. Suppressing
+	// duplicates is not enough, because some warnings contain a request ID and so never repeat.
 	maxReasons = 10
 	// maxNotices limits the number of methods that are tracked. While that many are failing, failures of
 	// further methods are not logged.
 	maxNotices = 1024
 )
 
-// notices rate-limits the warnings about each method. A new deployment or a new reason is logged
-// immediately, so that someone who has just made a change can see whether it helped.
+// notices rate-limits the warnings that are logged about each failing API method. A warning for a new
+// deployment, or with a new reason, is logged immediately. That lets someone who has just made a change see
+// whether it helped.
 type notices struct {
 	mu sync.Mutex
 	// last holds the warnings logged in the current interval, keyed by deployment ID and method.

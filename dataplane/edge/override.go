@@ -17,7 +17,8 @@ func (q *request) overridden(r *http.Request) *http.Request {
 	return &other
 }
 
-// signed returns the request as a signature covers it.
+// signed returns the request in the form that the client signed, that is, with its original HTTP method
+// rather than the one from X-HTTP-Method-Override.
 func (q *request) signed(r *http.Request) *http.Request {
 	if r.Method == q.sent || q.sent == "" {
 		return r

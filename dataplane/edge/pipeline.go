@@ -29,9 +29,9 @@ func (e *Edge) pass(q *request, r *http.Request) verdict {
 	}
 	v := e.timedDecide(q, r)
 	if in := e.now.Load(); q.body.read && (in != q.in || e.cfg.MaxStaleness > 0) {
-		// The client controls how long its body takes to arrive. Meanwhile the key may have been revoked or
-		// the edge's state may have become stale, so identity and permissions are checked again at the end
-		// of the body.
+		// Authenticate and authorize the request again now that its body has arrived. A client can send the
+		// body very slowly, and in the meantime its access key may have been revoked or the edge's
+		// configuration may have become stale.
 		q.again(in)
 		v = e.decide(q, r)
 	}

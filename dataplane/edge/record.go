@@ -12,7 +12,8 @@ import (
 // logging.
 type record struct {
 	began time.Time
-	// steps holds the result and end time of each admission step that ran.
+	// steps holds the result and end time of each of the steps locate, authenticate and authorize that has
+	// run.
 	steps [authorizing + 1]struct {
 		end time.Time
 		v   verdict
@@ -44,7 +45,8 @@ func (q *request) observe() {
 	}
 }
 
-// passed records the result and end time of an admission step.
+// passed records, for the logs, the result and end time of one of the steps locate, authenticate and
+// authorize.
 func (r *record) passed(step int, v verdict) {
 	r.steps[step].end, r.steps[step].v = time.Now(), v
 }

@@ -91,10 +91,12 @@ func quote(s string) string {
 func (e *Edge) logRefusal(ctx context.Context, q *request, r *http.Request, v verdict, decision string) {
 	level, message := slog.LevelDebug, "request refused"
 	if v >= firstFault || refusals[v].status >= 500 {
-		message = "request failed" // allowed, but not answered by the backend
+		// The request was not denied. It failed, for example because the backend did not respond.
+		message = "request failed"
 	}
 	if refusals[v].status >= 500 && q.method != nil && e.notices.due(q, q.explanation(v)) {
-		level = slog.LevelWarn // the API's author can fix it
+		// Log this as a warning, because the API's author can fix the cause.
+		level = slog.LevelWarn
 	}
 	if !e.log.Enabled(ctx, level) {
 		return

@@ -78,12 +78,14 @@ type request struct {
 	cached   cached
 	// refused is set when the gateway itself responds, and gives the reason.
 	refused verdict
-	record  *record // for the logs; nil if the stage has none
+	// record collects the data for the stage's logs. It is nil if the stage has logging disabled.
+	record *record
 	// hasForwardedHeaders is true once forwarded has added its headers.
 	hasForwardedHeaders bool
 	// missing lists the required parameters that the request lacks.
 	missing []string
-	reason  string // for the log
+	// reason holds the detailed cause of a refusal or failure, for the log.
+	reason string
 
 	requestID  string
 	extendedID string
@@ -98,9 +100,9 @@ func (q *request) again(in *installed) {
 	}
 }
 
-// reset prepares the request for reuse and drops all its references. The
-// verifier is kept, since it holds only its own buffers, which are bounded by
-// the size of a request head.
+// reset clears the request for reuse, so that the pool does not keep its data alive. It keeps the signature
+// verifier, which holds only its own buffers. Their size is bounded by the size of the request line and
+// headers.
 func (q *request) reset() {
 	*q = request{verifier: q.verifier}
 }

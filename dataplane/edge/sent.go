@@ -10,8 +10,8 @@ import (
 	"github.com/posternhq/postern/dataplane/integration"
 )
 
-// sent wraps the body of a request, so that the response can wait until the body has arrived. Many HTTP/1.1
-// clients read nothing until they have sent everything, and HTTP/2 clients treat a response that ends
+// sent wraps a request body, so that the edge can delay its response until the whole body has arrived. Many
+// HTTP/1.1 clients read nothing until they have sent everything. HTTP/2 clients treat a response that ends
 // before their request as a broken stream.
 type sent struct {
 	// mu is needed because a backend may still be reading the body after it has responded.
@@ -50,9 +50,10 @@ func (s *sent) Close() error {
 	return nil
 }
 
-// arrive waits for the rest of the body and reports whether it has arrived. It does not wait for a client
-// that expects "100 Continue". A backend that is still reading gets the rest from memory. The server's
-// request timeout bounds the wait.
+// arrive reads the rest of the request body from the client, and reports whether the body has arrived. It
+// does not wait for a client that is still expecting "100 Continue". If the body is still being forwarded
+// to a backend, the rest is buffered in memory for that backend. The server's request timeout bounds the
+// wait.
 func (s *sent) arrive() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -62,10 +63,12 @@ func (s *sent) arrive() bool {
 	from := s.from
 	if s.begun && !s.closed.Load() {
 		if rest, err := io.ReadAll(io.LimitReader(from, integration.MaxBody)); err == nil {
-			// net/http closes the original body when the response begins.
+			// Let the backend read the rest from memory, because net/http closes the original body when the
+			// response begins.
 			s.from = bytes.NewReader(rest)
 		}
 	}
-	_, _ = io.Copy(io.Discard, from) // after an error, the server ends the connection
+	// Ignore read errors, because the server closes the connection after one.
+	_, _ = io.Copy(io.Discard, from)
 	return true
 }

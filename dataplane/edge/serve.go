@@ -45,7 +45,8 @@ func (e *Edge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q.out = recorder{ResponseWriter: w, status: http.StatusOK, http1: r.ProtoMajor == 1, server: e.listen, sent: receive(r)}
 
 	header := w.Header()
-	ids := []string{q.requestID, q.extendedID} // one allocation for both
+	// The two header values share one slice, which saves an allocation.
+	ids := []string{q.requestID, q.extendedID}
 	header["x-amzn-RequestId"] = ids[0:1:1]
 	header["x-amz-apigw-id"] = ids[1:2:2]
 	if r.ProtoMajor == 1 && !r.Close {
@@ -93,8 +94,9 @@ type recorder struct {
 	server *listen.Server
 	sent   *sent // nil: the request has no body
 
-	// record is the log record to which the size of the response body is added, or nil if the stage has no
-	// logs. For a compressed body, the type counter adds the compressed size instead.
+	// record is the request's log record, to which the size of each write is added. It is nil if the stage
+	// has no logs. If the response is compressed, a writer of type counter adds the compressed size
+	// instead.
 	record *record
 	// keep is true if the start of the body is stored for the log.
 	keep       bool
@@ -117,10 +119,10 @@ func (w *recorder) WriteHeader(status int) {
 	if !w.wrote {
 		missing := w.sent != nil && !w.sent.arrive()
 		w.status, w.wrote = status, true
-		// Close the connection after this response in two cases. One is that the request body has not
-		// arrived, because net/http then responds only on a connection that will be closed. The other is
-		// that the server is shutting down, which is checked this late because it may begin while the
-		// backend is working.
+		// Close the connection after this response if the request body has not fully arrived, because
+		// net/http then responds only on a connection that it will close. Also close it if the server is
+		// shutting down. That is checked only now because a shutdown may begin while the backend is
+		// working.
 		if missing || w.http1 && w.server.Draining() {
 			w.Header()["Connection"] = connectionClose
 		}
@@ -148,5 +150,5 @@ func (w *recorder) recorded(p []byte) (int, error) {
 	return n, err
 }
 
-// Unwrap is for http.ResponseController.
+// Unwrap returns the underlying ResponseWriter, so that http.ResponseController can reach it.
 func (w *recorder) Unwrap() http.ResponseWriter { return w.ResponseWriter }

@@ -9,9 +9,9 @@ import (
 	"github.com/posternhq/postern/dataplane/integration"
 )
 
-// Server implements integration.Servers: it finds a server in a VPC for an API's integration. An API
-// reaches only servers in its own account and region. On AWS a VPC link is required and selects the VPC;
-// here, the VPC through which the API was called is preferred.
+// Server implements integration.Servers. It finds the backend server in a VPC that has the given host name
+// or address. An API can reach only servers in its own account and region. On AWS, a VPC link would select
+// the VPC. Postern needs no link, and prefers the VPC through which the API was called.
 func (q *request) Server(host string, port uint16) (integration.Server, bool, error) {
 	host = strings.ToLower(strings.TrimSuffix(host, "."))
 	all := q.in.Servers(q.api.Account, q.api.Region, host)
@@ -25,9 +25,12 @@ func (q *request) Server(host string, port uint16) (integration.Server, bool, er
 		}
 	}
 	if len(serversIn(near[0].VPC, near)) < len(near) {
-		return integration.Server{}, true, fmt.Errorf("several VPCs have a server %s: call the API through an endpoint in one of them, or use different names", host)
+		return integration.Server{}, true,
+			fmt.Errorf("several VPCs have a server %s: call the API through an endpoint in one of them, or use different names",
+				host)
 	}
-	// A name with several servers is a service with several instances.
+	// Several servers with the same name are instances of one service, so start with a random one to spread
+	// the load.
 	first := rand.IntN(len(near))
 	for i := range near {
 		s := near[(first+i)%len(near)]

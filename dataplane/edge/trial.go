@@ -14,7 +14,8 @@ import (
 const (
 	// maxSeen is the capacity of each ring buffer of recent requests. A request takes about 1 KB.
 	maxSeen = 32
-	// maxKinds is the maximum number of ring buffers, which bounds the memory for all stages.
+	// maxKinds limits the number of ring buffers of recent requests, and thereby their total memory. Each
+	// stage has up to two: one for allowed and one for refused requests.
 	maxKinds = 512
 )
 
@@ -44,21 +45,23 @@ type seen struct {
 	request  policy.Request
 	arrival  vpce.Arrival
 	policies policy.Combination
-	// signed is true if the method requires a signature, in which case the resource policy sees the caller.
+	// signed is true if the method requires a SigV4 signature. Otherwise the resource policy treats the
+	// caller as anonymous.
 	signed bool
 	// endpoint is the policy of the VPC endpoint.
 	endpoint *policy.Program
-	// unasked is true if an explicit deny in the resource policy ended the request before it reached checks
-	// that cannot be replayed: the method's authorization, a private domain name's policy, or the
-	// verification of a signature.
+	// unasked is true if the resource policy explicitly denied the request, so that later checks never ran
+	// and can't be replayed. These checks are the method's authorization, a private domain name's policy,
+	// and signature verification.
 	unasked bool
 }
 
-// note stores a request whose policies were evaluated. It allocates only until the stage's ring is full,
-// and skips the request rather than wait for the lock.
+// note stores a request whose policies were evaluated, so that TryPolicy can replay it. It stops allocating
+// once the stage's ring buffer is full. If the lock is held, it drops the request rather than wait.
 func (r *recent) note(q *request) {
 	if !q.outcome.Allowed() && q.outcome.Source == policy.SourceNone || !r.mu.TryLock() {
-		// The request was refused by something other than a policy, or the lock is held.
+		// Don't store a request that was refused by something other than a policy. Also don't wait if
+		// another goroutine holds the lock.
 		return
 	}
 	defer r.mu.Unlock()
@@ -70,8 +73,8 @@ func (r *recent) note(q *request) {
 		}
 		if len(r.kinds) >= maxKinds {
 			if q.time.Sub(r.replaced) < time.Second {
-				// Evict at most once a second, so that an excess of stages does not cause an eviction per
-				// request.
+				// Evict a ring buffer at most once a second. Otherwise, with more active stages than
+				// buffers, every request could cause an eviction.
 				return
 			}
 			for other := range r.kinds {
@@ -157,12 +160,14 @@ type judgement struct {
 }
 
 func (s *seen) judge(t tried) (j judgement) {
-	r := s.request.Clone() // evaluation writes to it
+	// Clone the stored request, because evaluating a policy writes to the request's scratch buffers.
+	r := s.request.Clone()
 	if !s.signed {
 		forget(r)
 	}
 	c := s.policies
-	// After an explicit deny, the later policies were not evaluated.
+	// cut is true if the original resource policy explicitly denied the request, so that the other policies
+	// were never evaluated for it.
 	cut := c.Resource.Effect == policy.ExplicitDeny
 	c.Resource = t.program.Verdict(r)
 	c.Named = c.SameAccount && t.named.Eval(r).Effect == policy.Allow
@@ -237,7 +242,7 @@ func (s *seen) exemplify(example **edgev1.Call) {
 	if p := s.request.Principal; p != nil {
 		c.Principal = p.ARN
 	}
-	// arn:aws:execute-api:region:account:api/stage/METHOD/path
+	// Split the ARN, which has the form arn:aws:execute-api:region:account:api/stage/METHOD/path.
 	if parts := bytes.SplitN(s.request.Resource, []byte("/"), 4); len(parts) == 4 {
 		c.Method, c.Path = text(string(parts[2])), text("/"+string(parts[1])+"/"+string(parts[3]))
 	}

@@ -18,8 +18,9 @@ func validate(_ *Edge, q *request, r *http.Request) verdict {
 	// Only a body of unknown length needs a limit here. A signed body was checked when it was read, and
 	// net/http limits any other body to its Content-Length.
 	if r.ContentLength < 0 && !q.body.read {
-		// MaxBytesReader must not get the ResponseWriter: another goroutine reads the body to send it to
-		// the backend, possibly while this goroutine writes the response header.
+		// Pass nil instead of the ResponseWriter, because MaxBytesReader would use it from the wrong
+		// goroutine. Another goroutine reads the body to send it to the backend, possibly while this one
+		// writes the response header.
 		r.Body = http.MaxBytesReader(nil, r.Body, integration.MaxBody)
 	}
 	decompress(r)
@@ -63,7 +64,8 @@ func (q *request) checkBody(r *http.Request) verdict {
 
 func (q *request) wholeBody(r *http.Request) ([]byte, verdict) {
 	body := io.Reader(r.Body)
-	// A body that was already read has its memory reserved.
+	// Reserve memory for the body as it is read, unless it was already read, and its memory reserved, to
+	// verify a signature.
 	if !q.body.read {
 		q.body.share = q.memory.Share("api/" + q.api.ID)
 		body = q.body.share.Reader(body)

@@ -40,7 +40,7 @@ const (
 	sessionDeny
 	sessionSilent
 	arnTooLong
-	// These verdicts come after authorization.
+	// The following verdicts come from checks that run after the request has been authorized.
 	noAPIKey
 	throttled
 	quotaUsed
@@ -61,8 +61,8 @@ const (
 	numVerdicts
 )
 
-// firstFault divides the verdicts. The refusals before it are denials; from firstFault on, the request was
-// allowed but then failed, for example with a backend timeout.
+// firstFault is the first verdict that means a failure rather than a denial. For this and all later
+// verdicts, the request was allowed but then failed, for example with a backend timeout.
 const firstFault = misconfigured
 
 // reply is a response that the edge generates itself. The API Gateway Developer Guide, "Gateway response
@@ -72,10 +72,10 @@ const firstFault = misconfigured
 type reply struct {
 	status    int
 	errorType string
-	// kind is the gateway response type under which an API can customize the reply. It is empty for replies
-	// that are sent before the API is known, and for replies that AWS does not have.
+	// kind is the gateway response type, such as ACCESS_DENIED, under which an API can customize the reply.
+	// It is empty if the reply is sent before the API is known, or has no equivalent on AWS.
 	kind string
-	// body is empty if it depends on the request.
+	// body is the fixed response body. It is empty if the body has to be built for each request.
 	body string
 }
 
@@ -96,10 +96,11 @@ const (
 // Replies that several verdicts share.
 var (
 	forbidden             = reply{403, "ForbiddenException", "", bodyForbidden}
-	missingAuthentication = reply{403, "MissingAuthenticationTokenException", "MISSING_AUTHENTICATION_TOKEN", `{"message":"Missing Authentication Token"}`}
-	accessDenied          = reply{403, "AccessDeniedException", "ACCESS_DENIED", ""}
-	uriTooLong            = reply{414, "", "", `{"message":"Request URI too long"}`}
-	configurationError    = reply{500, "InternalServerErrorException", "API_CONFIGURATION_ERROR", bodyInternal}
+	missingAuthentication = reply{403, "MissingAuthenticationTokenException", "MISSING_AUTHENTICATION_TOKEN",
+		`{"message":"Missing Authentication Token"}`}
+	accessDenied       = reply{403, "AccessDeniedException", "ACCESS_DENIED", ""}
+	uriTooLong         = reply{414, "", "", `{"message":"Request URI too long"}`}
+	configurationError = reply{500, "InternalServerErrorException", "API_CONFIGURATION_ERROR", bodyInternal}
 )
 
 var refusals = [numVerdicts]refusal{
@@ -121,7 +122,8 @@ var refusals = [numVerdicts]refusal{
 		"unauthenticated", "the signature is incomplete"},
 	badSignature: {reply{403, "InvalidSignatureException", "INVALID_SIGNATURE", ""},
 		"unauthenticated", "the signature is invalid"},
-	unknownKey: {reply{403, "UnrecognizedClientException", "DEFAULT_4XX", `{"message":"The security token included in the request is invalid."}`},
+	unknownKey: {reply{403, "UnrecognizedClientException", "DEFAULT_4XX",
+		`{"message":"The security token included in the request is invalid."}`},
 		"unauthenticated", "the credentials can't be verified"},
 	expiredToken: {reply{403, "ExpiredTokenException", "EXPIRED_TOKEN", `{"message":"The security token included in the request is expired"}`},
 		"unauthenticated", "the session has expired"},
@@ -170,7 +172,8 @@ var refusals = [numVerdicts]refusal{
 		"allow", "no request template matches the content type"},
 	backendTimeout: {reply{504, "InternalServerErrorException", "INTEGRATION_TIMEOUT", `{"message": "Endpoint request timed out"}`},
 		"allow", "the backend did not answer in time"},
-	backendNetwork: {reply{504, "InternalServerErrorException", "INTEGRATION_FAILURE", `{"message": "Network error communicating with endpoint"}`},
+	backendNetwork: {reply{504, "InternalServerErrorException", "INTEGRATION_FAILURE",
+		`{"message": "Network error communicating with endpoint"}`},
 		"allow", "the backend could not be reached, or did not respond"},
 	responseTooLong: {configurationError, "allow", "the backend's response is too long"},
 	functionFailed: {reply{502, "InternalServerErrorException", "DEFAULT_5XX", bodyInternal},

@@ -26,7 +26,8 @@ func WriteRequest(out *bufio.Writer, r *http.Request) error {
 	}
 	write := func(parts ...string) {
 		for _, s := range parts {
-			_, _ = out.WriteString(s) // Flush returns the error
+			// Ignore the error here. A bufio.Writer remembers it, and Flush returns it.
+			_, _ = out.WriteString(s)
 		}
 	}
 	write(r.Method, " ", target, " HTTP/1.1\r\nHost: ", host, "\r\n")

@@ -34,16 +34,17 @@ type conn struct {
 	names  *names
 	began  time.Time
 
-	// turn is a counter that shows whether the connection is busy. It starts at 0, is odd from the first
-	// byte of a request to the end of its response, and is even between requests.
+	// turn is incremented at the start and at the end of each request. It starts at 0, so it is odd while
+	// the connection is serving a request, and even while it is idle.
 	turn atomic.Uint64
 
-	readBy, writeBy time.Time // the deadlines that are set
+	// readBy and writeBy are the read and write deadlines that are currently set on the connection.
+	readBy, writeBy time.Time
 	// request is when the latest request began.
 	request time.Time
 	// method is the method of the latest request.
 	method string
-	// head is the parsed head of the next request.
+	// head is the parsed request line and headers of the next request.
 	head http.Request
 	// odd is true if the next request must be handed to net/http.
 	odd bool
@@ -57,7 +58,7 @@ type conn struct {
 	watched chan struct{}
 }
 
-// ended is the value of turn for a connection that Shutdown has closed.
+// ended is a special value of the counter conn.turn, which marks a connection that Shutdown has closed.
 const ended = 1 << 63
 
 func busy(turn uint64) bool { return turn%2 == 1 }

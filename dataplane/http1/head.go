@@ -9,11 +9,12 @@ import (
 	"strings"
 )
 
-// maxBody is the maximum body length, in bytes, of a request that this package serves itself. It equals the
-// amount of unread body that net/http drains in order to reuse a connection.
+// maxBody is the largest request body, in bytes, that this package serves itself. Requests with larger
+// bodies go to net/http. The value equals the amount of unread body that net/http is willing to discard in
+// order to reuse a connection.
 const maxBody = 256 << 10
 
-// finding classifies the data at the start of a connection's buffer.
+// finding is the result of trying to parse the buffered bytes of a connection as an HTTP message.
 type finding uint8
 
 const (
@@ -23,8 +24,8 @@ const (
 	incomplete
 )
 
-// parseHead parses the head of a request into r, which must be empty. It returns the text of the head,
-// whose memory the strings in r share, and the head's length.
+// parseHead parses the request line and headers at the start of data into r, which must be empty. It
+// returns their text and their length in data. The strings in r share memory with the returned text.
 func parseHead(data []byte, r *http.Request) (text string, length int, found finding) {
 	text, length = headOf(data)
 	line, rest, found := cutLine(text)
@@ -51,8 +52,8 @@ func parseHead(data []byte, r *http.Request) (text string, length int, found fin
 	return text, length, plain
 }
 
-// headOf returns the text of a head without the terminating empty line, and the head's length including
-// that line. The length is 0 if the head is incomplete.
+// headOf returns the start line and headers at the beginning of data, without the empty line that ends
+// them. length includes that empty line, and is 0 if the line has not arrived yet.
 func headOf(data []byte) (text string, length int) {
 	end := bytes.Index(data, []byte("\r\n\r\n"))
 	if end < 0 {
@@ -96,7 +97,9 @@ func (m *message) fields(rest string, more int) finding {
 			return odd
 		}
 		if m.request && name == "Host" || !m.request && name == "Connection" && m.close {
-			continue // as in net/http
+			// Like net/http, leave a request's Host header and a response's "Connection: close" out of the
+			// header map.
+			continue
 		}
 		if before, ok := m.header[name]; ok {
 			m.header[name] = append(before, value)
@@ -107,7 +110,7 @@ func (m *message) fields(rest string, more int) finding {
 	}
 	if v := m.header["Pragma"]; len(v) > 0 && v[0] == "no-cache" {
 		if _, ok := m.header["Cache-Control"]; !ok {
-			// net/http adds this header too.
+			// Like net/http, treat "Pragma: no-cache" as "Cache-Control: no-cache".
 			m.header["Cache-Control"] = []string{"no-cache"}
 		}
 	}
@@ -221,8 +224,10 @@ func isHost(s string) bool {
 
 // Character classes.
 const (
-	unreserved = 1 << iota // of a URI, RFC 3986 §2.3
-	token                  // RFC 9110 §5.6.2
+	// unreserved marks the characters that need no escaping in a URI (RFC 3986 §2.3).
+	unreserved = 1 << iota
+	// token marks the characters that are valid in an HTTP token, such as a header name (RFC 9110 §5.6.2).
+	token
 )
 
 var classes = func() (of [256]uint8) {

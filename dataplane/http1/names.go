@@ -9,11 +9,13 @@ import (
 	"sync"
 )
 
-// names stores the text of a connection's latest head, which has the header names as the client spelled
-// them; http.Request keeps only their canonical form. The text is parsed on demand.
+// names stores the raw text of the latest request's headers on a connection. That text has the header names
+// as the client spelled them, whereas http.Request keeps only their canonical form. The text is parsed on
+// demand.
 //
-// For a request that net/http reads, names stores the bytes that were read before the handler started: the
-// head and possibly part of the body. At worst, body text can change the case of a header name.
+// If net/http parses the request, names stores all bytes that were read before the handler started, which
+// may include part of the body. At worst, a line in the body can then change the reported capitalization of
+// a header name.
 type names struct {
 	mu sync.Mutex
 	// head is the request line and headers of the current request, if this package parsed it rather than
@@ -71,7 +73,8 @@ func (n *names) written() map[string]string {
 	for line := ""; rest != ""; {
 		line, rest, _ = strings.Cut(rest, "\n")
 		if strings.TrimSuffix(line, "\r") == "" {
-			break // the end of the head
+			// An empty line ends the headers.
+			break
 		}
 		name, _, _ := strings.Cut(line, ":")
 		if canonical := textproto.CanonicalMIMEHeaderKey(name); canonical != name {
@@ -84,7 +87,8 @@ func (n *names) written() map[string]string {
 	return out
 }
 
-// namesKey is the context key for the names of a connection.
+// namesKey is the context key for a connection's *names, which records how the client spelled its header
+// names.
 type namesKey struct{}
 
 func withNames(ctx context.Context, n *names) context.Context {

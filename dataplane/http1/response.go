@@ -28,9 +28,11 @@ type response struct {
 	head bool
 	// last is true if the connection closes after this response.
 	last bool
-	read bool // the request's body was read
+	// read is true if the request's body has been read.
+	read bool
 
-	status int // 0 before WriteHeader
+	// status is the response's status code, or 0 before WriteHeader is called.
+	status int
 	// length is the Content-Length that the handler set, or -1.
 	length int64
 	// written counts the body bytes that the handler wrote.

@@ -64,7 +64,8 @@ func (s *Server) Serve(ctx context.Context, secured *tls.Conn) net.Conn {
 // begun is a connection from which some data has already been read into a buffer.
 type begun struct {
 	*tls.Conn
-	in    *bufio.Reader // nil once it is empty
+	// in holds the bytes that were already read from Conn. It becomes nil once they have been consumed.
+	in    *bufio.Reader
 	names *names
 }
 
@@ -126,7 +127,8 @@ func (s *Server) closeIdle() int {
 	for c := range s.conns {
 		if t := c.turn.Load(); t > 0 && !busy(t) || t == 0 && time.Since(c.began) > newTime {
 			if c.turn.CompareAndSwap(t, ended) {
-				// Close sends a TLS alert, which blocks if the client is not reading.
+				// Close in the background, because Close sends a TLS alert, which blocks if the client is
+				// not reading.
 				go c.tls.Close()
 			}
 		}

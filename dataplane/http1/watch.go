@@ -14,14 +14,15 @@ func (s *Server) watch() {
 	}
 }
 
-// look is the periodic check for slow requests. If a request was already running at the previous check, as
-// recorded in seen, look starts watching for its client to disconnect. It schedules the next check unless
-// all connections are idle.
+// look is the periodic check for slow requests. seen identifies the requests that were running at the
+// previous check. If one of them is still running, look starts watching for its client to disconnect. It
+// schedules the next check unless all connections are idle.
 func (s *Server) look(seen map[*conn]uint64) {
 	now := s.slow(seen)
 	if len(now) == 0 {
 		s.watching.Store(false)
-		// Check again: a request that began in the meantime saw the flag still set and scheduled nothing.
+		// Scan the connections once more after clearing s.watching. A request that began just before the
+		// flag was cleared saw it set, and so did not schedule a check itself.
 		if now = s.slow(nil); len(now) == 0 || !s.watching.CompareAndSwap(false, true) {
 			return
 		}
@@ -29,8 +30,9 @@ func (s *Server) look(seen map[*conn]uint64) {
 	time.AfterFunc(watchTime, func() { s.look(now) })
 }
 
-// slow returns the turn counter of every connection that is serving a request. If a counter is unchanged
-// from seen, the same request is still running, and slow starts watching for its client to disconnect.
+// slow returns the request counter (conn.turn) of every connection that is serving a request. seen holds
+// the counters from the previous check. If a counter is unchanged, the same request is still running, and
+// slow starts watching for its client to disconnect.
 func (s *Server) slow(seen map[*conn]uint64) map[*conn]uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,17 +12,17 @@ import (
 // MaxBody is the largest body of a request or a response.
 const MaxBody = 10 << 20
 
-// Fault says how a call failed; the edge has a response for each.
+// Fault classifies the failure of a backend call. The edge sends a different error response for each kind.
 type Fault uint8
 
 const (
-	// None: the call was answered, whatever the backend's status.
+	// None means that the backend responded, with any status code.
 	None Fault = iota
 	// Timeout: the backend did not answer in time.
 	Timeout
 	// Network: the backend could not be reached, or broke the connection.
 	Network
-	// Misconfigured: the integration can't be carried out as it is configured.
+	// Misconfigured means that the integration's configuration does not allow the call to be made.
 	Misconfigured
 	// MediaType: no template fits the request's content type.
 	MediaType
@@ -32,10 +32,11 @@ const (
 	BadBody
 	// ResponseTooLarge: the response's body exceeds MaxBody.
 	ResponseTooLarge
-	// BadFunction: the function failed, or its answer can't be returned.
+	// BadFunction means that the Lambda function failed, or returned a result that can't be turned into a
+	// response.
 	BadFunction
-	// Aborted: the response had begun, or the client is gone; it is too late for
-	// another response.
+	// Aborted means that the call failed after the response had begun, or that the client disconnected. No
+	// error response can be sent.
 	Aborted
 )
 
@@ -77,8 +78,8 @@ func InputOf(r *http.Request) mapping.Input {
 	return mapping.Input{Method: r.Method, Host: r.Host, Header: r.Header, RawQuery: r.URL.RawQuery}
 }
 
-// Serve makes the call and writes the response. If it returns a Fault other than
-// None and Aborted, nothing has been written; the error says why, for the log.
+// Serve calls the backend and writes its response to w. For any Fault other than None and Aborted, nothing
+// has been written, so the caller must send an error response. The error describes the cause for the log.
 func (p *Pool) Serve(w http.ResponseWriter, c *Call) (Fault, error) {
 	switch err := c.Integration.Broken(); {
 	case err != nil:

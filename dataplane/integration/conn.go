@@ -20,7 +20,8 @@ type conn struct {
 	reset    atomic.Bool // the backend broke the connection
 	answers  atomic.Bool // the backend has sent something
 	reading  sync.Mutex  // held while reading
-	// first is a scratch buffer for the one-byte read with which dry probes the TLS layer.
+	// first is a scratch buffer for the method dry, which tries to read one byte to check whether the TLS
+	// layer has buffered data.
 	first [1]byte
 }
 
@@ -30,8 +31,9 @@ func newConn(raw net.Conn) *conn {
 	return &conn{Conn: w, wire: w}
 }
 
-// secure performs the TLS handshake. The transport can't do it, because conn has to see the end of the TLS
-// stream: the closing alert may arrive before the end of the TCP stream.
+// secure performs the TLS handshake. This is not left to net/http's Transport, because conn must sit above
+// TLS to notice when the backend closes the connection. The TLS close alert may arrive before the TCP
+// stream ends.
 func (c *conn) secure(ctx context.Context, cfg *tls.Config) error {
 	secured := tls.Client(c.wire, cfg)
 	if err := secured.HandshakeContext(ctx); err != nil {
@@ -57,15 +59,17 @@ func (c *conn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Write reports success even if the backend has closed the connection, because the backend may have
-// responded before it read the whole request. Read finds out whether it did. Write also ignores a local
-// close that follows such a response, but not a local close that aborts the call.
+// Write reports success even if the backend has closed the connection. The backend may have responded
+// before it read the whole request, and a later Read shows whether it did. Write also ignores the error if
+// this side closed the connection after such an early response. It does return the error if this side
+// closed it to abort the call.
 func (c *conn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
 	switch {
-	// EPIPE means that the backend had closed the connection in an orderly way; a reset gives ECONNRESET.
-	// But the kernel reports a reset only once, so if Read already got that error, Write gets EPIPE here
-	// too. The method untouched therefore also checks whether Read saw a reset.
+	// EPIPE normally means that the backend closed the connection in an orderly way, since a reset gives
+	// ECONNRESET. But the kernel reports a reset only once, so Write also gets EPIPE if Read has already
+	// seen the reset. For that reason, untouched also checks for a reset seen by Read before it allows a
+	// retry.
 	case errors.Is(err, syscall.EPIPE):
 		c.ended.Store(true)
 	case !errors.Is(err, syscall.ECONNRESET) && !(errors.Is(err, net.ErrClosed) && c.answers.Load()):
@@ -74,15 +78,16 @@ func (c *conn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// untouched reports whether the backend closed the connection before it received any byte past the offset
-// sent, so that the current request is safe to retry. That is known after an orderly close, because a FIN
-// acknowledges all the data that arrived before it. It is unknown after a reset, which acknowledges
-// nothing.
+// untouched reports whether the current request is safe to retry, because the backend closed the connection
+// before it received any of the request. sent is the number of bytes written before this request. This can
+// be proved only after an orderly close, because a FIN acknowledges all data that had arrived. A reset
+// acknowledges nothing.
 func (c *conn) untouched(sent int64) bool {
 	if !c.ended.Load() {
 		return false
 	}
-	// Wait for a concurrent reader. It no longer blocks, and may be about to record a reset.
+	// Wait for any concurrent Read to return, because it may be about to record a connection reset. The
+	// wait is short, because reads no longer block on this connection.
 	c.reading.Lock()
 	reset := c.reset.Load()
 	c.reading.Unlock()
@@ -101,8 +106,9 @@ func (c *conn) dry() bool {
 	return n == 0 && errors.Is(err, errDry)
 }
 
-// errDry is what the TLS layer gets instead of network data while conn.dry probes it for buffered bytes. It
-// is a temporary error, so the TLS connection remains usable after it.
+// errDry is a fake read error. conn.dry checks for buffered TLS data by reading with the socket switched
+// off, and the TLS layer then gets this error instead of network data. It is a temporary error, so the TLS
+// connection remains usable.
 var errDry net.Error = dryError{}
 
 type dryError struct{}
@@ -125,7 +131,8 @@ type wire struct {
 
 	mu     sync.Mutex
 	closed bool
-	last   int64 // the count when the connection was closed
+	// last is the count of acknowledged bytes at the time the connection was closed.
+	last int64
 }
 
 func (w *wire) Read(p []byte) (int, error) {
@@ -151,8 +158,8 @@ func (w *wire) Close() error {
 	return w.Conn.Close()
 }
 
-// received returns how many bytes the system of the backend has acknowledged;
-// false if that is unknown.
+// received returns how many bytes the backend's TCP stack has acknowledged. It returns false if that is
+// unknown.
 func (w *wire) received() (int64, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 )
 
 // deadlines enforces the timeouts of the calls on a connection. Setting a deadline costs about as much as a
-// read, so a connection keeps its current deadline as long as possible, and sets it again if it interrupts
-// a read too early.
+// read, so a new call reuses the previous call's deadline where possible. If that older deadline interrupts
+// a read too early, the correct deadline is set and the read is retried.
 type deadlines struct {
 	// until is the deadline of the current call, or zero if it has none.
 	until time.Time
@@ -21,12 +21,12 @@ type deadlines struct {
 }
 
 const (
-	// surelySent is the number of bytes that the kernel accepts without blocking, given that no data of
-	// earlier calls is in flight.
+	// surelySent is the number of bytes that can be written to a socket without blocking, provided that no
+	// data from earlier calls is still in flight.
 	surelySent = 4 << 10
-	// writeSlack is added to the write deadline of requests of at most surelySent bytes, so that later
-	// calls can reuse the deadline. Such a write should not block; if it does, it overruns the call's
-	// timeout by at most this much.
+	// writeSlack is added to the write deadline of a small request (at most surelySent bytes), so that
+	// later calls can reuse the deadline instead of setting a new one. Such a write should never block. If
+	// it does, it overruns the call's timeout by at most this much.
 	writeSlack = 30 * time.Second
 )
 

@@ -45,7 +45,8 @@ type direct struct {
 	// idle lists the idle connections of each origin, most recently used last.
 	idle  map[origin][]*line
 	count int
-	sweep *time.Timer // nil if none is idle
+	// sweep is the timer that closes expired idle connections. It is nil if no connection is idle.
+	sweep *time.Timer
 }
 
 // origin identifies the backend at the other end of a connection.
@@ -68,7 +69,8 @@ type line struct {
 	deadlines
 }
 
-// serves reports whether direct can send the request.
+// serves reports whether this fast transport can send the request. If not, the request must go through
+// net/http's Transport.
 func (d *direct) serves(r *http.Request) bool {
 	switch {
 	case d.blind.Load():
@@ -196,11 +198,12 @@ func (l *line) Read(p []byte) (int, error) {
 
 // use is a response body that holds its connection until the body is finished.
 type use struct {
-	by    *direct
-	line  *line
-	body  io.ReadCloser
-	stop  func() bool
-	kept  bool // the connection can carry another call
+	by   *direct
+	line *line
+	body io.ReadCloser
+	stop func() bool
+	// kept is true if the connection can be reused for another call.
+	kept  bool
 	ended bool
 }
 
@@ -228,7 +231,8 @@ func (u *use) Close() error {
 
 func (u *use) end(kept bool) {
 	u.ended = true
-	// If the context is done, interrupt has set a deadline on the connection, so it can't be reused.
+	// Close the connection unless it can go back to the idle pool. It can't if the call's context was
+	// canceled, because interrupt has then set an expired deadline on it.
 	if !u.stop() || !kept || u.line.in.Buffered() > 0 || !u.by.keep(u.line) {
 		_ = u.line.conn.Close()
 	}
@@ -257,8 +261,9 @@ func (d *direct) connect(ctx context.Context, r *http.Request) (*line, error) {
 	return l, nil
 }
 
-// minIdle is how long a connection must be idle before it carries a request that can't be retried. Some
-// backends close every connection after a response without announcing it.
+// minIdle is how long a connection must have been idle before it is reused for a request that can't be
+// retried. Some backends close the connection after every response without announcing it, and the delay
+// gives that close time to arrive.
 const minIdle = 10 * time.Millisecond
 
 // take removes an idle connection to a backend from the pool and returns it, or nil if none is suitable for

@@ -80,7 +80,9 @@ func (p *Pool) Invoke(client context.Context, timeout time.Duration, f Function,
 	}
 	at, ok := f.Endpoints.Find(call.ARN)
 	if !ok {
-		return lambda.Answer{}, Misconfigured, fmt.Errorf("no server is configured for %s: start it with postern function serve, or name its server with postern function set", call.ARN)
+		return lambda.Answer{}, Misconfigured,
+			fmt.Errorf("no server is configured for %s: start it with postern function serve, or name its server with postern function set",
+				call.ARN)
 	}
 	ctx := limit(client, timeout)
 	defer ctx.end()

@@ -25,8 +25,8 @@ const smallBody = 16 << 10
 func (p *Pool) serveHTTP(w http.ResponseWriter, c *Call) (Fault, error) {
 	fault, err := p.exchange(w, c)
 	if fault == Network && c.upload != nil {
-		// A failure to read the client's body closes the connection to the backend, so err may be only a
-		// consequence of that failure.
+		// Check first whether reading the client's body failed. Such a failure also closes the connection
+		// to the backend, so err may be only a side effect of it.
 		var tooLarge *http.MaxBytesError
 		switch cause := c.upload.failure(); {
 		case errors.As(cause, &tooLarge):
@@ -72,8 +72,8 @@ func (p *Pool) exchange(w http.ResponseWriter, c *Call) (Fault, error) {
 	return answer(ctx, w, c, res)
 }
 
-// untilClosed is a response body that ends when its connection closes. The close arrives as a reset if the
-// backend has not read the whole request.
+// untilClosed is a response body that ends when the backend closes the connection. That close shows up as a
+// connection reset if the backend has not read the whole request.
 type untilClosed struct{ io.ReadCloser }
 
 func (b untilClosed) Read(p []byte) (int, error) {
@@ -116,7 +116,9 @@ func outgoing(ctx *limited, c *Call) (*http.Request, Fault, error) {
 	setDefault(header, "X-Amzn-Trace-Id", c.TraceID)
 	header["X-Amzn-Apigateway-Api-Id"] = []string{c.APIID}
 	if _, ok := header["Idempotency-Key"]; !ok && (to.Method == http.MethodPut || to.Method == http.MethodDelete) {
-		header["Idempotency-Key"] = nil // tells net/http that the method is idempotent; it isn't sent
+		// A nil Idempotency-Key tells net/http that it may retry the request. The header itself is not
+		// sent.
+		header["Idempotency-Key"] = nil
 	}
 	out := &http.Request{
 		Method: to.Method, URL: to.URL, Host: to.Host, Header: header, ContentLength: length,
@@ -206,8 +208,8 @@ func requestBody(c *Call, whole bool) (body []byte, length int64, fault Fault, e
 	return nil, -1, None, nil
 }
 
-// damaged reports whether decoding a large body of known length as text would change it, judging by the
-// start of the body.
+// damaged reports whether decoding a large request body as UTF-8 text would change it. It checks only the
+// start of the body, whose length must be known.
 func damaged(r *http.Request) (bool, Fault, error) {
 	if r.ContentLength <= smallBody || r.ContentLength > MaxBody {
 		return false, None, nil
@@ -364,19 +366,22 @@ func (f *failing) Read(p []byte) (int, error) {
 // backendBody is a response body that is passed through. It consists of the part that was already read and
 // a reader for the rest.
 type backendBody struct {
-	head   []byte
-	rest   io.Reader // nil: there is none
-	length int64     // -1: unknown
+	head []byte
+	// rest is the unread part of the body, or nil if the body has been read completely.
+	rest io.Reader
+	// length is the body's total length, or -1 if it is unknown.
+	length int64
 	// text is true if the body is converted to UTF-8 text.
 	text bool
 }
 
-// write writes a response whose headers are set. Unless the reply replaces it, the body
-// is the backend's.
+// write sends the status and body of a response whose headers are already set in w. The body comes from the
+// backend, unless reply replaces it.
 func write(w http.ResponseWriter, c *Call, reply *mapping.Reply, from backendBody) (Fault, error) {
 	hasBody := mapping.HasBody(reply.Status)
 	if from.text = reply.Text; from.text && !mapping.IsText(from.head) {
-		// The conversion changes the length.
+		// The body is not valid UTF-8. Replacing its invalid bytes changes its length, so the backend's
+		// Content-Length can't be used.
 		from.length, c.Input.Damaged = -1, true
 	}
 	switch {

@@ -16,7 +16,8 @@ type limited struct {
 
 	mu    sync.Mutex
 	until time.Time
-	// timed is the context with a timer. It is nil until something waits.
+	// timed is a derived context that is canceled at the timeout. It is created lazily, and is nil until
+	// something waits for the call to be done.
 	timed  context.Context
 	cancel context.CancelCauseFunc
 	timer  *time.Timer
@@ -27,8 +28,8 @@ func limit(client context.Context, timeout time.Duration) *limited {
 	return &limited{Context: client, timeout: timeout, until: time.Now().Add(timeout)}
 }
 
-// longestRequest is the timeout that applies while the client sends its body. It is longer than the server
-// allows for a whole request, so it never fires first.
+// longestRequest temporarily replaces the integration's timeout while the client is sending its body. It is
+// longer than the server's own limit for a whole request, so it never expires first.
 const longestRequest = time.Hour
 
 // sending pauses the call's timeout while the edge waits for the client to send its body. The method sent
@@ -68,8 +69,9 @@ func (c *limited) end() {
 	}
 }
 
-// wait returns the derived context that is canceled when the timeout expires. It creates that context on
-// first use, but returns nil instead if start is false and the call has not ended.
+// wait returns a derived context that is canceled when the timeout expires, and creates that context on
+// first use. If start is false and the call is still running, it does not create the context, and returns
+// nil if none exists yet.
 func (c *limited) wait(start bool) context.Context {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -105,7 +107,8 @@ func (c *limited) Err() error {
 	if err := c.Context.Err(); err != nil {
 		return err
 	}
-	// The connection's deadline may expire before the timer fires.
+	// Compare the time directly instead of relying on the timer, because the connection's deadline may
+	// expire before the timer fires.
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !time.Now().Before(c.until) {
@@ -124,6 +127,7 @@ func (c *limited) Value(key any) any {
 	return c.Context.Value(key)
 }
 
-// AfterFunc arranges for f to run when the context is done. Package context calls it for derived contexts,
-// which then need no goroutine and end with the same error.
+// AfterFunc arranges for f to run when the context is done. The standard package context looks for this
+// method when it derives a context. With it, derived contexts need no extra goroutine, and are canceled
+// with the same error.
 func (c *limited) AfterFunc(f func()) (stop func() bool) { return context.AfterFunc(c.wait(true), f) }

@@ -31,7 +31,8 @@ type link struct {
 // hop is an address of a load balancer.
 type hop struct {
 	address string
-	// from is the source address to use if the hop is a server in a VPC. See Server.
+	// from is the source address to connect from, if the load balancer's address belongs to a local program
+	// that acts as a server in a VPC (see Server).
 	from netip.Addr
 }
 
@@ -43,9 +44,10 @@ const nextHopTime = 2 * time.Second
 
 var linkSeed = maphash.MakeSeed()
 
-// toLink directs a request to a load balancer, whose addresses may belong to servers in a VPC. Connections
-// are pooled by the URL's host, so toLink sets a host that encodes both the destination and the name that
-// the certificate is verified against.
+// toLink redirects a request to the load balancer behind a VPC link. net/http pools connections by the
+// URL's host, so toLink replaces that host with a string that encodes both the destination addresses and
+// the name for certificate verification. The addresses may belong to local programs that act as servers in
+// a VPC, which it looks up in servers.
 func toLink(out *http.Request, at []loadbalancer.Address, servers Servers) (*http.Request, error) {
 	l := &link{host: out.URL.Host, name: out.URL.Hostname(), hops: make([]hop, 0, len(at))}
 	refused := errors.New("the VPC link leads to no address")

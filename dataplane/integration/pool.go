@@ -18,8 +18,8 @@ type Config struct {
 	Network netx.Network
 	// RootCAs verifies backends; nil means the system's.
 	RootCAs *x509.CertPool
-	// Credentials sign the calls of functions; none are needed where signatures aren't
-	// checked.
+	// Credentials sign the requests that invoke Lambda functions. They may be empty if the Lambda endpoint
+	// does not check signatures.
 	Credentials aws.Credentials
 }
 
@@ -40,8 +40,8 @@ func New(cfg Config) *Pool {
 	return p
 }
 
-// resenders returns one resender that verifies the backend's certificate and one that does not. Both
-// present the given client certificates.
+// resenders returns two retrying HTTP transports. strict verifies the backend's certificate, and insecure
+// does not. Both present the client certificates in shown.
 func (p *Pool) resenders(shown []tls.Certificate) (strict, insecure *resender) {
 	return p.resender(&tls.Config{MinVersion: tls.VersionTLS12, RootCAs: p.cfg.RootCAs, Certificates: shown}),
 		p.resender(&tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true, Certificates: shown})
@@ -51,9 +51,10 @@ const (
 	// idleTimeout is how long an idle connection to a backend is kept. It is below the 60 seconds after
 	// which common load balancers close an idle connection.
 	idleTimeout = 55 * time.Second
-	// onceTimeout is the idle timeout for requests that must not be retried. It is below the idle timeouts
-	// of web servers, the shortest of which are 2 s (gunicorn) and 5 s (Node.js, Apache). A request that is
-	// sent just as the server's timeout expires may be lost.
+	// onceTimeout is the longest that a connection may have been idle and still be reused for a request
+	// that must not be retried. Such a request may be lost if the server closes the idle connection just as
+	// it is sent. The value is therefore below the shortest idle timeouts of common web servers: 2 s for
+	// gunicorn, and 5 s for Node.js and Apache.
 	onceTimeout = 500 * time.Millisecond
 )
 
@@ -76,21 +77,21 @@ func transport(dial dialer) *http.Transport {
 		}
 	}
 	return &http.Transport{
-		// Backends are called directly, as their URIs say: a proxy variable such as
-		// HTTPS_PROXY is meant for the programs of this machine, and must not redirect
-		// the calls of APIs, most of which go to private networks.
+		// Ignore proxy variables such as HTTPS_PROXY, and connect to backends directly. Those variables are
+		// meant for this machine's own programs, and most backends are in private networks.
 		Proxy: nil,
 		// The dial's context is not canceled when the request ends.
-		DialContext:            conns(dial.plain),
-		DialTLSContext:         conns(dial.secured),
-		DisableCompression:     true, // bodies pass as they are
+		DialContext:    conns(dial.plain),
+		DialTLSContext: conns(dial.secured),
+		// Pass bodies through unchanged, without asking for gzip or decompressing them.
+		DisableCompression:     true,
 		MaxIdleConns:           maxIdle,
 		MaxIdleConnsPerHost:    maxIdlePerHost,
 		IdleConnTimeout:        idleTimeout,
 		MaxResponseHeaderBytes: maxHead,
 		WriteBufferSize:        16 << 10,
 		ReadBufferSize:         16 << 10,
-		// Backends are always called with HTTP/1.1, as on AWS: the dialer offers no other protocol.
+		// As on AWS, backends are always called with HTTP/1.1, because the dialer does not offer HTTP/2.
 	}
 }
 

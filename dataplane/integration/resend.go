@@ -7,14 +7,15 @@ import (
 	"sync/atomic"
 )
 
-// resender retries a request on another connection if the backend had closed the first one while it was
-// idle, which the edge may notice only after sending.
+// resender is an HTTP transport that retries a request on another connection if the backend had closed the
+// first connection while it was idle. The edge may notice such a close only after it has sent the request.
 //
 // A POST must not take effect twice (RFC 9110 §9.2.2), and an error alone does not say whether the backend
 // processed it. net/http itself retries idempotent methods and requests with an Idempotency-Key, if it can
 // rewind their body.
 type resender struct {
-	direct *direct // for requests that are in memory
+	// direct is the fast transport for requests whose body is in memory.
+	direct *direct
 	// The again transport sends requests that are safe to retry, if the direct transport cannot send them.
 	again *http.Transport
 	// once is the transport for all remaining requests, which must not be retried. It opens a new

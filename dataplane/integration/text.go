@@ -9,9 +9,10 @@ import (
 	"github.com/posternhq/postern/dataplane/mapping"
 )
 
-// As on AWS, a body that is not declared binary is passed on as UTF-8 text. Nearly all bodies are valid
-// UTF-8 and are streamed with their announced length. Replacing invalid bytes changes the length, so the
-// start of the body is checked first: images, archives and documents are recognizable there.
+// This file converts bodies that are not declared binary to UTF-8 text, as AWS does. Nearly all such bodies
+// are already valid, and are streamed with their original Content-Length. Replacing invalid bytes would
+// change that length, so the start of the body is checked before the length is sent. Images, archives and
+// documents usually have invalid bytes near the start.
 
 // textHead is how many bytes of a request's body are read and checked for valid UTF-8 before the backend is
 // called.
@@ -24,15 +25,17 @@ type upload struct {
 	during *limited
 	err    atomic.Pointer[error]
 
-	text bool // the backend gets it as text
+	// text is true if the body is converted to UTF-8 text for the backend.
+	text bool
 	// sized is true if a Content-Length was sent to the backend, so converting the body to text must not
 	// change its length.
 	sized bool
 	// cut[:cuts] holds the first bytes of a multi-byte UTF-8 character that was split by the end of the
 	// previous read.
-	cut   [utf8.UTFMax]byte
-	cuts  int
-	ready []byte // converted, but not read yet
+	cut  [utf8.UTFMax]byte
+	cuts int
+	// ready holds bytes that were converted to UTF-8 text but not yet returned by Read.
+	ready []byte
 	small [64]byte
 	end   error
 }

@@ -71,7 +71,8 @@ func (t *Trace) send(out *http.Request) {
 	}
 	if out.GetBody != nil {
 		if body, err := out.GetBody(); err == nil {
-			text, _ := io.ReadAll(io.LimitReader(body, MaxExcerpt)) // it is in memory
+			// Reading cannot fail, because the body is in memory.
+			text, _ := io.ReadAll(io.LimitReader(body, MaxExcerpt))
 			t.RequestBody.Add(text)
 		}
 	}

@@ -4,6 +4,6 @@ package integration
 
 import "net"
 
-// watch is not available on this platform. The Transport is used instead, which reads idle connections
-// continuously.
+// watch returns nil, because this platform has no way to check an idle connection without reading it.
+// Callers then use net/http's Transport, which reads idle connections continuously.
 func watch(net.Conn) func() bool { return nil }

@@ -11,7 +11,7 @@ import (
 	"github.com/posternhq/postern/dataplane/vpce"
 )
 
-// directory gives package vpce access to the endpoints of the current table.
+// directory lets package vpce look up VPC endpoints in the server's current configuration table.
 type directory struct{ server *Server }
 
 func (d directory) ByAddress(local netip.Addr) (string, vpce.Endpoint) {
@@ -61,9 +61,10 @@ func (s *Server) arriving(public bool) vpce.Config {
 	return vpce.Config{Directory: directory{s}, Public: public, Trusted: s.cfg.Trusted, Silence: &s.silence}
 }
 
-// ServeFrom serves a request without a connection, as if it had been sent from the local address from to
-// the local address to. An invalid address stands for the public listener. ServeFrom reports whether the
-// client is admitted; if not, the request gets no response.
+// ServeFrom serves a request in memory, without a network connection. The request is treated as if it had
+// been sent from the address from to the address to, both on this machine. An invalid address stands for
+// the public listener. ServeFrom returns false, and writes no response, if such a connection would not be
+// admitted.
 func (s *Server) ServeFrom(from, to netip.Addr, w http.ResponseWriter, r *http.Request) (admitted bool) {
 	arrival, admitted := vpce.Listen(nil, s.arriving(!to.IsValid())).Arrival(from, to)
 	if admitted {
@@ -75,8 +76,8 @@ func (s *Server) ServeFrom(from, to netip.Addr, w http.ResponseWriter, r *http.R
 // connKey is the context key for the origin (vpce.Arrival) of a request's connection.
 type connKey struct{}
 
-// WithArrival returns a context from which ArrivalOf reads the connection's origin. Only the edge's own
-// packages can set it: nothing that a client sends ends up under this key.
+// WithArrival returns a context that carries the connection's origin, for ArrivalOf to read. The origin can
+// be trusted, because it is set only by the edge's own code and never from data that a client sent.
 func WithArrival(ctx context.Context, a func() *vpce.Arrival) context.Context {
 	return context.WithValue(ctx, connKey{}, a)
 }

@@ -75,7 +75,8 @@ func looksLikeHTTP(begin [5]byte) bool {
 	return false
 }
 
-// handover is the listener from which net/http gets its connections.
+// handover is an in-memory net.Listener that passes net/http the connections that the fast HTTP/1.1 server
+// can't serve.
 type handover struct {
 	conns  chan net.Conn
 	closed chan struct{}

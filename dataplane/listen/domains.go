@@ -71,8 +71,8 @@ func (k *Keeper) Serve(names []string) {
 	}
 }
 
-// forDomain returns the certificate for a domain name. While it is being signed, forDomain
-// waits up to 3 seconds; then it returns nil.
+// forDomain returns the certificate for a custom domain name. If the certificate is still being signed,
+// forDomain waits up to 3 seconds, and returns nil if it has not arrived by then.
 func (k *Keeper) forDomain(ctx context.Context, name string) *tls.Certificate {
 	deadline := time.NewTimer(handshakeWait)
 	defer deadline.Stop()
@@ -101,7 +101,9 @@ func (k *Keeper) renewDomains(ctx context.Context) error {
 	domains, served := maps.Clone(k.domains), k.served
 	k.mu.Unlock()
 	if !served {
-		return nil // it is not known yet which certificates on disk are needed
+		// Serve has not supplied the list of domain names yet, so it is too early to tell which certificate
+		// files are still needed.
+		return nil
 	}
 	var failed error
 	for _, name := range slices.Sorted(maps.Keys(domains)) {
@@ -156,7 +158,7 @@ func (k *Keeper) saveDomain(name string, cert *tls.Certificate) error {
 	return pki.SaveChain(filepath.Join(k.domainFolder(), domainFile(name)), cert.Certificate)
 }
 
-// forgetDomains removes the files of all but the given domain names.
+// forgetDomains deletes the certificate files of all domain names that are not keys of but.
 func (k *Keeper) forgetDomains(but map[string]*tls.Certificate) {
 	files, err := os.ReadDir(k.domainFolder())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -168,7 +170,7 @@ func (k *Keeper) forgetDomains(but map[string]*tls.Certificate) {
 	}
 	for _, f := range files {
 		if !keep[f.Name()] {
-			// If this fails, the next change retries it.
+			// Ignore errors. The removal is retried the next time the domain names change.
 			os.Remove(filepath.Join(k.domainFolder(), f.Name()))
 		}
 	}

@@ -40,14 +40,14 @@ type KeeperConfig struct {
 	Logger  *slog.Logger
 }
 
-// DefaultRegion is the region of requests that name none. It is covered from
-// the start, so that its first API need not wait for a certificate.
+// DefaultRegion is the region for requests that don't specify one. The first certificate already covers it,
+// so the first API in this region need not wait for a new certificate.
 const DefaultRegion = "us-west-2"
 
-// Keeper obtains and renews an edge's serving certificate, for the names of all
-// regions that the edge serves, and one for each custom domain name. The private key is
-// created on the edge and never leaves it. The certificates are kept on disk, so that the
-// edge can serve after a restart even if the control plane is unavailable.
+// Keeper obtains and renews an edge's TLS certificates: one for the API host names of all regions that the
+// edge serves, and one for each custom domain name. The private key is created on the edge and never leaves
+// it. The certificates are stored on disk, so that the edge can serve after a restart even if the control
+// plane is unavailable.
 type Keeper struct {
 	cfg  KeeperConfig
 	log  *slog.Logger
@@ -72,7 +72,8 @@ const (
 	// handshakeWait is how long a handshake waits for a certificate that is being
 	// signed.
 	handshakeWait = 3 * time.Second
-	// signTimeout bounds one attempt, retryMin and retryMax the time between attempts.
+	// signTimeout limits one attempt to get a certificate signed. retryMin and retryMax are the shortest
+	// and the longest delay between attempts.
 	signTimeout = 2 * time.Minute
 	retryMin    = 100 * time.Millisecond
 	retryMax    = 10 * time.Second
@@ -139,8 +140,8 @@ func (k *Keeper) Cover(region string) {
 	}
 	k.mu.Unlock()
 	if full {
-		// The certificate is full. With one more region, the CA would refuse to sign it at all, which would
-		// break the existing regions too.
+		// The certificate already has as many names as the CA allows. Skip this region, because otherwise
+		// the CA would refuse the whole certificate and break the existing regions too.
 		k.log.Debug("serving certificate can't cover another region", "region", region)
 		return
 	}
@@ -175,8 +176,8 @@ func (k *Keeper) ends() int64 {
 	return k.cert.Leaf.NotAfter.Unix()
 }
 
-// Certificate is for tls.Config.GetCertificate. If the certificate for the name
-// that the client asks for is still being signed, it waits up to 3 seconds.
+// Certificate implements tls.Config.GetCertificate. If the certificate for the requested server name is
+// still being signed, it waits up to 3 seconds.
 func (k *Keeper) Certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return k.forName(hello.Context(), hello.ServerName)
 }
@@ -294,9 +295,9 @@ func (k *Keeper) renew(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// If the new certificate seems invalid, keep the old one, provided that it is still valid and covers
-	// all regions. Otherwise use the new one anyway: this edge's own clock may be wrong, and a doubtful
-	// certificate is better than none. It is replaced soon.
+	// If the new certificate seems invalid, keep the old one, provided that the old one is still valid and
+	// covers all regions. Otherwise use the new one anyway, because it may only seem invalid due to this
+	// edge's clock. A certificate that seems invalid is requested again soon.
 	if err := pki.Valid(cert.Leaf, clock.Now()); err != nil && complete && pki.Valid(old.Leaf, clock.Now()) == nil {
 		return err
 	}

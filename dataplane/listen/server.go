@@ -47,14 +47,15 @@ type Config struct {
 	Keeper     *Keeper
 	Registerer prometheus.Registerer
 
-	// Table returns the current table, which may be nil.
+	// Table returns the edge's current configuration table, which may be nil.
 	Table   func() *compile.Table
 	Handler http.Handler
 }
 
 const (
-	// readHeader is the maximum size of a request head, in bytes. It is far above the edge's own limit,
-	// because beyond it net/http sends its own error, or closes an HTTP/2 connection.
+	// readHeader is the limit that net/http gets for the size of the request line and headers, in bytes. It
+	// is far above the edge's own limit, so that the edge can reject a large request with API Gateway's
+	// error. Above readHeader, net/http sends its own error or closes an HTTP/2 connection.
 	readHeader = 1 << 20
 	// idleTimeout is how long an idle client connection stays open. It exceeds the 60-second idle timeout
 	// of common load balancers, so that the side that sends requests closes the connection first.
@@ -79,13 +80,15 @@ type Server struct {
 	conns   atomic.Int64
 
 	draining atomic.Bool
-	answered atomic.Int64 // time of the last response while draining, Unix nanoseconds
+	// answered is the time of the latest response during shutdown, in Unix nanoseconds.
+	answered atomic.Int64
 
 	mu     sync.Mutex
 	public []*listener
 	bound  map[netip.AddrPort]*listener
 	failed map[netip.AddrPort]Unbound
-	seen   []compile.Listener // the table's listeners at the last Follow
+	// seen holds the VPC endpoint addresses that the configuration listed at the previous call of Follow.
+	seen []compile.Listener
 	// installed is true once Follow has been called, which means that the edge has received a table. The
 	// public listeners stay closed until then.
 	installed bool
@@ -96,8 +99,9 @@ type Server struct {
 	closed   bool
 	serving  sync.WaitGroup
 
-	retry  chan struct{}
-	broken chan error // why the public listener could not be opened
+	retry chan struct{}
+	// broken receives the error if a public listener can't be opened.
+	broken chan error
 
 	// interfaces counts the network interfaces that are bound, and missing counts those that failed to
 	// bind.
@@ -126,7 +130,8 @@ func New(cfg Config) (*Server, error) {
 		MaxHeaderBytes:    readHeader,
 		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 
-		DisableGeneralOptionsHandler: true, // OPTIONS * is treated like any other request, and denied
+		// Pass "OPTIONS *" to the handler, which denies it, instead of letting net/http respond.
+		DisableGeneralOptionsHandler: true,
 	}
 	s.plain = &http1.Server{
 		Handler:       s.http.Handler,
@@ -175,8 +180,9 @@ func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
 // connection.
 func (s *Server) Draining() bool { return s.draining.Load() }
 
-// Ready returns nil if the server accepts connections, and otherwise the reason why it does not. An address
-// that can't be bound is not such a reason: it is retried, and the other endpoints are served.
+// Ready returns nil if the server accepts connections, and otherwise the reason why it does not. A VPC
+// endpoint address that can't be bound does not make the server unready. That address is retried while the
+// other endpoints are served.
 func (s *Server) Ready() error {
 	if s.draining.Load() {
 		return errors.New("draining")
@@ -197,8 +203,8 @@ func (s *Server) Ready() error {
 	return nil
 }
 
-// Run serves until ctx ends. Then it answers waiting connections and requests in
-// flight, closes the listeners, and returns when all its goroutines have ended.
+// Run serves requests until ctx is done. It then finishes the pending connections and requests, closes the
+// listeners, and returns once all its goroutines have exited.
 func (s *Server) Run(ctx context.Context) error {
 	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
@@ -235,9 +241,9 @@ func (s *Server) serve(ctx, own context.Context) error {
 	return err
 }
 
-// part delays the shutdown so that active clients learn from their next response that the connection will
-// close. A request that is sent just as its connection closes is lost, and the client can't know whether it
-// took effect.
+// part delays the shutdown, so that each active client gets a response that announces the closing of its
+// connection. Without that notice, a client may send a request just as the connection closes, and can't
+// know whether the request took effect.
 func (s *Server) part() {
 	begin := time.Now()
 	last := begin

@@ -22,9 +22,9 @@ import (
 )
 
 const (
-	// A closing listener keeps accepting until no connection has arrived for
-	// quietTime, but not longer than quietLimit: closing a socket drops the
-	// connections in its accept queue, even if other edges share the port.
+	// A listener that is being closed keeps accepting until no connection has arrived for quietTime, or at
+	// most for quietLimit. Closing the socket at once would drop the connections in its accept queue, even
+	// if other edges share the port.
 	quietTime  = 50 * time.Millisecond
 	quietLimit = 2 * time.Second
 	// retryTime is the delay before an address that could not be bound is tried again.
@@ -49,7 +49,8 @@ type Unbound struct {
 	Since uint64
 }
 
-// wanted returns the addresses of a table that this edge has to bind, each with its endpoint.
+// wanted returns the addresses in the configuration t on which this edge must listen, each mapped to its
+// VPC endpoint's ID.
 func (s *Server) wanted(t *compile.Table) map[netip.AddrPort]string {
 	want := make(map[netip.AddrPort]string)
 	azs := s.cfg.AZs
@@ -67,9 +68,9 @@ func isZone(flag, zone string) bool {
 	return flag == zone || len(flag) == 1 && strings.HasSuffix(zone, flag)
 }
 
-// Follow binds the addresses that are new in the current table and releases those that are
-// no longer in it. It is called after each change of the table, also before Run, and does
-// not wait for requests or connections.
+// Follow updates the listening sockets to match the current configuration table: it binds new VPC endpoint
+// addresses and releases removed ones. It must be called after each change of the table, and may be called
+// before Run. It does not wait for requests or connections.
 func (s *Server) Follow() {
 	t := s.cfg.Table()
 	if s.cfg.Keeper != nil {
@@ -100,13 +101,15 @@ func (s *Server) follow() {
 	t := s.cfg.Table()
 	since := t.Index()
 	if !s.followed {
-		// On the first attempt, date any failure from version 1, because the edge may have reported earlier
-		// versions as applied before it started.
+		// since is the configuration version from which a failure to bind is reported. On the first
+		// attempt, use version 1, because the edge may have acknowledged earlier versions before it started
+		// to listen.
 		since = 1
 	}
 	s.followed = true
 	if list := t.Listeners(); len(list) == len(s.seen) && len(s.failed) == 0 && (len(list) == 0 || &list[0] == &s.seen[0]) {
-		// Nothing has changed: a new table reuses the previous table's slice if the listeners are the same.
+		// The addresses are unchanged and all are bound. Comparing pointers is enough, because a new table
+		// reuses the previous table's slice if its addresses are the same.
 		return
 	}
 	s.seen = t.Listeners()
@@ -147,7 +150,7 @@ func (s *Server) follow() {
 	}
 }
 
-// bind opens one network interface. The caller holds mu.
+// bind starts listening on the address of one VPC endpoint interface. The caller holds mu.
 func (s *Server) bind(addr netip.AddrPort) error {
 	inner, err := s.cfg.Network.Listen(context.Background(), "tcp", addr.String(), netx.ReusePort())
 	if err != nil {
@@ -191,7 +194,8 @@ func (s *Server) release(l *listener) {
 
 func (l *listener) closeWhenQuiet() {
 	defer func() {
-		// Refuse new connections, in case they never stop arriving.
+		// Refuse further connections, because otherwise a steady stream of clients could keep the accept
+		// queue from ever emptying.
 		netx.Refuse(l.socket)
 		l.Close()
 	}()
@@ -206,9 +210,9 @@ func (l *listener) closeWhenQuiet() {
 	}
 }
 
-// open opens the public listeners once the first table has arrived. Before that, the edge would deny calls
-// that it allows a moment later, whereas a refused connection makes clients and load balancers try another
-// edge. Network interfaces behave the same way, because their addresses come from the table. The caller
+// open opens the public listeners once the first configuration table has arrived. If they opened earlier,
+// the edge would deny valid calls. A refused connection is better, because clients and load balancers then
+// try another edge. VPC endpoint addresses need no such delay, because they come from the table. The caller
 // holds mu.
 func (s *Server) open() error {
 	addresses := s.publicAddrs()

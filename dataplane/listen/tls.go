@@ -10,9 +10,9 @@ import (
 	"github.com/posternhq/postern/dataplane/vpce"
 )
 
-// tlsConfigs are the TLS configurations of endpoints and public side. Endpoints
-// accept only TLS 1.2, unless the settings allow later versions, and only HTTP/1.1
-// (API Gateway Developer Guide, "Private REST APIs in API Gateway").
+// tlsConfigs holds the TLS configurations for VPC endpoints and for the public listener. As on AWS, VPC
+// endpoints accept only HTTP/1.1, and only TLS 1.2 unless the settings allow later versions (API Gateway
+// Developer Guide, "Private REST APIs in API Gateway").
 type tlsConfigs struct {
 	outer   *tls.Config
 	narrow  *tls.Config
@@ -21,7 +21,8 @@ type tlsConfigs struct {
 	widened atomic.Bool
 }
 
-// oneAtATime lists the ALPN protocols that carry one request at a time. "curl -0" offers only http/1.0.
+// oneAtATime lists the ALPN names of the HTTP/1 protocols. It includes http/1.0 because "curl -0" offers
+// nothing else.
 var oneAtATime = []string{"http/1.1", "http/1.0"}
 
 func newTLSConfigs(certificates func(*tls.ClientHelloInfo) (*tls.Certificate, error)) *tlsConfigs {
@@ -57,8 +58,9 @@ func (c *tlsConfigs) choose(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	return c.narrow, nil
 }
 
-// withConn is the http.Server's ConnContext hook for TLS connections. The origin of a connection from a
-// trusted peer is not known yet at this point, so requests look it up later.
+// withConn is the http.Server's ConnContext hook, which lets requests find their connection's origin. The
+// lookup is deferred, because for a connection from a trusted proxy the PROXY header has not been read yet
+// at this point.
 func withConn(ctx context.Context, c net.Conn) context.Context {
 	ctx = http1.ConnContext(ctx, c)
 	if t, ok := c.(interface{ NetConn() net.Conn }); ok {

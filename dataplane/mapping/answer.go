@@ -32,7 +32,8 @@ func (i *Integration) proxyReply(in *Input, payload []byte, header map[string][]
 		return Reply{}, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
 	reply := Reply{Status: a.status, Replaced: true, Body: []byte(a.body)}
-	// The body is decoded only if the first media type in the client's Accept header is binary.
+	// Decode a base64 body only if the first media type in the client's Accept header is one of the API's
+	// binary media types.
 	if a.base64 && i.binary.match(firstOf(in.Header["Accept"])) {
 		if reply.Body, err = decode.convert(in, reply.Body); err != nil {
 			return Reply{}, fmt.Errorf("the function's answer has isBase64Encoded: true, but the %w", err)

@@ -28,10 +28,14 @@ func (b binaryTypes) match(contentType string) bool {
 type conversion uint8
 
 const (
-	keep   conversion = iota // binary, as it is
-	asText                   // read as UTF-8
-	encode                   // to base64
-	decode                   // from base64
+	// keep passes a binary body through unchanged.
+	keep conversion = iota
+	// asText decodes the body as UTF-8 text.
+	asText
+	// encode encodes the body as base64.
+	encode
+	// decode decodes the body from base64.
+	decode
 )
 
 // needsWhole reports whether the conversion needs the whole body and so can't be streamed.
@@ -55,8 +59,9 @@ func (b binaryTypes) ofRequest(handling, contentType string) conversion {
 	return asText
 }
 
-// ofResponse returns the conversion for a response's body: by the integration
-// response's contentHandling, else by the first media type of Accept.
+// ofResponse returns the conversion for a response's body. handling is the integration response's
+// contentHandling, which decides if it is set. Otherwise the first media type in the request's Accept
+// header decides.
 func (b binaryTypes) ofResponse(handling, contentType string, accept []string) conversion {
 	if len(b) == 0 && handling == "" {
 		return asText

@@ -23,7 +23,7 @@ type authorizerEvent struct {
 	head
 }
 
-// head is an event without its body.
+// head holds the members of a Lambda event other than the body.
 type head struct {
 	Resource                        string              `json:"resource"`
 	Path                            string              `json:"path"`

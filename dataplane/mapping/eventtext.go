@@ -29,7 +29,8 @@ func (t text) value(v any) (text, error) {
 func (t text) string(s string) text {
 	for i := range len(s) {
 		if c := s[i]; c < ' ' || c == '"' || c == '\\' || c >= utf8.RuneSelf {
-			t, _ = t.value(s) // a string can always be written
+			// Encoding a string never fails.
+			t, _ = t.value(s)
 			return t
 		}
 	}

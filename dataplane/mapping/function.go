@@ -45,7 +45,8 @@ func (i *Integration) compileFunction(in *apigatewayv1.Integration, api API) err
 // Invocation maps a method's request to the call of a function.
 func (i *Integration) Invocation(in *Input) (Invocation, error) {
 	if i.Type == AWSProxy {
-		// Mapped headers are not sent to the function, but a forbidden header still fails the call.
+		// A Lambda function never receives mapped headers. Check them anyway, because mapping a forbidden
+		// header still fails the call.
 		for n := range i.params {
 			if m := &i.params[n]; m.to == toHeader && i.refuses(textproto.CanonicalMIMEHeaderKey(m.name)) {
 				return Invocation{}, errRefused(m.name)
@@ -54,7 +55,8 @@ func (i *Integration) Invocation(in *Input) (Invocation, error) {
 		event, err := i.event(in)
 		return Invocation{ARN: i.function, Payload: event}, err
 	}
-	out := Outgoing{URL: &url.URL{}} // a function has no path and no query
+	// Use an empty URL, because a function call has no path or query.
+	out := Outgoing{URL: &url.URL{}}
 	if err := i.mapBody(in, &out); err != nil {
 		return Invocation{}, err
 	}

@@ -15,7 +15,7 @@ import (
 // response type, such as ACCESS_DENIED. It is nil if the API has none.
 type GatewayResponses map[string]*GatewayResponse
 
-// GatewayResponse is the answer for one response type.
+// GatewayResponse is an API's custom error response for one response type, such as ACCESS_DENIED.
 type GatewayResponse struct {
 	// status is 0 if the response type's default status applies.
 	status  int

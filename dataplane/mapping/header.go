@@ -48,9 +48,9 @@ var (
 	// notReturned lists the headers that are dropped from responses.
 	notReturned = names("Transfer-Encoding", "Keep-Alive", "Proxy-Connection")
 
-	// writtenByGateway lists the headers whose names functions and templates always see in canonical form,
-	// however the client spelled them. Events from AWS show that this includes Authorization and
-	// User-Agent, even with HTTP/2.
+	// writtenByGateway lists the headers whose names are always passed to Lambda functions and templates in
+	// canonical form, however the client spelled them. Events captured on AWS show that Authorization and
+	// User-Agent are among them, even with HTTP/2.
 	writtenByGateway = names("Authorization", "Host", "User-Agent", "X-Amzn-Trace-Id",
 		"X-Forwarded-For", "X-Forwarded-Port", "X-Forwarded-Proto")
 )

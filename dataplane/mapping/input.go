@@ -9,11 +9,11 @@ import (
 	"github.com/posternhq/postern/dataplane/route"
 )
 
-// Input is a method's request as mappings read it.
+// Input is the client's request in the form that parameter mappings and templates read.
 type Input struct {
 	Method string
 	Host   string
-	// Header has canonical names.
+	// Header holds the request's headers, keyed by canonical name.
 	Header   map[string][]string
 	RawQuery string
 	// Path holds the path parameters.
@@ -49,8 +49,8 @@ type Context interface {
 	ContextValue(name string) (string, bool)
 }
 
-// Late adds the gateway's own headers, such as X-Forwarded-For, to a request on demand, so that requests
-// whose templates never read them avoid the work.
+// Late adds the gateway's own headers, such as X-Forwarded-For, to a request on demand. This saves the work
+// for requests whose templates never read those headers.
 type Late interface{ AddHeaders() }
 
 // Spelling knows how the client wrote the names of headers.
@@ -70,9 +70,9 @@ func (in *Input) written() map[string]string {
 	return in.Spelling.WrittenNames()
 }
 
-// Wrote reports whether the client spelled a header exactly as name. Required parameters distinguish
-// X-Tenant from x-tenant (API Gateway Developer Guide, "Amazon API Gateway important notes"), except for
-// names that the gateway writes itself.
+// Wrote reports whether the client capitalized a header's name exactly as in name. AWS's check for required
+// parameters is case-sensitive, so X-Tenant differs from x-tenant (API Gateway Developer Guide, "Amazon API
+// Gateway important notes"). Case is ignored for the headers that the gateway itself writes.
 func (in *Input) Wrote(name string) bool {
 	canonical := textproto.CanonicalMIMEHeaderKey(name)
 	if in.Spelling == nil || !in.Spelling.Known() || writtenByGateway[canonical] || tellsEndpoint(canonical) {
@@ -84,8 +84,9 @@ func (in *Input) Wrote(name string) bool {
 	return name == canonical
 }
 
-// complete makes sure that the gateway's own headers, such as X-Forwarded-For, have been added before the
-// header name is read. It adds them if name begins with "X-", or is empty, which stands for all headers.
+// complete adds the gateway's own headers, such as X-Forwarded-For, if the header that is about to be read
+// could be one of them. That is the case if name begins with "X-". An empty name means that all headers are
+// about to be read.
 func (in *Input) complete(name string) {
 	if in.Late != nil && (len(name) < 2 || name[0]|0x20 == 'x' && name[1] == '-') {
 		in.Late.AddHeaders()
@@ -113,7 +114,7 @@ func (in *Input) queryValues() queryValues {
 	return in.query
 }
 
-// parameters is an Input as templates read it.
+// parameters adapts an Input to the interface through which templates read $input.params().
 type parameters Input
 
 // Parameter returns a value of $input.params().

@@ -31,8 +31,10 @@ var ErrMediaType = errors.New("no request template matches the content type")
 
 // API holds the settings of the API and stage that mappings depend on.
 type API struct {
-	Variables   map[string]string // of the stage
-	BinaryTypes []string          // binaryMediaTypes
+	// Variables holds the stage variables.
+	Variables map[string]string
+	// BinaryTypes holds the API's binaryMediaTypes.
+	BinaryTypes []string
 }
 
 // Integration is a method's integration, ready for calls.
@@ -44,10 +46,13 @@ type Integration struct {
 	// Link is the id of the VPC link through which the backend is called; empty: none.
 	Link string
 
-	broken error // why no call can be made
+	// broken is the configuration error with which every call fails, or nil if the integration is usable.
+	broken error
 
-	method   string // ANY or empty: the request's own
-	function string // ARN of an AWS or AWS_PROXY integration
+	// method is the HTTP method of the backend request. If it is ANY or empty, the client's method is used.
+	method string
+	// function is the ARN of the Lambda function of an AWS or AWS_PROXY integration.
+	function string
 	stage    map[string]string
 	uri      uri
 	params   []mapping
@@ -129,7 +134,7 @@ func (i *Integration) compile(in *apigatewayv1.Integration, api API) (err error)
 	return err
 }
 
-// Broken returns why no call can be made, nil if calls can be made.
+// Broken returns the configuration error with which every call fails, or nil if the integration is usable.
 func (i *Integration) Broken() error { return i.broken }
 
 // Calls reports whether the integration calls a backend, which is true of every type except MOCK. Only such

@@ -137,7 +137,9 @@ func (s *scanner) scalar() ([]byte, bool) {
 				return s.text[start+1 : s.at-1], true
 			}
 		}
-		s.at = len(s.text) // a backslash may have led past the end
+		// The string is unterminated. Reset the position to the end, because skipping an escaped character
+		// may have moved it past the end.
+		s.at = len(s.text)
 		return nil, false
 	}
 	for s.at < len(s.text) && !endsWord[s.text[s.at]] {

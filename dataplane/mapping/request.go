@@ -16,7 +16,7 @@ type Outgoing struct {
 	URL    *url.URL
 	Host   string
 	Header map[string][]string
-	// Replaced means that Body takes the place of the client's body.
+	// Replaced is true if Body is sent instead of the client's body.
 	Replaced bool
 	Body     []byte
 }
@@ -53,7 +53,8 @@ func (i *Integration) convertBody(in *Input) error {
 	return err
 }
 
-// template returns the template for the request; nil if its body passes as it is.
+// template returns the mapping template for the request's content type, or nil if the body is passed
+// through unchanged.
 func (i *Integration) template(in *Input) (*template, error) {
 	contentType := in.first("Content-Type")
 	t, ok := i.request.pick(contentType)
@@ -173,7 +174,8 @@ func (i *Integration) setHeader(out *Outgoing, name string, values []string) err
 	case name == "Host":
 		out.Host = values[0]
 	case name == "Trailer":
-		// API Gateway forwards it; net/http would drop it under its canonical name.
+		// Use a lower-case name. API Gateway forwards this header, but net/http would drop it under its
+		// canonical name, "Trailer".
 		out.Header["trailer"] = []string{strings.Join(values, ",")}
 	default:
 		out.Header[name] = []string{strings.Join(values, ",")}

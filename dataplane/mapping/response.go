@@ -13,13 +13,14 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// Response is an integration response: how a backend's response, or that of a MOCK,
-// becomes the method's.
+// Response is a compiled integration response. It defines how a backend's response, or a MOCK's result, is
+// mapped to the response that the client gets.
 type Response struct {
 	// passes is true if the backend's status, headers and body are passed through (HTTP_PROXY).
-	passes    bool
-	status    int
-	pattern   *selection.Pattern // nil: the default
+	passes bool
+	status int
+	// pattern is the selection pattern. It is nil for the default response.
+	pattern   *selection.Pattern
 	params    []mapping
 	templates byAccept[*template]
 	binary    binaryTypes
@@ -34,17 +35,19 @@ type Result struct {
 	Body []byte
 }
 
-// Reply is the response of a method without its headers.
+// Reply holds the status and body of the response to the client. The headers are returned separately.
 type Reply struct {
 	Status int
-	// Replaced means that Body takes the place of the backend's body.
+	// Replaced is true if Body is sent instead of the backend's body.
 	Replaced bool
 	Body     []byte
 	// Text is true if the backend's body is passed through as UTF-8 text, with invalid bytes replaced (see
 	// the function Text).
 	Text bool
 
-	length []string // value of Content-Length, if it was computed with the template
+	// length is the precomputed value of the Content-Length header, or nil if it must be computed from
+	// Body.
+	length []string
 }
 
 // ContentLength returns the Content-Length header value for a replaced body.
@@ -96,8 +99,8 @@ func compileResponses(in *apigatewayv1.Integration, variables map[string]string,
 // the error is an ErrNoResponse.
 func (i *Integration) Response(status int) (*Response, error) {
 	if len(i.responses) > 0 && i.responses[0].pattern == nil {
-		// No response has a selection pattern, since those would be sorted first, so use the default
-		// response. This is always the case for HTTP_PROXY.
+		// Responses with a selection pattern are sorted first, and the first response has none. So no
+		// response has a pattern, and the default applies. This is always the case for HTTP_PROXY.
 		return &i.responses[0], nil
 	}
 	if r := i.choose(strconv.Itoa(status)); r != nil {
@@ -209,8 +212,8 @@ func contentTypeOf(header map[string][]string) string {
 // patterns caches the selection patterns of all integrations.
 var patterns patternCache
 
-// patternCache shares compiled patterns: a table has thousands of methods that
-// mostly use the same few patterns, and a compiled one takes kilobytes.
+// patternCache lets integrations share compiled selection patterns. An edge may serve thousands of methods
+// that mostly use the same few patterns, and each compiled pattern takes kilobytes.
 type patternCache struct {
 	mu       sync.Mutex
 	compiled map[string]*selection.Pattern

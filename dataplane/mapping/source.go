@@ -11,7 +11,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/lambda"
 )
 
-// side says whether a mapping is for the request or the response.
+// side says whether a parameter mapping applies to the request or to the response.
 type side uint8
 
 const (
@@ -55,7 +55,8 @@ const (
 type source struct {
 	kind sourceKind
 	name string
-	// path is set for fromBodyField.
+	// path is the JSONPath that selects the value in the body. It is set only for sources of the kind
+	// fromBodyField.
 	path *jsonpath.Path
 	// within is a path into the JSON contained in a function's errorMessage. It is nil for other sources.
 	within *jsonpath.Path
@@ -164,8 +165,9 @@ func needsBody(list []mapping) bool {
 // backend's response for response mappings.
 type message struct {
 	header map[string][]string
-	host   string          // value of the Host header
-	hidden map[string]bool // headers that can't be read
+	host   string // value of the Host header
+	// hidden is the set of headers that mappings are not allowed to read.
+	hidden map[string]bool
 	body   []byte
 }
 

@@ -7,7 +7,8 @@ import "github.com/posternhq/postern/internal/pattern"
 // reference (API Gateway Developer Guide, "Gateway responses for REST APIs in API Gateway").
 type substitution []substitutionPart
 
-// substitutionPart is text, or a value if from is set.
+// substitutionPart is one piece of a gateway response template. It is a reference to a request value if
+// from is set, and literal text otherwise.
 type substitutionPart struct {
 	text string
 	from *Parameter

@@ -17,20 +17,23 @@ import (
 // template is a mapping template for a content type. A template that is configured as null passes the body
 // through unchanged.
 type template struct {
-	null      bool
-	program   *vtl.Template
-	err       error             // why it can't be rendered
-	variables map[string]string // of the stage
+	null    bool
+	program *vtl.Template
+	// err is the reason why the template can't be rendered, or nil if it can.
+	err error
+	// variables holds the stage variables.
+	variables map[string]string
 
 	// contentType is the Content-Type header of a response that this template renders.
 	contentType []string
-	// room is the largest output seen so far, which is used to size the buffer.
+	// room is the size of the largest output so far. It is used to preallocate the output buffer.
 	room atomic.Int32
 
 	// constant is true if the template renders the same text for every request. The following fields then
 	// hold that text, its Content-Length and, for a MOCK integration, the statusCode that it names.
-	constant  bool
-	body      []byte // never changed
+	constant bool
+	// body is the constant output. It is shared by all requests and must not be modified.
+	body      []byte
 	length    []string
 	status    int
 	hasStatus bool
@@ -147,8 +150,8 @@ func compileRequestTemplates(in *apigatewayv1.Integration, variables map[string]
 	return requestTemplates{byType: compileTemplates(in.GetRequestTemplates(), variables), behavior: in.GetPassthroughBehavior()}
 }
 
-// pick finds the template for a content type. Without one the body either passes
-// through (nil, true) or is refused (nil, false).
+// pick returns the request template for a content type. If there is no such template, it returns (nil,
+// true) if the body is to be passed through, and (nil, false) if the request must be rejected.
 func (r *requestTemplates) pick(contentType string) (*template, bool) {
 	if t := r.byType[MediaType(contentType)]; t != nil {
 		return t, true
@@ -168,7 +171,8 @@ func (r *requestTemplates) pick(contentType string) (*template, bool) {
 // byAccept selects a value, such as a response template, by the request's Accept header. It prefers the
 // first media type in Accept, then application/json, and then the entry whose media type sorts first.
 type byAccept[T any] struct {
-	byType map[string]T // in lower case
+	// byType is keyed by lower-case media type.
+	byType map[string]T
 	first  T
 }
 

@@ -14,7 +14,8 @@ func Text(body []byte) []byte {
 	}
 	text, err := unicode.UTF8.NewDecoder().Bytes(body)
 	if err != nil {
-		return nil // can't happen: the decoder replaces what it can't read
+		// This is unreachable, because the decoder replaces invalid bytes instead of failing.
+		return nil
 	}
 	return text
 }

@@ -17,9 +17,9 @@ type uri struct {
 	parts []uriPart
 }
 
-// uriPart is literal text, or the name of a placeholder. Placeholders before
-// the path may only become plain host names, so that a client can't redirect
-// the call to a host that the configuration does not allow.
+// uriPart is one piece of a backend's URI: literal text, or the name of a placeholder. A placeholder before
+// the path may be filled only with a plain host name. Otherwise a client could redirect the call to a host
+// that the configuration does not allow.
 type uriPart struct {
 	text        string
 	placeholder bool
@@ -87,8 +87,8 @@ func escapeOdd(text string) string {
 	return b.String()
 }
 
-// FillVariables replaces ${stageVariables.NAME} in text. Its error messages are phrased to follow the name
-// of the field that contains the text.
+// FillVariables replaces each ${stageVariables.NAME} in text with the variable's value. Its error messages
+// have no subject, so the caller should prefix them with the name of the field that holds text.
 func FillVariables(text string, variables map[string]string) (string, error) {
 	const open = "${stageVariables."
 	var b strings.Builder

@@ -14,7 +14,8 @@ import (
 // Function holds the permissions that a function grants to an API. A nil Function allows every call: it stands for a
 // function in the API's own account.
 type Function struct {
-	program *policy.Program // nil allows nothing
+	// program is the function's compiled policy. If it is nil, no call is allowed.
+	program *policy.Program
 }
 
 // Compile compiles a function's permission policy, as the control plane sends it in edgev1.Route. It

@@ -121,9 +121,9 @@ func unknownAction(text string) string {
 	return ""
 }
 
-// longServices are the known services whose names are so long that a similar name
-// is a misspelling. AWS has services such as ecs and sns, which differ from ec2 and
-// sts in one letter.
+// longServices lists the known services whose names are so long that a similar name must be a misspelling.
+// Short names are left out, because AWS has real services such as ecs and sns, which differ from ec2 and
+// sts by one letter.
 var longServices = func() (names []string) {
 	for _, s := range knownActions {
 		if len(s.service) > 2*maxTypos {

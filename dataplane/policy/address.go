@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// parseAddr parses an address without zone and unmaps it. netip.ParseAddr
-// allocates an error for invalid text, but evaluation must not allocate, and
+// parseAddr parses an IP address without a zone, and converts an IPv4-mapped address to IPv4. It replaces
+// netip.ParseAddr, which allocates an error for invalid text. Evaluating a policy must not allocate, and
 // clients can send any text in a header.
 func parseAddr(s string) (netip.Addr, bool) {
 	if strings.IndexByte(s, ':') < 0 {

@@ -7,12 +7,13 @@ import (
 	"strings"
 )
 
-// batchSize is how many rules a batch can hold: one for each bit of a word.
+// batchSize is the maximum number of rules in a batch. Each rule is represented by one bit of a uint64.
 const batchSize = 64
 
-// batch evaluates up to 64 rules together. Rule i is bit i of every mask. A single lookup of a key yields a
-// mask of the rules whose conditions on that key are satisfied. These masks are ANDed, and only the
-// remaining rules are tested one by one, for the conditions that no mask covers.
+// batch evaluates up to 64 rules (compiled policy statements) together, using bit masks in which bit i
+// stands for rule i. Looking up one condition key yields the mask of the rules whose conditions on that key
+// are satisfied. The masks of all keys are ANDed. Only the rules that remain are then tested one by one,
+// for any conditions that the masks could not express.
 type batch struct {
 	// rules holds copies of the rules, without the conditions that were moved into the bit masks below.
 	rules []rule
@@ -23,33 +24,38 @@ type batch struct {
 	anonymous uint64
 	// actions groups the rules by their Action element. It is consulted only if a request's action is not
 	// DefaultAction.
-	actions  []actionMask
-	everyone uint64 // the rules that apply to all callers
+	actions []actionMask
+	// everyone is a bit mask of the rules that apply to all callers.
+	everyone uint64
 	// callers finds the rules whose Principal matches a signed caller. It is nil if all rules apply to
 	// every caller.
-	callers  *principalMasks
-	bools    []boolMask
-	keys     []keyMask // cheapest first
+	callers *principalMasks
+	bools   []boolMask
+	// keys holds the precomputed bit masks for each condition key, with the cheapest lookup first.
+	keys     []keyMask
 	networks []networkMask
-	// plain is true if all rules have the same resources and the masks cover all their conditions, so that
-	// no rule has to be tested individually.
+	// plain is true if no rule has to be tested individually. That is the case if all rules have the same
+	// resources, and all their conditions were converted to the batch's bit masks.
 	plain bool
-	// lone enables a fast path in Eval for a batch whose conditions all test one key. It points to keys[0]
-	// if the batch has no other condition mask, is plain, and applies to all callers. Otherwise it is nil.
+	// lone enables a fast path in Eval for rules that differ only in the values they require of one
+	// condition key. It points to keys[0] if the rules test no other key, apply to all callers, and need no
+	// individual tests (see plain). Otherwise it is nil.
 	lone *keyMask
 	// text is the prefix that the request's ARN must have. It is set if all rules share one resource
 	// pattern that is literal text followed by a star (see resourceSet.usual).
 	text string
-	// resources is the set that all rules share. If it is nil, heads or text is used instead.
+	// resources is the Resource element that all rules of the batch share. If it is nil, the request's ARN
+	// is checked against the field heads or the field text instead.
 	resources *resourceSet
 	heads     []headMask
-	// headed is a bit mask of the rules that are listed in heads. For these rules, once the head (the first
-	// five ARN parts) matches, only the path remains to be matched.
+	// headed is a bit mask of the rules whose first five ARN parts (arn:partition:service:region:account)
+	// are checked through the field heads. For these rules, only the rest of the ARN has to be matched
+	// individually.
 	headed uint64
 	paths  []pathMask
 }
 
-// actionMask holds the rules with the same action set.
+// actionMask pairs an Action element with a bit mask of the rules that have that element.
 type actionMask struct {
 	set   *actionSet
 	rules uint64
@@ -160,8 +166,9 @@ func (b *batch) acting(r *Request, invoke bool) uint64 {
 	return alive
 }
 
-// satisfied returns alive without the rules that fail a condition in b.bools, b.keys or b.networks. alive
-// has one bit for each rule that may still apply. Keys that none of these rules tests are skipped.
+// satisfied tests the request's condition keys against the batch's precomputed bit masks. alive has one bit
+// set for each rule that may still apply. The result is alive with the bits cleared for the rules that fail
+// a condition. Keys that none of the alive rules tests are skipped.
 func (b *batch) satisfied(r *Request, alive uint64) uint64 {
 	for i := range b.bools {
 		if m := &b.bools[i]; alive&m.asked != 0 {
@@ -185,8 +192,8 @@ func (b *batch) satisfied(r *Request, alive uint64) uint64 {
 // if no rule outranks it.
 func (b *batch) search(r *Request, invoke bool, best finding) finding {
 	alive := b.acting(r, invoke)
-	// path will hold the sixth part of the request's ARN. Every ARN prefix in b.heads that matches leaves
-	// the same path.
+	// path is the part of the request's ARN after the fifth colon. It is filled in when an ARN prefix in
+	// b.heads matches, and is the same whichever prefix that is.
 	arn, path := view(r.Resource), ""
 	if !strings.HasPrefix(arn, b.text) {
 		return best
@@ -219,7 +226,8 @@ func (b *batch) search(r *Request, invoke bool, best finding) finding {
 		i := bits.TrailingZeros64(alive)
 		ru := &b.rules[i]
 		if ru.order >= best.rank {
-			return best // later rules can't be better either
+			// The rules are sorted by precedence, so no later rule can beat the best match either.
+			return best
 		}
 		switch {
 		case ru.resources == nil:

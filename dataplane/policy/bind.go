@@ -2,21 +2,23 @@ package policy
 
 import "strings"
 
-// Known is the argument of Program.Bind. It describes what all requests to a Program have in common, for
-// example the requests that one listener accepts for one stage. Empty fields and keys that were not set are
-// unknown. Bind does not modify a Known, so it can be used for several Programs.
+// Known describes the values that all requests to a Program have in common, for example all requests that
+// one listener accepts for one stage. Program.Bind uses these values to evaluate parts of the policy in
+// advance. Empty fields and keys that were not set count as unknown. Bind does not modify a Known, so it
+// can be used for several Programs.
 type Known struct {
 	// Action is the action of every request, such as execute-api:Invoke.
 	Action string
 	// Resource is a prefix of Request.Resource, for example
 	// arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/GET/.
 	Resource string
-	// Anonymous means that there is no Principal, and that all condition keys that
-	// depend on one are absent: those that SetPrincipal sets, tags and
-	// organisation paths.
+	// Anonymous declares that no request has a Principal. All condition keys that describe the caller are
+	// then known to be absent: the keys that Request.SetPrincipal sets, the caller's tags and its
+	// organization paths.
 	Anonymous bool
 
-	request Request // holds the keys with a value
+	// request stores the values of the condition keys that were declared with Set.
+	request Request
 	// keys has bit k set if key k is known. A known key without a value in request is known to be absent.
 	keys uint64
 }
@@ -33,7 +35,7 @@ func (k *Known) SetAbsent(key Key) {
 	k.request.Unset(key)
 }
 
-// truth is the result of a test on partly known input.
+// truth is a three-valued result (yes, no or unknown) of a test on a request that is only partly known.
 type truth uint8
 
 const (
@@ -42,7 +44,8 @@ const (
 	yes
 )
 
-// not swaps no and yes if negated.
+// not returns the opposite of t if negated is true, and t itself otherwise. An unknown result stays
+// unknown.
 func (t truth) not(negated bool) truth {
 	switch {
 	case !negated || t == unknown:
@@ -53,10 +56,10 @@ func (t truth) not(negated bool) truth {
 	return yes
 }
 
-// Bind returns a Program that gives the same decisions to all requests that
-// agree with k, but is faster: it drops tests that always hold, and statements
-// with a test that never holds. Often the decision is then constant (see
-// Constant). Its decisions on requests that don't agree with k are meaningless.
+// Bind partially evaluates the policy for requests that have the values declared in k, and returns a faster
+// Program for those requests. It drops the tests that are always true for them, and the statements with a
+// test that is never true. Often the decision is then constant (see Constant). The returned Program's
+// decisions on any other request are meaningless.
 func (p *Program) Bind(k *Known) *Program {
 	if p == nil || p.settled {
 		return p
@@ -79,17 +82,18 @@ func (p *Program) Bind(k *Known) *Program {
 
 type binder struct {
 	Known
-	// These maps cache the results of bindHead and bindResources, so that rules that shared an ARN prefix
-	// or a resource set before Bind still share one afterward.
+	// These maps cache the results of bindHead and bindResources. Rules that pointed to the same ARN prefix
+	// or resource set before Bind therefore still share one object afterward.
 	heads     map[*arnHead]boundHead
 	resources map[*resourceSet]boundSet
 
 	// parts holds the parts of Known.Resource. The last part may be incomplete.
 	parts [arnParts]string
-	// whole is the number of complete parts.
+	// whole is how many entries of parts are complete, rather than cut off where the known ARN prefix ends.
 	whole int
-	// held replaces every pattern for the first five ARN parts that is known to match. It skips those parts
-	// of a request's ARN without comparing them. It is nil unless Known.Resource contains all five parts.
+	// held is a placeholder pattern that skips the first five parts of a request's ARN without comparing
+	// them. Bind substitutes it for every pattern that is known to match those parts. It is nil unless
+	// Known.Resource contains all five parts.
 	held *arnHead
 }
 
@@ -113,8 +117,8 @@ func (b *binder) splitResource() {
 	}
 }
 
-// bind removes the tests that always hold from a rule. It returns false if one
-// never holds.
+// bind simplifies a rule by removing the tests that every request described by b.Known passes. It returns
+// false if the rule can't apply to any of those requests.
 func (b *binder) bind(ru *rule) bool {
 	if b.Anonymous && ru.principals != nil {
 		if ru.speaksFor(nil) == grantNone {
@@ -250,8 +254,8 @@ func (b *binder) bindResource(p *resourcePattern) truth {
 	return unknown
 }
 
-// bindHead specializes the first five parts of an ARN pattern. If they are known to match, it replaces them
-// with b.held.
+// bindHead evaluates the first five parts of an ARN pattern against the known prefix of the requests' ARNs.
+// If they match, it replaces them with b.held, a placeholder that skips the comparison.
 func (b *binder) bindHead(h *arnHead) boundHead {
 	for i := range min(b.whole, arnColon) {
 		if !h.parts[i].match(b.parts[i], nil) {

@@ -6,8 +6,11 @@ import (
 
 // principalMasks finds the rules that apply to an authenticated caller.
 type principalMasks struct {
-	everyone uint64 // rules without a principal test
-	excepts  uint64 // rules with NotPrincipal or {"Federated": "*"}, tested one by one
+	// everyone is a bit mask of the rules that apply to any caller.
+	everyone uint64
+	// excepts is a bit mask of the rules with NotPrincipal or {"Federated": "*"}. Their principals are
+	// tested one rule at a time.
+	excepts uint64
 	// named is a bit mask of the rules whose Principal element lists specific callers. If there is only one
 	// such rule, sole holds its principals. Otherwise exact, roles and accounts map each listed ARN, role
 	// and account ID to a bit mask of the rules that list it.
@@ -55,8 +58,8 @@ func newPrincipalMasks(rules []rule) *principalMasks {
 	return &m
 }
 
-// find returns two bit masks: speaking has the rules whose principal matches the caller, and delegated has
-// those among them that name only the caller's account.
+// find returns two bit masks of rules. speaking marks the rules whose Principal matches the caller.
+// delegated marks the subset that matches only because it names the caller's account.
 func (m *principalMasks) find(p *Principal, rules []rule) (speaking, delegated uint64) {
 	direct := m.everyone
 	if m.sole != nil {

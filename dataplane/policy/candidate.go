@@ -17,19 +17,21 @@ type collector struct {
 	place place
 	list  []candidate
 	seen  map[string]bool
-	text  bool // a condition compares the place as text
+	// text is true if some condition compares this part of the request as a string.
+	text bool
 	// source is the operator and policy value from which candidates are currently being derived. add copies
 	// it into each candidate.
 	source string
 }
 
-// add adds a candidate unless it is a duplicate or there are enough.
+// add appends a candidate change to c.list, unless its value is a duplicate or the list is full.
 func (c *collector) add(m NearMiss, apply func(*Request)) {
 	id := m.Value
 	if m.Absent {
 		id = "\x00absent"
 	}
-	if c.seen[id] || len(c.list) >= maxNearCandidates+2 { // two are reserved for takeGeneral
+	// The limit has two extra entries, which are reserved for the candidates that takeGeneral adds.
+	if c.seen[id] || len(c.list) >= maxNearCandidates+2 {
 		return
 	}
 	c.seen[id] = true
@@ -64,7 +66,8 @@ func (c *collector) takeGeneral() {
 		for i := range c.tests {
 			for j := range c.tests[i] {
 				if t := &c.tests[i][j]; t.condition != nil && t.condition.key.name == c.place.key.name {
-					name = t.key.name // as the policy spells it
+					// Use the key's name as the policy spells it.
+					name = t.key.name
 				}
 			}
 		}
@@ -79,7 +82,8 @@ func (c *collector) takeGeneral() {
 	}
 }
 
-// entry adds a candidate in which the caller is the given entry of a Principal element.
+// entry adds a candidate change that replaces the request's caller with text, an ARN or account ID from a
+// Principal element. An account ID stands for that account's root user.
 func (c *collector) entry(text string) {
 	who := ""
 	if digits(text) {
@@ -125,7 +129,8 @@ func (c *collector) value(t *elementTest, v, why string) {
 // maxARNText is the maximum length of a proposed value, in bytes.
 const maxARNText = 2048
 
-// condition adds values that a condition accepts and some that it does not.
+// condition adds candidate values for the key that a condition tests. It includes both values that satisfy
+// the condition and values that fail it.
 func (c *collector) condition(t *elementTest) {
 	op := t.block.op
 	if op.family == familyNull {
@@ -205,7 +210,8 @@ func (c *collector) arn(t *elementTest, pattern string) {
 	c.value(t, strings.Join(text[:], ":"), why)
 }
 
-// like adds a string that matches a pattern, replacing each star with fill.
+// like adds a candidate value that matches a wildcard pattern. It builds the value by replacing each * with
+// fill.
 func (c *collector) like(t *elementTest, pattern, fill string) {
 	tokens := tokenize(pattern, true, c.doc.variables())
 	why := ""
@@ -217,7 +223,8 @@ func (c *collector) like(t *elementTest, pattern, fill string) {
 	}
 }
 
-// sample builds a string that matches tokens. It returns false if a variable has no value.
+// sample builds an example string that matches a tokenized wildcard pattern. It returns false if a policy
+// variable in the pattern has no value.
 func (c *collector) sample(tokens []token, fill string) (string, bool) {
 	var b strings.Builder
 	for i := range tokens {
@@ -263,7 +270,8 @@ func (c *collector) network(t *elementTest, text string) {
 	}
 	in := p.Addr()
 	if p.Bits() < in.BitLen()-1 {
-		in = in.Next() // the network address itself is rarely used by a host
+		// Propose the address after the network address, which hosts rarely use.
+		in = in.Next()
 	}
 	c.value(t, in.String(), "in "+plain(text))
 	for _, out := range [...]netip.Addr{p.Addr().Prev(), lastAddr(p).Next(), netip.AddrFrom4([4]byte{192, 0, 2, 1})} {
@@ -297,7 +305,8 @@ func (c *collector) resource(text string) {
 		pattern = path
 	}
 	if c.doc.variables() && strings.Contains(pattern, "${") {
-		// The name of a variable may contain slashes.
+		// Substitute policy variables before splitting the pattern at slashes, because a variable's name
+		// may contain slashes.
 		if pattern, ok = c.sample(tokenize(pattern, true, true), ""); !ok {
 			return
 		}

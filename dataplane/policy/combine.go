@@ -4,10 +4,12 @@ package policy
 type Auth uint8
 
 const (
-	AuthNone    Auth = iota // NONE: everyone is anonymous
-	AuthIAM                 // AWS_IAM: callers sign
-	AuthCustom              // CUSTOM: a Lambda authorizer answers with a policy
-	AuthCognito             // COGNITO_USER_POOLS: callers send a token, which is verified elsewhere
+	// AuthNone is the authorization type NONE, for which every caller is anonymous.
+	AuthNone Auth = iota
+	// AuthIAM is the authorization type AWS_IAM, for which callers sign their requests.
+	AuthIAM
+	AuthCustom  // CUSTOM: a Lambda authorizer answers with a policy
+	AuthCognito // COGNITO_USER_POOLS: callers send a token, which is verified elsewhere
 )
 
 // Verdict is the decision of one policy. The zero Verdict means that the policy does not exist.
@@ -24,9 +26,8 @@ func (p *Program) Verdict(r *Request) Verdict {
 	return Verdict{Attached: p != nil, Decision: p.Eval(r)}
 }
 
-// Together evaluates n policies of a caller as if they were one: any Deny wins,
-// then any Allow. The Verdict is that of an attached policy, even if n is 0; at
-// is the index of the policy that decided, -1 for none.
+// Together evaluates n policies of a caller as if they were one policy: any Deny wins, then any Allow.
+// v.Attached is true even if n is 0. at is the index of the policy that decided, or -1 if none did.
 func Together(n int, program func(i int) *Program, r *Request) (v Verdict, at int) {
 	v, at = Verdict{Attached: true, Decision: Decision{Statement: -1}}, -1
 	for i := range n {
@@ -42,12 +43,12 @@ func Together(n int, program func(i int) *Program, r *Request) (v Verdict, at in
 	return v, at
 }
 
-// Combination is the input for combining the decisions of all policies on one
-// request. By default a caller belongs to another account and has no policies;
-// the zero Combination is an anonymous call of a public API without policies.
+// Combination holds the decisions of all policies on one request, from which Outcome computes the final
+// decision. By default, the caller belongs to another account and has no policies. The zero value describes
+// an anonymous call to a public API without policies.
 type Combination struct {
 	Auth Auth
-	// Private: the API is PRIVATE, so the call came through a VPC endpoint.
+	// Private is true if the API's type is PRIVATE, which means that the call came through a VPC endpoint.
 	Private bool
 
 	// For signed requests, SameAccount is true if the caller belongs to the API's account, and Root is true
@@ -58,9 +59,9 @@ type Combination struct {
 	// or a federated user (see CompileNamed). Such an Allow takes effect even if no statement of the
 	// caller's permissions boundary or session policy applies. Named matters only in that case.
 	Named bool
-	// AccountGrants makes an Allow for an account grant access to its users and
-	// roles directly, instead of requiring their own policies to allow it too
-	// (Decision.Delegated).
+	// AccountGrants changes the meaning of an Allow whose Principal is a whole account. If it is true, such
+	// an Allow is enough for the account's users and roles. Otherwise their own policies must also allow
+	// the request (see Decision.Delegated).
 	AccountGrants bool
 
 	// Resource is the policy of the API, as deployed.
@@ -80,7 +81,8 @@ type Combination struct {
 type Source uint8
 
 const (
-	SourceNone Source = iota // no policy was needed
+	// SourceNone means that the request was decided without any policy.
+	SourceNone Source = iota
 	SourceResource
 	SourceEndpoint
 	SourceIdentity
@@ -108,8 +110,9 @@ func (s Source) String() string { return sourceNames[s] }
 type Outcome struct {
 	// Effect is Allow, ExplicitDeny, or Silent for an implicit deny.
 	Effect Effect
-	// Source is the policy that decided: the one that denies, the one whose Allow is
-	// missing, or the one that allows. If two had to allow, it is the resource policy.
+	// Source is the policy that decided the request: the policy that denied it, failed to allow it, or
+	// allowed it. If the request needed an Allow from two policies and got both, Source is the resource
+	// policy.
 	Source Source
 	// Statement is the index of the deciding statement in that policy, -1 if it
 	// decided because no statement applies.
@@ -149,9 +152,10 @@ var suffixes = [numSources][ExplicitDeny + 1]string{
 	},
 }
 
-// Gate checks the denials that don't depend on the caller's own policies: first an explicit deny by the
-// resource policy, then an endpoint policy that does not allow the request. For a request that Gate denies,
-// no token is verified and no authorizer is called. If open is true, Outcome still has to decide.
+// Gate performs the checks that don't depend on the caller's own policies. It denies the request if the
+// resource policy explicitly denies it, or else if the endpoint policy does not allow it. No token is
+// verified and no authorizer is called for such a request. If open is true, the request passed both checks,
+// and the method Outcome must make the final decision.
 func (c *Combination) Gate() (o Outcome, open bool) {
 	switch {
 	case c.Resource.denies():
@@ -173,8 +177,8 @@ func (c *Combination) Outcome() Outcome {
 	case c.Auth == AuthCustom:
 		return c.custom()
 	}
-	// Only the resource policy decides. A public API works without one, a private
-	// API does not.
+	// Only the resource policy decides. If there is no resource policy, a public API allows the request and
+	// a private API denies it.
 	switch {
 	case !c.Resource.Attached && !c.Private:
 		return Outcome{Effect: Allow, Statement: -1}

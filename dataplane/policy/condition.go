@@ -10,13 +10,18 @@ import (
 	"github.com/gaissmai/bart"
 )
 
-// condition is one operator applied to one key.
+// condition is one compiled test from a statement's Condition element: an operator such as StringEquals, a
+// condition key, and the values to compare with.
 type condition struct {
-	op       operator
-	key      keyRef
-	cost     int
-	strings  stringSet // String equality without variables, Binary
-	patterns []pattern // values with wildcards, variables or ignored case
+	op   operator
+	key  keyRef
+	cost int
+	// strings holds the values of a Binary condition, or of a string equality condition without policy
+	// variables.
+	strings stringSet
+	// patterns holds the values that have wildcards or policy variables, or that are compared ignoring
+	// case.
+	patterns []pattern
 	decimals []decimal
 	instants []instant
 	// bools records whether false and true are among the values of a Bool or Null condition.
@@ -28,8 +33,9 @@ type condition struct {
 // arnPattern is a value of an Arn operator: six parts, each a pattern.
 type arnPattern [arnParts]pattern
 
-// compileCondition compiles one operator and key. It drops values that are not valid literals for the
-// operator's family. Such values match nothing, so a negated operator is satisfied.
+// compileCondition compiles one operator applied to one condition key. It drops values that are invalid for
+// the operator's type, such as "abc" for NumericEquals. Such values match nothing, so they satisfy a
+// negated operator.
 func compileCondition(op operator, kv *keyValues, variables bool) condition {
 	c := condition{op: op, key: refKey(kv.name)}
 	variables = variables && op.family.takesVariables()
@@ -93,8 +99,8 @@ func sortByCost(list []condition) {
 	slices.SortStableFunc(list, func(a, b condition) int { return a.cost - b.cost })
 }
 
-// holds evaluates the condition. It implements everything beyond the match of a
-// single value: absent keys, negation, IfExists and the set operators.
+// holds reports whether the request satisfies the condition. It handles absent keys, negation, IfExists,
+// ForAllValues and ForAnyValue, and leaves the comparison of a single value to matches.
 func (c *condition) holds(r *Request) bool {
 	if c.op.family == familyIP && c.op.set == noSet {
 		// This is the common case: the address is already parsed.
@@ -110,8 +116,8 @@ func (c *condition) holds(r *Request) bool {
 		if f.n == 0 {
 			return c.op.negated || c.op.ifExists
 		}
-		// On a list, a positive operator holds if any value matches, a negated one if
-		// none does.
+		// The key may have several values. A positive operator such as StringEquals is true if any value
+		// matches, and a negated operator is true if none matches.
 		for i := range f.n {
 			if c.matches(f.at(i), r) {
 				return !c.op.negated
@@ -121,8 +127,8 @@ func (c *condition) holds(r *Request) bool {
 	case f.n == 0:
 		return c.op.set == forAllValues || c.op.ifExists
 	case f.n == 1 && f.at(0) == "":
-		// For a set operator, a single empty value is an empty set, but the key is
-		// not absent.
+		// ForAllValues and ForAnyValue treat a single empty string as an empty set, which satisfies only
+		// ForAllValues. IfExists has no effect here, because the key is present.
 		return c.op.set == forAllValues
 	}
 	for i := range f.n {
@@ -213,8 +219,8 @@ next:
 	return false
 }
 
-// matchFold compares ignoring case. The pattern has no wildcards; it is one
-// text, or a sequence of texts and variables, which are matched one by one.
+// matchFold reports whether s equals the pattern, ignoring case. The pattern has no wildcards. It is a
+// single string, or a sequence of strings and policy variables that are matched in turn.
 func (p *pattern) matchFold(s string, r *Request) bool {
 	if p.tokens == nil {
 		return strings.EqualFold(s, p.prefix)
@@ -240,8 +246,9 @@ func foldTokens(tokens []token, s string, r *Request) bool {
 	return s == ""
 }
 
-// foldPrefix reports whether s starts with text, ignoring case, and the length of
-// that prefix of s in bytes: upper and lower case of a letter may differ in length.
+// foldPrefix reports whether s starts with text, ignoring case, and returns the length of that prefix in s.
+// The length can differ from len(text), because the two cases of a letter may have different lengths in
+// UTF-8.
 func foldPrefix(s, text string) (int, bool) {
 	n := 0
 	for range text {

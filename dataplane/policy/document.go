@@ -9,8 +9,11 @@ type Document struct {
 	version    *entry
 	id         *entry
 	statements []statement
-	single     bool // Statement was an object, not a list
-	trust      bool // The statements have no Resource, and apply to the role that has the policy.
+	// single is true if the Statement element was a single object rather than a list.
+	single bool
+	// trust is true for a role's trust policy, whose statements have no Resource because they apply to the
+	// role itself.
+	trust bool
 }
 
 // entry is a string of a document with its position.
@@ -19,15 +22,18 @@ type entry struct {
 	offset int
 }
 
-// entries is the value of an element that takes one string or a list.
+// entries holds the value of a policy element, such as Action, that may be written as one string or as a
+// list of strings.
 type entries []entry
 
 type statement struct {
-	offset     int
-	path       string // Statement, or Statement[i]
-	sid        *entry
-	deny       bool
-	principal  *principals // nil: absent
+	offset int
+	// path locates the statement in error messages. It is "Statement" or "Statement[i]".
+	path string
+	sid  *entry
+	deny bool
+	// principal is nil if the statement has no Principal or NotPrincipal element.
+	principal  *principals
 	action     *element
 	resource   *element
 	conditions []block
@@ -40,14 +46,17 @@ type principals struct {
 	name    string // Principal or NotPrincipal
 	negated bool
 	offset  int
-	anyone  bool // the bare string "*"
-	byType  []principalType
-	// compiled is filled in by Parse, which has to parse every entry anyway.
+	// anyone is true if the element is just the string "*".
+	anyone bool
+	byType []principalType
+	// compiled is the element in the form used for evaluation. Parse builds it, because it has to parse
+	// every entry anyway.
 	compiled principalSet
 }
 
 type principalType struct {
-	name   string // AWS, Federated, Service
+	// name is the principal type: AWS, Federated or Service.
+	name   string
 	values entries
 }
 
@@ -61,14 +70,16 @@ type element struct {
 
 // block is one operator of a Condition with its keys.
 type block struct {
-	name   string // as written
+	// name is the operator's name as the document spells it.
+	name   string
 	op     operator
 	offset int
 	keys   []keyValues
 }
 
 type keyValues struct {
-	name   string // as written
+	// name is the condition key as the document spells it.
+	name   string
 	offset int
 	values entries
 }

@@ -15,7 +15,8 @@ func (d *Document) Elsewhere(t Target) []Problem {
 		for j, e := range s.resource.values {
 			if part, own := t.differs(e.text); part != "" {
 				at := indexed(s.path+"."+s.resource.name, s.resource.values, j)
-				out = append(out, d.src.problem(at, e.offset, "%q can never match: this API's %s is %s; write execute-api:/stage/METHOD/path for resources of this API", e.text, part, own))
+				out = append(out, d.src.problem(at, e.offset,
+					"%q can never match: this API's %s is %s; write execute-api:/stage/METHOD/path for resources of this API", e.text, part, own))
 			}
 		}
 	}
@@ -30,7 +31,8 @@ func (t *Target) differs(resource string) (part, own string) {
 	}
 	parts, n := splitARN(resource)
 	if n < arnParts || parts[servicePart] != invokeService {
-		// Skip wildcards that span parts, and resources of other services, which Validate reports.
+		// Report no mismatch if a wildcard spans several ARN parts, or if the resource belongs to another
+		// service. Validate reports resources of other services.
 		return "", ""
 	}
 	for _, p := range []struct {
@@ -42,7 +44,8 @@ func (t *Target) differs(resource string) (part, own string) {
 			return p.name, p.own
 		}
 	}
-	// Only the ID's literal text can be compared, because a wildcard may extend into the path.
+	// Compare only the text of the API ID before its first wildcard, because the wildcard may also match
+	// part of the path.
 	id := parts[arnColon]
 	if end := strings.IndexAny(id, "/*?$"); end >= 0 && id[end] != '/' {
 		if !strings.HasPrefix(t.APIID, id[:end]) {

@@ -10,12 +10,18 @@ import (
 // and request.
 const (
 	// maxShownValues limits the values shown for one element or key. The rest are only counted.
-	maxShownValues  = 8
-	maxShownLength  = 200 // of one value, in bytes
-	maxShownKeys    = 64  // condition keys of the request
-	maxNearMisses   = 8
-	maxNearTries    = 128 // changed requests that are evaluated to find near misses
-	maxNearPerPlace = 3   // near misses that change the same part of the request
+	maxShownValues = 8
+	// maxShownLength limits the length of one value that is shown, in bytes.
+	maxShownLength = 200
+	// maxShownKeys limits how many of the request's condition keys are shown.
+	maxShownKeys  = 64
+	maxNearMisses = 8
+	// maxNearTries limits how many modified requests are evaluated in the search for a change that would
+	// get a denied request allowed (a NearMiss).
+	maxNearTries = 128
+	// maxNearPerPlace limits how many such changes are reported for one part of the request, such as one
+	// condition key.
+	maxNearPerPlace = 3
 )
 
 // Explanation explains a decision in full. Explain returns it. It keeps no
@@ -28,10 +34,10 @@ type Explanation struct {
 	Action    string
 	// Resource is the ARN of the requested resource.
 	Resource string
-	// Context holds the condition keys in the policy's conditions and variables,
-	// in the order of the document; at most 64.
+	// Context holds the request's values for the condition keys that the policy uses in conditions and
+	// variables. It lists at most 64 keys, in document order.
 	Context []ContextValue
-	// Statements are those of the policy, in its order.
+	// Statements explains each statement of the policy, in document order.
 	Statements []ExplainedStatement
 	// NearMisses are changes to the request, each of which alone would change the
 	// decision to Allow. They are verified by evaluation, but not exhaustive. An
@@ -41,7 +47,8 @@ type Explanation struct {
 
 // ContextValue is a condition key with its values in a request.
 type ContextValue struct {
-	Key string `json:"key"` // as the policy spells it
+	// Key is the condition key as the policy spells it.
+	Key string `json:"key"`
 	// Values are empty if the key is absent.
 	Values []string `json:"values,omitempty"`
 	More   int      `json:"more,omitempty"` // how many values are not shown
@@ -61,12 +68,13 @@ type ExplainedStatement struct {
 	Failed *ElementTest `json:"failed,omitempty"`
 	// FailedToo is how many later elements do not match either.
 	FailedToo int `json:"failed_too,omitempty"`
-	// Held lists all elements, if the statement applies.
+	// Held lists the tests of all the statement's elements, which the request passed. It is set only if the
+	// statement applies.
 	Held []ElementTest `json:"held,omitempty"`
 }
 
-// ElementTest is the test of one element of a statement, or of one key under
-// one operator of its Condition, against a request.
+// ElementTest is the result of testing a request against one part of a statement: its Principal, Action or
+// Resource, or a single condition.
 type ElementTest struct {
 	Element  string `json:"element"` // Principal, Action, Resource, their Not forms, or Condition
 	Operator string `json:"operator,omitempty"`
@@ -126,7 +134,8 @@ type explainer struct {
 	tests [][]elementTest
 }
 
-// elementTest is an element with the result of its test.
+// elementTest holds one part of a statement (its Principal, Action or Resource, or one condition) and
+// whether the request matches it.
 type elementTest struct {
 	offset int
 	holds  bool
@@ -135,7 +144,8 @@ type elementTest struct {
 	grant grant
 	// Exactly one of principal, element and condition is set.
 	principal *principals
-	element   *element // action or resource
+	// element is an Action or Resource element, or its Not form.
+	element *element
 	// condition is set together with the next two fields.
 	condition *condition
 	block     *block
@@ -155,8 +165,7 @@ func (t *elementTest) place() place {
 	return place{kind: placeResource}
 }
 
-// put tests all elements of a statement, and returns them in the order of the
-// document.
+// put tests the request against each element of a statement, and returns the results in document order.
 func (x *explainer) put(s *statement) []elementTest {
 	var out []elementTest
 	if s.principal != nil {
@@ -340,8 +349,8 @@ func (p *principals) entries() entries {
 	return out
 }
 
-// places converts offsets into lines and columns. For ascending offsets it
-// reads the text only once.
+// places converts byte offsets in a policy's text to lines and columns. It scans the text only once if the
+// offsets are given in ascending order.
 type places struct {
 	text         []byte
 	at           int

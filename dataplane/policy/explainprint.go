@@ -38,8 +38,8 @@ func (x *Explanation) MarshalJSON() ([]byte, error) {
 	return json.Marshal(out)
 }
 
-// decisionWord names the decision of a single policy, for which Silent is an
-// implicit deny.
+// decisionWord returns the name of a single policy's decision. Silent (no statement applies) is reported as
+// an implicit deny.
 func decisionWord(e Effect) string {
 	if e == Silent {
 		return "implicit-deny"
@@ -47,8 +47,8 @@ func decisionWord(e Effect) string {
 	return e.String()
 }
 
-// String returns the explanation as text. It depends only on policy and
-// request, and contains no control characters from them.
+// String returns the explanation as text. The text depends only on the policy and the request, and never
+// includes their control characters.
 func (x *Explanation) String() string {
 	var b strings.Builder
 	x.verdict(&b)

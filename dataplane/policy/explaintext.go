@@ -176,7 +176,8 @@ func (f family) unreadable(v string, inPolicy bool) string {
 	return kind
 }
 
-// valueNotes explains the first value of the policy that can't match anything.
+// valueNotes returns a remark about the first of a condition's values that can't match anything, for
+// example because a policy variable in it has no value.
 func (x *explainer) valueNotes(op operator, values entries) string {
 	for _, v := range values[:min(len(values), maxShownValues)] {
 		variables := variableTokens(x.doc, op, v.text)
@@ -328,8 +329,8 @@ func (s *principalSet) unlisted(p *Principal) string {
 // quote returns a value of policy or request in quotation marks.
 func quote(s string) string { return strconv.Quote(shown(s)) }
 
-// plain returns an ARN, a name or a number as it is. It quotes values that
-// could be mistaken for a part of the sentence, or contain control characters.
+// plain formats an ARN, a name or a number for use in a sentence. It normally returns s unquoted, but
+// quotes it if it contains control characters or could be mistaken for part of the sentence.
 func plain(s string) string {
 	for i := range len(s) {
 		if c := s[i]; c <= ' ' || c > '~' || c == '"' || c == ',' || c == ';' {

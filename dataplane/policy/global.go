@@ -2,8 +2,8 @@ package policy
 
 import "strings"
 
-// unsetKeys are global condition keys of AWS that Postern does not set in calls of APIs, by their names in lower case.
-// AWS may set them, so a warning must not claim that no request has them.
+// unsetKeys lists, in lower case, the AWS global condition keys that Postern never sets for an API call.
+// AWS itself may set these keys, so policy warnings must not claim that they are absent from every request.
 var unsetKeys = map[string]bool{
 	"aws:vpceaccount":      true,
 	"aws:vpceorgid":        true,
@@ -39,7 +39,8 @@ func (k *keyRef) inNoAPICall() bool {
 	if k.key != keyExtra || k.unsetByPostern() {
 		return false
 	}
-	// Edges put these two keys into Request.Extra.
+	// API requests can have these two keys even though they have no Key constant. The edge stores them in
+	// Request.Extra.
 	return k.name != "aws:sourceidentity" && k.name != "execute-api:viadomainarn"
 }
 

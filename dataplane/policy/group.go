@@ -5,9 +5,10 @@ import (
 	"strings"
 )
 
-// group evaluates any number of rules. Up to 64 rules form a single batch. Larger groups are indexed: a
-// rule that requires a key to have one of several exact values is indexed ("filed") under those values, so
-// that a request is tested only against the rules for its own values. The remaining rules are in batches.
+// group evaluates any number of rules. Up to 64 rules are evaluated together as a single batch. In a larger
+// group, each rule that requires a condition key to have one of several exact values is indexed under those
+// values. A request is then tested only against the rules indexed under its own values, and against batches
+// of the rules that could not be indexed.
 type group struct {
 	batches []batch
 	index   []filing
@@ -20,8 +21,9 @@ type group struct {
 // ID, to the rules that require that value.
 type filing struct {
 	key keyRef
-	// inPlace is the key's bit in Request.present, or 0 if the key's value is not stored as text in
-	// Request.values. slot is the value's index in Request.values.
+	// inPlace and slot allow the key's value to be read directly from a Request. inPlace is the key's bit
+	// in Request.present, and slot is its index in Request.values. inPlace is 0 if the value is not stored
+	// as text in that array.
 	inPlace uint64
 	slot    Key
 	folders
@@ -36,11 +38,12 @@ type callerFiling struct {
 // folders maps a value of a condition key, or a principal's name, to the rules that require it. A rule that
 // is indexed by a condition is stored without that condition, because the lookup has already checked it.
 type folders struct {
-	// one holds the values that select a single rule whose only remaining test is a prefix of the resource
-	// ARN, as most values in large policies do. The map entry itself contains that prefix.
+	// one is a fast path for the most common kind of index entry: a value that is required by a single
+	// rule, where that rule only has a prefix of the resource ARN left to check. The prefix is stored in
+	// the map entry itself.
 	one map[string]leaf
-	// few holds the values that have up to fewRules rules, which are tested in order. For a value with more
-	// rules, its list here is empty and many holds the batches.
+	// few maps a value to the rules that require it, which are tested in order. If a value has more than
+	// fewRules rules, its list here is empty, and the field many holds the rules in batches instead.
 	few  map[string][]rule
 	many map[string][]batch
 }
@@ -96,8 +99,8 @@ func newFolders(byValue map[string][]rule) folders {
 		}
 		switch {
 		case len(rules) == 1 && rules[0].simple:
-			// Every request looks up a value and then compares a resource. With many values both would be
-			// cache misses, so the two strings are stored next to each other.
+			// Store the map key and the rule's ARN prefix in one allocation. A request reads one right
+			// after the other, so in a large index this saves a CPU cache miss.
 			both := v + rules[0].text
 			put(&f.one, both[:len(v)], leaf{both[len(v):], rules[0].order, &rules[0]})
 		case len(rules) <= fewRules:
@@ -118,7 +121,8 @@ func put[V any](m *map[string]V, key string, v V) {
 	(*m)[key] = v
 }
 
-// cabinet builds a group's indexes: it assigns each rule to the values under which the rule is indexed.
+// cabinet is the builder for the indexes of a large policy. It sorts the rules by the condition value or
+// the principal that each rule requires.
 type cabinet struct {
 	keys                   []cabinetKey
 	exact, roles, accounts map[string][]rule
@@ -127,17 +131,19 @@ type cabinet struct {
 }
 
 type cabinetKey struct {
-	key     keyRef
-	wanted  map[string]int // how many rules list each value
+	key keyRef
+	// wanted counts, for each value of the key, the rules that list that value.
+	wanted  map[string]int
 	byValue map[string][]rule
 }
 
-// newCabinet indexes each rule by its most selective key, which is the key whose listed values are shared
-// with the fewest other rules. A rule is copied once for each value, so there are at most as many copies as
-// the document has values. To preserve that bound, the rules under one value are not indexed again.
+// newCabinet indexes each rule by its most selective condition key, that is, the key whose listed values it
+// shares with the fewest other rules. A rule is copied once for each of those values, so there are at most
+// as many copies as the document has values. To preserve that bound, the index has only one level.
 func newCabinet(rules []rule) *cabinet {
 	c := &cabinet{exact: make(map[string][]rule), roles: make(map[string][]rule), accounts: make(map[string][]rule)}
-	named := make(map[string]int) // how many rules name each principal
+	// named counts, for each principal, the rules that name it.
+	named := make(map[string]int)
 	byName := make(map[string]int)
 	for i := range rules {
 		for j := range rules[i].conditions {
@@ -223,9 +229,10 @@ func (ru *rule) names() func(yield func(string) bool) {
 	}
 }
 
-// fileByCaller indexes a rule by the principals that it names. The rule must still check the principal
-// after a lookup, because naming the caller grants access directly, while naming only its account
-// delegates the decision.
+// fileByCaller indexes a rule under each principal that it names. The rule keeps its principal test,
+// because the lookup alone does not tell how the caller matched. A rule that names the caller grants access
+// directly, but a rule that names only the caller's account also needs an Allow from the caller's own
+// policies.
 func (c *cabinet) fileByCaller(ru *rule) {
 	for name := range ru.principals.exact.all() {
 		c.exact[name] = append(c.exact[name], *ru)
@@ -298,7 +305,8 @@ func (f *folders) open(value string, r *Request, invoke bool, best finding) find
 	for i := range rules {
 		ru := &rules[i]
 		if ru.order >= best.rank {
-			return best // later rules can't be better either
+			// The rules are sorted by precedence, so no later rule can beat the best match either.
+			return best
 		}
 		if g := ru.applies(r, invoke); g != grantNone {
 			best = best.better(ru, g)

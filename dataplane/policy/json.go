@@ -15,8 +15,9 @@ import (
 // and the order of members.
 
 const (
-	maxText  = 16 << 20 // bytes; far more than a policy that can be saved
-	maxDepth = 32       // policies nest six levels deep
+	// maxText limits the size of a document, in bytes. It is far larger than any policy that can be saved.
+	maxText  = 16 << 20
+	maxDepth = 32 // policies nest six levels deep
 )
 
 type jsonKind uint8
@@ -199,8 +200,8 @@ func (r *jsonReader) object(depth int) ([]member, *Error) {
 // objects use a map.
 const fewMembers = 12
 
-// repeats reports whether the object whose members begin at base already has
-// the name.
+// repeats reports whether the JSON object being parsed already has a member with this name. The object's
+// members start at index base of r.members.
 func (r *jsonReader) repeats(base int, name string, seen *map[string]bool) bool {
 	have := r.members[base:]
 	if len(have) <= fewMembers {
@@ -227,7 +228,8 @@ func (r *jsonReader) name() (string, *Error) {
 		}
 	}
 	s, err := r.str()
-	if err == nil && len(s) < maxName && len(s) < len(t) && string(t[:len(s)]) == s && t[len(s)] == '"' { // nothing was escaped
+	// Intern the name only if it contains no escapes, so that its decoded form equals its source text.
+	if err == nil && len(s) < maxName && len(s) < len(t) && string(t[:len(s)]) == s && t[len(s)] == '"' {
 		r.names[s] = s
 	}
 	return s, err

@@ -2,8 +2,8 @@ package policy
 
 import "strings"
 
-// Key is a condition key that the data plane sets; a Request has a field for
-// its value. All other keys are in Request.Extra, by name.
+// Key identifies a condition key that the edge sets, such as aws:SourceVpce. A Request has dedicated
+// storage for these keys, and holds all other keys by name in Request.Extra.
 type Key uint8
 
 const (
@@ -35,8 +35,8 @@ const (
 	numKeys
 )
 
-// keyExtra is a key of Request.Extra, keyTag one of the principal's tags,
-// keyOrgPaths the principal's OrgPaths.
+// These pseudo-keys say where to find a condition key that has no Key constant: keyExtra in Request.Extra,
+// keyTag in the principal's tags, and keyOrgPaths in the principal's OrgPaths.
 const (
 	keyExtra = numKeys + iota
 	keyTag
@@ -107,13 +107,14 @@ func LookupKey(name string) (Key, bool) {
 // keyRef is a condition key that is resolved when a policy is compiled, so that
 // finding its value in a request takes one array access or one map lookup.
 type keyRef struct {
-	key  Key
-	name string // lower case
+	key Key
+	// name is the condition key in lower case.
+	name string
 	tag  string // the part after aws:principaltag/, for keyTag
 	list bool
 }
 
-// refs holds the keyRefs of all Keys by their AWS names.
+// refs maps the AWS name of each Key constant to its precomputed keyRef.
 var refs = func() map[string]keyRef {
 	m := make(map[string]keyRef, numKeys)
 	for k, name := range keyNames {
@@ -147,9 +148,9 @@ func (k *keyRef) inPlace() uint64 {
 	return 0
 }
 
-// nowhere reports whether the key is certainly absent from a request that has neither its bit in
-// Request.present nor an Extra map, so that a lookup can be skipped. It is false for keys that need a full
-// lookup, such as times, addresses and tags.
+// nowhere reports whether the key's value can only be stored in Request.values or Request.Extra. If a
+// request has no value in the first and a nil Extra, such a key is absent and needs no lookup. It returns
+// false for keys with other sources, such as times, addresses and tags.
 func (k *keyRef) nowhere() bool {
 	return k.inPlace() != 0 && k.key != KeyCurrentTime && k.key != KeyEpochTime
 }

@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// keyMask evaluates, with one lookup, all exact string and Null conditions that the rules of a batch have
-// on one key. Its masks have one bit for each rule.
+// keyMask evaluates the conditions of up to 64 rules on one condition key with a single lookup. It covers
+// exact string comparisons and Null conditions. In each of its bit masks, bit i stands for rule i of the
+// batch.
 type keyMask struct {
 	inPlace uint64 // the key's bit in Request.present, if its value is stored in Request.values
 	// slot is the index of the value in Request.values.
@@ -14,34 +15,40 @@ type keyMask struct {
 	// nowhere is true if the key's value can only be in Request.values or Request.Extra. A request with no
 	// value in the first and a nil Extra then needs no lookup.
 	nowhere bool
-	// flip converts the mask of rules that list the request's value into the mask of rules that are
-	// satisfied, by XOR. Its bit is set for each rule that is satisfied when the value is not listed, such
-	// as a rule with a negated condition or one that does not test the key.
+	// flip is a bit mask of the rules that are satisfied when they do not list the request's value: rules
+	// with a negated condition, and rules that don't test the key. XORing flip with the mask of the rules
+	// that list the value yields the satisfied rules.
 	flip   uint64
 	values maskSet
-	absent uint64 // the rules that an absent key satisfies
-	asked  uint64 // the rules that test the key
-	key    keyRef
+	// absent is a bit mask of the rules that are satisfied if the request lacks the key.
+	absent uint64
+	// asked is a bit mask of the rules that have a condition on the key.
+	asked uint64
+	key   keyRef
 	// lists collects each condition's values while the batch is being built. newBatch merges them into
 	// values and then clears lists.
 	lists []valueList
 }
 
-// boolMask holds all plain Bool conditions on one key.
+// boolMask evaluates, with one lookup, the simple Bool conditions that the rules of a batch have on one
+// key. In each of its bit masks, bit i stands for rule i.
 type boolMask struct {
-	// inPlace and slot locate the key's value in a Request. flip, absent and asked are bit masks of rules.
-	// See keyMask for each field.
+	// inPlace and slot locate the key's value in a Request. flip, absent and asked are bit masks with one
+	// bit per rule. All five fields have the same meaning as in keyMask.
 	inPlace uint64
 	slot    Key
 	flip    uint64
-	values  [2]uint64 // the rules that require false, and those that require true
-	absent  uint64
-	asked   uint64
-	key     keyRef
+	// values[0] is a bit mask of the rules that require false, and values[1] of the rules that require
+	// true.
+	values [2]uint64
+	absent uint64
+	asked  uint64
+	key    keyRef
 }
 
-// addKey adds a condition to the mask of its key. It returns false if a mask can't represent the condition,
-// or already contains another condition of the same rule.
+// addKey moves a rule's condition into the batch's lookup table for its key (a keyMask); bit identifies the
+// rule. It returns false if the table can't express the condition, or already contains another condition of
+// the same rule.
 func (b *batch) addKey(c *condition, bit uint64) bool {
 	if !c.exactStrings() && c.op.family != familyNull {
 		return false
@@ -72,8 +79,9 @@ func (b *batch) addKey(c *condition, bit uint64) bool {
 	return true
 }
 
-// addBool adds a Bool condition to the mask of its key; bit identifies the condition's rule. It returns
-// false if a mask can't represent the condition, or if the rule already has a condition in that mask.
+// addBool moves a rule's Bool condition into the batch's lookup table for its key (a boolMask); bit
+// identifies the rule. It returns false if the table can't express the condition, or already contains
+// another condition of the same rule.
 func (b *batch) addBool(c *condition, bit uint64) bool {
 	if c.op.family != familyBool || c.op.set != noSet || len(c.patterns) > 0 {
 		return false
@@ -99,13 +107,13 @@ func (b *batch) addBool(c *condition, bit uint64) bool {
 // map for more.
 type maskSet struct {
 	few []valueMask
-	// lasts holds the last byte of each value when few is long. IDs usually differ there, and searching
-	// bytes is fast.
+	// lasts holds the last byte of each value in the slice few, if that slice is long. IDs usually differ
+	// in their last byte, so a fast byte search rules out most values.
 	lasts string
 	many  map[string]uint64
-	// sole replaces many if all values come from a single condition. It is that condition's own set rather
-	// than a copy, so the Programs that Bind creates share its memory. soleRules is the bit of the
-	// condition's rule.
+	// sole is used instead of the map many if all values come from a single condition. It is that
+	// condition's own set rather than a copy, which saves memory when Bind derives several Programs from
+	// one policy. soleRules is the bit of the rule that has the condition.
 	sole      map[string]struct{}
 	soleRules uint64
 }
@@ -115,11 +123,12 @@ type valueMask struct {
 	rules uint64
 }
 
-// fewMasks is the number of values up to which a search by last byte is as fast
-// as a map.
+// fewMasks is the largest number of values that a maskSet keeps in a slice. Up to this size, scanning the
+// values' last bytes is as fast as a map lookup.
 const fewMasks = 16
 
-// valueList is the values of one condition with the mask of its rule.
+// valueList holds the values that one condition lists, together with the bit that identifies the
+// condition's rule.
 type valueList struct {
 	set   *stringSet
 	rules uint64
@@ -156,7 +165,7 @@ func newMaskSet(lists []valueList) maskSet {
 
 func (s *maskSet) size() int { return len(s.few) + len(s.many) + len(s.sole) }
 
-// hits returns the rules that list a value.
+// hits returns a bit mask of the rules whose condition lists the value v.
 func (s *maskSet) hits(v string) uint64 {
 	switch {
 	case s.sole != nil:
@@ -186,7 +195,8 @@ func (s *maskSet) hits(v string) uint64 {
 	return 0
 }
 
-// satisfied returns the rules whose condition on the key holds, or that have none.
+// satisfied returns a bit mask of the rules that the request's value for this key satisfies. Rules without
+// a condition on the key are included.
 func (k *keyMask) satisfied(r *Request) uint64 {
 	if r.present&k.inPlace == 0 {
 		if k.nowhere && r.Extra == nil {
@@ -195,7 +205,8 @@ func (k *keyMask) satisfied(r *Request) uint64 {
 		return k.elsewhere(r)
 	}
 	v := r.values[k.slot]
-	if len(k.values.few) == 1 { // true for most keys of most policies
+	// Fast path: most policies list only one value for a key.
+	if len(k.values.few) == 1 {
 		if k.values.few[0].value == v {
 			return k.values.few[0].rules ^ k.flip
 		}
@@ -210,8 +221,8 @@ func (k *keyMask) elsewhere(r *Request) uint64 {
 	if f.n == 0 {
 		return k.absent
 	}
-	// On a list, a positive operator holds if any value matches, a negated one if
-	// none does.
+	// The key may have several values. A positive operator such as StringEquals is true if any value
+	// matches, and a negated operator is true if none matches.
 	var hits uint64
 	for i := range f.n {
 		hits |= k.values.hits(f.at(i))

@@ -11,8 +11,10 @@ import (
 // are compared exactly and without allocation.
 type decimal struct {
 	negative bool
-	whole    string // no leading zeros
-	fraction string // no trailing zeros
+	// whole holds the digits before the decimal point, without leading zeros.
+	whole string
+	// fraction holds the digits after the decimal point, without trailing zeros.
+	fraction string
 }
 
 // parseDecimal parses an integer or decimal with optional sign, no exponent.
@@ -131,8 +133,8 @@ func parseEpoch(s string) (int64, bool) {
 	return v, true
 }
 
-// cutter parses fixed-width fields from the front of a string; the first
-// invalid one clears ok.
+// cutter parses fixed-width fields, such as the parts of a date, from the front of a string. Its field ok
+// becomes false at the first invalid field.
 type cutter struct {
 	s  string
 	ok bool

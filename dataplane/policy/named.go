@@ -1,12 +1,12 @@
 package policy
 
-// CompileNamed compiles only the Allow statements that name callers by their own ARNs: users, role sessions
-// and federated users, not roles, accounts or everyone. Such an Allow takes effect even if no statement of
-// the caller's permissions boundary or session policy applies (see Combination.Named). This rarely matters,
-// so Eval does not report it.
+// CompileNamed compiles only the Allow statements that name an individual caller by its ARN: a user, a role
+// session or a federated user. Such an Allow is special in IAM, because it takes effect even if the
+// caller's permissions boundary or session policy has no applicable statement (see Combination.Named). This
+// rarely matters, so Eval does not report it.
 //
-// The Program's effect is Allow or Silent. Its Document is a copy of d without the other principals;
-// statements keep their indexes.
+// The returned Program's effect is Allow or Silent. Its Document is a copy of d without the other
+// principals, such as roles, accounts and "*". Statements keep their indexes.
 func CompileNamed(d *Document) (*Program, error) {
 	part := *d
 	part.statements = make([]statement, len(d.statements))

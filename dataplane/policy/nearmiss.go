@@ -11,8 +11,8 @@ import (
 // NearMiss is a single change to a denied request that would make the policy
 // allow it. The change was verified by evaluation.
 type NearMiss struct {
-	// Element is principal, resource, or the condition key to change. It is never the
-	// action: a request with another action is not the same call.
+	// Element names the part of the request to change: "principal", "resource" or a condition key. The
+	// action is never changed, because that would make it a different operation.
 	Element string `json:"element"`
 	// Value is a value that would be allowed, empty if Absent.
 	Value string `json:"value,omitempty"`
@@ -22,8 +22,9 @@ type NearMiss struct {
 	Text string `json:"text"`
 }
 
-// place identifies a part of a request that the search for near misses changes as a unit: one condition
-// key, the time, the caller or the resource. The action is also a place, but is never changed.
+// place identifies one part of a request: a condition key, the time, the caller, the resource or the
+// action. To explain a denial, Explain changes one such part at a time and checks whether the request is
+// then allowed. It never changes the action.
 type place struct {
 	kind placeKind
 	// key is set for placeKey.
@@ -54,22 +55,22 @@ func placeOfKey(k *keyRef) place {
 
 func (p place) same(q place) bool { return p.kind == q.kind && p.key.name == q.key.name }
 
-// candidate is one change to a denied request. If the policy allows the request after apply has changed it,
-// miss is reported as a near miss.
+// candidate is a change to try on a denied request. The function apply makes the change. If the policy then
+// allows the request, miss is added to the explanation.
 type candidate struct {
 	miss  NearMiss
 	apply func(*Request)
-	// source is the policy value that the candidate was derived from. Of several
-	// candidates with the same source, one near miss is enough.
+	// source is the policy value from which the change was derived. Only one successful change is reported
+	// for each source.
 	source string
 }
 
-// nearMisses changes one place of the request at a time, to values derived from the statements, and returns
-// the changes that make the policy allow the request.
+// nearMisses returns single changes to a denied request that would make the policy allow it. It changes one
+// part of the request at a time, such as one condition key, to values derived from the statements.
 //
-// If no statement applies, a change can help only at a place that is the sole reason why an Allow does not
-// apply. If a Deny applies, it can help only at a place that the Deny tests. Evaluating the changed request
-// then confirms the result against all statements.
+// If no statement applies, it tries each part that is the only reason why some Allow does not apply. If a
+// Deny applies, it tries the parts that the Deny tests. Each changed request is then evaluated against the
+// whole policy.
 func (x *explainer) nearMisses(d Decision) []NearMiss {
 	var out []NearMiss
 	tries := maxNearTries
@@ -139,7 +140,8 @@ func (x *explainer) onlyFailure(i int) (p place, alone bool) {
 	return p, alone
 }
 
-// maxNearCandidates is how many values of one place are tried.
+// maxNearCandidates limits how many alternative values are tried for one part of a denied request, in the
+// search for a change that gets it allowed.
 const maxNearCandidates = 24
 
 // candidates returns the changes to try for the part p of a denied request. Values from the statements that
@@ -199,8 +201,8 @@ func setKey(r *Request, k *keyRef, value string, absent bool) {
 	}
 }
 
-// without returns a copy of the principal without one tag, or without
-// organisation paths.
+// without returns a copy of the principal that has no value for the condition key k, which is one of its
+// tags or its organization paths.
 func (p *Principal) without(k *keyRef) *Principal {
 	if p == nil || k.key != keyTag && k.key != keyOrgPaths {
 		return p

@@ -9,10 +9,12 @@ import (
 	"github.com/gaissmai/bart"
 )
 
-// networkMask evaluates, with one lookup, all IpAddress and NotIpAddress conditions that a batch's rules
-// have on one key, except those with ForAllValues or ForAnyValue. absent, flip and asked are bit masks of
-// rules, as in keyMask. In the trie, each prefix also carries the rules of the prefixes that contain it, so
-// the longest match yields all matching rules.
+// networkMask evaluates the IpAddress and NotIpAddress conditions of up to 64 rules on one key with a
+// single lookup. It does not cover ForAllValues or ForAnyValue. absent, flip and asked are bit masks with
+// one bit per rule, as in keyMask.
+//
+// Each prefix in the trie is also marked with the rules of all wider prefixes that contain it. A
+// longest-prefix match therefore yields every rule that lists the address.
 type networkMask struct {
 	key    keyRef
 	absent uint64
@@ -21,7 +23,7 @@ type networkMask struct {
 	// few4 and few hold the prefixes if there are few enough to test one by one.
 	few4 []prefix4Mask
 	few  []prefixMask
-	// trie holds the prefixes if there are more.
+	// trie holds the prefixes if there are too many to test one by one.
 	trie *bart.Table[uint64]
 	// sole replaces trie if all prefixes come from a single condition. It is that condition's own trie, so
 	// no copy is built.
@@ -45,9 +47,9 @@ type prefixMask struct {
 	rules  uint64
 }
 
-// addNetworks adds an IpAddress or NotIpAddress condition to the mask of its key; bit identifies the
-// condition's rule. It returns false if a mask can't represent the condition, or if the rule already has a
-// condition in that mask.
+// addNetworks moves a rule's IpAddress or NotIpAddress condition into the batch's lookup table for its key
+// (a networkMask); bit identifies the rule. It returns false if the table can't express the condition, or
+// already contains another condition of the same rule.
 func (b *batch) addNetworks(c *condition, bit uint64) bool {
 	if c.op.family != familyIP || c.op.set != noSet {
 		return false
@@ -67,9 +69,9 @@ func (b *batch) addNetworks(c *condition, bit uint64) bool {
 	return true
 }
 
-// arrange builds the lookup structure from the lists. If there are many
-// prefixes, but all of one condition, it uses the trie of the condition itself,
-// which bound Programs share.
+// arrange builds the structure for looking up an address among the conditions' prefixes. If there are many
+// prefixes and all come from one condition, it reuses that condition's trie, so that the Programs derived
+// by Bind share its memory.
 func (n *networkMask) arrange() {
 	var all []prefixMask
 	for _, l := range n.lists {
@@ -111,14 +113,16 @@ func newTrie(all []prefixMask) *bart.Table[uint64] {
 	slices.SortFunc(all, func(x, y prefixMask) int { return cmp.Compare(x.prefix.Bits(), y.prefix.Bits()) })
 	trie := new(bart.Table[uint64])
 	for _, p := range all {
-		wider, _ := trie.LookupPrefix(p.prefix) // includes an equal prefix
+		// Inherit the rules of the longest stored prefix that contains or equals this prefix.
+		wider, _ := trie.LookupPrefix(p.prefix)
 		trie.Insert(p.prefix, p.rules|wider)
 	}
 	return trie
 }
 
 func (n *networkMask) satisfied(r *Request) uint64 {
-	if a, ok := r.addr(&n.key); ok { // an address that need not be parsed
+	// Fast path: the request already holds this key's value as a parsed address.
+	if a, ok := r.addr(&n.key); ok {
 		return n.hits(a) ^ n.flip
 	}
 	f := r.lookup(&n.key)
@@ -134,8 +138,8 @@ func (n *networkMask) satisfied(r *Request) uint64 {
 	return hits ^ n.flip
 }
 
-// hits returns the rules that list a prefix with this address. IPv4 addresses
-// are never in IPv6 prefixes, nor the reverse, and the zero Addr is in none.
+// hits returns a bit mask of the rules that list a prefix containing a. An IPv4 address never matches an
+// IPv6 prefix, nor the reverse, and the zero Addr matches nothing.
 func (n *networkMask) hits(a netip.Addr) (rules uint64) {
 	switch {
 	case n.sole != nil:

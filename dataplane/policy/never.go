@@ -15,7 +15,8 @@ import (
 
 // keyConditions are all conditions of a statement on one key.
 type keyConditions struct {
-	name string // as first written
+	// name is the condition key as the statement first spells it.
+	name string
 	// path is the document path of the first condition.
 	path   string
 	offset int
@@ -63,7 +64,8 @@ func (k *keyConditions) presentMayHold() bool {
 		return false
 	}
 	if k.list[0].key.key == keyExtra || k.list[0].key.list {
-		return true // in a list, different values may satisfy different conditions
+		// The key can have several values, and each condition may be satisfied by a different value.
+		return true
 	}
 	candidates, known := k.candidates()
 	if !known {
@@ -72,8 +74,8 @@ func (k *keyConditions) presentMayHold() bool {
 	return slices.ContainsFunc(candidates, k.holdsFor)
 }
 
-// holdsFor reports whether a value satisfies all conditions that depend on no
-// other key.
+// holdsFor reports whether the value v satisfies all conditions on the key. It skips conditions with policy
+// variables, which depend on other keys.
 func (k *keyConditions) holdsFor(v string) bool {
 	ref := &k.list[0].key
 	var r Request
@@ -85,7 +87,7 @@ func (k *keyConditions) holdsFor(v string) bool {
 	return !slices.ContainsFunc(k.list, func(c condition) bool { return !c.hasVariables() && !c.holds(&r) })
 }
 
-// hasVariables reports whether the condition also depends on other keys.
+// hasVariables reports whether the condition's values contain policy variables, such as ${aws:username}.
 func (c *condition) hasVariables() bool {
 	for i := range c.patterns {
 		if c.patterns[i].vars {
@@ -112,7 +114,8 @@ func (c *condition) neverPresent() bool {
 			return c.op.family == familyStringLike && p.tokens == nil && !p.exact && p.prefix+p.suffix == "" && len(p.inner) == 0
 		})
 	case c.op.set == forAllValues:
-		return false // an empty value is an empty set
+		// ForAllValues can always be satisfied, because an empty string counts as an empty set.
+		return false
 	}
 	return len(c.patterns)+len(c.decimals)+len(c.instants)+len(c.arns) == 0 &&
 		c.bools == [2]bool{} && c.strings.empty() && c.networks.empty()
@@ -133,8 +136,8 @@ func (s *networkSet) empty() bool {
 }
 
 // excluded reports whether two conditions on the key contradict each other, such as StringEquals "a" and
-// StringNotEquals ["a", "b"]. That is so if a negated operator lists all values of its positive form: no
-// value, nor any list of values, then satisfies both.
+// StringNotEquals ["a", "b"]. It looks for a negated operator that lists every value that the corresponding
+// positive operator lists. No request can satisfy both, even with several values for the key.
 func (k *keyConditions) excluded() bool {
 	for i := range k.list {
 		p := &k.list[i]
@@ -164,14 +167,16 @@ func contains(all, some *keyValues) bool {
 // candidates returns sample values of the key that cover every case: if no sample satisfies the conditions,
 // no value does. known is false if it cannot build such samples for these conditions.
 func (k *keyConditions) candidates() (values []string, known bool) {
-	only := familyNull // the only family besides Null, if any
+	// only is the value type (family) that the operators compare, ignoring Null conditions. Samples can't
+	// be built if the operators compare different types.
+	only := familyNull
 	for i := range k.list {
 		c := &k.list[i]
 		positive := !c.op.negated && !c.hasVariables()
 		switch {
 		case positive && c.op.family == familyString, positive && c.op.family == familyBinary:
-			// Only these values satisfy the condition, and with ForAllValues also the
-			// empty one.
+			// Only the listed strings can satisfy this condition, so they are the only samples needed. Add
+			// the empty string, which satisfies ForAllValues.
 			return append(slices.Collect(c.strings.all()), ""), true
 		case c.op.family == familyNull:
 		case only == familyNull:
@@ -184,7 +189,9 @@ func (k *keyConditions) candidates() (values []string, known bool) {
 	positive := slices.ContainsFunc(k.list, func(c condition) bool { return !c.op.negated && c.op.family != familyNull })
 	var more []string
 	switch {
-	case !positive: // negated operators also hold for invalid literals
+	case !positive:
+		// All operators are negated. An invalid value, such as a malformed number, satisfies such operators, so
+		// samples of valid values would not cover every case.
 		return nil, false
 	case only == familyNumeric:
 		more, known = k.numbers()
@@ -201,7 +208,8 @@ func (k *keyConditions) candidates() (values []string, known bool) {
 // numbers returns test values for Numeric conditions: each number in the conditions, plus a number just
 // below and just above it, with more decimal places than any of them has.
 func (k *keyConditions) numbers() (out []string, known bool) {
-	const tooLong = 100 // digits; no realistic threshold
+	// tooLong is a number of digits that no realistic limit in a policy reaches.
+	const tooLong = 100
 	fraction := 0
 	var thresholds []decimal
 	for i := range k.list {
@@ -240,7 +248,9 @@ func (k *keyConditions) dates() (out []string, known bool) {
 	for i := range k.list {
 		for _, t := range k.list[i].instants {
 			at := time.Unix(t.seconds, int64(t.nanos)).UTC()
-			if at.Year() < 2 || at.Year() > 9998 { // its neighbours may have no text form
+			// Give up on extreme years, because the times just before or after them may not be expressible
+			// as dates.
+			if at.Year() < 2 || at.Year() > 9998 {
 				return nil, false
 			}
 			for _, step := range []time.Duration{-1, 0, 1} {

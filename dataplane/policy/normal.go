@@ -147,9 +147,9 @@ func (w *writer) statement(s *statement, resource func(string) string) {
 	w.close('}')
 }
 
-// Escape returns a policy as API Gateway returns it in a text field: escaped
-// like the content of a JSON string literal, including slashes. Clients wrap it
-// in quotes and decode it once more.
+// Escape returns a policy in the form that API Gateway uses in its responses: escaped like the content of a
+// JSON string, with slashes escaped too. A client recovers the policy by adding quotes and decoding the
+// result as JSON.
 func Escape(doc string) string {
 	quoted := appendJSON(make([]byte, 0, len(doc)+len(doc)/4+2), doc)
 	return strings.ReplaceAll(string(quoted[1:len(quoted)-1]), "/", `\/`)
@@ -157,10 +157,9 @@ func Escape(doc string) string {
 
 var errNotDocument = errors.New("policy is neither a JSON document nor a quoted or escaped one")
 
-// Unwrap returns the plain document for the text of a client, which may be
-// quoted once too often, as in an example of the AWS documentation, or have the
-// escaped form that API Gateway returns. It checks only the JSON; Parse decides
-// whether it is a policy.
+// Unwrap returns the plain JSON of a policy that a client sent. The client's text may have an extra layer
+// of quotes, as in an example in the AWS documentation, or may be in the escaped form that API Gateway
+// returns (see Escape). Unwrap checks only the JSON syntax; Parse checks whether it is a policy.
 func Unwrap(s string) (string, error) {
 	// layers limits how often the text is parsed while quoting and escaping are removed. Three passes
 	// suffice for a policy that is both quoted and escaped.
@@ -174,7 +173,9 @@ func Unwrap(s string) (string, error) {
 		case err == nil:
 			return text, nil
 		case strings.HasPrefix(text, "{") && isObject(text):
-			return text, nil // invalid JSON, such as a duplicate key: Parse returns the error
+			// The text is a JSON object with an error, such as a duplicate key. Return it unchanged, so
+			// that Parse reports the error.
+			return text, nil
 		default:
 			plain, ok := unescape(text)
 			if !ok {
@@ -186,15 +187,16 @@ func Unwrap(s string) (string, error) {
 	return "", errNotDocument
 }
 
-// isObject guesses whether text, though invalid JSON, is an unescaped object. It is if the opening brace is
-// followed by a member name or the end, rather than by a backslash.
+// isObject guesses whether text that is not valid JSON was meant as a plain object rather than an escaped
+// one. It returns true if the opening brace is followed by a member name or the end, rather than by a
+// backslash.
 func isObject(text string) bool {
 	rest := strings.TrimLeft(text[1:], " \t\r\n")
 	return rest == "" || rest[0] == '"' || rest[0] == '}'
 }
 
-// unescape removes one layer of JSON string escapes from text without quotes,
-// raw line breaks allowed. It returns false if there were none.
+// unescape removes one layer of JSON string escapes from s, which has no surrounding quotes and may contain
+// raw line breaks. It returns false if s has no escapes.
 func unescape(s string) (string, bool) {
 	text := []byte(s)
 	out := make([]byte, 0, len(text))

@@ -39,8 +39,8 @@ const (
 	greaterOrEqual
 )
 
-// holds reports whether the comparison holds for order, the three-way
-// comparison of request and policy value.
+// holds reports whether the operator is satisfied. order is negative, zero or positive if the request's
+// value is less than, equal to or greater than the policy's value.
 func (c comparison) holds(order int) bool {
 	switch c {
 	case less:
@@ -103,9 +103,9 @@ var operators = map[string]operator{
 	"Null":                      {family: familyNull},
 }
 
-// parseOperator parses the name of an operator in a Condition block. Names are
-// case-sensitive. A misspelt one must invalidate the document, because a
-// condition that is ignored allows more than was intended.
+// parseOperator parses the name of an operator in a Condition block. Names are case-sensitive. Callers must
+// reject a document with an unknown operator, because ignoring the condition could allow more than its
+// author intended.
 func parseOperator(name string) (operator, bool) {
 	var set setMode
 	if rest, ok := strings.CutPrefix(name, "ForAllValues:"); ok {

@@ -47,9 +47,9 @@ func ParseGeneral(doc []byte) (*Document, error) {
 	return d, nil
 }
 
-// ParseAnswer parses the policy that an authorizer's function returns. Unlike a stored policy, it may have
-// an empty list of actions or resources, which matches nothing. Authorizers return that for a caller who
-// may call nothing.
+// ParseAnswer parses the policy that a Lambda authorizer returns. Unlike a stored policy, it may have an
+// empty list of actions or resources, which matches nothing. Authorizers use an empty list for a caller who
+// has no access.
 func ParseAnswer(doc []byte) (*Document, error) {
 	d, err := parseAs(doc, parser{answer: true})
 	if err != nil {
@@ -373,8 +373,8 @@ func (p *parser) variables(path string, list entries) *Error {
 	return nil
 }
 
-// indexed returns the path of a value. A single value has no index, since it
-// may not be in a list.
+// indexed returns the document path of list[i] for error messages, such as Action[1]. It omits the index if
+// there is only one value, which may have been written without a list.
 func indexed(path string, list entries, i int) string {
 	if len(list) == 1 {
 		return path

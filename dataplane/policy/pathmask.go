@@ -1,10 +1,13 @@
 package policy
 
-// pathMask is a prefilter that rules out rules by looking at one byte of the request's path. Rules for
-// different stages, methods and resources differ in some bytes, so only a few patterns are left to match.
+// pathMask is a prefilter that eliminates rules by looking at a single byte of the request's path (the part
+// of the ARN after the fifth colon). Rules for different stages, methods and resources require different
+// bytes, so only a few patterns remain to be matched in full.
 type pathMask struct {
-	at    int        // position of the byte in the sixth part of the ARN
-	class [256]uint8 // index in masks, by the value of the byte
+	// at is the offset of the tested byte in the request's path.
+	at int
+	// class maps each value of the tested byte to an index in masks.
+	class [256]uint8
 	masks []uint64
 	// short is a bit mask of the rules that can still match if the request's path is too short to have a
 	// byte at this position.
@@ -12,11 +15,13 @@ type pathMask struct {
 }
 
 const (
-	// maxPathMasks is how many bytes are tested; more would cost as much as they save.
+	// maxPathMasks limits how many bytes of a request's path are used to prefilter rules. Testing more
+	// bytes would cost as much time as it saves.
 	maxPathMasks = 3
 	// maxPathAt limits the position of a tested byte in the path.
 	maxPathAt = 64
-	// minPathRules is the smallest number of rules for which masks are faster than matching.
+	// minPathRules is the smallest number of rules for which prefiltering by single path bytes is faster
+	// than matching each rule's patterns.
 	minPathRules = 3
 )
 
@@ -39,9 +44,9 @@ func (s *byteSet) meets(t *byteSet) bool {
 
 var anyByte = byteSet{^uint64(0), ^uint64(0), ^uint64(0), ^uint64(0)}
 
-// bytesAt returns the byte values that a matching path can have at offset at. open is true if the patterns
-// have no literal byte there, so that a path may have any byte or may already have ended. All patterns must
-// share their first five ARN parts (s.alike).
+// bytesAt returns the byte values that a path can have at offset at if it matches one of the set's
+// patterns. open is true if the patterns don't fix that byte, so that the path may have any byte there or
+// be shorter. All patterns must have the same first five ARN parts (s.alike).
 func (s *resourceSet) bytesAt(at int) (set byteSet, open bool) {
 	for i := range s.paths {
 		lead, at := s.lead, at
@@ -60,7 +65,8 @@ func (s *resourceSet) bytesAt(at int) (set byteSet, open bool) {
 // request's path. It picks the byte positions at which the most pairs of rules differ. The filters apply
 // only to the rules in the bit mask headed, and let all other rules pass.
 func newPathMasks(rules []rule, headed uint64) []pathMask {
-	var list []int // indexes of the headed rules
+	// list holds the indexes of the rules whose bit is set in headed.
+	var list []int
 	for i := range rules {
 		if headed>>i&1 != 0 {
 			list = append(list, i)

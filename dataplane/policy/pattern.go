@@ -5,8 +5,9 @@ import (
 	"unicode/utf8"
 )
 
-// A value is first split into tokens, which distinguish text, wildcards and
-// variables, and then turned into a pattern, which is optimized for matching.
+// A string from a policy, such as "prod/*/${aws:username}", is compiled in two steps. It is first split
+// into tokens: literal text, wildcards and variables. The tokens are then turned into a pattern, which is
+// optimized for matching.
 
 type tokenKind uint8
 
@@ -145,22 +146,26 @@ func splitTokens(tokens []token) (parts [arnParts][]token, n int) {
 	return parts, n + 1
 }
 
-// pattern is a compiled value. Most have only text and stars and are matched as
-// prefix, inner pieces in order, and suffix, with linear searches of the
-// standard library. Those with ? or variables keep their tokens.
+// pattern is a compiled wildcard pattern from a policy. Most patterns contain only text and stars, such as
+// a*b*c. They are stored as a prefix (a), inner pieces (b) and a suffix (c), and matched with plain string
+// searches. Patterns with ? or policy variables are matched token by token instead.
 type pattern struct {
 	prefix string
 	suffix string
 	inner  []string
-	exact  bool // no star: prefix is the whole value
+	// exact is true if the pattern has no star, so that a string must equal prefix.
+	exact bool
 	// open is true if the pattern is just prefix followed by a star.
 	open bool
-	last byte // the last byte of every match, 0 if it can differ
-	// piece identifies the literal text after the pattern's leading star, so that the patterns of a
-	// resourceSet with the same text share one search for it. It is 0 if there is no such text.
+	// last is the byte with which every matching string ends, or 0 if there is no such byte.
+	last byte
+	// piece is an ID for the literal text after a leading star, such as /GET/ in */GET/*. Patterns of a
+	// resourceSet with the same text have the same ID, so a path is searched for that text only once. It is
+	// 0 if the pattern has no such text.
 	piece  int
 	tokens []token
-	vars   bool // tokens include variables
+	// vars is true if tokens contains policy variables.
+	vars bool
 }
 
 // parsePattern is newPattern(tokenize(…)), but does not allocate tokens if s
@@ -190,8 +195,8 @@ func parsePattern(s string, wildcards, variables bool) pattern {
 	return p
 }
 
-// finish computes last and open, the shortcuts for matching, once a pattern with stars has been split into
-// prefix, inner and suffix.
+// finish fills in p.last and p.open, which enable fast paths in matching. It is called after a pattern with
+// stars has been split into prefix, inner and suffix.
 func (p *pattern) finish() {
 	p.last = lastByte(p.suffix)
 	p.open = p.suffix == "" && len(p.inner) == 0
@@ -305,9 +310,9 @@ func resolvable(tokens []token, r *Request) bool {
 	return true
 }
 
-// matchTokens is a greedy match with two pointers: after a mismatch it extends
-// only the last star, by one character, so the cost is at most the product of
-// the lengths. All variables must be resolvable.
+// matchTokens reports whether s matches a tokenized wildcard pattern. After a mismatch it backtracks only
+// to the most recent star, which then consumes one more character. The cost is therefore at most the
+// pattern's length times len(s). Every policy variable in tokens must have a value in r.
 func matchTokens(tokens []token, s string, r *Request) bool {
 	at, pos := 0, 0
 	star, starPos := -1, 0

@@ -15,9 +15,9 @@ const (
 	TypeFederatedUser PrincipalType = "FederatedUser"
 	TypeAssumedRole   PrincipalType = "AssumedRole"
 
-	// TypeService is an AWS service, and TypeFederated is an identity provider. These callers are
-	// external: they belong to no account, have no ARN and never call an API, but trust policies
-	// and the resource policies of other services name them.
+	// TypeService is an AWS service, and TypeFederated is an identity provider. This package calls both
+	// "external" callers. They belong to no account, have no ARN and never call an API. They appear only in
+	// trust policies and in the resource policies of other services.
 	TypeService   PrincipalType = "Service"
 	TypeFederated PrincipalType = "Federated"
 )
@@ -25,7 +25,8 @@ const (
 // external reports whether the caller is a service or an identity provider.
 func (p *Principal) external() bool { return p.Type == TypeService || p.Type == TypeFederated }
 
-// externalName returns the string that stands for an external caller in place of an ARN.
+// externalName returns the string that identifies an AWS service or identity provider in place of an ARN,
+// such as "Service:lambda.amazonaws.com".
 func externalName(t PrincipalType, name string) string { return string(t) + ":" + name }
 
 // parseExternal is the inverse of externalName. It returns nil for any other string.
@@ -108,7 +109,8 @@ const (
 	identityRole
 	identitySession
 	identityFederatedUser
-	identityDeleted // the unique id that replaces a deleted user or role
+	// identityDeleted is the unique ID that IAM puts into a policy in place of a deleted user or role.
+	identityDeleted
 )
 
 // identity is a parsed entry of Principal.AWS.
@@ -116,7 +118,8 @@ type identity struct {
 	kind      identityKind
 	partition string // empty for a bare account id
 	account   string
-	name      string // last path element: user, role, or federated user
+	// name is the name of the user, role or federated user, without its path.
+	name string
 }
 
 func (id identity) roleWithoutPath() string {
@@ -189,13 +192,14 @@ type principalSet struct {
 	// anyFederated is true if the element names every identity provider.
 	anyFederated bool
 	accounts     stringSet
-	// exact holds the ARNs of users, roles, sessions and federated users as written, and the
-	// names of external callers.
-	exact    stringSet
-	sessions bool // exact includes role sessions
-	// roles holds the ARN of each role without its path, for sessions with
-	// RolePathUnknown. The name of a role is unique in its account, regardless of
-	// the path.
+	// exact holds the ARNs of users, roles, sessions and federated users as written, and the names of AWS
+	// services and identity providers (see externalName).
+	exact stringSet
+	// sessions is true if exact contains the ARN of a role session.
+	sessions bool
+	// roles holds the ARN of each listed role with its path removed. It is used to match role sessions
+	// whose role's path is unknown (Principal.RolePathUnknown). That is safe because a role's name is
+	// unique in its account, whatever its path.
 	roles stringSet
 }
 
@@ -205,7 +209,8 @@ func (s *principalSet) add(text string, id identity) {
 		s.anyone = true
 	case identityAccount:
 		s.accounts.add(id.account)
-	case identityDeleted: // matches no caller any more
+	case identityDeleted:
+		// A deleted user or role matches no caller, so nothing is added.
 	case identityRole:
 		s.roles.add(id.roleWithoutPath())
 		s.exact.add(text)
@@ -220,8 +225,10 @@ func (s *principalSet) add(text string, id identity) {
 type grant uint8
 
 const (
-	grantNone     grant = iota
-	grantDelegate       // it names the caller's account: the caller's own policies must allow as well
+	grantNone grant = iota
+	// grantDelegate means that the statement names only the caller's account, so the caller's own policies
+	// must also allow the request.
+	grantDelegate
 	grantDirect
 )
 

@@ -73,17 +73,19 @@ func (e *Error) inside(name string) *Error {
 // source is the text of a document. Elements hold only a byte offset; lines are
 // counted on demand, since most documents have no problems.
 type source struct {
-	text  []byte
-	once  sync.Once
-	marks []mark // in the order of the text, at most markEvery bytes apart
+	text []byte
+	once sync.Once
+	// marks holds checkpoints with known line and column numbers, in text order and at most markEvery bytes
+	// apart.
+	marks []mark
 }
 
 // mark is a checkpoint in the document: a byte offset with its line and column. position counts from the
 // nearest earlier mark instead of from the start of the text.
 type mark struct{ offset, line, column int }
 
-// markEvery is the maximum distance of marks, in bytes. It bounds the cost of
-// each position in a document that is one long line.
+// markEvery is the maximum distance, in bytes, between the checkpoints from which line and column numbers
+// are counted. It bounds the cost of locating an error in a document that is one long line.
 const markEvery = 4096
 
 // position converts a byte offset into a line and a column.

@@ -15,9 +15,9 @@ type Program struct {
 	settled  bool
 	decision Decision
 	root     group
-	// only and plain select fast paths in Eval. only is set if all rules fit into one batch. plain points
-	// to the same batch if its bit masks cover every condition and all its rules have the same resources,
-	// and is nil otherwise.
+	// only and plain select fast paths in Eval. only is set if the policy has at most 64 rules, and points
+	// to the single batch that holds them. plain points to the same batch if none of its rules has to be
+	// tested individually (see batch.plain), and is nil otherwise.
 	only, plain *batch
 }
 
@@ -40,8 +40,8 @@ func (e Effect) String() string {
 // Decision is the result of evaluating one policy for a request.
 type Decision struct {
 	Effect Effect
-	// Statement is the index of the deciding statement, -1 if none applies. If
-	// several apply, it is the first in the document with this Effect and Delegated.
+	// Statement is the index of the deciding statement, or -1 if no statement applies. If several
+	// statements would yield the same Effect and Delegated, it is the first of them in the document.
 	Statement int
 	// Delegated is true if the Allow names the caller's account, not the caller.
 	// Within the API's account that is not enough: the caller's own policies must
@@ -49,9 +49,9 @@ type Decision struct {
 	Delegated bool
 }
 
-// Compile compiles a policy that is attached to a resource. It returns an error
-// if a statement has no Principal or NotPrincipal, and no other errors: literals
-// and resources that can't match never match, and Validate reports them.
+// Compile compiles a policy that is attached to a resource. It fails only if a statement has neither
+// Principal nor NotPrincipal. Invalid condition values and resources are not errors here. They never match
+// a request, and Validate reports them.
 func Compile(d *Document) (*Program, error) {
 	for i := range d.statements {
 		if s := &d.statements[i]; s.principal == nil {
@@ -98,8 +98,8 @@ func assemble(d *Document, rules []rule) *Program {
 	return p
 }
 
-// reachable drops the rules after one that always applies, since none of them
-// can change the decision.
+// reachable truncates the list after the first rule that applies to every request. The first applicable
+// rule decides, so the later rules could never take effect.
 func reachable(rules []rule) []rule {
 	for i := range rules {
 		if rules[i].always() {
@@ -139,7 +139,8 @@ func (p *Program) Eval(r *Request) Decision {
 	default:
 		return p.root.search(r, invoke, finding{rank: unfound}).decision()
 	}
-	// Fast path: every rule that passes the masks applies, provided that the resource matches.
+	// Fast path: all conditions were precomputed as bit masks, with one bit per rule. Every rule whose bit
+	// survives the masks applies, provided that the shared resource pattern matches.
 	var alive uint64
 	if b.lone != nil && invoke {
 		alive = b.invoke & b.lone.satisfied(r)
@@ -163,9 +164,9 @@ func (p *Program) Eval(r *Request) Decision {
 	return Decision{Effect: ru.effect, Statement: int(ru.statement)}
 }
 
-// finding is the highest-ranking applicable rule found so far, with its rank; lower is better. A Deny, or
-// an Allow that names the caller, ranks by its order. Allows that name only the caller's account rank after
-// all of those.
+// finding is the best applicable rule that an evaluation has found so far, together with its rank. The rule
+// with the lowest rank decides. Rules normally rank in the order of Program.rules, but an Allow that names
+// only the caller's account ranks after all other rules.
 type finding struct {
 	ru   *rule
 	rank uint32
@@ -176,8 +177,8 @@ const (
 	unfound       uint32 = 1<<32 - 1
 )
 
-// better returns whichever ranks higher: f, or the rule ru, whose principal matched the caller as g
-// describes.
+// better compares the best match so far, f, with another applicable rule, ru, and returns the one that
+// takes precedence. g says whether ru names the caller directly or only its account.
 func (f finding) better(ru *rule, g grant) finding {
 	rank := ru.order
 	if g == grantDelegate && !ru.deny {

@@ -36,8 +36,8 @@ type Query struct {
 // and values of the wrong type are errors, which include the position.
 func ParseQuery(text []byte) (*Query, error) { return parseQuery(text, false) }
 
-// ParsePartialQuery parses what several requests have in common. It is like
-// ParseQuery, but resource may be missing, too.
+// ParsePartialQuery is like ParseQuery, but the member "resource" is optional. It is for queries that state
+// only the values that several requests have in common.
 func ParsePartialQuery(text []byte) (*Query, error) { return parseQuery(text, true) }
 
 func parseQuery(text []byte, partial bool) (*Query, error) {
@@ -99,7 +99,8 @@ func (p *parser) context(path string, n node) (map[string]Values, *Error) {
 	for i := range n.members {
 		m := &n.members[i]
 		values := Values{}
-		if m.value.kind != jsonArray || len(m.value.elems) > 0 { // an empty list is an absent key
+		// An empty list is valid here, and means that the key is absent.
+		if m.value.kind != jsonArray || len(m.value.elems) > 0 {
 			list, err := p.list("", m.value, true)
 			if err != nil {
 				return nil, err.inside(m.name).inside(path)
@@ -151,7 +152,8 @@ func (q *Query) Request() (*Request, error) {
 		}
 		r.SetPrincipal(p)
 	}
-	var given uint64 // bit k: key k was set by the context
+	// given has bit k set if q.Context supplies the value of Key k.
+	var given uint64
 	for name, values := range q.Context {
 		lower := strings.ToLower(name)
 		k, known := keysByName[lower]

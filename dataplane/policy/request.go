@@ -16,9 +16,9 @@ import (
 // A Request must not be modified, nor used by another goroutine, while a Program evaluates it: evaluation
 // caches the text of addresses and times in it.
 type Request struct {
-	// Principal is the authenticated caller, nil for an anonymous one. Setting
-	// the field matches Principal elements and tags only; SetPrincipal also
-	// sets the condition keys that follow from it.
+	// Principal is the authenticated caller, or nil for an anonymous caller. Assigning this field affects
+	// only Principal elements and principal tags. Use SetPrincipal to also set derived condition keys such
+	// as aws:PrincipalArn.
 	Principal *Principal
 	// Action is service:Name, such as execute-api:Invoke, in any case.
 	Action string
@@ -31,7 +31,8 @@ type Request struct {
 
 	// The following fields are grouped so that the data that nearly every policy tests is adjacent in
 	// memory.
-	present uint64 // bit k: key k was set
+	// present has bit k set if the request has a value for Key k.
+	present uint64
 	values  [numKeys]string
 	// addrs holds the values of the address keys, indexed by addrSlot.
 	addrs [2]netip.Addr
@@ -46,8 +47,8 @@ type Request struct {
 	// and organisation paths of the principal.
 	Extra map[string][]string
 
-	// Scratch space for the text of Time and addresses, and for the lower-cased
-	// Action. It is here because on Eval's stack it would escape to the heap.
+	// These buffers hold the formatted Time and addresses, and the lower-cased Action, during an
+	// evaluation. They are part of the Request because local buffers in Eval would escape to the heap.
 	iso      [32]byte
 	epoch    [24]byte
 	addrText [2][48]byte
@@ -66,8 +67,8 @@ func addrSlot(k Key) int {
 	return -1
 }
 
-// Reset makes everything absent, so that the Request can be reused. Extra is
-// set to nil, not emptied, since it may be shared.
+// Reset clears the Request for reuse, which makes every condition key absent. It sets Extra to nil rather
+// than emptying the map, which may be shared.
 func (r *Request) Reset() { *r = Request{} }
 
 // Clone returns a copy of the Request with its own copies of all strings, so
@@ -83,8 +84,8 @@ func (r *Request) Clone() *Request {
 	return &c
 }
 
-// Set sets the single value of a key. An empty value is a value, except that an
-// empty Referer or User-Agent header counts as absent.
+// Set gives a condition key a single value. An empty string counts as a value, except for aws:Referer and
+// aws:UserAgent, where it makes the key absent.
 func (r *Request) Set(k Key, v string) {
 	if v == "" && (k == KeyReferer || k == KeyUserAgent) {
 		r.Unset(k)
@@ -93,7 +94,8 @@ func (r *Request) Set(k Key, v string) {
 	r.present |= 1 << k
 	r.values[k] = v
 	if slot := addrSlot(k); slot >= 0 {
-		r.addrs[slot], _ = parseAddr(v) // text that is not an address matches no range
+		// Ignore parse errors. An invalid address is stored as the zero Addr, which matches no range.
+		r.addrs[slot], _ = parseAddr(v)
 	}
 }
 
@@ -119,9 +121,9 @@ func (r *Request) Unset(k Key) {
 	}
 }
 
-// SetContext sets the values of any condition key by name, whether there is a
-// Key for it or not. It is for contexts that come as text, and may allocate.
-// Several values of a header become one, joined with commas.
+// SetContext sets the values of any condition key by name, whether or not it has a Key constant. It is
+// meant for requests that are described as text, and may allocate. For a key that comes from an HTTP
+// header, several values are joined with commas.
 func (r *Request) SetContext(name string, values ...string) {
 	lower := strings.ToLower(name)
 	k, known := keysByName[lower]
@@ -137,7 +139,8 @@ func (r *Request) setContext(lower string, k Key, known bool, values []string) {
 		return
 	}
 	if known {
-		// Otherwise the key's single value would take precedence over the new values.
+		// The values go into r.Extra. Clear any single value that Set stored for the key, because it would
+		// take precedence over r.Extra.
 		r.Unset(k)
 	}
 	if r.Extra == nil {
@@ -146,9 +149,9 @@ func (r *Request) setContext(lower string, k Key, known bool, values []string) {
 	r.Extra[lower] = values
 }
 
-// SetPrincipal makes p the caller and sets the condition keys that follow from
-// it. For the anonymous caller, a nil p, and for external callers, all of them are absent,
-// except that aws:PrincipalIsAWSService is true for a service.
+// SetPrincipal makes p the caller, and sets the condition keys derived from it, such as aws:PrincipalArn.
+// All these keys are absent if p is nil (anonymous), an AWS service or an identity provider. The one
+// exception is aws:PrincipalIsAWSService, which is true for a service.
 func (r *Request) SetPrincipal(p *Principal) {
 	r.Principal = p
 	var arn, account, org, kind, id, name, isService, viaService string
@@ -223,8 +226,8 @@ func (f *found) at(i int) string {
 	return f.one
 }
 
-// lookup returns the values of a key. The text of an address or time is in the
-// Request's scratch space; every lookup of a key writes the same bytes there.
+// lookup returns the request's values for a condition key. It formats addresses and times into buffers in
+// the Request. Repeated lookups of a key write the same bytes, so earlier results stay valid.
 func (r *Request) lookup(k *keyRef) found {
 	if k.key < numKeys && r.present&(1<<k.key) != 0 {
 		v := r.values[k.key]

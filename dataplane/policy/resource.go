@@ -12,11 +12,13 @@ const (
 	invokeService = "execute-api"
 )
 
-// cutShort returns the path of a resource in the short form, which can also lack the slash before
-// the stage.
+// cutShort returns the path of a resource that is written as execute-api:/stage/VERB/path instead of as a
+// full ARN. The slash before the stage is optional. ok is false for any other resource.
 func cutShort(text string) (path string, ok bool) {
 	rest, ok := strings.CutPrefix(text, invokeService+":")
-	if !ok || !strings.ContainsAny(rest, "/*") { // execute-api:Invoke is an action
+	// Require a slash or a star, so that an action name such as execute-api:Invoke is not mistaken for a
+	// resource.
+	if !ok || !strings.ContainsAny(rest, "/*") {
 		return text, false
 	}
 	return strings.TrimPrefix(rest, "/"), true
@@ -36,12 +38,13 @@ type resourceSet struct {
 	// a single API.
 	alike bool
 	head  *arnHead
-	// lead is the common prefix of all paths; paths holds what follows it.
+	// lead is the literal prefix that the paths of all patterns share. It is removed from the patterns in
+	// paths, so that it is compared only once.
 	lead  string
 	paths []pattern
-	// text is the literal prefix of all matching ARNs. It is set only if the first five ARN parts have no
-	// wildcards. usual is true if checking that prefix is the whole test, because the set is a single
-	// pattern of literal text followed by a star. Most policies are of this kind.
+	// text is the literal prefix that every matching ARN has. It is set only if the first five ARN parts
+	// have no wildcards. usual is true if the set is a single pattern of the form "text*", so that a prefix
+	// check is the whole test. Most policies have that form.
 	text  string
 	usual bool
 }
@@ -51,17 +54,22 @@ type resourceSet struct {
 // the account and API of a pattern with a path such as /:111122223333:abc/.
 type resourcePattern struct {
 	never bool
-	short bool     // execute-api:/…: path is matched after the request's own API id
-	head  *arnHead // the parts before the path; nil for *, which matches any text
-	path  pattern  // the sixth part
+	// short is true for the form execute-api:/…, whose path is matched against the text after the API ID in
+	// the request's ARN.
+	short bool
+	// head matches the first five parts of the ARN. It is nil for the pattern "*", which matches any
+	// string.
+	head *arnHead
+	// path matches the sixth part of the ARN, which is everything after the fifth colon.
+	path pattern
 }
 
-// arnHead matches the five parts before the path. Patterns with the same head
-// share it, so that it is tested once for all of them.
+// arnHead matches the first five parts of an ARN (arn:partition:service:region:account). Patterns that
+// agree in these parts share one arnHead, so that it is tested only once.
 type arnHead struct {
-	// exact is true if the five parts have no wildcards, so that an ARN matches if it begins with text,
-	// which contains five colons. held is true if Bind has established that all requests match, so that the
-	// comparison is skipped.
+	// exact is true if the five parts have no wildcards, so that it is enough to check that an ARN begins
+	// with the field text. held is true if Program.Bind has already proved that every request matches, so
+	// that the comparison is skipped.
 	exact, held bool
 	text        string
 	// parts are matched one to one. If a pattern has fewer than six parts and ends
@@ -94,8 +102,8 @@ func (s *resourceSet) numberPieces() {
 		return p.inner[0]
 	}
 	slices.SortStableFunc(s.paths, func(a, b pattern) int {
-		// Patterns with a known last byte come first, because that byte rules out most paths without a
-		// search.
+		// Try patterns that end in a literal byte first, because comparing the last byte rejects most paths
+		// without a search.
 		if a.last == 0 != (b.last == 0) {
 			return cmp.Compare(b.last, a.last)
 		}
@@ -147,7 +155,8 @@ func (s *resourceSet) arrange() {
 	}
 }
 
-// takeLead moves the common prefix of all paths to lead, to compare it only once.
+// takeLead removes the literal prefix that all path patterns share and stores it in s.lead, so that a match
+// compares it only once.
 func (s *resourceSet) takeLead() {
 	if len(s.paths) == 1 || slices.ContainsFunc(s.paths, func(p pattern) bool { return p.tokens != nil }) {
 		return
@@ -163,8 +172,8 @@ func (s *resourceSet) takeLead() {
 	for i := range s.paths {
 		p := &s.paths[i]
 		if p.prefix = p.prefix[len(lead):]; p.exact && p.prefix == "" {
-			// The pattern's last byte was part of the prefix that was just removed, so it can no longer
-			// serve as a filter.
+			// Removing the shared prefix also removed the pattern's last literal byte. Clear p.last, which
+			// disables the quick check of a path's last byte.
 			p.last = 0
 		}
 	}
@@ -193,9 +202,9 @@ func (c *compiler) resourcePattern(text string) resourcePattern {
 	return p
 }
 
-// cutHead splits a pattern at its fifth colon. The language has no variables
-// before it, so these colons can't be part of one. A pattern with fewer colons
-// is returned as head, with whole false.
+// cutHead splits an ARN pattern at its fifth colon. Policy variables are not allowed before that colon, so
+// none of the five can be inside a ${...}. If the pattern has fewer colons, all of it is returned as head,
+// and whole is false.
 func cutHead(text string) (head, path string, whole bool) {
 	end := 0
 	for range arnColon {
@@ -219,7 +228,8 @@ func newHead(text string) *arnHead {
 	return h
 }
 
-// cut reports whether an ARN has the head, and returns the path after it.
+// cut reports whether the first five parts of arn match h, and returns the rest of the ARN after the fifth
+// colon.
 func (h *arnHead) cut(arn string) (path string, ok bool) {
 	if h.exact {
 		if h.held {
@@ -231,7 +241,8 @@ func (h *arnHead) cut(arn string) (path string, ok bool) {
 	if n != arnParts {
 		return "", false
 	}
-	// Compare from the end, because the first parts differ least between requests.
+	// Compare the account first and the literal "arn" last, because the later parts are more likely to
+	// differ.
 	for i := arnColon - 1; i >= 0; i-- {
 		if !h.parts[i].match(parts[i], nil) {
 			return "", false
@@ -240,8 +251,8 @@ func (h *arnHead) cut(arn string) (path string, ok bool) {
 	return parts[arnColon], true
 }
 
-// variableBeforeResource reports whether there is a ${ before the fifth colon,
-// where the language has no variables.
+// variableBeforeResource reports whether an ARN pattern contains "${" before its fifth colon. IAM allows
+// policy variables only after that colon.
 func variableBeforeResource(text string) bool {
 	head, _, _ := cutHead(text)
 	return !isShort(text) && strings.Contains(head, "${")

@@ -5,10 +5,11 @@ import (
 	"strings"
 )
 
-// rule is a compiled statement. It applies if all its tests pass. A test that passes for every request is
-// nil.
+// rule is a compiled policy statement. It applies to a request that passes all its tests: principal,
+// action, resource and conditions. The field for a test is nil if every request would pass it.
 type rule struct {
-	order     uint32 // position among the rules: the first that applies wins
+	// order is the rule's position in Program.rules. The first rule that applies decides.
+	order     uint32
 	statement int32
 	effect    Effect
 	deny      bool
@@ -16,14 +17,16 @@ type rule struct {
 	// usual is true if the rule's Resource is literal text followed by a star, so that it is enough to
 	// check that the request's ARN begins with text. It is never true for NotResource.
 	usual bool
-	// simple is true if, for a request with DefaultAction, comparing the resource with text is the only
-	// test. It is set only for indexed rules (see folders).
+	// simple is true if an execute-api:Invoke request only needs its ARN checked against the prefix in
+	// text. It is set only for rules in an index (see folders), whose lookup has already checked their
+	// condition.
 	simple     bool
 	text       string
 	principals *principalSet
 	actions    *actionSet
 	resources  *resourceSet
-	conditions []condition // cheapest first
+	// conditions is sorted so that the cheapest test comes first.
+	conditions []condition
 }
 
 // always reports whether the rule applies to every request.
@@ -100,7 +103,8 @@ func (ru *rule) setResources(s *resourceSet) {
 	}
 }
 
-// shared compiles an element once for all statements that spell it the same way.
+// shared compiles an Action or Resource element, and caches the result in made. Statements with identical
+// elements therefore share one compiled value.
 func shared[T any](c *compiler, made map[string]*T, e *element, compile func(*element) T) *T {
 	key := append(c.scratch[:0], e.name...)
 	for _, v := range e.values {
@@ -156,7 +160,8 @@ func (ru *rule) speaksFor(p *Principal) grant {
 	case ru.deny && ru.principals.exempts(p):
 		return grantNone
 	case !ru.deny && ru.principals.match(p) != grantNone:
-		// An Allow does not apply to a caller that NotPrincipal lists at any level.
+		// An Allow with NotPrincipal does not apply if it lists the caller, the caller's role or the
+		// caller's account.
 		return grantNone
 	}
 	return grantDirect
@@ -164,9 +169,11 @@ func (ru *rule) speaksFor(p *Principal) grant {
 
 // actionSet is an Action or NotAction element.
 type actionSet struct {
-	negated  bool
-	patterns []pattern // lower case
-	invoke   bool      // result for DefaultAction, which nearly every request has
+	negated bool
+	// patterns holds the element's action patterns in lower case.
+	patterns []pattern
+	// invoke is the precomputed result of matching execute-api:Invoke, the action of nearly every request.
+	invoke bool
 }
 
 func compileActions(e *element) actionSet {

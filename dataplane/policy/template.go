@@ -11,11 +11,11 @@ import (
 var templateFiles embed.FS
 
 // Template returns a template for the resource policy of a private API: "source-vpc" admits one VPC, and
-// "source-vpce" one endpoint. Replace the placeholders in double braces, including the braces; the other
-// placeholders may become "*".
+// "source-vpce" admits one VPC endpoint. The user must replace each placeholder in double braces, including
+// the braces. The other placeholders may be replaced with "*".
 //
-// There are two templates because the AWS console offers only the one for a VPC, and the AWS guide tells
-// readers to put an endpoint's ID into it, which denies every request.
+// The AWS console offers only the VPC template. The AWS guide tells readers to put an endpoint ID into it,
+// which denies every request, so Postern offers both.
 func Template(name string) (string, error) {
 	text, err := fs.ReadFile(templateFiles, "template/"+name+".json")
 	if err != nil {

@@ -121,7 +121,8 @@ func (v *validator) statement(s *statement) {
 // absent reports whether no request to an API has the key.
 func (v *validator) absent(k *keyRef) bool {
 	switch {
-	case v.kind == IdentityPolicy: // other services have other keys
+	case v.kind == IdentityPolicy:
+		// An identity policy may be about other services, whose requests have other condition keys.
 		return false
 	case k.inNoAPICall():
 		return true
@@ -204,7 +205,8 @@ func (v *validator) principal(s *statement) {
 	case p.negated && p.compiled.anyone:
 		v.warn(path, p.offset, "the statement can never match: NotPrincipal excludes everyone")
 	case p.negated && !s.deny:
-		v.warn(path, p.offset, "NotPrincipal with Allow admits everyone who is not listed, including anonymous callers; list the callers to allow in Principal")
+		v.warn(path, p.offset,
+			"NotPrincipal with Allow admits everyone who is not listed, including anonymous callers; list the callers to allow in Principal")
 	case p.negated:
 		v.spared(path, p)
 	case !canCall:
@@ -216,8 +218,10 @@ func (v *validator) principal(s *statement) {
 // its account, its role and the caller itself are all listed.
 func (v *validator) spared(path string, p *principals) {
 	set := &p.compiled
-	named := make(map[string]bool)    // accounts with a listed caller
-	sessions := make(map[string]bool) // roles, without path, with a listed session
+	// named holds the accounts of the individual callers that the element lists.
+	named := make(map[string]bool)
+	// sessions holds the roles, without their paths, of the role sessions that the element lists.
+	sessions := make(map[string]bool)
 	each := func(do func(at string, e entry, id identity)) {
 		for _, t := range p.byType {
 			for i, e := range t.values {
@@ -241,7 +245,9 @@ func (v *validator) spared(path string, p *principals) {
 		case identityAnyone, identityDeleted:
 		case identityAccount:
 			if !named[id.account] {
-				v.warn(at, e.offset, "%q exempts only the account's root user; to exempt others, also list the users, or the roles and their sessions", e.text)
+				v.warn(at, e.offset,
+					"%q exempts only the account's root user; to exempt others, also list the users, or the roles and their sessions",
+					e.text)
 			}
 		default:
 			switch {
@@ -282,7 +288,8 @@ func (v *validator) action(s *statement) {
 	case s.action.negated:
 		v.warn(path, s.action.offset, "the statement can never match: NotAction excludes every action of execute-api")
 	default:
-		v.warn(path, s.action.offset, "the statement can never match: none of its actions belongs to execute-api, which has Invoke, InvalidateCache and ManageConnections")
+		v.warn(path, s.action.offset,
+			"the statement can never match: none of its actions belongs to execute-api, which has Invoke, InvalidateCache and ManageConnections")
 	}
 }
 
@@ -316,7 +323,8 @@ func (v *validator) resource(s *statement) {
 		below, short := cutShort(e.text)
 		everything = everything || short && below == "*"
 		parts, _ := splitARN(e.text)
-		if v.kind == IdentityPolicy && parts[2] != invokeService { // other services have other resources
+		// Skip these checks for the resources of other services, which have their own formats.
+		if v.kind == IdentityPolicy && parts[2] != invokeService {
 			continue
 		}
 		why := ""
@@ -385,7 +393,9 @@ func neverInvoked(text string) string {
 			return "it ends at the API id; append /* for the whole API"
 		}
 		if api := parts[5][:len(parts[5])-len(rest)]; strings.ContainsAny(api, "*?$") {
-			return "" // these may match slashes
+			// A wildcard or variable in the API ID can also match slashes, so the stage and method can't be
+			// located and checked.
+			return ""
 		}
 	}
 	stage, rest, slash := strings.Cut(rest, "/")
@@ -431,7 +441,8 @@ func (v *validator) key(path string, b *block, kv *keyValues) {
 		v.warn(path, kv.offset, "%s is a multivalued key; write ForAnyValue:%s or ForAllValues:%s", kv.name, b.name, b.name)
 	}
 	switch {
-	case unseen(kv.name) && v.kind == IdentityPolicy && !strings.Contains(kv.name, "/"): // names of tags may have spaces
+	case unseen(kv.name) && v.kind == IdentityPolicy && !strings.Contains(kv.name, "/"):
+		// In an identity policy, skip keys with a slash. They name tags, and tag names may contain spaces.
 		v.warn(path, kv.offset, "no request has the key %q: it contains %s", kv.name, oddCharacters)
 	case ref.unsetByPostern() && v.kind != IdentityPolicy:
 		v.warn(path, kv.offset, "Postern does not set %s in calls of APIs, and AWS may lack it there, too", kv.name)
@@ -488,8 +499,8 @@ func (v *validator) sourceID(path, key string, e entry) {
 	}
 }
 
-// literal reports values that are invalid for the operator. In an evaluation
-// they match nothing, so a negated operator would hold.
+// literal reports a condition value that is invalid for the operator's type, such as a malformed CIDR. Such
+// a value matches nothing, so it would satisfy a negated operator such as NotIpAddress.
 func (v *validator) literal(path string, f family, e entry) {
 	ok, want := true, ""
 	switch f {

@@ -8,18 +8,19 @@ import (
 	"time"
 )
 
-// Views are for packages that analyse policies instead of evaluating them. They
-// are copies: modifying one does not modify the Document.
+// The View types in this file expose a parsed policy to packages that analyze it, such as package diff.
+// They are copies, so modifying a view does not modify the Document.
 
 // StatementView is one statement.
 type StatementView struct {
 	Sid    string
 	Effect Effect // Allow or ExplicitDeny
 	// Principal is nil in identity policies.
-	Principal  *PrincipalView
-	Action     ElementView
-	Resource   ElementView
-	Conditions []ConditionView // one for each key of each operator
+	Principal *PrincipalView
+	Action    ElementView
+	Resource  ElementView
+	// Conditions has one entry for each pair of operator and condition key.
+	Conditions []ConditionView
 }
 
 // PrincipalView is a Principal or NotPrincipal element, with its entries
@@ -46,12 +47,15 @@ type ElementView struct {
 type ConditionView struct {
 	// Operator is the positive operator without prefix and suffix, such as
 	// StringLike for ForAnyValue:StringNotLikeIfExists.
-	Operator         string
-	Negated          bool
-	IfExists         bool
-	ForAll, ForAny   bool   // the set operators
-	Key              string // lower case
-	Name             string // Key as written
+	Operator string
+	Negated  bool
+	IfExists bool
+	// ForAll and ForAny are true if the operator has the prefix ForAllValues or ForAnyValue.
+	ForAll, ForAny bool
+	// Key is the condition key in lower case.
+	Key string
+	// Name is the condition key as the policy spells it.
+	Name             string
 	Values           []string
 	values           entries
 	op               operator
@@ -109,11 +113,12 @@ func (e entries) texts() []string {
 	return out
 }
 
-// Matches reports whether value, as a single value of a request, matches any of
-// the condition's values by its positive operator. Values with variables match
-// nothing here.
+// Matches reports whether a single request value matches any of the condition's values. It ignores
+// negation, so it treats StringNotEquals as StringEquals. Condition values that contain policy variables
+// never match here.
 func (c *ConditionView) Matches(value string) bool {
-	const key = "posterntest:value" // an ordinary key without special treatment of values
+	// Evaluate the condition under a made-up key, because some real keys treat their values specially.
+	const key = "posterntest:value"
 	op := c.op
 	op.negated = false
 	op.ifExists = false
@@ -167,24 +172,29 @@ func literals[T any](values []string, parse func(string) (T, bool)) []T {
 type PieceKind uint8
 
 const (
-	PieceText     PieceKind = iota // its Text
-	PieceAny                       // any text: *
-	PieceOne                       // any one character: ?
-	PieceVariable                  // the value of Key, or its default Text
+	// PieceText matches the literal string in Piece.Text.
+	PieceText PieceKind = iota
+	PieceAny            // any text: *
+	PieceOne            // any one character: ?
+	// PieceVariable is a policy variable. It matches the request's value for Piece.Key, or else the default
+	// in Piece.Text.
+	PieceVariable
 )
 
 // Piece is a part of a value that may contain wildcards and variables.
 type Piece struct {
-	Kind       PieceKind
-	Text       string
-	Key        string // lower case
+	Kind PieceKind
+	Text string
+	// Key is the condition key of a policy variable, in lower case.
+	Key        string
 	HasDefault bool
-	// List is true if the key holds lists, so that the variable never has a value.
+	// List is true if Key is a multivalued condition key. A policy variable that names such a key never has
+	// a value.
 	List bool
 }
 
-// Patterns returns the values of a String, Arn or Bool condition as pieces.
-// Wildcards are text unless the operator supports them.
+// Patterns splits each value of a String, Arn or Bool condition into literal text, wildcards and policy
+// variables. * and ? count as literal text unless the operator supports wildcards.
 func (c *ConditionView) Patterns() [][]Piece {
 	wildcards := c.op.family == familyStringLike || c.op.family == familyARN
 	out := make([][]Piece, len(c.Values))
@@ -198,10 +208,10 @@ func (c *ConditionView) Patterns() [][]Piece {
 type ResourcePattern struct {
 	// Everything is true for "*", Never for a pattern that no ARN matches.
 	Everything, Never bool
-	// Short is true for the form execute-api:/…: Parts[0] is matched against what
-	// follows the API id, whichever API the request is for. Otherwise Parts are
-	// those of the ARN. If there are fewer than six, the last one ends in a
-	// wildcard that matches all further parts.
+	// Short is true if the pattern is written as execute-api:/… instead of as a full ARN. Parts[0] is then
+	// matched against the text after the API ID in the request's ARN, for any API. Otherwise Parts holds
+	// the ARN's colon-separated parts. If there are fewer than six, the last one ends in a wildcard that
+	// matches the rest.
 	Short bool
 	Parts [][]Piece
 }

@@ -1,11 +1,10 @@
-// Package receive keeps an edge at the newest version: it follows the control
-// plane (internal/syncclient), compiles the updates (dataplane/compile) and
-// hands each new table to an Installer.
+// Package receive keeps an edge's configuration up to date. It follows the control plane
+// (internal/syncclient), compiles each update into a table (dataplane/compile), and hands the table to an
+// Installer.
 //
-// A table is installed before its version is acknowledged. A resource that does
-// not compile is NACKed by name while the others are updated. An edge that was
-// removed from the cluster serves nothing any more. Verification, the cache and
-// reconnecting are up to syncclient.
+// A table is installed before its version is acknowledged. A resource that does not compile is reported to
+// the control plane by name, and the other resources are still updated. An edge that was removed from the
+// cluster stops serving. Package syncclient handles verification, the disk cache and reconnecting.
 package receive
 
 import (
@@ -57,21 +56,23 @@ type Logs interface {
 
 // Config configures a Receiver.
 type Config struct {
-	// ID is the edge's ID. An edge process runs exactly one server, so the ID names both the process
-	// (syncclient.Config.Carrier) and the server whose version is acknowledged (syncclient.Place).
+	// ID is the edge's ID. Package syncclient distinguishes a process (Config.Carrier) from the servers
+	// that run in it (Place). An edge process runs exactly one server, so this ID is used for both.
 	ID      string
 	AZ      string
 	Address string
 	// Port is the port of the endpoints' addresses.
-	Port         uint16
-	MaxStaleness time.Duration // 0: none
-	// VPCs limits endpoints to these VPCs; empty: all.
+	Port uint16
+	// MaxStaleness limits how long the edge may serve without confirming that its configuration is current.
+	// Zero means no limit.
+	MaxStaleness time.Duration
+	// VPCs restricts the edge to the VPC endpoints in these VPCs. An empty list means all VPCs.
 	VPCs []string
-	// Dir is the edge's data folder; empty: memory only.
+	// Dir is the edge's data directory. If it is empty, nothing is stored on disk.
 	Dir string
 	// Files is the file system that holds Dir. If it is nil, this machine's file system is used.
 	Files durable.Files
-	// Seal encrypts the cache in Dir.
+	// Seal encrypts the copy of the configuration that is cached in Dir.
 	Seal syncclient.Sealer
 	// Faults injects disk faults into operations on Dir. It may be nil.
 	Faults  *fault.Set
@@ -82,8 +83,10 @@ type Config struct {
 	Certificates func() []*syncv1.Certificate
 
 	Installer Installer
-	Decisions Decisions // nil: nothing is explained
-	Logs      Logs      // nil: there are none
+	// Decisions answers the control plane's queries about denied requests. It may be nil.
+	Decisions Decisions
+	// Logs answers the control plane's queries for request logs. It may be nil.
+	Logs Logs
 	// Usage enforces the edge's rate limits and quotas. If it is nil, nothing is counted.
 	Usage *usage.Meter
 	// Lacks returns the resources that compiled but are not being served, such as a VPC endpoint whose
@@ -93,20 +96,25 @@ type Config struct {
 	// listen on. It may be nil.
 	Degraded func() string
 	Logger   *slog.Logger
-	Clock    func() time.Duration // nil: the system's
-	Rand     io.Reader            // nil: crypto/rand
-	Sched    sched.Scheduler      // nil: goroutines on real time
+	// Clock is the time source. Nil means the system's clock.
+	Clock func() time.Duration
+	// Rand is the source of randomness. Nil means crypto/rand.
+	Rand io.Reader
+	// Sched runs background work and timers. Nil means ordinary goroutines and real time.
+	Sched sched.Scheduler
 }
 
 // Receiver follows the control plane for one edge.
 type Receiver struct {
 	cfg    Config
 	client *syncclient.Client
-	table  *compile.Table // only for Run's goroutine
-	gone   atomic.Bool    // removed from the cluster
+	// table is the latest compiled configuration. Only Run's goroutine may access it.
+	table *compile.Table
+	// gone is true once the edge has been removed from the cluster.
+	gone atomic.Bool
 }
 
-// New opens the data folder and starts nothing.
+// New returns a Receiver and opens its data directory. Nothing is started until Run is called.
 func New(cfg Config) (*Receiver, error) {
 	if cfg.Installer == nil {
 		return nil, errors.New("receive: an Installer is required")
@@ -200,10 +208,10 @@ func (r *Receiver) answer(q *syncv1.Query) *syncv1.Answer {
 	return &syncv1.Answer{Message: &syncv1.Answer_Search{Search: search}}
 }
 
-// maxDecisionID bounds the id of a decision.
+// maxDecisionID limits the length of the decision ID by which a denied request is looked up.
 const maxDecisionID = 64
 
-// Index returns the version that is served, 0 for none.
+// Index returns the configuration version that the edge is serving, or 0 if it has none.
 func (r *Receiver) Index() uint64 { return r.client.Index() }
 
 // Server returns the control-plane node in use, or "" if there is none.
@@ -229,7 +237,7 @@ func (r *Receiver) Ready() error {
 // written. It is empty if the edge is healthy.
 func (r *Receiver) Degraded() string { return r.client.Degraded() }
 
-// Instance returns the instance number of the data folder.
+// Instance returns the instance number that is stored in the edge's data directory.
 func (r *Receiver) Instance() string { return r.client.Instance() }
 
 // Discard deletes the cache of an edge that leaves the cluster. Run must have ended.

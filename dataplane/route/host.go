@@ -22,14 +22,14 @@ import (
 type HostKind uint8
 
 const (
-	// HostOther is any name that is not one of API Gateway's, addresses included.
+	// HostOther is any host that is not an API Gateway host name, including IP addresses.
 	HostOther HostKind = iota
-	// HostAPI is A.execute-api.R.amazonaws.com.
+	// HostAPI is a name of the form {api-id}.execute-api.{region}.amazonaws.com.
 	HostAPI
-	// HostAlias is A-vpce-E.execute-api.R.amazonaws.com.
+	// HostAlias is a name of the form {api-id}-{vpce-id}.execute-api.{region}.amazonaws.com.
 	HostAlias
-	// HostEndpoint is vpce-E-S[-az].execute-api.R.vpce.amazonaws.com: it names
-	// no API.
+	// HostEndpoint is a VPC endpoint's own name,
+	// {vpce-id}-{suffix}[-{zone}].execute-api.{region}.vpce.amazonaws.com. It does not identify an API.
 	HostEndpoint
 )
 
@@ -39,8 +39,8 @@ type Host struct {
 	Kind   HostKind
 	API    string
 	Region string
-	// Endpoint is the VPC endpoint id in the name, for logs only: clients can send
-	// any name.
+	// Endpoint is the VPC endpoint ID in the host name. Use it only for logs, because a client can send any
+	// host name.
 	Endpoint string
 }
 
@@ -78,10 +78,9 @@ func ParseHost(host string) Host {
 	return Host{Kind: HostAPI, API: label, Region: region}
 }
 
-// ResolveAPI says which API a request names. The x-apigw-api-id header counts
-// only if the host does not name an API itself; AWS does not document which of the
-// two takes precedence. Region is empty if the host names none: then it is the region
-// of the listener.
+// ResolveAPI returns the API that a request is addressed to. header is the value of x-apigw-api-id, which
+// is used only if the host name does not identify an API. AWS does not document which of the two takes
+// precedence. region is empty if the host name has none, in which case the listener's region applies.
 func ResolveAPI(h Host, header string) (apiID, region string, ok bool) {
 	switch {
 	case h.Kind == HostAPI || h.Kind == HostAlias:
@@ -96,7 +95,9 @@ func withoutPort(host string) string {
 	if i := strings.LastIndexByte(host, ':'); i >= 0 && strings.IndexByte(host, ':') == i {
 		return host[:i]
 	}
-	return host // no port, or an IPv6 address, which names no API anyway
+	// The host has no port, or it is an IPv6 address. An IPv6 address can keep its port, because it never
+	// identifies an API.
+	return host
 }
 
 // lower returns s in lower case. It allocates only if s contains an upper-case letter.

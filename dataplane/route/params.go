@@ -2,7 +2,7 @@ package route
 
 import "strings"
 
-// inline is how many path parameters are matched without allocation.
+// inline is the number of path parameters that Params can hold without allocating.
 const inline = 16
 
 // Params are the path parameters of one matched request, in the order of the

@@ -16,16 +16,16 @@ type Route[T any] struct {
 	Value  T
 }
 
-// Router matches paths below a stage to methods. Every prefix of a path is a
-// resource too, as it is in API Gateway.
+// Router finds the API method for a request's verb and its path after the stage name. As in API Gateway,
+// every prefix of a resource's path is also a resource.
 type Router[T any] struct {
 	root node[T]
 }
 
-// node is a resource. Children are tried in the order literal, {param},
-// {greedy+}; since each node has one depth, a match visits each node at most
-// once, even if it backtracks. Parameter names are not part of the tree: paths
-// that differ only in them are one resource.
+// node is one resource in the routing tree. A match tries its children in the order literal, {param},
+// {greedy+}. Even with backtracking, a match visits each node at most once, because a node corresponds to a
+// fixed segment of the path. Parameter names are not part of the tree, so /{a} and /{b} are the same
+// resource.
 type node[T any] struct {
 	literal map[string]*node[T]
 	param   *node[T]
@@ -34,8 +34,9 @@ type node[T any] struct {
 }
 
 type method[T any] struct {
-	verb  string
-	names []string // of the path's parameters, in order
+	verb string
+	// names lists the path's parameter names, in order.
+	names []string
 	value T
 }
 

@@ -14,7 +14,8 @@ import (
 // without building its values. Nearly all bodies are valid, and most models need nothing more. A body that
 // a shape does not accept may still be valid: the schema library then decides, and describes any errors.
 type shape struct {
-	// unsure is true if the schema has keywords that a shape can't check.
+	// unsure is true if the schema has keywords that this fast path can't check, so that the schema library
+	// must validate the body.
 	unsure bool
 	types  kinds
 
@@ -26,7 +27,8 @@ type shape struct {
 	required uint64
 	// others is the shape of additional properties. Nil allows any value.
 	others *shape
-	closed bool // other properties aren't allowed
+	// closed is true if the schema forbids undeclared properties.
+	closed bool
 
 	items              *shape
 	minItems, maxItems int
@@ -35,11 +37,11 @@ type shape struct {
 	measured             bool
 	minLength, maxLength int
 	pattern              jsonschema.Regexp
-	// words is the set of allowed strings. Nil allows any string.
+	// words is the set of strings that the schema's enum allows. Nil allows any string.
 	words map[string]bool
 
 	least, most float64
-	// aboveLeast and belowMost make the limits exclusive.
+	// aboveLeast and belowMost are true if the minimum or the maximum, respectively, is exclusive.
 	aboveLeast, belowMost bool
 }
 
@@ -88,8 +90,8 @@ var kindOf = map[string]kinds{
 	"string": textKind, "array": arrayKind, "object": objectKind,
 }
 
-// shapes remembers the shape built for each schema, so that a schema that refers to itself is converted
-// only once.
+// shapes caches the fast-path form (shape) of each schema, so that a schema that refers to itself is
+// converted only once.
 type shapes map[*jsonschema.Schema]*shape
 
 func (all shapes) of(s *jsonschema.Schema) *shape {
@@ -210,8 +212,8 @@ func (s *shape) accepts(body []byte) bool {
 	return c.value(s, 0) && c.next() == 0 && c.at == len(body)
 }
 
-// scan reads strict JSON. Its methods return false both for invalid input and for input that they can't
-// judge.
+// scan is a strict JSON scanner for the validation fast path. Its methods return false if the input is
+// invalid, and also if they can't tell and the schema library must decide.
 type scan struct {
 	text []byte
 	at   int
@@ -389,7 +391,9 @@ func (c *scan) number(s *shape) bool {
 	case s == nil:
 		return true
 	case places == 0 && s.types&integerKind == 0, places > 0 && s.types&numberKind == 0:
-		return false // 1.0 is no integer
+		// The number has the wrong type. In JSON Schema draft 4, a number with a decimal point, even 1.0,
+		// is not an integer.
+		return false
 	}
 	if v /= powers[places]; negative {
 		v = -v

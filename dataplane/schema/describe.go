@@ -24,7 +24,8 @@ func describe(err error, document any) error {
 	}
 	var found []string
 	collect(mistake, document, &found)
-	slices.Sort(found) // the library visits properties in no order
+	// Sort the errors, because the library visits properties in random order.
+	slices.Sort(found)
 	return errors.New("[" + strings.Join(slices.Compact(found), ", ") + "]")
 }
 
@@ -46,7 +47,8 @@ func wording(e *jsonschema.ValidationError, document any) string {
 		return fmt.Sprintf("instance type (%s) does not match any allowed primitive type (allowed: %s)", got, list(typesOf(k.Want)))
 	case *kind.Enum:
 		return fmt.Sprintf("instance value (%s) not found in enum (possible values: %s)", value(k.Got), value(k.Want))
-	case *kind.Required: // AWS's validator sorts them, whatever their order in the schema
+	case *kind.Required:
+		// AWS's validator lists missing properties in sorted order, whatever their order in the schema.
 		return fmt.Sprintf("object has missing required properties (%s)", list(slices.Sorted(slices.Values(k.Missing))))
 	case *kind.AdditionalProperties:
 		return "object instance has properties which are not allowed by the schema: " + list(k.Properties)

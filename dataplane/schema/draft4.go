@@ -55,7 +55,7 @@ func (types integers) Validate(c *jsonschema.ValidatorContext, v any) {
 	}
 }
 
-// typeOf returns "integer" or "number" for a number, "" for all else.
+// typeOf returns "integer" or "number" if v is a number, and "" for any other value.
 func typeOf(v any) string {
 	n, ok := v.(json.Number)
 	switch {
@@ -67,10 +67,10 @@ func typeOf(v any) string {
 	return "integer"
 }
 
-// drop removes the keywords that would keep the library from reading a schema as draft 4: references to
-// other drafts, the format "regex", and ids. Schema generators give each subschema an id, often a duplicate
-// one, and ids change the meaning of references such as #/definitions/NAME. Ids are kept if references use
-// them.
+// drop removes the keywords that would stop the library from reading a schema as draft 4: references to
+// other drafts, the format "regex", and "id". Schema generators put an id, often a duplicate, on each
+// subschema, which changes the meaning of references such as #/definitions/NAME. The ids are kept if a
+// reference uses one.
 func drop(schema map[string]any) { dropIn(schema, refersByID(schema)) }
 
 func dropIn(part any, keepIDs bool) {

@@ -27,7 +27,9 @@ func Unknown(text string) []string {
 func findUnknown(schema any, found map[string]bool) {
 	keywords, ok := schema.(map[string]any)
 	if !ok {
-		return // a boolean in additionalProperties, or a list of names in dependencies
+		// This value is not a schema. It may be a boolean in additionalProperties, or a list of names in
+		// dependencies.
+		return
 	}
 	for name, v := range keywords {
 		switch name {

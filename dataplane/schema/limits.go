@@ -9,11 +9,14 @@ import (
 const (
 	maxDepth  = 400
 	maxValues = 1 << 20
-	maxNumber = 1000 // characters
-	maxPower  = 4    // digits of an exponent
+	// maxNumber limits the length of a number, in characters.
+	maxNumber = 1000
+	// maxPower limits the number of digits in a number's exponent.
+	maxPower = 4
 )
 
-// checkSize checks the limits without parsing the document, which may be no JSON at all.
+// checkSize returns an error if the document exceeds the limits above. It does not parse the document,
+// which need not be valid JSON.
 func checkSize(document []byte) error {
 	depth, values := 0, 0
 	for i := 0; i < len(document); i++ {
@@ -40,7 +43,8 @@ func checkSize(document []byte) error {
 			}); n >= 0 {
 				number = number[:n]
 			}
-			if power := bytes.IndexAny(number, "eE"); len(number) > maxNumber || power >= 0 && len(bytes.TrimLeft(number[power+1:], "+-0")) > maxPower {
+			if power := bytes.IndexAny(number, "eE"); len(number) > maxNumber ||
+				power >= 0 && len(bytes.TrimLeft(number[power+1:], "+-0")) > maxPower {
 				return fmt.Errorf("JSON has a number that is too long: %.20s", number)
 			}
 			i += len(number) - 1

@@ -14,7 +14,7 @@ import (
 // for configuring and running a REST API in API Gateway").
 const MaxModel = 400 << 10
 
-// Models are the models of an API. They are compiled one by one, when they are needed.
+// Models holds the JSON schemas (models) of an API. Each model is compiled only when it is needed.
 type Models struct {
 	loader   *loader
 	compiler *jsonschema.Compiler
@@ -29,10 +29,10 @@ func New(texts map[string]string) *Models {
 	return m
 }
 
-// These are URL prefixes for schemas. Models refer to each other with host, as in
-// https://apigateway.amazonaws.com/restapis/API/models/NAME. The prefixes compiled and quick are made up,
-// and only name schemas inside the schema library. The model being compiled is loaded under compiled, so
-// that a relative reference cannot lead to another model.
+// These constants are URL prefixes for schemas. host begins the URLs by which models refer to each other,
+// as in https://apigateway.amazonaws.com/restapis/API/models/NAME. compiled and quick are made-up prefixes
+// that only name schemas inside the schema library. The model being compiled is loaded under the prefix
+// compiled, so that a relative reference in it cannot resolve to another model.
 const (
 	host     = "https://apigateway.amazonaws.com/restapis/"
 	compiled = "https://compiled.invalid/"
@@ -42,7 +42,7 @@ const (
 // errReference says that a URL is not that of a model.
 var errReference = errors.New("a model can only refer to its own parts, as #/definitions/NAME, and to models of its API, as " + host + "API/models/NAME")
 
-// loader finds schemas by their URLs, and loads nothing else.
+// loader resolves the URLs in $ref to the API's own models. It never loads anything else.
 type loader struct {
 	texts map[string]string
 	// name is the model that is being compiled.
@@ -125,8 +125,8 @@ func (m *Models) Model(name string) (*Model, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Build the quick schema by wrapping the model in "not" twice. The result is the same, but inside a
-	// negation the library stops at the first error and records no details.
+	// Build the quick schema by wrapping the model in "not" twice. It accepts the same bodies but is
+	// faster, because inside a "not" the library stops at the first error and records no details.
 	twice := map[string]any{"not": map[string]any{"not": map[string]any{"$ref": compiled + name}}}
 	var exists *jsonschema.ResourceExistsError
 	if err := m.compiler.AddResource(quick+name, twice); err != nil && !errors.As(err, &exists) {

@@ -1,7 +1,8 @@
-// Package stagecache stores the responses of stages that have a cache. Callers decide what is cached and
-// for how long. The package is safe for concurrent use.
+// Package stagecache stores the responses of API stages that have caching enabled. Callers decide what is
+// cached and for how long. The package is safe for concurrent use.
 //
-// A cache exists as long as its stage has caching enabled; it survives the replacement of tables.
+// A stage's cache exists as long as the stage has caching enabled. It survives updates of the edge's
+// configuration.
 package stagecache
 
 import (
@@ -29,9 +30,10 @@ const (
 // Stage identifies the response cache of an API stage and holds its settings. When a field changes, the
 // cache is emptied.
 type Stage struct {
-	Key     string // api/stage
-	Limit   int64  // in bytes
-	Flushes uint64 // how often it was flushed
+	Key   string // api/stage
+	Limit int64  // in bytes
+	// Flushes counts how many times the stage's cache has been flushed.
+	Flushes uint64
 }
 
 // Size returns how many bytes of memory an edge allows for a stage's cacheClusterSize, which is in GB, such

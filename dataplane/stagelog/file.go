@@ -14,8 +14,9 @@ type File struct {
 	mu    sync.Mutex
 	name  string
 	limit int64
-	file  *os.File // nil after an error
-	size  int64
+	// file is the open log file, or nil after an error.
+	file *os.File
+	size int64
 }
 
 // OpenFile opens a log file for appending.

@@ -16,12 +16,12 @@ type Format struct {
 // prefix.
 type part struct{ text, variable string }
 
-// absent stands for a variable without a value.
+// absent is the text that is logged for a variable without a value.
 const absent = "-"
 
 // CompileFormat compiles a format. Every string is a valid format; an unknown variable never has a value.
 func CompileFormat(text string) *Format {
-	// AWS allows a line break at the end only.
+	// Remove a trailing line break, which AWS allows only at the end of a format.
 	text = strings.TrimRight(text, "\r\n")
 	f := &Format{xml: strings.HasPrefix(strings.TrimSpace(text), "<")}
 	for {
@@ -48,9 +48,9 @@ func (f *Format) literal(text string) *Format {
 	return f
 }
 
-// variableName returns the variable name at the start of text. A dot or hyphen is part of the name only if
-// more of the name follows, and a hyphen only in user-defined names such as headers:
-// $context.status-$context.path has two variables.
+// variableName returns the variable name at the start of text. A dot or hyphen belongs to the name only if
+// more name characters follow. A hyphen is allowed only in user-defined names, such as header names. For
+// example, $context.status-$context.path contains two variables.
 func variableName(text string) string {
 	end := 0
 	for end < len(text) {
@@ -90,7 +90,8 @@ func (f *Format) Append(line []byte, value func(name string) (string, bool)) []b
 		case f.xml:
 			line = appendXML(line, v)
 		case p.variable == "error.messageString":
-			line = append(line, v...) // it is a JSON string with its quotes
+			// This value is already a quoted JSON string, so it needs no escaping.
+			line = append(line, v...)
 		default:
 			line = AppendEscaped(line, v)
 		}

@@ -14,7 +14,8 @@ import (
 const (
 	// Kept is how many of a stage's latest requests are stored.
 	Kept = 100
-	// keptForFollowers replaces Kept while a client is following the stage's log.
+	// keptForFollowers is how many of a stage's requests are stored while a client is tailing its log. It
+	// replaces the usual limit, Kept.
 	keptForFollowers = 10_000
 	// followTime is how long a stage's log counts as being followed after a client last read it in follow
 	// mode.
@@ -41,7 +42,8 @@ type Logs struct {
 // increasing after a restart.
 type kept struct {
 	requests []request
-	next     uint64 // position of the next request
+	// next is the sequence number that the next logged request will get.
+	next     uint64
 	followed time.Time
 }
 
@@ -74,7 +76,8 @@ func (l *Logs) Note(api, stage string, r *edgev1.LoggedRequest) {
 	for len(s.requests) > limit {
 		l.forget(s)
 	}
-	// Evict the busy stage's own requests first, and those of other stages only when it has none to spare.
+	// When the logs exceed their memory limit, evict this stage's own oldest requests first. Other stages
+	// lose requests only when this stage is down to one.
 	for l.size > maxKept && len(s.requests) > 1 {
 		l.forget(s)
 	}
@@ -129,7 +132,8 @@ func (l *Logs) Read(edge string, q *edgev1.LogQuery) *edgev1.LogPage {
 	if q.GetFollow() {
 		s.followed = time.Now()
 	}
-	first := s.next - uint64(len(s.requests)) // position of the oldest one
+	// first is the sequence number of the oldest stored request.
+	first := s.next - uint64(len(s.requests))
 	from := 0
 	switch {
 	case !again || after < first:

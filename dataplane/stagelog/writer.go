@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// maxWaiting limits the queue of unwritten entries in bytes, and maxQueue limits it in requests.
+	// maxWaiting limits the total size, in bytes, of the log entries that wait to be written. maxQueue
+	// limits the number of requests that wait.
 	maxWaiting = 16 << 20
 	maxQueue   = 1 << 14
 	// lastChance is how long the destination has to accept the remaining entries at shutdown.
@@ -30,11 +31,12 @@ const (
 // Writer writes logs to a destination, one JSON object per line. If the destination is too slow or fails,
 // the Writer drops requests and reports the number of lost lines in the log.
 type Writer struct {
-	to      io.Writer
-	edge    string
-	log     *slog.Logger
-	queue   chan queued
-	waiting atomic.Int64 // bytes
+	to    io.Writer
+	edge  string
+	log   *slog.Logger
+	queue chan queued
+	// waiting is the total size of the queued entries, in bytes.
+	waiting atomic.Int64
 	// lost counts the dropped lines that have not been reported yet.
 	lost    atomic.Int64
 	dropped prometheus.Counter
@@ -46,7 +48,8 @@ type queued struct {
 	size       int64
 }
 
-// NewWriter returns a Writer, which writes while Run runs. edge is the id of the edge.
+// NewWriter returns a Writer for the destination to. Nothing is written until Run is called. edge is the
+// edge's ID.
 func NewWriter(to io.Writer, edge string, log *slog.Logger, reg prometheus.Registerer) (*Writer, error) {
 	w := &Writer{to: to, edge: edge, log: log, queue: make(chan queued, maxQueue), dropped: prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "postern_edge_log_dropped_total",
@@ -145,7 +148,7 @@ func (w *Writer) write(ctx context.Context) {
 	}
 }
 
-// line is a line of the log, as it is written.
+// line is the JSON form of one line in the log.
 type line struct {
 	Time      string `json:"time"`
 	Edge      string `json:"edge"`

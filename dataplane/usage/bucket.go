@@ -11,8 +11,8 @@ type bucket struct {
 	mu     sync.Mutex
 	tokens float64
 	at     time.Time
-	// limit is the limit for all edges together, as of the last refill (the field at). rate and size are
-	// this edge's share of its rate and burst.
+	// limit is the limit for all edges together, as it was when the bucket was last refilled. rate and size
+	// are this edge's share of that limit's rate and burst.
 	limit      Limit
 	rate, size float64
 }
@@ -33,9 +33,10 @@ func (l Limit) share(edges int) (rate, size float64) {
 	return rate, size
 }
 
-// take takes a token if one is available. A change of the limit or of the number of edges adds no tokens,
-// and a smaller share discards the excess. The time of a change is not recorded, so the new limit applies
-// from the previous call onward. That way no call is refused at the old rate after a limit was raised.
+// take takes a token from the bucket if one is available. If the limit or the number of edges has changed,
+// the bucket keeps its tokens, up to its new size. The time of that change is unknown, so the bucket
+// refills at the new rate for the whole time since the previous call. That way, no call is refused at the
+// old rate after a limit was raised.
 func (b *bucket) take(limit Limit, edges int, now time.Time) bool {
 	rate, size := limit.share(edges)
 	b.mu.Lock()

@@ -19,9 +19,9 @@ type Quota struct {
 	Offset int32
 }
 
-// known returns how many calls the client may make in the quota period that begins on the day first, and
-// how many of them the control plane knows to be used. If use is nil or describes another period, it
-// returns the quota's own limit and 0.
+// known returns the client's allowance and its usage so far, as reported by the control plane in use, for
+// the quota period that begins on the day first. If use is nil or describes another period, it returns the
+// quota's configured limit and 0.
 func (q *Quota) known(use *edgev1.QuotaUse, first int32) (allowed, used int64) {
 	if use != nil && use.GetFirstDay() == first {
 		return use.GetAllowed(), use.GetUsed()
@@ -29,21 +29,25 @@ func (q *Quota) known(use *edgev1.QuotaUse, first int32) (allowed, used int64) {
 	return q.Limit, 0
 }
 
-// Counts counts the calls of clients for their quotas, and reports the counts to the control plane. The
+// Counts counts each API key's calls against its quota, and reports the counts to the control plane. The
 // zero value is ready for use.
 //
-// A client is refused when either the control plane's count or this edge's own count has reached its quota,
-// so a quota never runs out early. The less quota remains, the sooner an edge reports (quota.Reserve), so a
-// quota is exceeded only by the calls made during one round trip.
+// A call is refused only when the control plane's count or this edge's own count has reached the quota, so
+// a quota never runs out early. An edge reports more promptly as the remaining quota shrinks (see
+// quota.Reserve). A quota is therefore exceeded only by the calls made during one round trip to the control
+// plane.
 type Counts struct {
 	mu      sync.RWMutex
 	clients map[Client]*counter
 	// sweepAt is the number of clients at which add next looks for idle clients to drop.
 	sweepAt int
 
-	together *Together // nil: this edge counts alone
+	// together holds the counters that are shared with other edges in this process. It is nil if the edge
+	// shares none.
+	together *Together
 
-	urgent  atomic.Bool // a report is due at once
+	// urgent is true if a usage report must be sent immediately.
+	urgent  atomic.Bool
 	wake    atomic.Pointer[func()]
 	reports reports
 }
@@ -52,14 +56,16 @@ type Counts struct {
 type counter struct {
 	mu     sync.Mutex
 	client Client
-	// own counts the client's calls at this edge, or at all edges that count together.
+	// own counts the client's calls at this edge. If several edges run in one process, they share this
+	// count.
 	own *period
 	// day is the day of the last call.
 	day int32
-	// held counts the calls that are not in any report yet.
-	held   int64
-	days   []*edgev1.Calls
-	queued bool // in reports.queue
+	// held counts the calls that have not yet been included in a usage report to the control plane.
+	held int64
+	days []*edgev1.Calls
+	// queued is true while the counter is in reports.queue.
+	queued bool
 }
 
 // take counts a call, as Meter.Take does.

@@ -15,10 +15,10 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// Meter holds the limits and counts of one edge. It stores two things on disk so that they survive a
-// restart: the number of edges, so that the edge keeps its share without a control plane, and the calls
-// that were still unreported when it stopped. A killed edge loses its unreported calls. The zero value
-// stores nothing on disk.
+// Meter enforces the rate limits and quotas of one edge. It stores two things on disk, so that they survive
+// a restart. One is the number of edges, from which the edge computes its share of each limit even if the
+// control plane is down. The other is the calls that were still unreported at shutdown; they are lost if
+// the edge is killed. The zero value stores nothing on disk.
 type Meter struct {
 	Throttles
 	Counts
@@ -29,8 +29,8 @@ type Meter struct {
 
 const meterFile = "usage"
 
-// Open reads the state file in the edge's data directory, if dir is not empty. random generates the run
-// IDs; nil means crypto/rand.
+// Open reads the state file in the edge's data directory, if dir is not empty. random generates the IDs
+// that distinguish one run of the edge from another in usage reports. Nil means crypto/rand.
 func (m *Meter) Open(files durable.Files, dir string, random io.Reader) error {
 	if random == nil {
 		random = rand.Reader
@@ -60,8 +60,9 @@ func (m *Meter) Open(files durable.Files, dir string, random io.Reader) error {
 	if len(kept.GetUnsent()) == 0 {
 		return nil
 	}
-	// Remove the unsent reports from the file, so that they are loaded only once. If the edge were killed
-	// and loaded them again, their sequence numbers could belong to other calls.
+	// Take over the unsent reports and remove them from the file, so that they are loaded only once. If the
+	// edge were killed and then loaded them a second time, their sequence numbers might already have been
+	// used for other calls.
 	m.reports.unsent = kept.GetUnsent()
 	return m.keep(nil)
 }
@@ -75,9 +76,10 @@ func (m *Meter) Share(edges int) error {
 	return m.keep(nil)
 }
 
-// Take counts a client's call at the time now, unless the client's quota is used up, and reports whether
-// the call is allowed. use is the usage that the control plane reported for one period; it is nil if the
-// quota's own limit applies and little of it is used. Without a quota, all calls are counted.
+// Take counts a client's call against the quota q, and reports whether the call is allowed. A call that
+// would exceed the quota is not counted. use is the client's usage as the control plane last reported it.
+// It is nil if the configured limit applies and little of it is used. If q is nil, every call is allowed
+// and counted.
 func (m *Meter) Take(client Client, q *Quota, use *edgev1.QuotaUse, now time.Time) bool {
 	return m.take(client, q, use, m.Edges(), now)
 }

@@ -8,14 +8,15 @@ import (
 )
 
 const (
-	// reportEvery is how often an edge reports its calls when no quota needs it sooner.
+	// reportEvery is how often an edge reports its call counts to the control plane. It reports sooner if a
+	// quota is nearly used up.
 	reportEvery = 2 * time.Second
 	// maxReport is the number of clients in one report.
 	maxReport = 1000
 )
 
-// reports queues the usage that the control plane doesn't know yet. A report stays at the front of the
-// queue until it is recorded, so it can be resent and is still counted once.
+// reports queues the call counts that the control plane has not recorded yet. A report stays at the front
+// of the queue until the control plane confirms it. It may be sent several times, but is counted only once.
 type reports struct {
 	mu       sync.Mutex
 	run      string

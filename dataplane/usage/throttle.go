@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Limit is a token bucket: Rate calls a second, and Burst at once, at all edges together.
+// Limit is a token bucket rate limit. It allows Rate calls per second, with bursts of up to Burst calls,
+// summed over all edges.
 type Limit struct {
 	Rate  float64
 	Burst int
@@ -29,11 +30,11 @@ type Throttles struct {
 // limits.
 func (t *Throttles) Share(edges int) { t.edges.Store(int64(edges)) }
 
-// Edges returns how many edges share the limits; 0: unknown.
+// Edges returns the number of edges that share the limits, or 0 if it is unknown.
 func (t *Throttles) Edges() int { return int(t.edges.Load()) }
 
-// Allow counts a call at the time now, and reports whether it is within the limit. key
-// begins with the id of the API or the usage plan that has the limit, and a slash.
+// Allow counts a call at the time now, and reports whether it is within the limit. key identifies the token
+// bucket. It must begin with "ID/", where ID identifies the API or usage plan that has the limit.
 func (t *Throttles) Allow(key string, limit Limit, now time.Time) bool {
 	api, _, _ := strings.Cut(key, "/")
 	t.mu.RLock()
@@ -65,9 +66,9 @@ func (t *Throttles) add(api, key string, limit Limit, now time.Time) *bucket {
 // minSweep is the number of APIs below which sweeping for deleted APIs is not worthwhile.
 const minSweep = 64
 
-// Keep drops the counters of the APIs and usage plans that no longer exist. Ids are never used again, so
-// this only frees memory. It is cheap enough to be called for every table: it looks for
-// them only when the number of APIs has doubled since it last did.
+// Keep frees the token buckets of the APIs and usage plans that no longer exist. It does not affect any
+// limit, because IDs are never reused. It is cheap enough to call on every configuration change, because it
+// scans the buckets only when the number of APIs has doubled since the last scan.
 func (t *Throttles) Keep(exists func(id string) bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -15,12 +15,14 @@ type Together struct {
 
 // period counts one client's calls in the current quota period (a day, week or month).
 type period struct {
-	mu    sync.Mutex
-	first int32 // its first day
+	mu sync.Mutex
+	// first is the first day of the period.
+	first int32
 	calls int64
 }
 
-// of returns a client's count at all edges, or a count for this edge alone if t is nil.
+// of returns the client's call counter that the edges of this process share. If t is nil, it returns a
+// counter for this edge alone.
 func (t *Together) of(client Client) *period {
 	if t == nil {
 		return &period{}
@@ -42,7 +44,8 @@ func (t *Together) of(client Client) *period {
 // request.
 func (m *Meter) Join(t *Together) { m.together = t }
 
-// Allow is like Throttles.Allow, across all edges that count together.
+// Allow is like Throttles.Allow. If the edge has joined other edges (see Join), it uses their shared token
+// buckets.
 func (m *Meter) Allow(key string, limit Limit, now time.Time) bool {
 	if m.together != nil {
 		return m.together.Allow(key, limit, now)
@@ -50,7 +53,8 @@ func (m *Meter) Allow(key string, limit Limit, now time.Time) bool {
 	return m.Throttles.Allow(key, limit, now)
 }
 
-// Keep is like Throttles.Keep, across all edges that count together.
+// Keep is like Throttles.Keep. If the edge has joined other edges (see Join), it applies to their shared
+// token buckets.
 func (m *Meter) Keep(exists func(id string) bool) {
 	if m.together != nil {
 		m.together.Keep(exists)

@@ -94,8 +94,8 @@ func readHeader(r *bufio.Reader) (proxied, error) {
 // maxLine is the maximum size of a header of version 1.
 const maxLine = 107
 
-// awaitLine waits until the header of version 1 has arrived. The library refuses one
-// that is split into several segments.
+// awaitLine waits until the whole line of a version 1 PROXY header has arrived. The proxyproto library
+// rejects a header that arrives in several TCP segments.
 func awaitLine(r *bufio.Reader) error {
 	for n := len(proxyproto.SIGV2); n <= maxLine; n++ {
 		line, err := r.Peek(n)
@@ -114,10 +114,10 @@ const (
 	unknownAddress = 0x00 // AF_UNSPEC
 )
 
-// checkVersion2 checks the size and checksum of a version 2 header. The library rejects a header without a
-// usable client address, such as one for a Unix socket. The specification lets the receiver use the
-// connection's own addresses in that case, and requires it for version 1. So checkVersion2 consumes such a
-// header itself and returns true.
+// checkVersion2 checks the size and checksum of a version 2 PROXY header. If the header has no usable
+// client address, as for a Unix socket, checkVersion2 consumes it and returns true, so that the
+// connection's own addresses are used. The specification allows that for version 2 and requires it for
+// version 1, but the proxyproto library would reject such a header.
 func checkVersion2(r *bufio.Reader) (own bool, err error) {
 	start, err := r.Peek(startSize)
 	if err != nil {
@@ -141,8 +141,8 @@ func checkVersion2(r *bufio.Reader) (own bool, err error) {
 	return false, nil
 }
 
-// addressSize is the size of the addresses in a header of version 2, by the upper half
-// of its family byte: none, IPv4, IPv6, Unix.
+// addressSize holds the size of the address block in a version 2 PROXY header, in bytes. It is indexed by
+// the upper four bits of the header's family byte: unspecified, IPv4, IPv6, Unix.
 var addressSize = [...]int{0, 12, 36, 216}
 
 // checkSum verifies the CRC-32C of a header that has one. It covers the whole header,

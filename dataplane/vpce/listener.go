@@ -18,13 +18,13 @@ type Endpoint interface {
 	// Admits reports whether a security group allows source, an address in the
 	// VPC, to reach port 443 of the endpoint.
 	Admits(source netip.Addr) bool
-	// Accepts reports whether the network interface that was looked up by
-	// ByAddress accepts connections yet.
+	// Accepts reports whether the endpoint's network interface is ready to accept connections. It refers to
+	// the interface that Directory.ByAddress looked up.
 	Accepts() bool
 	// VPC returns the id of the endpoint's VPC.
 	VPC() string
-	// Interface returns the VPC address of the network interface that was looked
-	// up by ByAddress, the zero Addr after ByID.
+	// Interface returns the VPC address of the network interface that Directory.ByAddress looked up. It
+	// returns the zero Addr if the endpoint came from Directory.ByID.
 	Interface() netip.Addr
 }
 
@@ -37,12 +37,13 @@ type Directory interface {
 	ByID(id string) Endpoint
 }
 
-// Arrival says how a connection came in. It never changes.
+// Arrival describes the origin of a connection: the VPC endpoint, the VPC and the client's address. It is
+// immutable.
 type Arrival struct {
 	// Endpoint and VPC are the IDs of the VPC endpoint and its VPC. Both are empty for a connection to the
 	// public listener.
 	Endpoint, VPC string
-	// Source is the client's address in the VPC, or its public one on the public side.
+	// Source is the client's address in the VPC or, for the public listener, the client's public address.
 	Source netip.Addr
 	// Interface is the VPC address of the network interface that accepted the
 	// connection; zero if a trusted peer accepted and forwarded it.
@@ -55,7 +56,8 @@ func (a *Arrival) Private() bool { return a.Endpoint != "" }
 // Config configures a Listener.
 type Config struct {
 	Directory Directory
-	// Public is true for the public listener, false for that of a network interface.
+	// Public is true for the public listener, and false for a listener on a VPC endpoint's network
+	// interface.
 	Public bool
 	// Trusted lists the peers from which PROXY protocol headers are accepted. These peers must send one.
 	Trusted []netip.Prefix
@@ -63,7 +65,7 @@ type Config struct {
 	Silence *Silence
 }
 
-// Listener accepts connections and determines their Arrival.
+// Listener accepts connections and determines the origin (Arrival) of each.
 type Listener struct {
 	net.Listener
 	cfg Config
@@ -72,8 +74,8 @@ type Listener struct {
 // Listen wraps the listener of a network interface, or the public one.
 func Listen(inner net.Listener, cfg Config) *Listener { return &Listener{inner, cfg} }
 
-// Accept returns the next admitted connection, as a *Conn. It passes
-// connections that are not admitted to Silence.
+// Accept returns the next admitted connection, as a *Conn. Connections that are not admitted go to
+// Config.Silence, which holds them open without responding.
 func (l *Listener) Accept() (net.Conn, error) {
 	for {
 		raw, err := l.Listener.Accept()
@@ -115,9 +117,10 @@ func (l *Listener) Arrival(remote, local netip.Addr) (*Arrival, bool) {
 	return &Arrival{Endpoint: id, VPC: e.VPC(), Source: source, Interface: e.Interface()}, true
 }
 
-// proxiedArrival decides whether to admit a connection that a trusted peer forwards. If the header names no
-// endpoint, the address that the client called may still identify one. For a connection through an
-// endpoint, the header's source is already the address in the VPC.
+// proxiedArrival returns the origin of a connection that a trusted proxy forwarded, and whether the
+// connection is admitted. If the PROXY header has no VPC endpoint ID, the endpoint is looked up by the
+// header's destination address. For a connection through an endpoint, the header's source address is
+// already a VPC address and needs no translation.
 func (l *Listener) proxiedArrival(p proxied) (*Arrival, bool) {
 	id, e := p.endpoint, Endpoint(nil)
 	if id != "" {
@@ -136,7 +139,7 @@ type Conn struct {
 	net.Conn
 	arrival *Arrival
 
-	// Only set for connections of trusted peers.
+	// These fields are set only for connections from trusted proxies, which begin with a PROXY header.
 	listener *Listener
 	in       *bufio.Reader
 	once     sync.Once
@@ -150,8 +153,8 @@ type Conn struct {
 // The connection has then been handed to Silence, which holds it open without responding.
 var ErrNotAdmitted = errors.New("client is not admitted")
 
-// Arrival returns where the connection came from. For a trusted peer it is nil
-// before the first Read; with TLS it is known once the ClientHello was read.
+// Arrival returns the connection's origin. For a connection from a trusted proxy, it is nil until the first
+// Read has parsed the PROXY header. With TLS, that has happened by the time the ClientHello is read.
 func (c *Conn) Arrival() *Arrival { return c.arrival }
 
 func (c *Conn) Read(p []byte) (int, error) {

@@ -7,16 +7,17 @@ import (
 	"time"
 )
 
-// Linux retries a dropped SYN for about 130 seconds (tcp_syn_retries 6) before
-// it reports a timeout; a silent connection lasts as long.
+// A refused client's connection is held open without a response for 130 seconds, to imitate dropped
+// packets. That is about how long Linux retries a dropped SYN (tcp_syn_retries 6) before it reports a
+// timeout.
 const (
 	silenceLife = 130 * time.Second
 	silenceMax  = 2048
 )
 
-// Silence holds the connections of clients that are not admitted. It closes
-// them after 130 seconds, or, oldest first, when there are more than 2048. The
-// zero value is ready for use, but connections time out only while Run runs.
+// Silence imitates a firewall that drops packets: it holds the connections of refused clients open without
+// responding. It closes each connection after 130 seconds, and closes the oldest early if there are more
+// than 2048. The zero value is ready for use, but connections time out only while Run is running.
 type Silence struct {
 	mu     sync.Mutex
 	held   []heldConn // oldest first

@@ -63,7 +63,7 @@ func size(v any) (int, bool) {
 	return 0, false
 }
 
-// kindOf classifies a value for the strict comparisons.
+// kindOf returns a number that identifies the type of v, for the strict comparison operators === and !==.
 func kindOf(v any) int {
 	switch v.(type) {
 	case nil:

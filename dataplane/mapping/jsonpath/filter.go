@@ -140,7 +140,7 @@ func (c *compiler) comparison() (condition, error) {
 
 func isLetter(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' }
 
-// pattern reads /regular expression/i.
+// pattern parses a regular expression literal, such as /abc/ or /abc/i.
 func (c *compiler) pattern() (*regexp.Regexp, error) {
 	if !c.skip("/") {
 		return nil, errors.New("the pattern after =~ must be written as /pattern/")
@@ -252,7 +252,8 @@ func (c comparison) holds(r *reader, item any) (bool, error) {
 		return false, err
 	}
 	if !leftOK || !rightOK {
-		// A missing value differs from every other one, null included.
+		// A missing value is unequal to everything, including null, so only the negative operators are
+		// true.
 		return c.operator == "!=" || c.operator == "!==" || c.operator == "nin", nil
 	}
 	return compare(r, c.operator, left, right)

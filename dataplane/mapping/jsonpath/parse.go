@@ -46,7 +46,8 @@ type parser struct {
 	depth int
 	open  *open
 	room  *Room
-	// shared is true if several goroutines will read the value, so that reading must not modify it.
+	// shared is true if several goroutines will read the parsed value. The parser must then not store
+	// strings in the lazy form (see unread), because reading such a string modifies the value.
 	shared bool
 }
 
@@ -128,7 +129,7 @@ func (p *parser) word(where place) string {
 	return strings.TrimFunc(p.text[start:p.at], func(r rune) bool { return r <= ' ' })
 }
 
-// bare interprets an unquoted value: what is neither a number nor a literal is a string.
+// bare interprets an unquoted value. Anything other than a number, true, false or null is a string.
 func bare(word string) (any, error) {
 	switch word {
 	case "null":
@@ -264,8 +265,8 @@ func (p *parser) member() error {
 	return nil
 }
 
-// memberValue parses an object member's value. It is like value, but returns a quoted string as the pointer
-// type unread, because storing a string in an interface would allocate.
+// memberValue parses an object member's value. It is like value, but returns a quoted string as a pointer
+// (type unread). Storing the string itself in an interface would allocate.
 func (p *parser) memberValue() (any, error) {
 	p.space()
 	if p.shared || p.at == len(p.text) || p.text[p.at] != '"' && p.text[p.at] != '\'' {
@@ -332,7 +333,7 @@ func (p *parser) escaped(quote byte) (string, error) {
 	return "", errEnd
 }
 
-// escapes are the characters that follow a backslash, and what they mean.
+// escapes maps the character after a backslash to the character that the escape stands for.
 var escapes = [256]byte{'t': '\t', 'n': '\n', 'r': '\r', 'f': '\f', 'b': '\b', '\\': '\\', '/': '/', '\'': '\'', '"': '"'}
 
 func (p *parser) escape(b *strings.Builder) error {

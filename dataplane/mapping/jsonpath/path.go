@@ -33,7 +33,8 @@ const (
 	toSlice
 	toAll
 	toFiltered
-	toDescendants // applies the next step to each value below
+	// toDescendants is recursive descent (..), which applies the next step at every depth.
+	toDescendants
 )
 
 type step struct {
@@ -314,7 +315,7 @@ func (r *reader) spend(n int) error {
 	return nil
 }
 
-// one follows the steps of a definite path.
+// one follows the steps of a path that selects at most one value, such as $.a[0].b, and returns that value.
 func (r *reader) one(steps []step, v any) (any, bool, error) {
 	for i := range steps {
 		next, ok, err := r.single(&steps[i], v)
@@ -404,7 +405,8 @@ func (r *reader) several(s *step, v any) ([]any, error) {
 		case s.kind == toAll:
 			return r.values(m)
 		case s.kind == toFiltered:
-			list = &List{Items: []any{m}} // a condition on an object selects the object
+			// A filter on an object tests the object itself, so treat the object as a list with one item.
+			list = &List{Items: []any{m}}
 		default:
 			return nil, nil
 		}
@@ -449,7 +451,8 @@ func (r *reader) values(m *Map) ([]any, error) {
 	return items, r.spend(len(items))
 }
 
-// bound turns an end of a slice into an index of a list with n items.
+// bound converts the start or end of a slice expression, such as [1:3], to an index into a list with n
+// items.
 func bound(i, n int) int {
 	if i < 0 {
 		i += n

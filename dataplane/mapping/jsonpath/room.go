@@ -42,7 +42,7 @@ func (r *Room) Reset() {
 	r.texts.reset()
 }
 
-// pieces allocates values of one type in chunks.
+// pieces is an arena for values of type T. It allocates them in chunks rather than one by one.
 type pieces[T any] struct {
 	free, all []T
 	// taken counts the values allocated since the last reset.
@@ -66,9 +66,9 @@ func (p *pieces[T]) take(n int) []T {
 	return part
 }
 
-// reset makes the memory available for the next document. It reuses the latest chunk or, if this document
-// needed more, allocates one chunk that would have held it all, since the next document is probably of a
-// similar size. After a very large document, it keeps nothing.
+// reset makes the memory available for the next document, which is probably of a similar size. If the last
+// document fit into the latest chunk, reset reuses that chunk. Otherwise it allocates one chunk that would
+// have held the whole document. After a very large document, it keeps nothing.
 func (p *pieces[T]) reset() {
 	switch {
 	case p.taken > maxKept:

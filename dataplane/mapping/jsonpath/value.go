@@ -12,8 +12,8 @@ type Decimal string
 type List struct {
 	Items []any
 
-	// Java is true for the lists that templates make. They print as Java prints its
-	// lists, [a, b], while those of a document print as JSON.
+	// Java is true for a list that a template created. Such a list prints in Java's format, [a, b], whereas
+	// a list from a parsed document prints as JSON.
 	Java bool
 }
 
@@ -26,7 +26,9 @@ type Member struct {
 // Map is an object. Its members have the order in which they were added.
 type Map struct {
 	members []Member
-	index   map[string]int // by name; nil while there are few members
+	// index maps a name to its position in members. It is nil while the object is small enough for a linear
+	// search.
+	index map[string]int
 }
 
 // fewMembers is the size up to which a linear search is faster than hashing.

@@ -182,7 +182,7 @@ func (p *parser) define(start int) (node, error) {
 	return &define{slot: name.slot, value: &defined{body: body, at: p.here(start)}}, err
 }
 
-// literal reads a block whose text is output verbatim.
+// literal parses a #literal() ... #end block, whose text is output verbatim.
 func (p *parser) literal(start int) (node, error) {
 	if _, err := p.arguments(); err != nil {
 		return nil, err

@@ -87,7 +87,7 @@ func (p *parser) operator(level int) (operator, bool) {
 	return 0, false
 }
 
-// keyword consumes word, unless it is only the prefix of a longer word.
+// keyword consumes word if it comes next in the template and is not the beginning of a longer word.
 func (p *parser) keyword(word string) bool {
 	if !strings.HasPrefix(p.text[p.at:], word) {
 		return false
@@ -151,8 +151,8 @@ func (p *parser) primary() (expr, error) {
 	case c == '"' || c == '\'':
 		return p.quoted(c)
 	case c == '\\' && (p.peek(1) == '"' || p.peek(1) == '\''):
-		// The quote was escaped once too often, which is common in API definitions. API Gateway treats it
-		// as a plain quote.
+		// The quote is preceded by a backslash, a common over-escaping error in API definitions. API
+		// Gateway treats it as a plain quote, so skip the backslash.
 		p.at++
 		return p.quoted(p.peek(0))
 	case c == '[':
@@ -183,7 +183,8 @@ func (p *parser) number() (expr, error) {
 	}
 	digits()
 	real := false
-	if p.peek(0) == '.' && p.peek(1) != '.' { // 1..3 is a range
+	// A single dot is a decimal point. Two dots, as in 1..3, form a range.
+	if p.peek(0) == '.' && p.peek(1) != '.' {
 		real = true
 		p.at++
 		digits()
@@ -204,7 +205,8 @@ func (p *parser) number() (expr, error) {
 		return nil, p.errorAt(start, "the number has more than 100 digits")
 	}
 	if real {
-		f, _ := strconv.ParseFloat(text, 64) // infinite if it is too large, as in Java
+		// Ignore the error. A number that is too large becomes infinity, as in Java.
+		f, _ := strconv.ParseFloat(text, 64)
 		return constant{f}, nil
 	}
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
@@ -230,7 +232,7 @@ func (p *parser) quoted(quote byte) (expr, error) {
 		p.at++
 	}
 	text := p.text[start+1 : p.at-1]
-	// The opening quote was escaped, so the closing quote is too.
+	// If a backslash preceded the opening quote, as in \"abc\", expect one before the closing quote too.
 	if start > 0 && p.text[start-1] == '\\' {
 		text = strings.TrimSuffix(text, `\`)
 	}

@@ -11,10 +11,14 @@ import (
 
 // Input holds the data that a template reads, and receives the overrides that it sets.
 type Input struct {
-	Body       []byte            // of the request, or of the backend's response
-	Parameters Parameters        // of the request; nil for none
-	Context    Context           // nil for none
-	Variables  map[string]string // of the stage
+	// Body is the body of the request or, for a response template, of the backend's response.
+	Body []byte
+	// Parameters supplies the request's parameters. It may be nil.
+	Parameters Parameters
+	// Context supplies the values of $context. It may be nil.
+	Context Context
+	// Variables holds the stage variables.
+	Variables map[string]string
 
 	// Overrides is shared by all templates of a request. If it is nil, a template that sets an override
 	// fails.
@@ -24,7 +28,8 @@ type Input struct {
 // Place is the part of a request that contains a parameter.
 type Place uint8
 
-// The places, in the order in which $input.params(name) searches them.
+// These are the parts of a request that contain parameters, in the order in which $input.params(name)
+// searches them.
 const (
 	Path Place = iota
 	Query
@@ -37,7 +42,8 @@ var places = [...]string{"path", "querystring", "header"}
 type Parameters interface {
 	// Parameter returns the value of a parameter, the last one if it has several.
 	Parameter(from Place, name string) (value string, ok bool)
-	// Names returns the names of the parameters at a place, sorted.
+	// Names returns the sorted names of the parameters in one part of the request: its path, query or
+	// headers.
 	Names(from Place) []string
 }
 
@@ -62,15 +68,18 @@ type Override struct {
 // Overrides are what the templates of a request have set in $context.requestOverride
 // and $context.responseOverride.
 type Overrides struct {
-	Path, Query, Header []Override // of the request to the backend
+	// Path, Query and Header hold the overrides for the request to the backend.
+	Path, Query, Header []Override
 	ResponseHeader      []Override
 	// other holds the remaining values set in $context.responseOverride, which later templates can read.
-	other  []Override
-	Status int // of the response; 0 if it isn't set
+	other []Override
+	// Status overrides the response's status code. It is 0 if no template has set it.
+	Status int
 	status any
 }
 
-// list returns the overrides of a group in $context, or nil if that group holds no overrides.
+// list returns the slice that stores the overrides for a $context group, such as requestOverride.header. It
+// returns nil if the group is not one that holds overrides.
 func (o *Overrides) list(group string) *[]Override {
 	switch group {
 	case "requestOverride.path":
@@ -87,7 +96,8 @@ func (o *Overrides) list(group string) *[]Override {
 	return nil
 }
 
-// Value returns what a template has set, by its name in $context.
+// Value returns an override that a template has set. name is its name in $context, such as
+// requestOverride.header.X-Name.
 func (o *Overrides) Value(name string) (string, bool) {
 	if name == "responseOverride.status" {
 		return strconv.Itoa(o.Status), o.Status != 0
@@ -138,11 +148,12 @@ func (s *state) selected(name string, path *jsonpath.Path) (any, error) {
 	return string(out[start:]), s.built(len(out) - start)
 }
 
-// object is one of the objects that API Gateway gives to templates.
+// object is one of the built-in objects that API Gateway provides to templates, such as $input, $context
+// and $util.
 type object interface {
 	// property returns the value of the named property, or nil if the object has no such property.
 	property(s *state, name string) any
-	// entries returns the object as a map, and nil if it can't be one.
+	// entries returns the object's members as a map, or nil if the object can't be converted to a map.
 	entries(s *state) *jsonpath.Map
 }
 
@@ -230,7 +241,7 @@ func (variablesObject) entries(s *state) *jsonpath.Map {
 	return m
 }
 
-// contextObject is $context, or a group of values in it.
+// contextObject represents $context itself, or a nested group of its values such as $context.identity.
 type contextObject struct{ group string }
 
 // groups maps each namespace in $context to its known members. The members of "authorizer" are defined by
@@ -389,13 +400,15 @@ func (c contextObject) set(s *state, name string, v any) error {
 	o := s.in.Overrides
 	group, name := cutGroup(full)
 	if full != "responseOverride.status" && (o == nil || o.list(group) == nil || name == "") {
-		return fmt.Errorf("$context.%s can't be set: only requestOverride.header, .path and .querystring, and responseOverride.header and .status can", full)
+		return fmt.Errorf("$context.%s can't be set: only requestOverride.header, .path and .querystring, and responseOverride.header and .status can",
+			full)
 	}
 	if o == nil {
 		return fmt.Errorf("$context.%s can't be set here", full)
 	}
 	if s.override(full) != nil {
-		return fmt.Errorf("$context.%s is set a second time: API Gateway allows one override of each; set a variable, and override with it at the end", full)
+		return fmt.Errorf("$context.%s is set a second time: API Gateway allows one override of each; set a variable, and override with it at the end",
+			full)
 	}
 	switch v.(type) {
 	case string, int64, float64, bool:

@@ -23,7 +23,7 @@ var builtin = []string{"input", "context", "stageVariables", "util", "foreach", 
 // names holds a template's variable names, macros, line offsets and warnings during parsing. The template's
 // parser shares it with the nested parsers for its double-quoted strings.
 type names struct {
-	// slots maps variable names to their slots.
+	// slots maps each variable name to the variable's index in the array of values used during rendering.
 	slots map[string]int
 	// macros includes the macros that are defined later in the template.
 	macros map[string]*macro

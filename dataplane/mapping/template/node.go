@@ -10,7 +10,7 @@ import (
 // node is a part of a compiled template. Nodes are immutable.
 type node interface{ render(s *state) error }
 
-// expr is a part that has a value.
+// expr is a compiled expression in a template, such as a reference, a literal or a comparison.
 type expr interface {
 	eval(s *state) (any, error)
 	// truth evaluates the expression as the condition of an #if. It is separate from eval because Velocity
@@ -57,7 +57,8 @@ type set struct {
 
 func (n *set) render(s *state) error {
 	v, err := n.value.eval(s)
-	if err != nil || v == nil { // Velocity leaves the variable as it is
+	// As in Velocity, a #set whose value is null leaves the variable unchanged.
+	if err != nil || v == nil {
 		return err
 	}
 	return n.target.assign(s, v)
@@ -200,23 +201,25 @@ type macro struct {
 }
 
 type call struct {
-	macro   *macro
-	args    []expr
-	content *defined // the block of #@name
-	// slot is the slot of $bodyContent.
+	macro *macro
+	args  []expr
+	// content is the body of a block macro call, #@name(...) ... #end. It is nil for an ordinary call.
+	content *defined
+	// slot is the index of the variable $bodyContent, through which the macro reads content.
 	slot int
 	at   position
 }
 
-// frame is a running macro call. Its arguments are evaluated lazily at each use, in the caller's frame,
-// unless a #set has replaced them.
+// frame holds the state of a running macro call. Arguments are passed by name: each use evaluates the
+// argument's expression again in the caller's scope, unless a #set has given the parameter a new value.
 type frame struct {
 	call  *call
 	set   []any
 	outer *frame
 }
 
-// param returns the index of a variable among the arguments, or -1.
+// param returns the position of the macro parameter whose variable index is slot, or -1 if that variable is
+// not a parameter.
 func (f *frame) param(slot int) int {
 	for i, p := range f.call.macro.params {
 		if p == slot && i < len(f.call.args) {

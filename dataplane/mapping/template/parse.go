@@ -7,9 +7,10 @@ import (
 
 // parser parses a template, or a string literal that contains references or directives.
 type parser struct {
-	text   string
-	at     int
-	base   int // offset of the text in the template
+	text string
+	at   int
+	// base is the offset at which the parsed text begins in the whole template.
+	base   int
 	nested int
 	names  *names
 }
@@ -37,7 +38,8 @@ func (p *parser) peek(ahead int) byte {
 
 // ending is the directive at which a block ends; the zero value is the end of the text.
 type ending struct {
-	word string // end, else or elseif
+	// word is the directive's name: end, else or elseif.
+	word string
 	at   int
 }
 
@@ -125,7 +127,9 @@ func (p *parser) backslashes(o *output) error {
 		p.at++
 	}
 	count, after := p.at-start, p.at
-	escaped := -1 // end of the text that is escaped
+	// escaped is the offset at which the reference or directive after the backslashes ends, or -1 if none
+	// follows.
+	escaped := -1
 	switch p.peek(0) {
 	case '$':
 		r, err := p.reference()

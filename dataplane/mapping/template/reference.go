@@ -25,7 +25,9 @@ type part struct {
 	// name includes the number of arguments if the part is a method, as in get/1.
 	name string
 	args []expr
-	path *jsonpath.Path // the argument of $input.path and $input.json, if it is constant
+	// path is the precompiled JSONPath argument of $input.path or $input.json. It is nil unless that
+	// argument is a constant.
+	path *jsonpath.Path
 	at   position
 }
 

@@ -22,21 +22,22 @@ type state struct {
 	// left is how much of the rendering's budget of MaxSteps remains.
 	left int
 	// depth is the nesting depth of macros and defined blocks.
-	depth  int
-	vars   []any
-	frame  *frame
-	loop   *loop
-	broken *loop // the loop that a #break ends, if it named one
+	depth int
+	vars  []any
+	frame *frame
+	loop  *loop
+	// broken is the loop that a pending #break exits. It is nil unless the #break named a particular loop.
+	broken *loop
 
 	known [2]known
 	// reads counts how many times $context values have been read.
 	reads int
 
-	// document is the parsed JSON body. Its values are allocated in the arena room.
+	// document is the parsed JSON body. Its values are allocated from the arena in the field room.
 	document any
 	room     jsonpath.Room
-	// kept is true if an override may refer to part of document after the rendering ends. The arena room
-	// must then not be reused.
+	// kept is true if an override, such as $context.responseOverride, may still point into the parsed body
+	// after rendering ends. The arena that holds the parsed body (the field room) must then not be reused.
 	kept   bool
 	parsed bool
 	params *jsonpath.Map

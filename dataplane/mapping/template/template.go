@@ -10,8 +10,10 @@ import (
 
 // Limits on the size of a template and on the cost of one rendering.
 const (
-	MaxTemplate = 300 << 10 // bytes of a template
-	MaxOutput   = 10 << 20  // bytes that a template can render
+	// MaxTemplate limits the size of a template, in bytes.
+	MaxTemplate = 300 << 10
+	// MaxOutput limits the size of a template's output, in bytes.
+	MaxOutput = 10 << 20
 	// MaxRounds limits the iterations of a #foreach, which then ends without an error.
 	MaxRounds = 1000
 	// MaxCalls limits the depth of nested macro calls.
@@ -26,7 +28,8 @@ const maxNested = 100
 
 // Error is a syntax error in a template, or an error that stopped its rendering.
 type Error struct {
-	Line, Column int // from 1
+	// Line and Column locate the error in the template. Both count from 1.
+	Line, Column int
 	Message      string
 }
 
@@ -36,16 +39,19 @@ func (e *Error) Error() string {
 
 // Template is a compiled template.
 type Template struct {
-	root    block
-	literal string // what a template without references and directives renders
-	slots   int    // number of variables
-	doubts  []*Error
+	root block
+	// literal is the constant output of a template that has no references or directives.
+	literal string
+	// slots is the number of variables that the template uses.
+	slots  int
+	doubts []*Error
 }
 
 // Parse compiles a template. Its error is an *Error that says what to write instead.
 func Parse(text string) (*Template, error) {
 	if len(text) > MaxTemplate {
-		return nil, &Error{1, 1, fmt.Sprintf("the template has %d bytes, and at most %d are allowed: split it, or let the backend transform the body", len(text), MaxTemplate)}
+		return nil, &Error{1, 1, fmt.Sprintf("the template has %d bytes, and at most %d are allowed: split it, or let the backend transform the body",
+			len(text), MaxTemplate)}
 	}
 	n := newNames(text)
 	p := parser{text: text, names: n}
@@ -54,7 +60,9 @@ func Parse(text string) (*Template, error) {
 		return nil, err
 	}
 	if end.word != "" {
-		return nil, p.errorAt(end.at, "#%s belongs to no #if, #foreach, #macro or #define: remove it, or write \\#%s for text", end.word, end.word)
+		return nil, p.errorAt(end.at,
+			"#%s belongs to no #if, #foreach, #macro or #define: remove it, or write \\#%s for text",
+			end.word, end.word)
 	}
 	t := &Template{root: root, slots: len(n.slots), doubts: n.doubts}
 	switch {
@@ -74,8 +82,8 @@ func (t *Template) Literal() (string, bool) { return t.literal, t.root == nil }
 
 var states = sync.Pool{New: func() any { return new(state) }}
 
-// Render appends the output for an input to dst. An error that has a place in the
-// template is an *Error. After an error the output is incomplete.
+// Render renders the template for in, and appends the output to dst. If an error can be attributed to a
+// position in the template, it is an *Error. After an error the output is incomplete.
 func (t *Template) Render(dst []byte, in *Input) ([]byte, error) { return t.render(dst, in, MaxSteps) }
 
 func (t *Template) render(dst []byte, in *Input, steps int) ([]byte, error) {

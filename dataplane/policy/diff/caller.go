@@ -7,14 +7,15 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// The search represents a caller as one string of NUL-separated pieces, such as partition, account, path
-// and user name. The pieces are in the order in which they occur in the caller's ARN and condition keys, so
-// that the ARN and each key can be formed by selecting pieces (see projection). The anonymous caller has no
-// such string; it is case 0 in the spaces of the caller dimension.
+// To search over callers, this package encodes a caller as one string of NUL-separated pieces, such as
+// partition, account, path and user name. The pieces have the same order as in the caller's ARN and
+// condition keys, so each of those values can be built by selecting pieces (see projection). The anonymous
+// caller has no encoding, and is handled as a separate case with index 0.
 
-// callerKind describes one kind of caller, such as an IAM user or a role session. edge lists the formats
-// (see shape) of such a caller's encoded string in real API calls, stated lists all formats that a query
-// can express, and first lists examples to try before searching.
+// callerKind describes one kind of caller, such as an IAM user or a role session. The search encodes each
+// caller as a string, and three fields describe those strings. edge lists their formats (see shape) in real
+// API calls. stated lists all formats that a policy.Query can express. first lists example strings to try
+// before searching.
 type callerKind struct {
 	name         string
 	edge, stated []string
@@ -23,8 +24,9 @@ type callerKind struct {
 	// caller's condition keys. In a template, {i} stands for piece i of the encoded caller.
 	facts map[string]string
 	// fixed are keys that have the same value for all callers of the kind.
-	fixed    map[string]string
-	edges    bool // such callers occur at edges
+	fixed map[string]string
+	// edges is true if this kind of caller can occur in a real API call.
+	edges    bool
 	external bool // Such callers are services or identity providers, and have a name instead of an ARN.
 }
 
@@ -81,7 +83,8 @@ var callerKinds = []callerKind{
 			"arn": "arn:{0}:sts::{1}:federated-user/{2}", "aws:principalarn": "arn:{0}:sts::{1}:federated-user/{2}",
 			"aws:principalaccount": "{1}", "aws:userid": "{1}:{2}"},
 		fixed: map[string]string{"aws:principaltype": "FederatedUser"}, edges: true},
-	// A role without a session does not occur at edges, but queries may name one.
+	// A real API call comes from a role session, never from the role itself. But a policy.Query may name a
+	// role as the caller.
 	{name: "role",
 		stated: []string{"{o+}|{d+}||{O+}", "{o+}|{d+}|{u*}/|{O+}"},
 		facts: map[string]string{
@@ -95,9 +98,9 @@ var callerKinds = []callerKind{
 // callerKeys lists the condition keys that are derived from the caller.
 var callerKeys = []string{"aws:principalarn", "aws:principalaccount", "aws:principaltype", "aws:username", "aws:userid"}
 
-// newCallers returns the search dimension that covers all possible callers: the anonymous caller and each
-// entry of callerKinds. ids says whether aws:userid matters to the comparison. If it does not, the kinds
-// that differ only by having a unique ID are left out.
+// newCallers describes the callers that the search can choose from: the anonymous caller and each entry of
+// callerKinds. ids is true if the condition key aws:userid matters to the comparison. If it is false, the
+// kinds that differ only by having a unique ID are left out.
 func newCallers(ids bool, shape func(...string) language) *dimension {
 	d := &dimension{name: "principal", memo: map[string]*value{}}
 	d.spaces = append(d.spaces, &space{name: "anonymous", in: [numModes]bool{true, true, true}})
@@ -133,7 +136,8 @@ func (k *callerKind) project(fact string, inner language) *projection {
 	}
 	pieces := 1 + strings.Count(k.stated[0], "|")
 	p := newProjection(inner, make([]string, pieces+1), make([]bool, pieces))
-	pending := "" // text that goes before the next piece
+	// pending collects the template's literal text until the next {i} placeholder.
+	pending := ""
 	for form != "" {
 		text, rest, found := strings.Cut(form, "{")
 		pending += text

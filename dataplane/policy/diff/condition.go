@@ -9,8 +9,8 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// condition returns the formula for one operator on one key. It implements the same
-// rules for absent keys, negation, IfExists and the set operators as package reference.
+// condition converts one policy condition to a Boolean formula for the search. It handles absent keys,
+// negation, IfExists, ForAllValues and ForAnyValue by the same rules as the evaluator in package reference.
 func (p *problem) condition(c *policy.ConditionView) *formula {
 	absent := holds(p.absent(c.Key))
 	if c.Operator == "Null" {
@@ -26,12 +26,16 @@ func (p *problem) condition(c *policy.ConditionView) *formula {
 		if c.Negated {
 			f = not(f)
 		}
-	case c.ForAny == c.Negated: // some value does not match, or all values match
+	case c.ForAny == c.Negated:
+		// A negated ForAnyValue is true if some request value does not match. A positive ForAllValues is the
+		// opposite of that.
 		f = p.lacking(c, closed, open)
 		if c.ForAll {
 			f = not(f)
 		}
-	default: // some value matches, or no value matches
+	default:
+		// A positive ForAnyValue is true if some request value matches. A negated ForAllValues is the opposite
+		// of that.
 		f = some(append(open(), holds(p.exists(c.Key, closed, false, true)))...)
 		if c.ForAll {
 			f = not(f)
@@ -50,7 +54,8 @@ func (p *problem) lacking(c *policy.ConditionView, closed meaning, open func() [
 		return holds(p.exists(c.Key, closed, true, true))
 	}
 	if !p.dims[p.dim(c.Key)].lists() {
-		// For a single value: it is present and does not match.
+		// The key can have only one value, so the test simplifies to: the value is present and does not
+		// match.
 		matches := append(list, holds(p.exists(c.Key, closed, false, true)))
 		return all(not(some(matches...)), holds(p.exists(c.Key, p.globMeaning(nil), true, true)))
 	}
@@ -61,8 +66,9 @@ func (p *problem) lacking(c *policy.ConditionView, closed meaning, open func() [
 	return holds(a)
 }
 
-// meanings splits a condition's values by whether they contain policy variables with unknown values. closed
-// tests a string against all values that contain none. open returns one formula for each value that does.
+// meanings converts a condition's values to tests, in two groups. closed tests a string against all the
+// values that are fully known. open returns one approximate formula for each value that contains a policy
+// variable whose value is unknown.
 func (p *problem) meanings(c *policy.ConditionView) (closed meaning, open func() []*formula) {
 	var list [][]item
 	var opened []variantGlob
@@ -134,7 +140,7 @@ func (g *glob) ignoreCase() {
 	}
 }
 
-// boolean restricts the glob to true and false, in any case.
+// boolean restricts the pattern g, so that it can match only "true" or "false", ignoring case.
 func (g *glob) boolean() {
 	var text strings.Builder
 	for _, it := range g.items {
@@ -148,9 +154,9 @@ func (g *glob) boolean() {
 	g.ignoreCase()
 }
 
-// dim returns the index in p.dims of the request part that determines a condition key's value, and adds
-// that dimension if necessary. Keys such as aws:PrincipalArn share the caller's dimension, and the two time
-// keys share another.
+// dim returns the index in p.dims of the part of the request that determines a condition key's value, and
+// adds an entry if there is none yet. Most keys have their own entry. Keys such as aws:PrincipalArn share
+// the caller's entry, and aws:CurrentTime and aws:EpochTime share the time's entry.
 func (p *problem) dim(key string) int {
 	name := key
 	if values, fixed := p.given.fixed(key); fixed {
@@ -180,7 +186,7 @@ func (p *problem) add(name string, d *dimension) int {
 	return len(p.dims) - 1
 }
 
-// absent returns an atom that is true if the key has no value.
+// absent returns a test (atom) that is true if the request has no value for the condition key.
 func (p *problem) absent(key string) *atom {
 	dim := p.dim(key)
 	return p.atom(dim, "absent "+key, func(i int) property {
@@ -196,8 +202,9 @@ func (p *problem) absent(key string) *atom {
 	})
 }
 
-// exists returns an atom that is true if some value of the key has the property m or, if lacking is set,
-// does not have it. For a set operator, a single empty string counts as no value.
+// exists returns a test (atom) that is true if some value of the condition key matches m. If lacking is
+// true, it tests instead whether some value fails m. set is true for ForAllValues and ForAnyValue, which
+// treat a single empty string as no value.
 func (p *problem) exists(key string, m meaning, lacking, set bool) *atom {
 	dim := p.dim(key)
 	d := p.dims[dim]
@@ -226,8 +233,8 @@ func (p *problem) exists(key string, m meaning, lacking, set bool) *atom {
 	})
 }
 
-// timeProperty converts a property of aws:CurrentTime or aws:EpochTime to a property of the request's time,
-// written in the format of aws:CurrentTime.
+// timeProperty converts the test m on aws:CurrentTime or aws:EpochTime to a test on the request's time. The
+// search represents both keys by that one time, in the format of aws:CurrentTime.
 func (p *problem) timeProperty(key string, m meaning, lacking bool) property {
 	text := isoText
 	if key == epochTime {
@@ -239,7 +246,8 @@ func (p *problem) timeProperty(key string, m meaning, lacking bool) property {
 			return predicate{language: timeRanges(&m, text)}
 		})}
 	case m.language == nil:
-		// The operator expects a type that a time can't be.
+		// The operator compares a type that a time never matches, such as an IP address, so the result is
+		// constant.
 		return property{known: true, truth: lacking}
 	case key == epochTime:
 		return property{lacking: lacking, pred: p.predicate(p.dim(key), key+" "+m.name, func() predicate {

@@ -16,8 +16,8 @@ type Options struct {
 	// Given limits the comparison to requests that have the same value as Given in each non-empty field and
 	// in each key of Context. An empty list in Context means that the key is absent.
 	Given *policy.Query
-	// Under is a prefix of the ARN of each resource, for policies of one API or
-	// stage: arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/.
+	// Under limits the comparison to resources whose ARN has this prefix. Use it for the policies of one
+	// API or stage, for example arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/.
 	Under string
 	// Anonymous restricts the comparison to anonymous callers.
 	Anonymous bool
@@ -26,7 +26,7 @@ type Options struct {
 	Budget int
 }
 
-// DefaultBudget allows some seconds of work; few comparisons need a hundredth of it.
+// DefaultBudget allows a few seconds of work. Most comparisons use less than 1% of it.
 const DefaultBudget = 300_000_000
 
 // Compare looks for requests that new allows and old does not, and the reverse.
@@ -113,11 +113,12 @@ func text(d *policy.Document) []byte {
 type direction struct {
 	name string
 	slot func(*Result) **Witness
-	// goals returns the formulas that a request must satisfy to differ in this direction. The first formula
-	// follows from the others, but lets the search skip the statements that the policies share: if only the
-	// new policy allows a request, a new Allow or an old Deny must apply to it.
+	// goals returns the formulas that a request must satisfy for the two policies to differ in this
+	// direction. The first formula is logically redundant, but lets the search skip the statements that
+	// both policies share. For example, a newly allowed request must match an added Allow or a removed
+	// Deny.
 	//
-	// shows reports whether two effects differ in this direction.
+	// shows reports whether the old and the new effect differ in this direction.
 	goals func(old, new ruling) []*formula
 	shows func(old, new policy.Effect) bool
 }
@@ -157,8 +158,10 @@ type comparison struct {
 	budget    *budget
 	total     int
 	variables []string
-	exact     *problem // without variables
-	relaxed   *problem // with variables left open
+	// exact is the search input for policies that have no policy variables with unknown values.
+	exact *problem
+	// relaxed is the approximate search input, in which unknown policy variables may match anything.
+	relaxed *problem
 }
 
 // variableKeys returns the keys that the policies use as variables and that Options.Given does not fix.
@@ -225,7 +228,7 @@ func (c *comparison) find(d *direction) (w *Witness, reason string) {
 		case hypothetical == nil:
 			hypothetical = w
 			// This example request cannot occur in a real API call. Keep it as a fallback, and try up to 12
-			// more assignments for one that can.
+			// more combinations of policy variable values to find a realistic example.
 			tried = max(tried, maxAssignments-12)
 		}
 	}
@@ -242,9 +245,10 @@ const (
 	readingSteps = 50
 )
 
-// findIn looks for an example request on which the policies differ in the direction d, after any policy
-// variables have been given fixed values. It prefers a request that a real private or public API could
-// receive. Without an example, the string explains why one may still exist, or is empty if none does.
+// findIn looks for an example request on which the policies differ in the direction d. All policy variables
+// in p must have fixed values. It prefers a request that a real private or public API could receive. If it
+// finds no example, the returned string is empty if none exists, and otherwise says why the search was
+// inconclusive.
 func (c *comparison) findIn(p *problem, d *direction) (*Witness, string) {
 	model, s := c.search(p, loose, d)
 	if model == nil {
@@ -351,9 +355,9 @@ func (c *comparison) words(model []*value) []string {
 	})
 }
 
-// assignments yields values for variables, the most likely ones first: all
-// absent, all a fresh word, then each variable with every word, while the
-// others are absent or the fresh word.
+// assignments yields combinations of values to try for the policy variables in keys, the most
+// promising first. It starts with all variables absent, and then sets all to the dummy value "x".
+// After that, it gives each variable in turn each of words, while the others are absent or "x".
 func assignments(keys, words []string) func(func(map[string]*string) bool) {
 	const freshWord = "x"
 	return func(yield func(map[string]*string) bool) {

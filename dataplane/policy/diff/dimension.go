@@ -7,13 +7,17 @@ import (
 	"unicode/utf8"
 )
 
-// mode is the set of requests to search.
+// mode selects which requests the search considers: calls to a private API, calls to a public API, or any
+// request.
 type mode uint8
 
 const (
-	private mode = iota // through an endpoint
-	public              // from the internet
-	loose               // any request that a Query can express
+	// private selects calls that arrive through a VPC endpoint.
+	private mode = iota
+	// public selects calls that arrive from the internet.
+	public
+	// loose selects any request that a policy.Query can express, even if no real call looks like it.
+	loose
 	numModes
 )
 
@@ -23,21 +27,25 @@ const (
 type dimension struct {
 	name   string
 	spaces []*space
-	preds  []*predicate // the predicates of all its atoms
-	// letters is the alphabet, computed on first use.
+	// preds lists the string tests that the two policies apply to this part of the request.
+	preds []*predicate
+	// letters holds the characters from which the search builds strings (see alphabet). It is computed on
+	// first use.
 	letters []rune
 	memo    map[string]*value
 }
 
-// space is one case for the value of a request part (a dimension): absent, a string, or a list of strings.
-// If texts is false, the case has no strings to choose, so every test on it has a constant result.
+// space is one form that the value of a request part can take, such as "absent", "a string" or "a list of
+// strings". If texts is true, the search still has to choose the strings. Otherwise the value is fixed, and
+// every test on it has a constant result.
 type space struct {
 	name string
 	// in says, for each search mode (private API, public API or any request), whether this case can occur.
 	in [numModes]bool
 	// list is true if the value is a list of one or more strings, other than a single empty string.
 	list bool
-	// fixed is the only value of the space if texts is false; nil means absent.
+	// fixed is the value in a case that leaves the search no strings to choose (texts is false). Nil means
+	// that the value is absent.
 	fixed []string
 	texts bool
 	// edge is the set of strings that can occur in a real API call to an edge. stated is the wider set that
@@ -73,24 +81,25 @@ func (s *space) base(m mode) *base {
 	return s.edge
 }
 
-// lists reports whether the dimension can have multi-valued values.
+// lists reports whether this part of the request can have several values at once.
 func (d *dimension) lists() bool {
 	return slices.ContainsFunc(d.spaces, func(s *space) bool { return s.list || len(s.fixed) > 1 })
 }
 
-// predicate is a test on one string. Either language is set, and the string must belong to that set of
-// strings, or typed is set, and the string is compared as a number, date or address.
+// predicate is a test on one string. Exactly one field is set. With language, the string must belong to a
+// set of strings, such as the matches of a wildcard pattern. With typed, the string is compared as a
+// number, date or address.
 type predicate struct {
 	name     string
 	language language
 	typed    *typed
 }
 
-// typed is a property of strings that represent values of a type, such as numbers or addresses.
+// typed is a test that parses a string as a number, date or address and compares the result.
 type typed struct {
 	kind typeKind
-	// holds reports whether a string has the property. representatives are sample strings of the type, with
-	// at least one on each side of every boundary at which holds changes.
+	// holds reports whether a string passes the test. representatives lists sample strings that cover every
+	// outcome: at least one on each side of every limit that the test compares with.
 	holds           func(string) bool
 	representatives []string
 }
@@ -101,7 +110,8 @@ const (
 	typeAddress typeKind = iota
 	typeNumber
 	typeDate
-	typeOpaque // only holds is known
+	// typeOpaque marks a test that has no sample values, so the search can only call its holds function.
+	typeOpaque
 	numTypes
 )
 
@@ -112,18 +122,20 @@ func (p *predicate) holds(text string) bool {
 	return p.typed.holds(text)
 }
 
-// atom is the smallest test in a formula, such as "aws:SourceVpc matches vpc-1*". It examines one part of
-// the request (a dimension), and is true if one of that part's strings satisfies the predicate or, if
-// lacking is set, fails it.
+// atom is a single test in a formula, such as "aws:SourceVpc matches vpc-1*". It examines one part of the
+// request (a dimension). It is true if at least one of that part's strings passes the test or, if lacking
+// is set, if at least one fails it.
 type atom struct {
 	name string
 	id   int
 	dim  int
-	// on holds the test for each case of the dimension's value, indexed like dimension.spaces.
+	// on holds the test to apply for each form that the value can take, such as absent or a string. It is
+	// indexed like dimension.spaces.
 	on []property
-	// relaxed is true if the atom only approximates the real test, which also depends on other parts of the
-	// request, for example through a policy variable. If such an atom is true, the test in the field on
-	// holds; if it is false, the search can conclude nothing.
+	// relaxed is true if this test is only an approximation. The real test also depends on other parts of
+	// the request, for example through a policy variable. If the real test is true, then so is the
+	// approximation in the field on. If the real test is false, the search can conclude nothing about the
+	// value.
 	relaxed bool
 }
 
@@ -168,15 +180,15 @@ func (a *atom) of(v *value) bool {
 	return slices.ContainsFunc(v.texts, func(t string) bool { return on.pred.holds(t) != on.lacking })
 }
 
-// demand is a constraint for the search: an atom and the truth value that it must have.
+// demand is a constraint for the search: a single test (atom), and whether that test must be true or false.
 type demand struct {
 	atom *atom
 	want bool
 }
 
-// solve returns a value of the dimension that satisfies all constraints in demands. If it finds none but
-// can't rule one out, it returns a value with doubt set. Nil means that no value exists, or that the work
-// budget is spent.
+// solve chooses a value for this part of the request that satisfies all constraints in demands. If it can
+// neither find such a value nor rule one out, it returns a value with doubt set. It returns nil if no value
+// exists or the work budget is spent.
 func (d *dimension) solve(m mode, demands []demand, b *budget) *value {
 	key := demandKey(m, demands)
 	if v, ok := d.memo[key]; ok {
@@ -273,7 +285,8 @@ func (d *dimension) inSpace(m mode, i int, demands []demand, b *budget) *value {
 		filters := none
 		if f.pred != nil {
 			if slices.ContainsFunc(v.texts, f.passes) {
-				continue // another text already passes it
+				// A string that was already chosen passes this filter, so no further string is needed.
+				continue
 			}
 			filters = append([]filter{f}, none...)
 		}
@@ -285,7 +298,9 @@ func (d *dimension) inSpace(m mode, i int, demands []demand, b *budget) *value {
 		v.texts = append(v.texts, text)
 	}
 	if len(v.texts) == 1 && v.texts[0] == "" {
-		v.texts = []string{"", ""} // a single empty text belongs to another space
+		// Repeat the empty string so that the value stays a list. A single empty string is a separate case
+		// (spaceEmpty), which counts as an empty set.
+		v.texts = []string{"", ""}
 	}
 	return v
 }
@@ -306,9 +321,10 @@ const (
 	yes
 )
 
-// text looks for a string in base that passes all filters. It answers a definite yes or no if all filters
-// are string patterns, or if all compare the same type, such as numbers. For a mixture it checks each type
-// separately, answers no if the filters of one type contradict each other, and may have to answer maybe.
+// text looks for a string in the set base that passes all filters. The answer is a definite yes or no if
+// the filters are all string patterns, or all compare the same type, such as numbers. If types are mixed,
+// text checks each type separately. It answers no if the filters of one type contradict each other, and may
+// otherwise have to answer maybe.
 func (d *dimension) text(base *base, filters []filter, b *budget) (string, answer) {
 	passes := func(t string) bool {
 		return base.contains(t) && !slices.ContainsFunc(filters, func(f filter) bool { return !f.passes(t) })
@@ -389,8 +405,9 @@ func (d *dimension) text(base *base, filters []filter, b *budget) (string, answe
 	return text, maybe
 }
 
-// typeShapes lists the forms of strings to try when filters of a type are combined with other filters. The
-// first form is not a valid value of the type.
+// typeShapes lists, for numbers, dates and addresses, the string formats (see shape) to search when a key
+// is also compared in another way, for example with a wildcard pattern. The first format of each type
+// produces strings that are not valid values of that type.
 var typeShapes = [numTypes][]string{
 	typeAddress: {"{*}{q}{*}", "{1}.{1}.{1}.{1}", "{1}{d}.{1}.{1}.{1}", "{1}{d}.{d}.{d}.{1}{d}{d}"},
 	typeNumber:  {"{*}{q}{*}", "{d+}", "-{d+}", "{d+}.{d+}"},
@@ -408,8 +425,8 @@ func (d *dimension) representatives(k typeKind) []string {
 		}
 	}
 	if k == typeNumber {
-		// Each property has only the numbers around its own bounds; add those between
-		// the bounds of different properties.
+		// Each condition supplied sample numbers around its own limits only. Also add numbers that lie
+		// between the limits of different conditions.
 		out = numbersAround(out)
 	}
 	slices.Sort(out)

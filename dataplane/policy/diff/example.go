@@ -7,8 +7,9 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// The search finds the shortest strings, such as the action "iam:x" on "arn:x:x:::". This file
-// replaces them by an action and a resource that a reader recognizes from the policies.
+// The search finds the shortest example request, such as the action "iam:x" on the resource "arn:x:x:::".
+// This file makes such an example readable, by substituting an action and a resource that appear in the
+// policies.
 
 const (
 	exampleRegion = "us-east-1"
@@ -19,10 +20,12 @@ const (
 	maxExampleTries = 20_000
 )
 
-// examples contains actions and resources that the patterns of two policies match.
+// examples holds realistic actions and resources for example requests. They are derived from the patterns
+// in the two policies.
 type examples struct {
-	actions   []string
-	resources map[string][]string // The key is the service.
+	actions []string
+	// resources maps a service name to example ARNs of that service.
+	resources map[string][]string
 }
 
 func examplesOf(docs ...*policy.Document) examples {
@@ -59,7 +62,8 @@ func fillWildcards(pattern, word string) string {
 	return strings.NewReplacer("*", word, "?", "x").Replace(pattern)
 }
 
-// exampleARN returns an ARN that a pattern of six parts without variables matches.
+// exampleARN returns an example of an ARN that matches pattern. The pattern must have all six ARN parts and
+// no policy variables.
 func exampleARN(pattern string) (arn string, ok bool) {
 	parts := strings.SplitN(pattern, ":", 6)
 	if len(parts) < 6 || strings.Contains(pattern, "${") {

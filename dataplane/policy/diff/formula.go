@@ -11,7 +11,8 @@ const (
 	isTrue formulaKind = iota
 	isFalse
 	isDemand
-	isAll // of parts
+	// isAll is the AND of the formula's parts.
+	isAll
 	isAny
 )
 
@@ -97,7 +98,7 @@ func not(f *formula) *formula {
 	return all(parts...)
 }
 
-// search looks for a request for which all goals hold.
+// search is a backtracking search for a request that satisfies a list of Boolean formulas, the goals.
 type search struct {
 	dims   []*dimension
 	mode   mode
@@ -107,8 +108,8 @@ type search struct {
 	doubt bool
 }
 
-// position is the state of one branch of the search. For each dimension, it holds the constraints so far
-// and a value that satisfies them.
+// position is the state of one branch of the backtracking search. For each part of the request, it holds
+// the constraints collected so far and a value that satisfies them.
 type position struct {
 	demands [][]demand
 	values  []*value
@@ -127,7 +128,7 @@ func (p *position) asserted(d demand) (known, truth bool) {
 	return false, false
 }
 
-// met reports whether the formula holds for the position's values.
+// met reports whether the request values chosen so far satisfy the formula f.
 func (p *position) met(f *formula) bool {
 	switch f.kind {
 	case isTrue:
@@ -168,8 +169,9 @@ func (p *position) refuted(f *formula) bool {
 	return false
 }
 
-// run returns values for all dimensions for which the goals hold, or nil if it finds
-// none. This proves that there are none, unless the budget is spent or doubt is set.
+// run searches for a request that satisfies all formulas in goals, and returns one value for each part of
+// the request. A nil result proves that no such request exists, unless the work budget is spent or s.doubt
+// is set.
 func (s *search) run(goals []*formula) []*value {
 	p := &position{demands: make([][]demand, len(s.dims)), values: make([]*value, len(s.dims))}
 	for i, d := range s.dims {
@@ -180,9 +182,10 @@ func (s *search) run(goals []*formula) []*value {
 	return s.extend(goals, p)
 }
 
-// extend continues the backtracking search from p, which it modifies. It picks a goal that p's values do
-// not meet, and adds the goal's constraints to p so that later steps preserve them; for an OR it tries each
-// alternative. It returns the values once all goals hold, or nil.
+// extend continues the backtracking search from the state p, which it modifies. It picks a formula in goals
+// that the current values don't satisfy, and adds that formula's constraints to p. For an OR, it tries each
+// alternative in turn. It returns the request's values once all goals are satisfied, or nil if it finds no
+// solution.
 func (s *search) extend(goals []*formula, p *position) []*value {
 	for {
 		if !s.budget.spend(10 + len(goals)) {
@@ -229,7 +232,9 @@ func (s *search) extend(goals []*formula, p *position) []*value {
 		case isAll:
 			goals = slices.Concat(goals[:at], g.parts, goals[at+1:])
 		default:
-			var before []*formula // alternatives that were already tried, and must not hold from then on
+			// before holds the negations of the alternatives that already failed. Requiring them keeps the
+			// search from exploring the same requests twice.
+			var before []*formula
 			for _, part := range g.parts {
 				if p.refuted(part) {
 					continue

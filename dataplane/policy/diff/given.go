@@ -15,20 +15,22 @@ type given struct {
 	query     policy.Query
 	under     string
 	anonymous bool
-	attached  bool // the policies belong to the caller, who is never anonymous
-	scope     scope
+	// attached is true for identity policies. These are attached to the caller, so the caller is never
+	// anonymous.
+	attached bool
+	scope    scope
 	// kind and caller describe the principal of Options.Given, if it has one: its index in callerKinds and
 	// its encoded form.
 	kind   int
 	caller string
 	// context is keyed by lower-case condition key. An empty list means that the key is absent.
 	context map[string][]string
-	// languages caches the automata for string formats and wildcard patterns by name, so that all searches
+	// languages caches, by name, the automata that match string formats and wildcard patterns. All searches
 	// of one comparison reuse them.
 	languages map[string]language
 }
 
-// language returns the language with this name. The first call makes it.
+// language returns the cached automaton with this name. On first use, it calls made to build the automaton.
 func (g *given) language(name string, made func() language) language {
 	if l, ok := g.languages[name]; ok {
 		return l
@@ -91,7 +93,8 @@ func newGiven(o *Options) (*given, error) {
 		}
 		g.kind, g.caller = kind, text
 	}
-	// As in Query.Request, both time keys follow from one time.
+	// aws:CurrentTime and aws:EpochTime describe the same instant, so derive the second from the first, as
+	// Query.Request does.
 	if now := g.context[currentTime]; len(now) == 1 {
 		at, err := time.Parse(time.RFC3339, now[0])
 		exact := err == nil && at.Nanosecond() == 0
@@ -155,8 +158,8 @@ func exact(text string) *base {
 	return &base{languages: []language{newGlobs([][]item{exactly(text)})}, first: []string{text}}
 }
 
-// actions returns the dimension of actions. They are in lower case, since
-// actions are not case-sensitive.
+// actions describes the actions that the search can choose from. They are in lower case, because actions
+// are not case-sensitive.
 func (g *given) actions() *dimension {
 	if a := g.query.Action; a != "" {
 		return one("action", &space{stated: exact(strings.ToLower(a))})
@@ -242,7 +245,8 @@ func (g *given) callers(ids bool) *dimension {
 		d.spaces[0].in = [numModes]bool{}
 	}
 	for i, k := range callerKinds {
-		// External callers never call an API, and no policy is attached to them.
+		// Skip AWS services and identity providers as callers. They never call an API, and they have no
+		// identity policies.
 		if k.external && (g.scope == apiCalls || g.attached) {
 			d.spaces[i+1].in = [numModes]bool{}
 		}
@@ -270,8 +274,9 @@ func (g *given) callers(ids bool) *dimension {
 	return d
 }
 
-// withID returns a glob that matches the encoding of the given caller with any unique ID. The ID is the
-// fourth piece of a session's encoding, and the last piece for other callers.
+// withID returns a wildcard pattern that matches the caller in Options.Given with any unique ID
+// (aws:userid). The search encodes a caller as a string of NUL-separated pieces. The ID is the fourth piece
+// for a role session, and the last piece for other callers.
 func (g *given) withID() []item {
 	pieces := strings.Split(g.caller, string(separator))
 	id := []item{{kind: itemOne, class: classes['t']}, {kind: itemStar, class: classes['t']}}

@@ -18,9 +18,9 @@ type keyShape struct {
 	// private and public give the key's presence in calls to private and public APIs: '-' never, '+'
 	// always, '?' sometimes.
 	private, public byte
-	// authenticated: only requests of authenticated callers have the key.
+	// authenticated is true if anonymous requests never have the key.
 	authenticated bool
-	// signed: all requests of authenticated callers have the key.
+	// signed is true if every request from an authenticated caller has the key.
 	signed bool
 	// empty is true if the value can be the empty string.
 	empty bool
@@ -53,9 +53,9 @@ var keyShapes = sync.OnceValue(func() map[string]keyShape {
 	}
 })
 
-// implied reports whether policy.Query derives the key's value from its resource or principal, as for
-// aws:RequestedRegion. The comparison ignores that link and lets the key have any value. It may therefore
-// report a difference that needs an unusual value, but never misses one.
+// implied reports whether policy.Query derives the key's value from the resource or the principal, as it
+// does for aws:RequestedRegion. The comparison ignores that dependency and lets the key have any value. It
+// may therefore report a difference that requires an unrealistic value, but it never misses a difference.
 func implied(key string) bool {
 	return key == "aws:resourceaccount" || key == "aws:requestedregion" || shapeOf(key).signed
 }
@@ -79,16 +79,17 @@ func isAddress(s string) bool {
 	return err == nil && a.Zone() == "" && !a.Is4In6() && a.String() == s
 }
 
-// These constants index dimension.spaces for a condition key: the key is absent, has non-empty text, or is
-// the empty string.
+// These constants are the three cases that the search tries for a condition key: the key is absent, has a
+// non-empty value, or is the empty string. They are indexes into dimension.spaces.
 const (
 	spaceAbsent = iota
 	spaceText
-	spaceEmpty // a single empty text: an empty set for set operators
+	// spaceEmpty is a single empty string, which ForAllValues and ForAnyValue treat as an empty set.
+	spaceEmpty
 )
 
-// newKey returns the search dimension for a condition key whose value is independent of the rest of the
-// request. The key can be absent, have text, or be empty.
+// newKey describes the values that the search can choose for a condition key that is independent of the
+// rest of the request. The key can be absent, non-empty or empty.
 func newKey(key string, shape func(...string) language) *dimension {
 	s := shapeOf(key)
 	_, known := policy.LookupKey(key)
@@ -99,7 +100,8 @@ func newKey(key string, shape func(...string) language) *dimension {
 	if s.forms != nil {
 		text.edge = &base{languages: []language{shape(s.forms...)}, test: s.test, first: s.first}
 	}
-	header := key == "aws:referer" || key == "aws:useragent" // an empty one counts as absent
+	// These two keys come from HTTP headers, and an empty header counts as an absent key.
+	header := key == "aws:referer" || key == "aws:useragent"
 	return &dimension{name: key, memo: map[string]*value{}, spaces: []*space{
 		spaceAbsent: {name: "absent", in: [numModes]bool{s.private != '+', s.public != '+', true}},
 		spaceText:   text,
@@ -107,7 +109,7 @@ func newKey(key string, shape func(...string) language) *dimension {
 	}}
 }
 
-// newFixedKey returns the dimension of a key whose value is given.
+// newFixedKey describes a condition key whose values are fixed, so that the search has nothing to choose.
 func newFixedKey(key string, values []string) *dimension {
 	s := &space{name: "given", fixed: values, in: [numModes]bool{true, true, true}}
 	return &dimension{name: key, memo: map[string]*value{}, spaces: []*space{s}}
@@ -125,7 +127,8 @@ func timeForms(year string) []string {
 		days[month] = []string{"0{1}", "1{d}", "2{d}"}
 		switch month {
 		case "02":
-			// isTime rejects February 29 in years that are not leap years.
+			// February gets no days beyond the 29th. The function isTime rejects the 29th in years that are
+			// not leap years.
 		case "04", "06", "09", "11":
 			days[month] = append(days[month], "30")
 		default:
@@ -155,8 +158,8 @@ func isTime(s string) bool {
 	return err == nil
 }
 
-// The earliest and latest times that are considered. Earlier epoch seconds can have four digits, which Date
-// operators read as a year.
+// The search considers only times between these limits. Much earlier times can have four-digit epoch
+// seconds, which Date operators would misread as a year.
 var (
 	firstTime = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
 	lastTime  = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC).Unix()
@@ -167,7 +170,7 @@ const (
 	epochTime   = "aws:epochtime"
 )
 
-// newTime returns the dimension of the time of the request.
+// newTime describes the request times that the search can choose from.
 func newTime(shape func(...string) language) *dimension {
 	text := &space{name: "time", texts: true, in: [numModes]bool{true, true, true},
 		edge:   &base{languages: []language{shape(timesOfCentury()...)}, test: isTime, first: []string{"2030-01-01T00:00:00Z"}},

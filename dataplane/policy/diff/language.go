@@ -13,12 +13,12 @@ type language interface {
 	start() int32
 	step(state int32, r rune) int32
 	accepts(state int32) bool
-	// dead reports whether no continuation from the state is accepted, and full whether every continuation
-	// is.
+	// dead reports whether the automaton rejects the input in this state, whatever characters follow. full
+	// reports whether it accepts the input, whatever characters follow.
 	dead(state int32) bool
 	full(state int32) bool
-	// runes calls add with the characters that the language distinguishes from all
-	// others.
+	// runes calls add for each character that the automaton treats specially, such as the literal
+	// characters of a pattern.
 	runes(add func(rune))
 }
 
@@ -38,14 +38,19 @@ type class func(rune) bool
 type itemKind uint8
 
 const (
-	itemRune itemKind = iota // this character
-	itemFold                 // this character in any case
-	itemOne                  // one character of the class
-	itemStar                 // any number of them
-	itemEnd                  // the end of a glob
+	// itemRune matches one specific character.
+	itemRune itemKind = iota
+	// itemFold matches one specific character, ignoring case.
+	itemFold
+	// itemOne matches any one character of the item's class.
+	itemOne
+	// itemStar matches any number of characters of the item's class.
+	itemStar
+	// itemEnd marks the end of a pattern.
+	itemEnd
 )
 
-// item is a part of a glob.
+// item is one element of a wildcard pattern, such as a literal character or a star.
 type item struct {
 	kind  itemKind
 	r     rune
@@ -60,11 +65,12 @@ type item struct {
 type globs struct {
 	items  []item
 	starts []int32
-	sets   [][]int32 // by state
-	byKey  map[string]int32
-	next   map[uint64]int32
-	end    []bool
-	all    []bool
+	// sets holds, for each automaton state, the positions in items that the state stands for.
+	sets  [][]int32
+	byKey map[string]int32
+	next  map[uint64]int32
+	end   []bool
+	all   []bool
 }
 
 func newGlobs(list [][]item) *globs {
@@ -73,7 +79,8 @@ func newGlobs(list [][]item) *globs {
 		g.starts = append(g.starts, int32(len(g.items)))
 		g.items = append(append(g.items, items...), item{kind: itemEnd})
 	}
-	g.state(nil) // 0 is dead
+	// Create state 0 from the empty set of positions. It is the dead state, which never accepts.
+	g.state(nil)
 	return g
 }
 
@@ -92,14 +99,17 @@ func (g *globs) state(positions []int32) int32 {
 		end = end || g.items[p].kind == itemEnd
 		if g.items[p].kind == itemStar && g.items[p].any && g.items[p+1].kind == itemEnd {
 			end, all = true, true
-			// This position matches everything, so the other positions don't matter.
+			// This position is a trailing star that matches any remaining input, so the other positions can
+			// be dropped.
 			positions = []int32{p, p + 1}
 			break
 		}
 	}
 	key := make([]byte, 0, 4*len(positions))
 	if all {
-		key = append(key, '*') // no other key has one byte
+		// All states that accept any remaining input share one map key. It can't collide, because the other
+		// keys have four bytes per position.
+		key = append(key, '*')
 	} else {
 		for _, p := range positions {
 			key = binary.LittleEndian.AppendUint32(key, uint32(p))
@@ -168,7 +178,7 @@ func (g *globs) runes(add func(rune)) {
 	}
 }
 
-// fold returns a character in all its cases.
+// fold returns all upper-case and lower-case variants of r.
 func fold(r rune) []rune {
 	out := []rune{r}
 	for f := unicode.SimpleFold(r); f != r; f = unicode.SimpleFold(f) {
@@ -189,15 +199,17 @@ func exactly(text string) []item {
 func anyClass(rune) bool   { return true }
 func notColon(r rune) bool { return r != ':' }
 
-// projection is the set of encoded callers for which one attribute, such as the ARN or aws:username,
-// belongs to the set of strings inner. An encoded caller consists of pieces between separators. The
-// attribute is built from the pieces that keep selects, with the fixed text of before around them.
+// projection is an automaton that tests one attribute of a caller, such as its ARN or aws:username. Its
+// input is the search's encoding of the caller, a string of NUL-separated pieces. It builds the attribute
+// from the pieces that keep selects and the fixed text in before, and accepts the input if the automaton
+// inner accepts that attribute.
 type projection struct {
 	inner language
-	// before[i] is the fixed text before piece i, before[len(pieces)] that after
-	// the last.
+	// before[i] is the literal text that precedes piece i in the attribute. The last entry is the text
+	// after the last piece.
 	before []string
-	keep   []bool // which pieces are part of the text
+	// keep[i] is true if piece i of the encoded caller is part of the attribute.
+	keep   []bool
 	states []projected
 	ids    map[projected]int32
 }
@@ -253,7 +265,7 @@ func (p *projection) dead(state int32) bool { return p.inner.dead(p.states[state
 func (p *projection) full(state int32) bool { return p.inner.full(p.states[state].inner) }
 func (p *projection) runes(add func(rune))  { p.inner.runes(add) }
 
-// apply returns the text that the projection forms from the pieces.
+// apply builds the caller's attribute, such as its ARN, from the pieces of the encoded caller.
 func (p *projection) apply(pieces []string) string {
 	var b strings.Builder
 	for i, keep := range p.keep {
@@ -266,8 +278,8 @@ func (p *projection) apply(pieces []string) string {
 	return b.String()
 }
 
-// ranges is the language of strings between inclusive bounds, for formats whose values sort lexically, such
-// as times in UTC.
+// ranges is an automaton that accepts the strings between pairs of inclusive bounds. It works for formats
+// whose values sort lexically, such as times in UTC.
 type ranges struct {
 	low, high []string
 	states    []rangeState
@@ -276,15 +288,17 @@ type ranges struct {
 
 type rangeState struct {
 	pos int
-	// sides records, for each range, whether the input so far is inside it and which bounds it still
-	// equals.
+	// sides holds one byte for each range. It records whether the input so far is inside the range, outside
+	// it, or still a prefix of its lower or upper bound.
 	sides []byte
 }
 
 const (
-	outside  = 0
-	inside   = 1
-	alongLow = 2 // can be combined with alongUp
+	outside = 0
+	inside  = 1
+	// alongLow means that the input so far is a prefix of the lower bound, and alongUp of the upper bound.
+	// Both can be set at once.
+	alongLow = 2
 	alongUp  = 4
 )
 

@@ -12,9 +12,12 @@ import (
 // problem is the input of the search: two policies converted to Boolean formulas, together with the request
 // parts (dims) and the individual tests (atoms) that the formulas refer to.
 type problem struct {
-	given     *given
-	variables map[string]*string // assumed values of variables; nil: absent
-	relaxed   bool               // variables are left open
+	given *given
+	// variables holds the value that the search assumes for each policy variable. A nil value means that
+	// the variable's key is absent.
+	variables map[string]*string
+	// relaxed is true if policy variables have no assumed values and may match anything.
+	relaxed bool
 
 	dims   []*dimension
 	byName map[string]int
@@ -24,16 +27,16 @@ type problem struct {
 	atoms map[string]*atom
 
 	old, new ruling
-	// links are constraints that hold for all requests. edgeLinks hold only for requests that can occur at
-	// an edge.
+	// links are constraints between parts of a request that every request satisfies. edgeLinks are further
+	// constraints that only real API calls satisfy.
 	links, edgeLinks []*formula
 }
 
 // ruling holds the formulas of one policy's statements, grouped by effect.
 type ruling struct {
 	allow, deny []*formula
-	// changedAllow and changedDeny are the statements that the other policy does not have with the same
-	// effect. Wherever the two decisions differ, one of these statements applies.
+	// changedAllow and changedDeny hold the Allow and Deny statements that the other policy lacks. If the
+	// two policies decide a request differently, at least one such statement applies to it.
 	changedAllow, changedDeny []*formula
 }
 
@@ -56,9 +59,9 @@ const (
 	dimCaller
 )
 
-// newProblem converts two policies, each of which may be nil, to formulas. If relaxed is set, policy
-// variables may match anything. Otherwise variables must have an entry for each policy variable whose value
-// g does not fix.
+// newProblem converts two policies to Boolean formulas for the search. Either policy may be nil. If relaxed
+// is true, policy variables may match anything. Otherwise the map variables must have an entry for every
+// policy variable whose value is not fixed by g.
 func newProblem(old, new *policy.Document, g *given, variables map[string]*string, relaxed bool) *problem {
 	p := &problem{given: g, variables: variables, relaxed: relaxed,
 		byName: map[string]int{}, names: map[string]string{}, preds: map[string]*predicate{}, atoms: map[string]*atom{}}
@@ -161,9 +164,9 @@ func (p *problem) ruling(d *policy.Document) ruling {
 	return r
 }
 
-// atom returns the test with this name on the request part dim, and creates it on first use, so that equal
-// tests in both policies share one atom. property is called once for each case in the dimension's spaces,
-// and returns what to test in that case.
+// atom returns the named test on the request part dim. It creates the test on first use, so that identical
+// tests in the two policies are the same object. To create it, atom calls property once for each form that
+// the part's value can take, such as absent or a string (see dimension.spaces).
 func (p *problem) atom(dim int, name string, property func(space int) property) *atom {
 	name = fmt.Sprintf("%d %s", dim, name)
 	if a, ok := p.atoms[name]; ok {
@@ -177,7 +180,8 @@ func (p *problem) atom(dim int, name string, property func(space int) property) 
 	return a
 }
 
-// predicate returns the dimension's string predicate with this name, and creates it with made on first use.
+// predicate returns the named string test for the request part dim. On first use, it calls made to build
+// the test.
 func (p *problem) predicate(dim int, name string, made func() predicate) *predicate {
 	name = fmt.Sprintf("%d %s", dim, name)
 	if have, ok := p.preds[name]; ok {
@@ -218,8 +222,8 @@ func wildcards(s string) []item {
 	return out
 }
 
-// text returns a formula that is true if the dimension's string has the property m. The dimension's value
-// must always be a single string.
+// text returns a formula that is true if the request part dim, such as the action, passes the test m. That
+// part must always be a single string.
 func (p *problem) text(dim int, m meaning) *formula {
 	pred := p.predicate(dim, m.name, func() predicate { return predicate{language: m.language()} })
 	return holds(p.atom(dim, m.name, func(int) property { return property{pred: pred} }))
@@ -266,8 +270,8 @@ func (p *problem) resource(e policy.ElementView, patterns []policy.ResourcePatte
 	return f
 }
 
-// longForm returns the parts of a resource execute-api:/… of a known API, as if
-// it were written as a full ARN.
+// longForm expands a resource pattern of the form execute-api:/… to the parts of a full ARN. prefix is the
+// beginning of the API's ARN, and rest is the pattern's path.
 func longForm(prefix string, rest []policy.Piece) [][]policy.Piece {
 	texts := strings.SplitN(prefix, ":", 6)
 	parts := make([][]policy.Piece, len(texts))
@@ -305,18 +309,22 @@ type glob struct {
 	items   []item
 	// never is true if a variable has no value, so that the pattern can't match.
 	never bool
-	open  bool // variables are left open
+	// open is true if the pattern contains a policy variable whose value is unknown.
+	open bool
 	// name identifies a pattern that contains policy variables with unknown values. Unlike items, it
 	// includes the variables' names.
-	name  strings.Builder
-	needs []string // variables that must have a value
+	name strings.Builder
+	// needs lists the policy variables that must have a value for the pattern to match.
+	needs []string
 }
 
 func (g *glob) add(pieces []policy.Piece, c class) {
 	everything := c(':') && c('/')
 	literal := func(s string) {
 		for _, r := range s {
-			g.never = g.never || !c(r) // a literal colon can't be in a part that colons delimit
+			// The pattern can never match if it requires a character that c forbids, such as a colon inside
+			// one of the first five ARN parts.
+			g.never = g.never || !c(r)
 			g.items = append(g.items, item{kind: itemRune, r: r})
 		}
 	}
@@ -365,8 +373,9 @@ func (g *glob) arn(parts [][]policy.Piece) {
 	}
 }
 
-// variant is one case of a pattern whose policy variables have defaults. parts is the pattern to match, and
-// when says in which requests: for example, those that lack the variable's key.
+// variant is one case of a pattern that contains a policy variable with a default, such as ${aws:username,
+// 'guest'}. parts is the pattern to match in this case. when is the condition under which the case applies,
+// for example that the variable's key is absent.
 type variant struct {
 	parts [][]policy.Piece
 	when  *formula
@@ -427,7 +436,8 @@ func (p *problem) variable(v *policy.Piece) (value string, known, open bool) {
 func (p *problem) principal(v *policy.PrincipalView, deny bool) *formula {
 	switch {
 	case v == nil:
-		return always // an identity policy
+		// An identity policy has no Principal element, so the statement applies to every caller.
+		return always
 	case v.Anyone:
 		return truth(!v.Negated)
 	}
@@ -473,12 +483,13 @@ func (p *problem) fact(fact string, texts []string) *formula {
 	return holds(p.callerAtom(fact, p.globMeaning(list), false))
 }
 
-// callerAtom returns an atom that is true if an attribute of the caller, such as its ARN, has the property
-// m or, if lacking is set, does not have it.
+// callerAtom returns a test (atom) that is true if the caller's attribute fact, such as its ARN, matches m.
+// If lacking is true, it tests instead whether the attribute fails m.
 func (p *problem) callerAtom(fact string, m meaning, lacking bool) *atom {
 	return p.atom(dimCaller, fmt.Sprintf("%s %v %s", fact, lacking, m.name), func(i int) property {
 		if i == 0 {
-			return property{known: true} // nothing is known of the anonymous caller
+			// Case 0 is the anonymous caller. It has no attributes, so the test is always false.
+			return property{known: true}
 		}
 		k := &callerKinds[i-1]
 		if text, ok := k.fixed[fact]; ok {

@@ -6,8 +6,8 @@ import (
 	"unicode"
 )
 
-// budget is the work that a comparison may still do, in steps of automata. It
-// counts work, not time, so that results are reproducible.
+// budget is the amount of work that a comparison may still do, measured in automaton steps. It counts work
+// rather than time, so that results are reproducible.
 type budget struct {
 	left int
 }
@@ -29,13 +29,14 @@ var fresh = [][]rune{
 	[]rune("~!$&'()+,;=@%#^éøþßæœđħłŋ"),
 }
 
-// shapely lists the punctuation that occurs literally in shapes, the string formats that the function shape
-// describes.
+// shapely lists the punctuation characters that appear literally in the format strings that are passed to
+// the function shape.
 const shapely = "-_./:"
 
-// alphabet returns the characters from which the search builds strings. Characters that no pattern mentions
-// all behave alike within their class, so it is enough to return the mentioned ones plus one more from each
-// group of fresh. The result contains no control characters, because requests contain none.
+// alphabet returns the characters from which the search builds strings. These are the characters that the
+// patterns mention, plus one unmentioned lower-case letter, digit, upper-case letter and other character
+// (see fresh). One of each is enough, because the patterns can't tell unmentioned characters of a kind
+// apart. Control characters are left out, because requests contain none.
 func alphabet(languages []language) []rune {
 	named := map[rune]bool{}
 	for _, l := range languages {
@@ -65,7 +66,7 @@ func alphabet(languages []language) []rune {
 	return append(out, rest...)
 }
 
-// plain ranks characters by how readable they are in a witness.
+// plain ranks a character by how readable it is in an example request.
 func plain(r rune) int {
 	switch {
 	case unicode.IsLower(r) && r < 0x80:
@@ -78,9 +79,10 @@ func plain(r rune) int {
 	return 0
 }
 
-// shortest finds a shortest string over letters that all automata of in accept and no automaton of out
-// accepts, by breadth-first search of their combined states. It skips strings that the function accept
-// rejects. If it skipped any, refused is true, and a string may exist even though none was found.
+// shortest finds a shortest string that every automaton in the list in accepts and every automaton in the
+// list out rejects. It builds strings from letters, by breadth-first search over the automata's combined
+// states. It skips strings for which accept returns false. If it skipped any, refused is true, and finding
+// no string does not prove that none exists.
 func shortest(letters []rune, in, out []language, accept func(string) bool, b *budget) (text string, ok, refused bool) {
 	all := slices.Concat(in, out)
 	n := len(all)
@@ -101,7 +103,9 @@ func shortest(letters []rune, in, out []language, accept func(string) bool, b *b
 			case i < len(in) && l.dead(s), i >= len(in) && l.full(s):
 				return
 			case i >= len(in) && l.dead(s):
-				s = -1 // it accepts nothing from here on: merge all such states
+				// An automaton that must reject the string is now certain to reject it. Use one number for
+				// all such states, so that the search visits them only once.
+				s = -1
 			}
 			key = binary.LittleEndian.AppendUint32(key, uint32(s))
 		}

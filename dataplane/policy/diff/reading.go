@@ -12,8 +12,8 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// meaning is a property that a string can have, such as matching a glob or being in an address range. It is
-// not tied to a particular dimension.
+// meaning is a test on a string, such as matching a wildcard pattern or lying in an address range. It is
+// independent of which part of the request supplies the string.
 type meaning struct {
 	name string
 	// language returns the set of matching strings. It is nil for a comparison of numbers, dates or
@@ -27,8 +27,8 @@ type meaning struct {
 	date   bool
 }
 
-// meaningOf returns the property of matching one of a condition's values under the non-negated form of its
-// operator. Values with variables are left out.
+// meaningOf returns a test for whether a string matches one of a condition's values. It ignores negation,
+// so it treats StringNotEquals as StringEquals. Values with policy variables are left out.
 func (p *problem) meaningOf(c *policy.ConditionView, globs [][]item) meaning {
 	values := slices.Clone(c.Values)
 	slices.Sort(values)
@@ -54,7 +54,7 @@ func (p *problem) meaningOf(c *policy.ConditionView, globs [][]item) meaning {
 	return m
 }
 
-// globMeaning returns the property of matching at least one of the globs.
+// globMeaning returns a test for whether a string matches at least one of the wildcard patterns in list.
 func (p *problem) globMeaning(list [][]item) meaning {
 	var name strings.Builder
 	keys := make([]string, len(list))
@@ -89,8 +89,8 @@ func globKey(items []item) string {
 	return b.String()
 }
 
-// mark returns the characters among ":" and "/" that a wildcard cannot match. globKey includes them, so
-// that wildcards that match different characters get different keys.
+// mark returns which of the characters ":" and "/" this wildcard cannot match. globKey adds the result to a
+// pattern's cache key, so that different kinds of wildcard get different keys.
 func (it *item) mark() string {
 	if it.any {
 		return ""
@@ -126,7 +126,8 @@ func addressesAround(list []netip.Prefix) []string {
 		if a.IsValid() && !a.Is4In6() {
 			out = append(out, a.String())
 			if a.Is4() {
-				out = append(out, "::ffff:"+a.String()) // the same address, written differently
+				// Also add the same IPv4 address in its IPv4-mapped IPv6 spelling.
+				out = append(out, "::ffff:"+a.String())
 			}
 		}
 	}
@@ -163,14 +164,15 @@ func numbersAround(list []string) []string {
 		}
 		out = append(out, decimal(r))
 		if next := new(big.Rat).Add(r, one); i == len(at)-1 || next.Cmp(at[i+1]) < 0 {
-			out = append(out, decimal(next)) // rounder than the midpoint
+			// Also add r+1, which is more readable in an example than the midpoint between two limits.
+			out = append(out, decimal(next))
 		}
 	}
 	return out
 }
 
-// decimal formats a number with all its digits. There are finitely many, because sums and halves of
-// decimals are decimals.
+// decimal formats r exactly as a decimal number. Its digits always end, because r is computed only by
+// adding and halving decimal numbers.
 func decimal(r *big.Rat) string {
 	n, _ := r.FloatPrec()
 	return r.FloatString(n)
@@ -206,8 +208,8 @@ func datesAround(list []time.Time) []string {
 
 func epochText(seconds int64) string { return strconv.FormatInt(seconds, 10) }
 
-// timeRanges returns the language of the times at which a Date or Numeric condition matches. text formats a
-// time as the condition's key would contain it.
+// timeRanges returns an automaton that accepts the request times that satisfy the Date or Numeric test m.
+// text formats a Unix time as the value of the condition's key.
 func timeRanges(m *meaning, text func(int64) string) language {
 	at := []int64{firstTime, lastTime + 1}
 	for _, b := range m.bounds {

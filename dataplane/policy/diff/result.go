@@ -15,7 +15,7 @@ import (
 type Verdict string
 
 const (
-	// Equal: both policies allow the same requests.
+	// Equal means that both policies allow the same requests.
 	Equal Verdict = "equal"
 	// Different means that one policy allows a request that the other does not. The Result contains an
 	// example.
@@ -47,12 +47,12 @@ type Witness struct {
 	Request policy.Query `json:"request"`
 	Old     Outcome      `json:"old"`
 	New     Outcome      `json:"new"`
-	// Hypothetical is true if the request is a call of an API, and the difference was not found
-	// for any call that can occur at an edge, so it may not matter in practice.
+	// Hypothetical is true if the example is an API call that no real client could make, and no realistic
+	// call was found that shows the same difference. The difference may then not matter in practice.
 	Hypothetical bool `json:"hypothetical,omitempty"`
 }
 
-// Summary returns the witness on one line, for logs.
+// Summary describes the example request on one line, for logs.
 func (w *Witness) Summary() string {
 	var b strings.Builder
 	b.WriteString(w.principal() + " " + w.Request.Action + " " + w.Request.Resource)
@@ -88,7 +88,7 @@ func (w *Witness) texts(key string) []string {
 	return out
 }
 
-// Outcome is the decision of one policy on a witness.
+// Outcome is one policy's decision on an example request.
 type Outcome struct {
 	policy.Decision
 	// Sid is the Sid of the deciding statement.

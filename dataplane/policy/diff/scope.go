@@ -8,7 +8,8 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// scope is the set of requests that two policies can decide.
+// scope is the kind of request on which two policies are compared: API calls, calls to any service, or
+// attempts to assume a role.
 type scope uint8
 
 const (

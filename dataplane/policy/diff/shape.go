@@ -19,24 +19,25 @@ var classes = map[byte]class{
 	's': func(r rune) bool { return alphanumeric(r) || r == '-' || r == '_' },
 	'w': func(r rune) bool { return alphanumeric(r) || strings.ContainsRune("_+=,.@-", r) },
 	'W': func(r rune) bool { return alphanumeric(r) || strings.ContainsRune("_+=,.@-/", r) },
-	// Characters of a raw path (RFC 3986 §3.3).
+	// Class p contains the characters that are valid in an undecoded URL path (RFC 3986 §3.3).
 	'p': func(r rune) bool { return alphanumeric(r) || strings.ContainsRune("-._~!$&'()*+,;=:@%/", r) },
 	'n': func(r rune) bool { return r != ':' && r != separator },
 	'N': func(r rune) bool { return r != '/' && r != separator },
 	't': func(r rune) bool { return r != separator },
-	// The classes o, O and u are for the names of callers. They equal n, N and t, except that they also
-	// exclude * and ?.
+	// Classes o, O and u are for the names of callers. They are the classes n, N and t without the wildcard
+	// characters * and ?.
 	'o': func(r rune) bool { return r != ':' && r != separator && r != '*' && r != '?' },
 	'O': func(r rune) bool { return r != '/' && r != separator && r != '*' && r != '?' },
 	'u': func(r rune) bool { return r != separator && r != '*' && r != '?' },
 	'l': func(r rune) bool { return strings.ToLower(string(r)) == string(r) },
-	// Characters of the two parts of an action, in lower case.
+	// Class a contains the characters of an action's service and name (service:name), in lower case.
 	'a': func(r rune) bool {
 		return r != ':' && r != separator && r != '*' && r != '?' && strings.ToLower(string(r)) == string(r)
 	},
-	// Characters that are in no number, date or address.
+	// Class q contains the characters that never occur in a number, date or IP address.
 	'q': func(r rune) bool { return r != separator && !strings.ContainsRune("0123456789abcdefABCDEF.:+-TZ", r) },
-	'v': func(r rune) bool { return r > ' ' && r < 0x7f }, // visible
+	// Class v contains the visible ASCII characters.
+	'v': func(r rune) bool { return r > ' ' && r < 0x7f },
 }
 
 func alphanumeric(r rune) bool {

@@ -50,8 +50,8 @@ func (j *judge) shows(q *policy.Query, d *direction) (old, new Outcome, ok bool)
 	return old, new, d.shows(old.Effect, new.Effect)
 }
 
-// witness builds a request from values, simplifies it, and verifies that it
-// shows the difference; nil if it does not.
+// witness builds an example request from the values that the search chose, and simplifies it. It returns
+// nil if the two policies turn out not to differ on that request in the direction d.
 func (c *comparison) witness(p *problem, m mode, values []*value, d *direction) *Witness {
 	q := c.query(p, values)
 	if _, _, ok := c.judge.shows(q, d); !ok {
@@ -139,7 +139,7 @@ type shortening struct {
 	shows func(*policy.Query) bool
 }
 
-// caller makes the caller anonymous if possible.
+// caller makes the example request anonymous, if the two policies still decide it differently afterward.
 func (s *shortening) caller(q *policy.Query) {
 	if _, id := q.Context["aws:userid"]; id || q.Principal == "" || s.given.query.Principal != "" || s.given.signed() {
 		return
@@ -199,8 +199,8 @@ func (s *shortening) resource(q *policy.Query) {
 	}
 }
 
-// through lists the condition keys that describe the network from which a call comes. shortening.context
-// tries to drop them all at once.
+// through lists the condition keys that describe the network from which a call comes. When an example
+// request is simplified, shortening.context tries to remove them all at once.
 var through = []policy.Key{policy.KeySourceVpc, policy.KeySourceVpce, policy.KeyVpcSourceIP, policy.KeySourceIP}
 
 // otherValues lists test values for condition keys that real API calls always have. Such a key is omitted
@@ -236,7 +236,9 @@ func (s *shortening) context(q *policy.Query) {
 		}
 		for len(q.Context[key]) > 1 {
 			list := q.Context[key]
-			i := slices.IndexFunc(list, func(v string) bool { // the first that can be dropped
+			// Find the first value that can be removed while the two policies still decide the request
+			// differently.
+			i := slices.IndexFunc(list, func(v string) bool {
 				other.Context[key] = slices.DeleteFunc(slices.Clone(list), func(w string) bool { return w == v })
 				return s.shows(&other)
 			})

@@ -39,7 +39,8 @@ type policies struct {
 // compiled is a cache entry for one policy text: its Program, or the error from parsing or compiling it.
 type compiled struct {
 	program *policy.Program
-	problem string // why the policy can't be saved, if so
+	// problem says why the policy would be rejected if it were saved. It is empty for a valid policy.
+	problem string
 	err     error
 }
 
@@ -131,7 +132,7 @@ func (p *policies) decide(q *question, a *answer) error {
 	return nil
 }
 
-// decide decides a request in the form of policy.ParseQuery.
+// decide parses a JSON request with policy.ParseQuery and evaluates it against the policy.
 func decide(program *policy.Program, request []byte) (policy.Decision, error) {
 	q, err := policy.ParseQuery(request)
 	if err != nil {

@@ -68,7 +68,8 @@ func each(ctx context.Context, in io.Reader, out io.Writer, answer func(line []b
 	}()
 	w := bufio.NewWriter(out)
 	for number := 1; ; number++ {
-		// No more input is ready, and the sender may be waiting for this answer.
+		// Flush when no more input is ready, because the sender may be waiting for this answer before it
+		// sends more.
 		if len(lines) == 0 {
 			if err := w.Flush(); err != nil {
 				return err

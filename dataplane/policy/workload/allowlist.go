@@ -21,7 +21,8 @@ func clause(effect string, principal, resource, condition any) object {
 func textOf(statements ...object) []byte {
 	out, err := json.Marshal(object{"Version": "2012-10-17", "Statement": statements})
 	if err != nil {
-		panic(err) // strings, lists and maps only
+		// Encoding cannot fail, because the policy contains only strings, lists and maps.
+		panic(err)
 	}
 	return out
 }
@@ -65,17 +66,20 @@ func tenants(t *traffic, n int) []byte {
 		return c
 	}
 	t.fill(func(i int) call {
-		tenant := i / 4 % n // covers every statement
+		// Give each tenant four consecutive calls, so that every statement of the policy is exercised.
+		tenant := i / 4 % n
 		if n > queryCount/4 {
 			tenant = t.IntN(n)
 		}
 		switch i % 4 {
 		case 0, 1:
 			return visit(tenant, tenant)
-		case 2: // another tenant's paths
+		case 2:
+			// Generate a call that combines one tenant's endpoint with another tenant's paths.
 			return visit(tenant, (tenant+1+t.IntN(n-1))%n)
 		}
-		return visit(n+t.IntN(n), tenant) // an endpoint of no tenant
+		// Generate a call through an endpoint that belongs to no tenant.
+		return visit(n+t.IntN(n), tenant)
 	})
 	t.probe(visit(n/2, n/2))
 	list := make([]object, n)

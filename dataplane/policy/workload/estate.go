@@ -1,7 +1,8 @@
 package workload
 
 import (
-	_ "embed" // the policy of W2
+	// The embed package is needed for the policy file of workload W2.
+	_ "embed"
 	"net/netip"
 	"strings"
 )
@@ -38,7 +39,8 @@ var estateVPCs = map[string]string{
 // scene lists the paths, endpoints, networks and callers that one Allow statement of workload W2 is meant
 // for. Test calls are drawn from these lists.
 type scene struct {
-	paths     []string // each * is replaced by a word
+	// paths lists path patterns. Each * is replaced by a random word when a call is generated.
+	paths     []string
 	endpoints []string
 	networks  []string
 	callers   []string
@@ -82,8 +84,9 @@ var scenes = []scene{
 
 var quarantine = []string{"10.20.66.0/24", "10.21.13.128/25", "10.30.66.0/24", "10.40.9.0/26", "10.60.66.0/23", "2001:db8:66::/48"}
 
-// estate generates workload W2, with calls from the intended clients of each Allow. Every second call is
-// modified in one respect, which usually gets it denied.
+// estate generates workload W2. For each Allow statement of the policy, it generates calls that the
+// statement is meant to allow. It then changes one detail in every second call, which usually gets that
+// call denied.
 func estate(t *traffic) []byte {
 	act := func(s *scene) call {
 		c := call{
@@ -116,7 +119,8 @@ func estate(t *traffic) []byte {
 			case 8:
 				c.plain = true
 				c.address = t.inside(privateNetwork)
-			case 9: // an endpoint that was created again in another VPC
+			case 9:
+				// Simulate an endpoint that was re-created in another VPC.
 				c.vpc = otherVPC
 			}
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// The API of all workloads.
+// These constants identify the API that all workloads call.
 const (
 	apiARN = "arn:aws:execute-api:us-east-1:111122223333:abcde12345/"
 	iamARN = "arn:aws:iam::111122223333:"
@@ -37,7 +37,8 @@ type call struct {
 	address       netip.Addr
 	principal     string
 	path          string // stage/METHOD/path
-	plain         bool   // without TLS
+	// plain is true if the call is made without TLS.
+	plain bool
 }
 
 var userAgents = [...]string{"curl/8.5.0", "python-requests/2.32.3", "Go-http-client/1.1",
@@ -108,7 +109,7 @@ func (t *traffic) probe(c call) {
 // hexID returns a resource id in the format of AWS, such as
 // vpce-0a1b2c3d4e5f60718.
 func hexID(prefix string, n uint64) string {
-	// A bijection that spreads the bits: ids are distinct, and look random.
+	// Scramble n with a one-to-one function, so that the IDs look random but never collide.
 	n = (n + 1) * 0x9e3779b97f4a7c15
 	n ^= n >> 29
 	return fmt.Sprintf("%s-0%016x", prefix, n)

@@ -8,18 +8,19 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// Workload is a policy with the traffic that it decides. It depends only on the name.
+// Workload is a benchmark policy together with requests to evaluate against it. The same name always
+// produces the same Workload.
 type Workload struct {
 	Name string
 	// Document is the policy as it is stored: with full ARNs of one API.
 	Document []byte
-	// Queries are distinct and in random order. About half of them are allowed.
-	// They cover every statement and every value of the policy, and most denied
-	// ones are near misses.
+	// Queries holds distinct requests in random order, of which about half are allowed. They exercise every
+	// statement and every value in the policy. Most of the denied requests differ only slightly from an
+	// allowed request.
 	Queries []*policy.Query
-	// Probes are a few queries that differ from an allowed one in a single
-	// respect, such as the account or the action. They don't occur at an edge, but
-	// show whether an evaluator checks everything that the policy requires.
+	// Probes holds a few requests that differ from an allowed request in one detail, such as the account or
+	// the action. A real edge never sees such requests, but they show whether an evaluator checks
+	// everything that the policy requires.
 	Probes []*policy.Query
 }
 
