@@ -167,8 +167,9 @@ func Of(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict,
 // Brief is the minimum time for which a fault must last so that the cluster is certain to notice it.
 const Brief = time.Second
 
-// cutShort returns a warning if the experiment ended early in a fault that the step r injected. untested is
-// true if the step asked for a duration, but the fault was active for less than a second.
+// cutShort returns a warning if the experiment ended so soon after the step r injected a fault that the
+// fault ran for too short a time. untested is true if the step asked for a duration, but the fault was
+// active for less than a second.
 func cutShort(j *runner.Journal, r *runner.Run) (why string, untested bool) {
 	lasted, wanted, ok := j.Lasted(r)
 	const advice = "the fault ended with the experiment after %.1f s%s; to let it run longer, add pauses: {after: %.0f}"

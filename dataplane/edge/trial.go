@@ -50,9 +50,9 @@ type seen struct {
 	signed bool
 	// endpoint is the policy of the VPC endpoint.
 	endpoint *policy.Program
-	// unasked is true if the resource policy explicitly denied the request, so that later checks never ran
-	// and can't be replayed. These checks are the method's authorization, a private domain name's policy,
-	// and signature verification.
+	// unasked is true if the resource policy explicitly denied the request, and the request would otherwise
+	// have faced a check that can't be replayed. These checks are the method's authorization, a private
+	// domain name's policy, and signature verification.
 	unasked bool
 }
 

@@ -35,7 +35,8 @@ type Result struct {
 	Body []byte
 }
 
-// Reply holds the status and body of the response to the client. The headers are returned separately.
+// Reply holds the status and body of the response to the client. The functions that return a Reply add the
+// response's headers to a map that their caller passes in.
 type Reply struct {
 	Status int
 	// Replaced is true if Body is sent instead of the backend's body.

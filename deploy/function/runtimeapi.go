@@ -70,7 +70,7 @@ func (p *process) answer(w http.ResponseWriter, r *http.Request, isError bool) {
 func (p *process) initError(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, lambda.MaxPayload))
 	if err != nil {
-		// The process has exited.
+		// The process has exited, or its error report is too large.
 		return
 	}
 	p.mu.Lock()

@@ -27,7 +27,8 @@ type diskFaults struct {
 	readError, torn, lost, flip float64
 
 	mu *sync.Mutex
-	// random decides which operations fail. It is guarded by mu.
+	// random decides which operations a fault affects, and where their data is torn or flipped. It is
+	// guarded by mu.
 	random *rand.Rand
 }
 

@@ -31,7 +31,6 @@ const (
 	askAgainMost = 2 * time.Second
 )
 
-// movedError ends a stream because another server is better.
 // movedError ends a stream so that the client switches to a node that has contact with the leader. to is
 // that node's index in Config.Servers.
 type movedError struct{ to int }

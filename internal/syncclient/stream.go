@@ -234,8 +234,9 @@ func (s *stream) take(parts []*syncv1.Snapshot) error {
 }
 
 // current handles a Current message, in which the control plane confirms that the client is up to date. The
-// message echoes a timestamp that this client sent, and Freshness is measured from that timestamp from now
-// on. Timestamps from before this stream are ignored, since they may come from another clock.
+// message echoes a timestamp that this client sent, and states that its index was still the newest version
+// after that moment. Freshness is then measured from that timestamp. Timestamps from before this stream are
+// ignored, since they may come from another clock.
 func (s *stream) current(m *syncv1.Current) {
 	echo := time.Duration(m.GetEcho())
 	if m.GetIndex() > s.c.set.index || echo < s.opened || echo > s.c.cfg.Clock() {

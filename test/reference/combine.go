@@ -104,8 +104,8 @@ func Combine(c policy.Combination) policy.Outcome {
 	}
 	switch {
 	case word(c.Resource) == "Allow" && c.Named:
-		// An Allow that names the caller itself applies even if the permissions boundary and the session policy
-		// do not allow the request.
+		// An Allow that names the caller itself applies even if the permissions boundary or the session
+		// policy has no applicable statement.
 		return decidedBy(c.Resource, policy.SourceResource)
 	default:
 		if o, limited := limits(c); limited {

@@ -137,7 +137,8 @@ func (s *Service) Operations() []string {
 	return names
 }
 
-// Targeted reports whether the value of an X-Amz-Target header names an operation of this service.
+// Targeted reports whether the value of an X-Amz-Target header begins with this service's prefix. It does
+// not check that the operation exists.
 func (s *Service) Targeted(target string) bool { return strings.HasPrefix(target, s.target+".") }
 
 // Match returns the operation of a REST request, "" if the service has none with its

@@ -44,8 +44,8 @@ func (s Session) Options() ([]string, error) {
 		"--disable-quic",
 		"--webrtc-ip-handling-policy=disable_non_proxied_udp",
 		"--force-webrtc-ip-handling-policy=disable_non_proxied_udp",
-		// Trust the certificate chains that contain the key of the cluster's CA. The browser obeys this
-		// option only if it runs with a separate profile.
+		// Ignore certificate errors only for chains that contain the key of the cluster's CA. The browser
+		// obeys this option only if it runs with a separate profile.
 		"--ignore-certificate-errors-spki-list=" + key,
 		"--no-first-run",
 		"--no-default-browser-check",

@@ -26,7 +26,8 @@ import (
 type Trust struct{ folder *ownfolder.Folder }
 
 const (
-	// bundleFile holds all certificates that the program trusts: the system's and the cluster's.
+	// bundleFile holds all certificates that the program trusts: the system's, the cluster's, and those in
+	// the files that the user's environment variables name.
 	bundleFile = "certificates.pem"
 	// extraFile holds the certificates to trust in addition to the program's own.
 	extraFile = "more-certificates.pem"
