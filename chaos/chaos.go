@@ -131,7 +131,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		cfg.Binary = self
 	}
 	if err := os.Mkdir(cfg.Out, 0o700); err != nil {
-		return nil, fmt.Errorf("folder of the results: %w", err)
+		return nil, fmt.Errorf("directory of the results: %w", err)
 	}
 	if cfg.Begun != nil {
 		if err := cfg.Begun(); err != nil {

@@ -136,7 +136,7 @@ func DataDir(data, id string) string { return filepath.Join(data, "nodes", id) }
 func NodesIn(data string) ([]string, error) {
 	folders, err := os.ReadDir(DataDir(data, ""))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("look for nodes in the data folder: %w", err)
+		return nil, fmt.Errorf("look for nodes in the data directory: %w", err)
 	}
 	var ids []string
 	for _, f := range folders {

@@ -385,7 +385,7 @@ func (s *Server) checkKeys(ctx context.Context, address string) (done bool, err 
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	differs := func(file string) error {
-		return fmt.Errorf("the node at %s has another %s than this node, %s. All nodes of a cluster need the same ca.pem, pki/ca.key and pki/sealing.key: copy them from the data folder of one node to those of the others, and start again", address, file, s.cfg.ID)
+		return fmt.Errorf("the node at %s has another %s than this node, %s. All nodes of a cluster need the same ca.pem, pki/ca.key and pki/sealing.key: copy them from the data directory of one node to those of the others, and start again", address, file, s.cfg.ID)
 	}
 	switch err := s.cfg.Identity.Probe(ctx, s.cfg.Network, address); {
 	case errors.Is(err, pki.ErrOtherCA):

@@ -146,7 +146,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	if err := cfg.Registerer.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "postern_edge_degraded",
-		Help: "1 if the edge serves, but can't do all that it should, such as write its cache. postern status says what.",
+		Help: "1 if the edge serves requests but is degraded, for example because it cannot write its cache. postern status shows the cause.",
 	}, n.degraded)); err != nil {
 		return nil, fmt.Errorf("edge %s: %w", cfg.ID, err)
 	}
@@ -239,7 +239,7 @@ func (n *Node) Run(ctx context.Context) error {
 		if errors.Is(err, syncclient.ErrRemoved) {
 			n.removed.Store(true)
 			n.cfg.Logger.Error("this edge denies all requests, because it was removed from the cluster (postern admin places remove) or another edge took over its id: "+
-				"start it with another --id or, if no other edge has this id, remove its data folder and restart it",
+				"start it with another --id or, if no other edge has this id, remove its data directory and restart it",
 				"component", "edge", "node", n.cfg.ID, "folder", n.cfg.Dir, "error", err)
 			<-gctx.Done()
 			return nil

@@ -20,7 +20,7 @@ func RunInto(ctx context.Context, cfg Config, out, command string) (*Result, err
 		return nil, err
 	}
 	if err := os.Mkdir(out, 0o700); err != nil {
-		return nil, fmt.Errorf("folder of the results: %w", err)
+		return nil, fmt.Errorf("directory of the results: %w", err)
 	}
 	record, err := chaos.CreateHistory(out)
 	if err != nil {

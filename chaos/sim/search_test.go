@@ -53,7 +53,7 @@ method: [{type: action, name: cut, provider: {type: postern, fault: links n7 n1 
 		t.Fatal(mistakes[0])
 	}
 	found, err := Search{Seeds: 2, Experiment: func(uint64) (*experiment.Experiment, error) { return e, nil }}.Run(t.Context())
-	if err != nil || len(found.Failed) != 2 || found.Failed[1].ExitCode != 2 || !strings.HasPrefix(found.Failed[1].Why[0], `The step "cut" was not done`) {
+	if err != nil || len(found.Failed) != 2 || found.Failed[1].ExitCode != 2 || !strings.HasPrefix(found.Failed[1].Why[0], `The step "cut" could not be performed`) {
 		t.Errorf("%+v, %v", found.Failed, err)
 	}
 }

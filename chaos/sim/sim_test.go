@@ -116,7 +116,7 @@ method:
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{`The system deviated from the hypothesis "nodes answer": after the method`, `"kill it again" was not done: n1 does not run`, `"pause it" was not done: process n1 pause: n1 does not run`}
+	want := []string{`The system deviated from the hypothesis "nodes answer": after the method`, `"kill it again" could not be performed: n1 does not run`, `"pause it" could not be performed: process n1 pause: n1 does not run`}
 	for i, finding := range r.Outcome.Findings[:3] {
 		if !strings.Contains(finding.String(), want[i]) {
 			t.Errorf("%s, want %s", finding, want[i])

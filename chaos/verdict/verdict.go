@@ -308,7 +308,7 @@ func (f Finding) String() string {
 	case "guarantee":
 		text = fmt.Sprintf("Guarantee %d, %s, was %s", f.Guarantee, f.Name, f.Result)
 	case "step", "program", "safeguard", "run":
-		verb := map[Result]string{Deviated: "deviated", NotDone: "was not done", NotChecked: "was not checked", Failed: "failed"}[f.Result]
+		verb := map[Result]string{Deviated: "deviated", NotDone: "could not be performed", NotChecked: "was not checked", Failed: "failed"}[f.Result]
 		if f.Kind == "safeguard" {
 			verb = "did not hold"
 		}

@@ -24,7 +24,7 @@ func Salvage(dir string) (*state.View, error) {
 	if started, err := HasData(dir); err != nil {
 		return nil, err
 	} else if !started {
-		return nil, fmt.Errorf("folder %s contains no node data", dir)
+		return nil, fmt.Errorf("directory %s contains no node data", dir)
 	}
 	log, err := openStopped(dir)
 	if errors.Is(err, lockfile.ErrLocked) {
@@ -117,12 +117,12 @@ func Restore(dir, id string, voters []Server, v *state.View, seen uint64, fill f
 	if started, err := HasData(dir); err != nil {
 		return 0, err
 	} else if started {
-		return 0, fmt.Errorf("folder %s already contains a node's data: choose another data folder, or move this one away", dir)
+		return 0, fmt.Errorf("directory %s already contains a node's data: choose another data directory, or move this one away", dir)
 	}
 	building := dir + ".restoring"
 	// Remove the remains of an interrupted attempt.
 	if err := os.RemoveAll(building); err != nil {
-		return 0, fmt.Errorf("make the node's folder: %w", err)
+		return 0, fmt.Errorf("make the node's directory: %w", err)
 	}
 	if err := makeDir(building); err != nil {
 		return 0, err
@@ -144,10 +144,10 @@ func Restore(dir, id string, voters []Server, v *state.View, seen uint64, fill f
 	}
 	// Replace the directory only if it is empty. A node that is waiting to join has files in its directory.
 	if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return 0, fmt.Errorf("replace the node's folder, which must be empty: %w", err)
+		return 0, fmt.Errorf("replace the node's directory, which must be empty: %w", err)
 	}
 	if err := os.Rename(building, dir); err != nil {
-		return 0, fmt.Errorf("replace the node's folder: %w", err)
+		return 0, fmt.Errorf("replace the node's directory: %w", err)
 	}
 	return index, durable.SyncFolder(filepath.Dir(dir))
 }

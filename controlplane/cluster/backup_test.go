@@ -39,14 +39,14 @@ func TestRestoredFolder(t *testing.T) {
 		t.Fatalf("restored at %d, %v", index, err)
 	}
 	if _, err := Restore(dir, "n1", voters, v, 0, addNothing); err == nil || !strings.Contains(err.Error(), "already") {
-		t.Errorf("a folder with data was replaced: %v", err)
+		t.Errorf("a directory with data was replaced: %v", err)
 	}
 	back, err := Salvage(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if back.Index() != index || strings.Join(content(back), " ") != strings.Join(content(v), " ") {
-		t.Errorf("the folder has version %d with %v", back.Index(), content(back))
+		t.Errorf("the directory has version %d with %v", back.Index(), content(back))
 	}
 
 	// Places have seen versions of the first restored cluster. The next restored cluster must start above
@@ -69,10 +69,10 @@ func TestRestoredFolder(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Salvage(dir); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), filepath.Dir(files[0])) {
-		t.Errorf("a damaged folder gave %v", err)
+		t.Errorf("a damaged directory gave %v", err)
 	}
 	if _, err := Salvage(t.TempDir()); err == nil || !strings.Contains(err.Error(), "no node data") {
-		t.Errorf("an empty folder gave %v", err)
+		t.Errorf("an empty directory gave %v", err)
 	}
 }
 

@@ -183,7 +183,7 @@ func (n *Node) introduceAnywhere(ctx context.Context, s raft.Server) (refused bo
 		case status.Code(err) == codes.FailedPrecondition:
 			// The peer remembers a different data directory for this node's ID. This node does have its
 			// data, so the peer's record is the outdated one.
-			n.cfg.Logger.Warn("a peer expects this node to have another data folder", "peer", s.ID, "error", err)
+			n.cfg.Logger.Warn("a peer expects this node to have another data directory", "peer", s.ID, "error", err)
 			return true
 		case err == nil:
 			return false

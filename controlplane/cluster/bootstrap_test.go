@@ -108,7 +108,7 @@ func TestForgottenVoterIsRefused(t *testing.T) {
 	// No other instance can use the ID while that ID is a member.
 	join.Instance = "another"
 	if err := ask(); status.Code(err) != codes.FailedPrecondition {
-		t.Errorf("another folder joined under a member's id: %v", err)
+		t.Errorf("another directory joined under a member's id: %v", err)
 	}
 }
 
@@ -154,7 +154,7 @@ func TestFolderOfAnotherNode(t *testing.T) {
 	defer func() { _ = ln.Close() }()
 	_, err := cluster.New(cluster.Config{ID: "n2", Dir: l.folder("n1"), Address: ln.Addr().String(), Stream: &stream{ln, l, ""}})
 	if err == nil {
-		t.Error("n2 took the folder of n1")
+		t.Error("n2 took the directory of n1")
 	}
 	// Starting the same node twice fails, because the directory is locked.
 	again, err := cluster.New(cluster.Config{ID: "n1", Dir: l.folder("n1"), Address: ln.Addr().String(), Stream: &stream{ln, l, ""}})
@@ -162,7 +162,7 @@ func TestFolderOfAnotherNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := again.Run(ctx(t)); err == nil {
-		t.Error("a folder is used twice")
+		t.Error("a directory is used twice")
 	}
 }
 
@@ -225,7 +225,7 @@ func TestRefusedMembers(t *testing.T) {
 		{"no port", add("n4", "localhost"), cluster.ErrRefused, "HOST:PORT"},
 		{"another node", add("n5", l.raft["n4"]), cluster.ErrRefused, "n4"},
 		{"a member under another id", add("n5", l.raft["n2"]), cluster.ErrRefused, "n2"},
-		{"a node of another cluster", add("x", l.raft["x"]), cluster.ErrRefused, "delete its folder"},
+		{"a node of another cluster", add("x", l.raft["x"]), cluster.ErrRefused, "delete its directory"},
 		{"removal of a stranger", func(n *labNode) error { return n.RemovePeer(ctx(t), "nosuch") }, cluster.ErrNoMember, "n1, n2, n3"},
 		{"leadership for a stranger", func(n *labNode) error { return n.TransferLeader(ctx(t), "nosuch") }, cluster.ErrNoMember, "n1, n2, n3"},
 	}

@@ -119,7 +119,7 @@ const snapshotsKept = 2
 
 func (c Config) withDefaults() (Config, error) {
 	if c.ID == "" || c.Dir == "" || c.Address == "" || c.Stream == nil {
-		return c, errors.New("a node must have an id, a folder, an address and a stream")
+		return c, errors.New("a node must have an id, a directory, an address and a stream")
 	}
 	if len(c.Bootstrap) > 0 {
 		self := false
@@ -202,7 +202,7 @@ func openFileSnapshots(dir string, logger hclog.Logger) (raft.SnapshotStore, err
 // makeDir creates the node's folder, readable by its owner only.
 func makeDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("make the node's folder: %w", err)
+		return fmt.Errorf("make the node's directory: %w", err)
 	}
 	return nil
 }

@@ -247,7 +247,7 @@ func (d *disk) err() error {
 	case d.full != nil:
 		return d.full
 	case d.failed != nil:
-		return fmt.Errorf("%w: folder %s: %w", ErrDisk, d.dir, d.failed)
+		return fmt.Errorf("%w: directory %s: %w", ErrDisk, d.dir, d.failed)
 	}
 	return nil
 }
@@ -273,7 +273,7 @@ func (d *disk) look() {
 	defer d.mu.Unlock()
 	d.free, d.full = free, nil
 	if least := min(leastRoom, total/16); err == nil && free < least {
-		d.full = fmt.Errorf("%w: folder %s has %d KB left, and needs %d KB", ErrDisk, d.dir, free>>10, least>>10)
+		d.full = fmt.Errorf("%w: directory %s has %d KB left, and needs %d KB", ErrDisk, d.dir, free>>10, least>>10)
 	}
 }
 
@@ -378,7 +378,7 @@ func (n *Node) Blocked() error {
 func (n *Node) DiskError() error {
 	err := n.disk.err()
 	if err == nil && n.gate.isShut() {
-		return fmt.Errorf("%w: a write to folder %s hangs", ErrDisk, n.disk.dir)
+		return fmt.Errorf("%w: a write to directory %s hangs", ErrDisk, n.disk.dir)
 	}
 	return err
 }

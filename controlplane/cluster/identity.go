@@ -81,7 +81,7 @@ func openIdentity(dir, id string, random io.Reader) (*identityFile, error) {
 		return nil, err
 	}
 	if f.ID != id {
-		return nil, fmt.Errorf("folder %s belongs to node %s, not %s", dir, f.ID, id)
+		return nil, fmt.Errorf("directory %s belongs to node %s, not %s", dir, f.ID, id)
 	}
 	return f, nil
 }

@@ -44,7 +44,7 @@ func (l *lockedLog) Close() error { return errors.Join(l.LogStore.Close(), l.unl
 func lockFolder(dir string, open func() (LogStore, error)) (LogStore, error) {
 	unlock, err := lockfile.Lock(filepath.Join(dir, lockName))
 	if err != nil {
-		return nil, fmt.Errorf("open folder %s: %w", dir, err)
+		return nil, fmt.Errorf("open directory %s: %w", dir, err)
 	}
 	log, err := open()
 	if err != nil {
@@ -167,7 +167,7 @@ func hasLog(dir string) (bool, error) {
 	if n := len(earlier.Entries); n > 0 && earlier.Entries[n-1].Index != last || n == 0 && last != 0 ||
 		string(earlier.Values[currentTerm]) != string(term) {
 		return false, fmt.Errorf(
-			"folder %s has two raft logs, %s and %s of an earlier version: move away the one that is not in use",
+			"directory %s has two raft logs, %s and %s of an earlier version: move away the one that is not in use",
 			dir, logName, earlierName)
 	}
 	return true, nil

@@ -106,7 +106,7 @@ func TestConvertEarlierLog(t *testing.T) {
 				}
 				checkConverted(t, log)
 				if _, err := openLog(dir, nil); !errors.Is(err, lockfile.ErrLocked) {
-					t.Errorf("a second node opens the folder: %v", err)
+					t.Errorf("a second node opens the directory: %v", err)
 				}
 				if err := log.Close(); err != nil {
 					t.Fatal(err)
@@ -175,6 +175,6 @@ func TestOpenStoppedEarlierLog(t *testing.T) {
 	defer log.Close()
 	checkConverted(t, log)
 	if exists(filepath.Join(dir, logName)) || !exists(filepath.Join(dir, earlierName)) {
-		t.Error("the folder has changed")
+		t.Error("the directory has changed")
 	}
 }

@@ -110,12 +110,12 @@ func (n *Node) inspect(ctx context.Context, id, address string) error {
 		return fmt.Errorf("%w: the node at %s is %s, not %s", ErrRefused, address, found.GetId(), id)
 	case !n.related(found):
 		return fmt.Errorf(
-			"%w: node %s has the data of another cluster, with %s. Stop it, delete its folder (nodes/%s in its --data), and start it with --join",
+			"%w: node %s has the data of another cluster, with %s. Stop it, delete its directory (nodes/%s in its --data), and start it with --join",
 			ErrRefused, id, strings.Join(found.GetMembers(), ", "), id)
 	}
 	known, err := n.meet(id, found.GetInstance())
 	if err == nil && known != found.GetInstance() {
-		return fmt.Errorf("%w: node %s is a member with another data folder. Remove it first", ErrRefused, id)
+		return fmt.Errorf("%w: node %s is a member with another data directory. Remove it first", ErrRefused, id)
 	}
 	return err
 }
@@ -154,7 +154,7 @@ func (n *Node) CheckCluster(ctx context.Context, address string) error {
 	}
 	found, err := n.ask(ctx, address)
 	if err == nil && !n.related(found) {
-		return fmt.Errorf("%w: this node has the data of another cluster, with %s. To join that of %s, delete the folder %s first",
+		return fmt.Errorf("%w: this node has the data of another cluster, with %s. To join that of %s, delete the directory %s first",
 			ErrRefused, strings.Join(n.members(), ", "), found.GetId(), n.cfg.Dir)
 	}
 	return err

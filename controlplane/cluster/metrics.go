@@ -40,7 +40,7 @@ func newMetrics(reg prometheus.Registerer, n *Node) (*metrics, error) {
 	}
 	n.disk.errors = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "postern_cluster_disk_errors_total",
-		Help: "Failed writes to this node's folder: its disk is full, read-only or broken.",
+		Help: "Failed writes to this node's directory: its disk is full, read-only or broken.",
 	})
 	gauge := func(name, help string, value func() float64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value)
@@ -63,7 +63,7 @@ func newMetrics(reg prometheus.Registerer, n *Node) (*metrics, error) {
 				}
 				return 0
 			}),
-		gauge("postern_cluster_disk_free_bytes", "Free space on the file system of this node's folder, or 0 if unknown.", n.disk.freeBytes),
+		gauge("postern_cluster_disk_free_bytes", "Free space on the file system of this node's directory, or 0 if unknown.", n.disk.freeBytes),
 		gauge("postern_cluster_leader_state", "1 while this node is the leader, otherwise 0.", func() float64 {
 			if n.IsLeader() {
 				return 1

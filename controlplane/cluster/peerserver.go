@@ -110,7 +110,7 @@ func (s *PeerServer) meet(id, instance string) error {
 		return status.Error(codes.Internal, err.Error())
 	case known != instance:
 		return status.Errorf(codes.FailedPrecondition,
-			"node %s is a member with another data folder (instance %s): remove it from the cluster first",
+			"node %s is a member with another data directory (instance %s): remove it from the cluster first",
 			id, known)
 	}
 	return nil

@@ -18,7 +18,7 @@ var ErrRemoved = errors.New("was removed from its cluster")
 // errRemoved returns the error with which a removed node stops. The message tells the operator what to do
 // next.
 func (n *Node) errRemoved() error {
-	return fmt.Errorf("node %s %w. To add it again, delete its folder %s, and start it with --join", n.cfg.ID, ErrRemoved, n.cfg.Dir)
+	return fmt.Errorf("node %s %w. To add it again, delete its directory %s, and start it with --join", n.cfg.ID, ErrRemoved, n.cfg.Dir)
 }
 
 // isMember reports whether a node belongs to the cluster. Leader only.

@@ -88,7 +88,7 @@ func (n *Node) advice() string {
 		return fmt.Sprintf("Replace it by `postern cluster remove %s` and `postern cluster add node`", n.cfg.ID)
 	}
 	return fmt.Sprintf(
-		"If the cluster has other nodes, run `postern admin peers remove %s` there, delete the folder %s, and start this node with --join; otherwise start a new cluster from a backup, with `postern admin snapshot restore`",
+		"If the cluster has other nodes, run `postern admin peers remove %s` there, delete the directory %s, and start this node with --join; otherwise start a new cluster from a backup, with `postern admin snapshot restore`",
 		n.cfg.ID, n.cfg.Dir)
 }
 

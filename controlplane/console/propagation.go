@@ -322,7 +322,7 @@ func (j *journey) Sentence() string {
 	case last.Until.IsZero():
 		return fmt.Sprintf("%s; %s: %s", edges, name, last.Words())
 	}
-	return edges + "; DNS waits for its clock, which stands still"
+	return edges + "; DNS is waiting, because the DNS clock is frozen"
 }
 
 // left formats the time that remains until t.

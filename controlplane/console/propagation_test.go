@@ -67,7 +67,7 @@ func TestJourney(t *testing.T) {
 			},
 			{"caches", edges(2, 42), []progress.Step{ns1, step("dns1-resolver", "resolver", "stale", 15*time.Minute)}, "Live on all 2 edges; caches may give the older answer for 15m0s", false, seldom},
 			{"lost", edges(2, 42), []progress.Step{step("dns1-ns2", "authority", "lost", 0), step("dns1-ns3", "authority", "waiting", 40*time.Second)}, "Live on all 2 edges; ns2: lost: deploy the API, or make the same change, again", false, often},
-			{"frozen", edges(2, 42), []progress.Step{frozen}, "Live on all 2 edges; DNS waits for its clock, which stands still", false, seldom},
+			{"frozen", edges(2, 42), []progress.Step{frozen}, "Live on all 2 edges; DNS is waiting, because the DNS clock is frozen", false, seldom},
 		} {
 			j := &journey{Version: 42, Edges: test.edges, Steps: test.steps}
 			if got := j.Sentence(); got != test.want || j.Live() != test.live || j.renewal() != test.every {

@@ -24,7 +24,7 @@ var (
 		"Time since a registered place is known to have shown the newest version, or since the election. Reported by the leader.",
 		[]string{"place", "kind"}, nil)
 	placeDegraded = prometheus.NewDesc("postern_publish_place_degraded",
-		"1 if a place serves, but can't do all that it should, such as write its cache. Reported by the leader.",
+		"1 if a place serves requests but is degraded, for example because it cannot write its cache. Reported by the leader.",
 		[]string{"place"}, nil)
 	placeRejections = prometheus.NewDesc("postern_publish_place_rejections",
 		"Resources that a place could not use in their newest form. Reported by the leader.",

@@ -91,7 +91,7 @@ func NewKeeper(cfg KeeperConfig) (*Keeper, error) {
 		return nil, errors.New("listen: Sign and Logger are required")
 	}
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
-		return nil, fmt.Errorf("create the edge's folder: %w", err)
+		return nil, fmt.Errorf("create the edge's directory: %w", err)
 	}
 	key, err := pki.LoadOrCreateKey(filepath.Join(cfg.Dir, "serving.key"))
 	if err != nil {

@@ -23,7 +23,7 @@ func (c *Cluster) openData() error {
 	if dir == "" {
 		var err error
 		if dir, err = os.MkdirTemp("", "postern-"); err != nil {
-			return fmt.Errorf("make a temporary data folder: %w", err)
+			return fmt.Errorf("make a temporary data directory: %w", err)
 		}
 		c.temporary = true
 	}
@@ -33,11 +33,11 @@ func (c *Cluster) openData() error {
 	}
 	c.addresses.Data = abs
 	if err := os.MkdirAll(abs, 0o700); err != nil {
-		return fmt.Errorf("make data folder: %w", err)
+		return fmt.Errorf("make data directory: %w", err)
 	}
 	c.unlock, err = lockfile.Lock(filepath.Join(abs, "lock"))
 	if err != nil {
-		return fmt.Errorf("data folder %s: %w", abs, err)
+		return fmt.Errorf("data directory %s: %w", abs, err)
 	}
 	return nil
 }

@@ -141,7 +141,7 @@ func New(cfg Config) (_ *Cluster, err error) {
 	} else if len(nodes) > 0 && len(nodes) != cfg.Nodes {
 		// Refuse to start. The missing nodes would start without data, and could elect a leader that lacks
 		// the cluster's data.
-		return nil, fmt.Errorf("data folder %s has %d of %d nodes: start it with --nodes %d, or choose another folder with --data",
+		return nil, fmt.Errorf("data directory %s has %d of %d nodes: start it with --nodes %d, or choose another directory with --data",
 			c.addresses.Data, len(nodes), cfg.Nodes, len(nodes))
 	}
 	if c.ca, err = pki.LoadOrCreateCA(c.addresses.Data); err != nil {

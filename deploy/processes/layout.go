@@ -62,11 +62,11 @@ func (l *Layout) Agrees(s *State) error {
 		wanted int
 	}{{"--nodes", fault.Node, l.Nodes}, {"--edges", fault.Edge, l.Edges}, {"--dns", fault.DNSServer, l.DNS}} {
 		if has := s.count(c.role); c.wanted != 0 && c.wanted != has {
-			return misuse("%s %d: the cluster in this folder has %d; change it by `postern cluster add %s` and `postern cluster remove`, or use another --dir for another cluster", c.flag, c.wanted, has, c.role)
+			return misuse("%s %d: the cluster in this directory has %d; change it by `postern cluster add %s` and `postern cluster remove`, or use another --dir for another cluster", c.flag, c.wanted, has, c.role)
 		}
 	}
 	if len(l.AZs) > 0 && !slices.Equal(l.AZs, s.AZs) {
-		return misuse("--azs %s: the cluster in this folder has %s; use another --dir for another cluster", strings.Join(l.AZs, ","), cmp.Or(strings.Join(s.AZs, ","), "none"))
+		return misuse("--azs %s: the cluster in this directory has %s; use another --dir for another cluster", strings.Join(l.AZs, ","), cmp.Or(strings.Join(s.AZs, ","), "none"))
 	}
 	return nil
 }

@@ -92,7 +92,7 @@ func (s *State) Open() bool {
 func DefaultDir() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		return "", fmt.Errorf("find a folder for the cluster (--dir names one): %w", err)
+		return "", fmt.Errorf("find a directory for the cluster (--dir names one): %w", err)
 	}
 	return filepath.Join(cache, "postern", "cluster"), nil
 }
@@ -112,7 +112,7 @@ func readState(dir string) (*State, error) {
 	}
 	var s State
 	if err := json.Unmarshal(text, &s); err != nil {
-		return nil, fmt.Errorf("%s is damaged: %w; to start over, remove the folder %s", name, err, dir)
+		return nil, fmt.Errorf("%s is damaged: %w; to start over, remove the directory %s", name, err, dir)
 	}
 	if s.Format < 1 || s.Format > stateFormat {
 		return nil, fmt.Errorf("%s has format %d, and this version of postern knows up to %d: use the version that wrote it, or another --dir", name, s.Format, stateFormat)

@@ -115,7 +115,7 @@ func NewSupervisor(cfg SupervisorConfig) (_ *Supervisor, err error) {
 		return nil, err
 	}
 	if err := os.MkdirAll(s.cfg.Dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make the cluster's folder: %w", err)
+		return nil, fmt.Errorf("make the cluster's directory: %w", err)
 	}
 	// Check this before anything in the directory is created or removed.
 	if err := onlyOurs(s.cfg.Dir); err != nil {
@@ -125,7 +125,7 @@ func NewSupervisor(cfg SupervisorConfig) (_ *Supervisor, err error) {
 		if errors.Is(err, lockfile.ErrLocked) {
 			return nil, fmt.Errorf("a cluster is running or starting in %s: see `postern cluster status%s`", s.cfg.Dir, DirFlag(s.cfg.Dir))
 		}
-		return nil, fmt.Errorf("lock the cluster's folder: %w", err)
+		return nil, fmt.Errorf("lock the cluster's directory: %w", err)
 	}
 	defer func() {
 		if err != nil {
@@ -174,7 +174,7 @@ func (s *Supervisor) open() error {
 	}
 	for _, dir := range []string{s.data(), s.path(logsName)} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return fmt.Errorf("make folder: %w", err)
+			return fmt.Errorf("make directory: %w", err)
 		}
 	}
 	logPath := s.path(filepath.Join(logsName, supervisorName+".log"))
@@ -213,7 +213,7 @@ func onlyOurs(dir string) error {
 	}
 	for _, e := range entries {
 		if !slices.Contains(ours, e.Name()) {
-			return fmt.Errorf("%s has other files, such as %s: --dir must name a new folder, an empty folder, or a cluster's folder", dir, e.Name())
+			return fmt.Errorf("%s has other files, such as %s: --dir must name a new directory, an empty directory, or a cluster's directory", dir, e.Name())
 		}
 	}
 	return nil

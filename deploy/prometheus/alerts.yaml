@@ -45,7 +45,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.place }} serves, but can't do all that it should: `postern status` says what"
+          summary: "{{ $labels.place }} is degraded: `postern status` shows the cause"
       - alert: PosternDiskStalls
         expr: postern_cluster_log_write_seconds > 1 or increase(postern_cluster_disk_stalls_total[10m]) > 0
         labels: {severity: warning}

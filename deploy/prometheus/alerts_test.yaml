@@ -108,7 +108,7 @@ tests:
         alertname: PosternPlaceDegraded
         exp_alerts:
           - exp_labels: {severity: warning, place: edge1}
-            exp_annotations: {summary: "edge1 serves, but can't do all that it should: `postern status` says what"}
+            exp_annotations: {summary: "edge1 is degraded: `postern status` shows the cause"}
 
   - name: disks stall, and one is full
     interval: 15s

@@ -95,7 +95,7 @@ func New(cfg Config) (*Receiver, error) {
 	}
 	if err := cfg.Registerer.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "postern_propagation_degraded",
-		Help: "1 if the DNS server answers, but can't do all that it should, such as write its cache. postern status says what.",
+		Help: "1 if the DNS server answers queries but is degraded, for example because it cannot write its cache. postern status shows the cause.",
 	}, r.degraded)); err != nil {
 		return nil, fmt.Errorf("dns server %s: %w", cfg.ID, err)
 	}

@@ -104,7 +104,7 @@ func TestSocketsOfDeadProcesses(t *testing.T) {
 	listen(t, d, "127.7.1.4:443").Close()
 	ln.Close()
 	if left, err := os.ReadDir(d.folder.path); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("left in the folder: %v, %v", left, err)
+		t.Errorf("left in the directory: %v, %v", left, err)
 	}
 }
 
@@ -241,6 +241,6 @@ func TestNothingIsLeft(t *testing.T) {
 	packets.Close()
 	goleak.VerifyNone(t, current)
 	if _, err := os.Lstat(d.folder.path); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the folder is still there: %v", err)
+		t.Errorf("the directory is still there: %v", err)
 	}
 }

@@ -57,7 +57,7 @@ func nextPort() uint16 { return uint16(firstPort + ports.Add(1)%portCount) }
 // claim creates the directory, or checks that no other user can access the existing one.
 func (f *folder) claim() error {
 	if err := os.Mkdir(f.path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("make the folder for the addresses that this machine lacks: %w", err)
+		return fmt.Errorf("make the directory for the addresses that this machine lacks: %w", err)
 	}
 	return f.check()
 }
@@ -70,7 +70,7 @@ func (f *folder) check() error {
 		return err
 	}
 	if !info.IsDir() || info.Mode().Perm()&0o077 != 0 || !ownedByUser(info) {
-		return fmt.Errorf("%s must be a folder that this user owns and nobody else can open: remove it", f.path)
+		return fmt.Errorf("%s must be a directory that this user owns and nobody else can open: remove it", f.path)
 	}
 	return nil
 }

@@ -65,7 +65,7 @@ func (c *CA) current() *CA {
 }
 
 // wayBack is the advice for a missing or damaged file of the cluster's CA.
-const wayBack = "restore it from a backup, or copy it from the data folder of another node"
+const wayBack = "restore it from a backup, or copy it from the data directory of another node"
 
 // advise appends advice to an error about a file, unless the only problem is that the file belongs to
 // another user.
@@ -137,12 +137,12 @@ func LoadOrCreateCA(dir string) (*CA, error) {
 	if used(dir) {
 		for _, name := range []string{certFile, keyFile} {
 			if absent(name) {
-				return nil, fmt.Errorf("%s is missing, and the data in this folder was made with it: %s", name, wayBack)
+				return nil, fmt.Errorf("%s is missing, and the data in this directory was made with it: %s", name, wayBack)
 			}
 		}
 	}
 	if err := os.MkdirAll(filepath.Join(dir, "pki"), 0o700); err != nil {
-		return nil, fmt.Errorf("make the certificate folder: %w", err)
+		return nil, fmt.Errorf("make the certificate directory: %w", err)
 	}
 	if absent(keyFile) && !absent(certFile) {
 		// Check again before failing. Another process may have just created the CA; it writes the key

@@ -116,7 +116,7 @@ func (c *CA) Export(dir string, role Role, id string) (*Identity, error) {
 		return nil, err
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make the certificate folder: %w", err)
+		return nil, fmt.Errorf("make the certificate directory: %w", err)
 	}
 	base := filepath.Join(dir, string(role)+"-"+id)
 	if err := c.issueFiles(base+".pem", base+".key", role, id, loopback(), roleLife); err != nil {

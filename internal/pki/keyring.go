@@ -53,7 +53,7 @@ func (c *CA) Keyring() (*Keyring, error) {
 	// Earlier releases stored the log under this name.
 	old, _ := filepath.Glob(filepath.Join(c.dir, "nodes", "*", "log"))
 	if len(logs)+len(old) > 0 && absent(name) {
-		return nil, fmt.Errorf("%s is missing, and the secrets in this folder are encrypted with it: %s", name, wayBack)
+		return nil, fmt.Errorf("%s is missing, and the secrets in this directory are encrypted with it: %s", name, wayBack)
 	}
 	k, err := LoadOrCreateKeyring(name)
 	if err != nil {

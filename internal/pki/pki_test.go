@@ -441,7 +441,7 @@ func TestFilesInOtherEncodings(t *testing.T) {
 func TestCopyKeys(t *testing.T) {
 	from, to := t.TempDir(), filepath.Join(t.TempDir(), "new")
 	if err := CopyKeys(to, from); err == nil || len(Missing(to)) != 3 {
-		t.Errorf("copied from an empty folder: %v", err)
+		t.Errorf("copied from an empty directory: %v", err)
 	}
 	ca, err := LoadOrCreateCA(from)
 	if err != nil {

@@ -203,7 +203,7 @@ func TestCacheHoldsWhatWasInstalled(t *testing.T) {
 	o := newOrigin()
 	c, m := restart(t, dir, nil)
 	if m.installs != 0 {
-		t.Fatal("an empty folder installs nothing")
+		t.Fatal("an empty directory installs nothing")
 	}
 	o.change(map[string]string{"a": "1", "b": "1", "c": "1"})
 	take(t, c, o.full())

@@ -206,10 +206,10 @@ func New(cfg Config) (*Client, error) {
 	}
 	var err error
 	if c.instance, c.removed, err = openFolder(cfg.Files, cfg.Dir, cfg.Rand); err != nil {
-		return nil, fmt.Errorf("open folder of %s: %w", cfg.Carrier, err)
+		return nil, fmt.Errorf("open directory of %s: %w", cfg.Carrier, err)
 	}
 	if c.promised, err = readBound(cfg.Files, cfg.Dir); err != nil {
-		return nil, fmt.Errorf("open folder of %s: %w", cfg.Carrier, err)
+		return nil, fmt.Errorf("open directory of %s: %w", cfg.Carrier, err)
 	}
 	return c, nil
 }

@@ -51,7 +51,7 @@ func openFolder(files durable.Files, dir string, random io.Reader) (instance str
 		// a different instance and remove it.
 		instance = strings.TrimSpace(string(text))
 		if number, err := hex.DecodeString(instance); err != nil || len(number) != len(b) {
-			return "", false, fmt.Errorf("%s is damaged: restore it from a backup; or remove the place from the cluster (postern admin places remove), delete the folder %s, and start again", path, dir)
+			return "", false, fmt.Errorf("%s is damaged: restore it from a backup; or remove the place from the cluster (postern admin places remove), delete the directory %s, and start again", path, dir)
 		}
 	}
 	if _, err := files.ReadFile(filepath.Join(dir, removedFile)); err == nil {

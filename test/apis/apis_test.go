@@ -33,7 +33,7 @@ func TestAPIs(t *testing.T) {
 	}
 	folders, err := filepath.Glob("*/api.sh")
 	if err != nil || len(folders) != len(needs) {
-		t.Fatalf("found %v, %v; want the folders of needs", folders, err)
+		t.Fatalf("found %v, %v; want the directories of needs", folders, err)
 	}
 	for api, tool := range needs {
 		t.Run(api, func(t *testing.T) {

@@ -72,7 +72,7 @@ func New(cfg Config) (*Cluster, error) {
 	c := &Cluster{cfg: cfg, Dir: filepath.Join(cfg.Dir, "data"), logs: filepath.Join(cfg.Dir, "logs")}
 	for _, dir := range []string{c.Dir, c.logs} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return nil, fmt.Errorf("make folder: %w", err)
+			return nil, fmt.Errorf("make directory: %w", err)
 		}
 	}
 	var free freeport.Ports

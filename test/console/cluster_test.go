@@ -76,7 +76,7 @@ func TestChangesAndFaults(t *testing.T) {
 	_, after, _ := strings.Cut(list, `<a href="/console/changes/`) // the latest comes first
 	version, _, _ := strings.Cut(after, `"`)
 	page := "/console/changes/" + version
-	r.shows(page, "Live on all 2 edges; DNS waits for its clock, which stands still")
+	r.shows(page, "Live on all 2 edges; DNS is waiting, because the DNS clock is frozen")
 	if _, text := r.read(page, nil); !strings.Contains(text, "pets.example.") || !strings.Contains(text, "data-every") {
 		t.Errorf("while names are on their way: %s", text)
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 // screenshots is the directory for the README's screenshots.
-var screenshots = flag.String("screenshots", "", "write the pictures of README to this `folder`")
+var screenshots = flag.String("screenshots", "", "write the pictures of README to this `directory`")
 
 // shoot takes a screenshot of the window, starting at the given part of the page.
 func (b *tab) shoot(part, file string) {

@@ -81,7 +81,7 @@ func TestUnitsTogether(t *testing.T) {
 	for _, role := range roles {
 		u := unit(t, role)
 		if u["DynamicUser"] != "yes" || u["User"] == "" || u["StateDirectory"] == "" {
-			t.Fatalf("unit of %s: %v; want a dynamic user with a name, and a state folder", role, u)
+			t.Fatalf("unit of %s: %v; want a dynamic user with a name, and a state directory", role, u)
 		}
 		// systemd allocates a user for each name, and makes the unit's user the owner of the state directory.
 		if uids[u["User"]] == 0 {

@@ -30,8 +30,8 @@ var (
 	nodes    = flag.String("nodes", "", "run those of the nodes' disks with these tests of controlplane/cluster, built in the same way")
 	only     = flag.String("only", "", "run only mutants whose names contain this, or those on \"real processes\" or \"simulated disks\"")
 	beside   = flag.Int("beside", 2, "how many clusters run at the same time")
-	keep     = flag.String("keep", "", "keep the results of each run in this folder")
-	simulate = flag.String("simulate", "", "simulate the experiment in this folder, for TestMutants")
+	keep     = flag.String("keep", "", "keep the results of each run in this directory")
+	simulate = flag.String("simulate", "", "simulate the experiment in this directory, for TestMutants")
 	seed     = flag.Uint64("seed", 1, "seed of that simulation")
 )
 

@@ -20,7 +20,7 @@ import (
 //	git diff HEAD -- ':!test/mutants' >test/mutants/faults.diff
 //	git checkout HEAD -- ':!test/mutants'
 
-var patchedIn = flag.String("patched", "", "write the patched files and overlay.json into this folder; ./... leaves it out if its name begins with _")
+var patchedIn = flag.String("patched", "", "write the patched files and overlay.json into this directory; ./... leaves it out if its name begins with _")
 
 // TestOverlay prepares the builds for `make mutants`. The builds behave normally unless the environment variable MUTANT
 // names a fault.

@@ -333,7 +333,7 @@ func TestClusterNotStarted(t *testing.T) {
 	c := supervised{dir: filepath.Join(parent, "cluster")}
 	nothingLeft := func() error {
 		if entries, err := os.ReadDir(parent); err != nil || len(entries) > 0 {
-			return fmt.Errorf("left in the folder: %v, %v", entries, err)
+			return fmt.Errorf("left in the directory: %v, %v", entries, err)
 		}
 		return nil
 	}
@@ -380,7 +380,7 @@ func TestClusterNotStarted(t *testing.T) {
 	c.dir = parent
 	for _, name := range []string{other, named} {
 		if r := c.try(t, "up"); r.Exit != 1 || !strings.Contains(r.Stderr, "has other files") {
-			t.Errorf("up in a folder with other files: exit code %d, %q", r.Exit, r.Stderr)
+			t.Errorf("up in a directory with other files: exit code %d, %q", r.Exit, r.Stderr)
 		}
 		if err := os.Remove(name); err != nil {
 			t.Error(err)

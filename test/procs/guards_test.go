@@ -56,7 +56,7 @@ func TestRemovalOfWhatServes(t *testing.T) {
 	if err := leader.Start("--join", others[0].GRPC); err != nil {
 		t.Fatal(err)
 	}
-	ends(t, leader, "delete its folder")
+	ends(t, leader, "delete its directory")
 }
 
 // TestSettingsOutliveRestarts checks that a setting applies without a restart, and that a node

@@ -42,7 +42,7 @@ func TestForgetfulNode(t *testing.T) {
 	if code := victim.ExitCode(); code != 1 {
 		t.Errorf("it ended with exit code %d, want 1", code)
 	}
-	if len(lines(t, victim.Log, "instance")) == 0 && len(lines(t, victim.Log, "another data folder")) == 0 {
+	if len(lines(t, victim.Log, "instance")) == 0 && len(lines(t, victim.Log, "another data directory")) == 0 {
 		t.Error("it does not say why it refuses to start")
 	}
 	w.more(t, 50) // the others are not affected

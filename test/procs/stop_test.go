@@ -298,7 +298,7 @@ func TestCommandShapes(t *testing.T) {
 			t.Errorf("%+v, %v", r, err)
 		}
 	})
-	t.Run("folder in use", func(t *testing.T) {
+	t.Run("directory in use", func(t *testing.T) {
 		twin := exec.CommandContext(within(t, patience), binary, "edge", "--id", c.Edges[0].ID, "--data", c.Dir, "--servers", c.Nodes[0].GRPC, "--listen-public", "")
 		out, _ := twin.CombinedOutput()
 		if twin.ProcessState.ExitCode() != 1 || !strings.Contains(string(out), "in use by another process") {

@@ -55,7 +55,7 @@ func TestConfigurations(t *testing.T) {
 	program, initArgs := optional.Terraform(t)
 	files, err := filepath.Glob("*/check.json")
 	if err != nil || len(files) == 0 {
-		t.Fatalf("no folder has a check.json: %v", err)
+		t.Fatalf("no directory has a check.json: %v", err)
 	}
 	addresses := cluster(t)
 	for i, file := range files {

@@ -61,7 +61,7 @@ func (c *snapshotRestoreCmd) Run(_ context.Context, g *cli.Globals) error {
 	if nodes, err := controlplane.NodesIn(c.Data); err != nil {
 		return err
 	} else if len(nodes) > 0 && len(c.Peers) == 0 {
-		return fmt.Errorf("--data %s: has the data of %s already: choose another folder, or move the folder %s away",
+		return fmt.Errorf("--data %s: has the data of %s already: choose another directory, or move the directory %s away",
 			c.Data, strings.Join(nodes, ", "), controlplane.DataDir(c.Data, ""))
 	}
 	dir := controlplane.DataDir(c.Data, c.ID)
@@ -112,11 +112,11 @@ func (c *snapshotRestoreCmd) Run(_ context.Context, g *cli.Globals) error {
 	}
 	cli.Fprintf(g.Stdout, "restored version %d as version %d in %s\n", saved.View.Index(), index, dir)
 	if lost := saved.Missing(); len(lost) > 0 {
-		cli.Fprintf(g.Stdout, "The backup is incomplete: %s. Upload it again, or copy nodes/ID/objects of an old node into the new folder.\n", describeMissing(lost))
+		cli.Fprintf(g.Stdout, "The backup is incomplete: %s. Upload it again, or copy nodes/ID/objects of an old node into the new directory.\n", describeMissing(lost))
 	}
 	if len(missing) > 0 {
 		cli.Fprintf(g.Stdout,
-			"Before you start the node, copy from the data folder of an old one (--keys does it): %s\n",
+			"Before you start the node, copy from the data directory of an old one (--keys does it): %s\n",
 			strings.Join(missing, ", "))
 	}
 	return nil

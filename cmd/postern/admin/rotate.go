@@ -51,7 +51,7 @@ func (c *rotateBeginCmd) Run(_ context.Context, g *cli.Globals) error {
 		return nil
 	}
 	cli.Fprintf(g.Stdout, `%s is trusted beside %s. Copy from %s:
-- ca.pem and pki/ca-next.key to the data folders of the other nodes
+- ca.pem and pki/ca-next.key to the data directories of the other nodes
 - ca.pem to edges and DNS servers on other machines (their --ca), and to clients
 Then run on each node: postern admin rotate-ca switch --data DIR
 `, next, old, c.Data)

@@ -179,7 +179,7 @@ func salvage(data, id string) (newest *state.View, err error) {
 // the existing file unchanged.
 func replaceFile[T any](path string, write func(*os.File) (T, error)) (result T, err error) {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		return result, fmt.Errorf("%s is a folder: name a file in it", path)
+		return result, fmt.Errorf("%s is a directory: name a file in it", path)
 	}
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.part")
 	if err != nil {
@@ -238,7 +238,7 @@ func (s *savedState) incomplete() error {
 	if len(missing) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the backup was saved, but is incomplete: %s. Start the nodes that are down, or save from another node's folder; "+
+	return fmt.Errorf("the backup was saved, but is incomplete: %s. Start the nodes that are down, or save from another node's directory; "+
 		"if no node has a copy, upload the content again or delete its records", describeMissing(missing))
 }
 

@@ -12,7 +12,7 @@ func TestSnapshotNeedsAFile(t *testing.T) {
 		t.Error("saved")
 		return 0, nil
 	})
-	if err == nil || !strings.Contains(err.Error(), "is a folder: name a file in it") {
+	if err == nil || !strings.Contains(err.Error(), "is a directory: name a file in it") {
 		t.Error(err)
 	}
 }

@@ -64,7 +64,7 @@ func TestImportDeploymentWarnings(t *testing.T) {
 			_, _ = io.WriteString(w, `{"id":"abcde12345","name":"shop"}`)
 		case "POST /restapis/abcde12345/deployments":
 			w.Header().Add(remarkHeader, "credentials are not used")
-			w.Header().Add(remarkHeader, "nobody has said where the load balancer orders is")
+			w.Header().Add(remarkHeader, "no address is set for the load balancer orders")
 			_, _ = io.WriteString(w, `{"id":"dep123"}`)
 		default:
 			_, _ = io.WriteString(w, `{"item":[]}`)
@@ -77,7 +77,7 @@ func TestImportDeploymentWarnings(t *testing.T) {
 	if err := c.Run(t.Context(), &cli.Globals{Stdout: &out, Stderr: &errs}); err != nil {
 		t.Fatal(err)
 	}
-	want := "warning: credentials are not used\nwarning: nobody has said where the load balancer orders is\n"
+	want := "warning: credentials are not used\nwarning: no address is set for the load balancer orders\n"
 	if errs.String() != want {
 		t.Errorf("printed %q, want %q", errs.String(), want)
 	}

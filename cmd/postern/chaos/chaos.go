@@ -98,7 +98,7 @@ func (r reading) parse(g *cli.Globals, file string, variables map[string]any) (*
 		cli.Fprintln(g.Stderr, n)
 	}
 	if e == nil {
-		return nil, nil, cli.Usagef("%s has %s", file, cli.Counted(len(mistakes), "mistake"))
+		return nil, nil, cli.Usagef("%s has %s", file, cli.Counted(len(mistakes), "error"))
 	}
 	return e, text, nil
 }
@@ -136,7 +136,7 @@ func (c *checkCmd) Run(g *cli.Globals) error {
 			cli.Fprintln(g.Stdout, n)
 		}
 		if len(found) == 0 {
-			cli.Fprintf(g.Stdout, "%s: no mistakes\n", cli.Counted(len(c.Files), "experiment"))
+			cli.Fprintf(g.Stdout, "%s: no errors\n", cli.Counted(len(c.Files), "experiment"))
 		}
 	}
 	if len(found) > 0 {

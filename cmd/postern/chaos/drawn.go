@@ -101,7 +101,7 @@ func (c *pairsCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return c.all(ctx, g, "pairs", [][]byte{chaos.RandomPairs(c.Seed, c.For)}, again)
 	}
 	if c.Out != "" || c.JUnit != "" {
-		return cli.Usagef("--out and --junit: pairs have several results, in folders chaos-pairs-N; with --for they have one")
+		return cli.Usagef("--out and --junit: pairs have several results, in directories chaos-pairs-N; with --for they have one")
 	}
 	return c.all(ctx, g, "pairs", chaos.Pairs(pairsAtOnce), "postern chaos pairs")
 }

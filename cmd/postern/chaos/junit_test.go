@@ -32,7 +32,7 @@ func TestJUnit(t *testing.T) {
 		Chaos Commands `cmd:""`
 	}{}
 	if code := cli.Run(t.Context(), &commands, []string{"chaos", "run", "x.yaml", "--junit", file, "--out", dir}, io.Discard, io.Discard); code != cli.ExitUsage {
-		t.Errorf("exit code %d for a folder of results that is there", code)
+		t.Errorf("exit code %d for a directory of results that is there", code)
 	}
 	has(`tests="1" failures="0" errors="1"`)
 

@@ -45,7 +45,7 @@ func (c *onCluster) Validate() error {
 	// Check the output paths now, rather than after a run that takes minutes.
 	if c.Out != "" {
 		if _, err := os.Lstat(c.Out); err == nil {
-			return fmt.Errorf("--out %s: exists already; name a new folder", c.Out)
+			return fmt.Errorf("--out %s: exists already; name a new directory", c.Out)
 		}
 	}
 	if c.JUnit != "" {

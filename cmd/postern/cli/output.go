@@ -67,7 +67,7 @@ func plain(err error) string {
 func whereToLook(message string) string {
 	switch {
 	case strings.Contains(message, "x509: certificate signed by unknown authority"):
-		return "set --api-ca or POSTERN_API_CA to the cluster's CA certificate, ca.pem in a node's data folder"
+		return "set --api-ca or POSTERN_API_CA to the cluster's CA certificate, ca.pem in a node's data directory"
 	case strings.Contains(message, "error reading server preface"):
 		return "the server may expect TLS: try an https:// URL in --api"
 	}

@@ -29,8 +29,12 @@ func (r Region) Validate() error {
 
 // InRegion returns a context whose gRPC calls go to the selected region.
 func (f *Regional) InRegion(ctx context.Context) context.Context {
-	region := cmp.Or(string(f.Region), configuredRegion(ctx), defaultRegion)
-	return metadata.AppendToOutgoingContext(ctx, envelope.Region, region)
+	return metadata.AppendToOutgoingContext(ctx, envelope.Region, f.Selected(ctx))
+}
+
+// Selected returns the region that the flag names, or else the default region.
+func (f *Regional) Selected(ctx context.Context) string {
+	return cmp.Or(string(f.Region), configuredRegion(ctx), defaultRegion)
 }
 
 // configuredRegion returns the AWS CLI's region, or an empty string. It ignores errors in the

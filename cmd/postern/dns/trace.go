@@ -132,7 +132,7 @@ func printChanges(g *cli.Globals, changes []*adminv1.DnsChangeStatus, rejections
 		return nil
 	}
 	if len(changes) == 0 {
-		cli.Fprintln(g.Stdout, "no changes")
+		cli.Fprintln(g.Stdout, "no changes: no DNS record was added or removed recently. A private API gets a name of its own when you associate an endpoint with it.")
 		cli.PrintRejections(g.Stdout, rejections)
 		return nil
 	}

@@ -101,7 +101,7 @@ func nodeProblems(n *adminv1.Node) (all []finding) {
 	}
 	if n.GetDivergence() != "" {
 		all = append(all, problem(name, n.GetDivergence(),
-			"replace this node: remove it, delete its folder and let it join again. If all followers report this, "+
+			"replace this node: remove it, delete its directory and let it join again. If all followers report this, "+
 				"run postern admin transfer-leader, and replace the node that reports it then"))
 	}
 	if n.GetMissingContent() > 0 {
@@ -122,7 +122,7 @@ func (c *Command) node(ctx context.Context, url string) (all []finding, usable b
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return []finding{
 			problem("trust", fmt.Sprintf("%s has a certificate from a CA that is not trusted", url),
-				"set AWS_CA_BUNDLE to the cluster's ca.pem, from the data folder of a node"),
+				"set AWS_CA_BUNDLE to the cluster's ca.pem, from the data directory of a node"),
 		}, false
 	case err != nil && slices.Equal(c.API, []string{local}):
 		return []finding{good("cluster", "none runs at "+local+": `postern dev` starts one, AWS_ENDPOINT_URL names another"), ports(ctx)}, false

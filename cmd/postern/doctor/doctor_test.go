@@ -79,7 +79,7 @@ func TestFolder(t *testing.T) {
 		}
 	}
 	if f := folder(filepath.Join(data, "none")); f[0].OK {
-		t.Errorf("without the folder: %+v", f)
+		t.Errorf("without the directory: %+v", f)
 	}
 	if runtime.GOOS == "windows" || os.Geteuid() != 0 {
 		return // only root can give files away
@@ -88,6 +88,6 @@ func TestFolder(t *testing.T) {
 		t.Fatal(err)
 	}
 	if f := owner(data); f.OK || !strings.Contains(f.Fix, "chown -R 4711") {
-		t.Errorf("with files of root in a folder of another user: %+v", f)
+		t.Errorf("with files of root in a directory of another user: %+v", f)
 	}
 }

@@ -181,7 +181,7 @@ func (c *serveCmd) command() ([]string, error) {
 		return nil, cli.Usagef("%q: expected the function's name alone, such as orders", c.Name)
 	}
 	if info, err := os.Stat(c.Dir); err != nil || !info.IsDir() {
-		return nil, cli.Usagef("--dir %s: there is no such folder", c.Dir)
+		return nil, cli.Usagef("--dir %s: there is no such directory", c.Dir)
 	}
 	switch {
 	case len(command) > 0 && c.Handler != "":

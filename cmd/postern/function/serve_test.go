@@ -74,7 +74,7 @@ func TestReadyFile(t *testing.T) {
 	}
 	c.ReadyFile = filepath.Join(t.TempDir(), "none", "orders.json")
 	if err := c.register(t.Context(), g, place{"orders", "http://here"}); err == nil {
-		t.Error("a file in no folder is no error")
+		t.Error("a file in no directory is no error")
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 // flags are common to the roles that run as processes of their own.
 type flags struct {
 	ID       string `required:"" help:"Unique name of this process in the cluster. It must stay the same after a restart." placeholder:"NAME"`
-	Data     string `required:"" help:"Data directory. Processes on one machine can share it: each uses its own subfolder, and all use the CA in it." placeholder:"DIR"`
+	Data     string `required:"" help:"Data directory. Processes on one machine can share it: each uses its own subdirectory, and all use the CA in it." placeholder:"DIR"`
 	Admin    string `name:"listen-admin" default:"127.0.0.1:0" help:"Admin listener, with /livez, /readyz, /metrics and, for callers on this machine only, /debug/pprof/. Port 0 picks a free port, which the first log line names."`
 	CertFile string `name:"cert" help:"TLS certificate of this process. By default the CA in the data directory issues one. For other machines, see postern admin certificate." placeholder:"FILE"`
 	KeyFile  string `name:"key" help:"Private key of --cert." placeholder:"FILE"`
@@ -112,11 +112,11 @@ func (f *flags) identity(role pki.Role, hosts ...string) (*pki.Identity, error) 
 func (f *flags) folder(parts ...string) (dir string, unlock func() error, err error) {
 	dir = filepath.Join(append([]string{f.Data}, parts...)...)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return "", nil, fmt.Errorf("create data folder: %w", err)
+		return "", nil, fmt.Errorf("create data directory: %w", err)
 	}
 	unlock, err = lockfile.Lock(filepath.Join(dir, "lock"))
 	if err != nil {
-		return "", nil, fmt.Errorf("data folder %s: %w", dir, err)
+		return "", nil, fmt.Errorf("data directory %s: %w", dir, err)
 	}
 	return dir, unlock, nil
 }

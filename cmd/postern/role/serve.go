@@ -42,7 +42,7 @@ func (f *flags) trusting(
 			}
 			if other != "" {
 				_, _, ca := identity.Files()
-				return fmt.Errorf("the node at %s has another CA than %s. On a node, run `postern admin certificate %s %s --data DIR --out DIR`, copy the output folder to this machine, and pass its files with --cert, --key and --ca", other, ca, role, f.ID)
+				return fmt.Errorf("the node at %s has another CA than %s. On a node, run `postern admin certificate %s %s --data DIR --out DIR`, copy the output directory to this machine, and pass its files with --cert, --key and --ca", other, ca, role, f.ID)
 			}
 			if !sched.Sleep(ctx, time.Second) {
 				return nil

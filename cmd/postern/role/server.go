@@ -86,7 +86,7 @@ func (c *Server) checkNewCluster() error {
 	if err != nil || len(nodes) == 0 || slices.Contains(nodes, c.ID) {
 		return err
 	}
-	return cli.Usagef("data folder %s belongs to the cluster of node %s: to add node %s to that cluster, use --join, or --peers with the list that its first nodes were started with",
+	return cli.Usagef("data directory %s belongs to the cluster of node %s: to add node %s to that cluster, use --join, or --peers with the list that its first nodes were started with",
 		c.Data, strings.Join(nodes, ", "), c.ID)
 }
 
@@ -138,7 +138,7 @@ func (c *Server) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	if missing := pki.Missing(c.Data); len(c.Join) > 0 && len(missing) > 0 {
 		return fmt.Errorf(
-			"--join: a node needs the keys of the cluster that it joins: copy ca.pem, pki/ca.key and pki/sealing.key from the data folder of one of its nodes to %s (missing: %s)",
+			"--join: a node needs the keys of the cluster that it joins: copy ca.pem, pki/ca.key and pki/sealing.key from the data directory of one of its nodes to %s (missing: %s)",
 			c.Data, strings.Join(missing, ", "))
 	}
 	identity, err := c.identity(pki.RoleServer, c.hosts()...)

@@ -32,7 +32,7 @@ func TestNoSecondClusterInAFolder(t *testing.T) {
 		}
 	}
 	if _, err := os.Stat(filepath.Join(data, "nodes", "n2")); err == nil {
-		t.Error("it has created a folder")
+		t.Error("it has created a directory")
 	}
 }
 

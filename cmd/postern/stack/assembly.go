@@ -63,7 +63,7 @@ func readTemplate(path string) (string, error) {
 func assembly(folder string) ([]deployment, error) {
 	text, err := os.ReadFile(filepath.Join(folder, "manifest.json"))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("%s has no manifest.json: name a template, or the folder that cdk synth writes", folder)
+		return nil, fmt.Errorf("%s has no manifest.json: name a template, or the directory that cdk synth writes", folder)
 	}
 	if err != nil {
 		return nil, err

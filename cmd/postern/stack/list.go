@@ -46,7 +46,7 @@ func (c *listCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return nil
 	}
 	if len(stacks) == 0 {
-		cli.Fprintln(g.Stdout, "There are no stacks in this region. `aws cloudformation deploy` creates one.")
+		cli.Fprintf(g.Stdout, "There are no stacks in %s. `aws cloudformation deploy` creates one.\n", c.Selected(ctx))
 		return nil
 	}
 	rows := [][]string{{"NAME", "STATUS", "REASON"}}

@@ -19,8 +19,8 @@ func TestDoubts(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := `warning: -: line 1, column 17: path "$.a[": a ] is missing, so calls fail here
-warning: -: line 1, column 66: $util has no escapeJavascript with an argument, so this is an empty text; it has escapeJavaScript, parseJson, urlEncode, urlDecode, base64Encode, base64Decode
-warning: -: line 2, column 22: $input has no Body, so this is an empty text; it has body, json, path, params, getBody
+warning: -: line 1, column 66: $util has no escapeJavascript with an argument, so the result is an empty string; it has escapeJavaScript, parseJson, urlEncode, urlDecode, base64Encode, base64Decode
+warning: -: line 2, column 22: $input has no Body, so the result is an empty string; it has body, json, path, params, getBody
 `
 	if errs.String() != want {
 		t.Errorf("got\n%swant\n%s", errs.String(), want)

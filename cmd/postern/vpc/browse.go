@@ -21,16 +21,16 @@ import (
 
 type browseCmd struct {
 	cli.Client
-	VPC           string   `arg:"" help:"Where the browser runs: a VPC (its id or its Name tag), onprem or internet."`
-	URL           string   `arg:"" optional:"" help:"The page to open."`
-	Options       []string `arg:"" optional:"" passthrough:"" help:"Further options of the browser, after --."`
-	Subnet        string   `help:"Subnet of the browser; the VPC's first one by default." placeholder:"ID"`
-	SecurityGroup []string `name:"security-group" help:"Security groups of the browser; the VPC's default group by default." placeholder:"ID"`
-	Route         []string `help:"VPCs that an onprem browser has a route to." placeholder:"VPC"`
-	Browser       string   `help:"Path of the browser to start. By default an installed browser is detected." placeholder:"PATH"`
-	Profile       string   `help:"Directory of a persistent browser profile. By default a temporary profile is used." placeholder:"DIR"`
-	Account       string   `default:"123456789012" help:"Account of an onprem browser."`
-	Region        string   `default:"us-west-2" help:"Region of an onprem browser."`
+	VPC           string     `arg:"" help:"Where the browser runs: a VPC (its id or its Name tag), onprem or internet."`
+	URL           string     `arg:"" optional:"" help:"The page to open."`
+	Options       []string   `arg:"" optional:"" passthrough:"" help:"Further options of the browser, after --."`
+	Subnet        string     `help:"Subnet of the browser; the VPC's first one by default." placeholder:"ID"`
+	SecurityGroup []string   `name:"security-group" help:"Security groups of the browser; the VPC's default group by default." placeholder:"ID"`
+	Route         []string   `help:"VPCs that an onprem browser has a route to." placeholder:"VPC"`
+	Browser       string     `help:"Path of the browser to start. By default an installed browser is detected." placeholder:"PATH"`
+	Profile       string     `help:"Directory of a persistent browser profile. By default a temporary profile is used." placeholder:"DIR"`
+	Account       string     `default:"123456789012" help:"Account of an onprem browser."`
+	Region        cli.Region `default:"us-west-2" help:"Region of an onprem browser."`
 }
 
 // Help is shown by `postern vpc browse --help`.
@@ -65,7 +65,7 @@ func (c *browseCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return err
 	}
 	defer closeConn()
-	ctx = cli.AsCaller(ctx, c.Account, c.Region)
+	ctx = cli.AsCaller(ctx, c.Account, string(c.Region))
 	placer := &vpcclient.Placer{Admin: admin, Elsewhere: func(w vpcclient.Where) netx.Network { return vpcclient.Through(c.Connect, w) }}
 	where := vpcclient.Where{VPC: c.VPC, Subnet: c.Subnet, SecurityGroups: c.SecurityGroup, Routes: c.Route}
 	place, err := placer.Place(ctx, where)

@@ -24,19 +24,19 @@ import (
 type execCmd struct {
 	cli.Client
 	serverFlags
-	VPC           string   `arg:"" help:"Where the program runs: a VPC (its id or its Name tag), onprem or internet."`
-	Command       []string `arg:"" passthrough:"" help:"The program and its arguments, after --."`
-	Subnet        string   `help:"Subnet of the client; the VPC's first one by default." placeholder:"ID"`
-	SecurityGroup []string `name:"security-group" help:"Security groups of the client; the VPC's default group by default." placeholder:"ID"`
-	Route         []string `help:"VPCs that an onprem client has a route to." placeholder:"VPC"`
-	Proxy         bool     `xor:"way" help:"Use a proxy, even if the program's connections can be intercepted."`
-	Intercept     bool     `xor:"way" help:"Fail if the program's connections can't be intercepted, instead of using a proxy."`
-	Netns         bool     `hidden:"" xor:"way" help:"The same as --intercept."`
-	ClientCache   string   `name:"client-cache" help:"DNS cache of the client: a name from the list above, or how long to cache positive and negative answers, such as 30s/10s. By default jvm under the DNS profiles aws and hostile, and none under others." placeholder:"CACHE"`
-	EdgePort      uint16   `name:"edge-port" help:"Port of the edges, if it is not the one that they registered with the cluster." placeholder:"PORT"`
-	DNSPort       uint16   `name:"dns-port" help:"Port of the resolvers, if it is not the one that they registered with the cluster." placeholder:"PORT"`
-	Account       string   `default:"123456789012" help:"Account of an onprem client."`
-	Region        string   `default:"us-west-2" help:"Region of an onprem client."`
+	VPC           string     `arg:"" help:"Where the program runs: a VPC (its id or its Name tag), onprem or internet."`
+	Command       []string   `arg:"" passthrough:"" help:"The program and its arguments, after --."`
+	Subnet        string     `help:"Subnet of the client; the VPC's first one by default." placeholder:"ID"`
+	SecurityGroup []string   `name:"security-group" help:"Security groups of the client; the VPC's default group by default." placeholder:"ID"`
+	Route         []string   `help:"VPCs that an onprem client has a route to." placeholder:"VPC"`
+	Proxy         bool       `xor:"way" help:"Use a proxy, even if the program's connections can be intercepted."`
+	Intercept     bool       `xor:"way" help:"Fail if the program's connections can't be intercepted, instead of using a proxy."`
+	Netns         bool       `hidden:"" xor:"way" help:"The same as --intercept."`
+	ClientCache   string     `name:"client-cache" help:"DNS cache of the client: a name from the list above, or how long to cache positive and negative answers, such as 30s/10s. By default jvm under the DNS profiles aws and hostile, and none under others." placeholder:"CACHE"`
+	EdgePort      uint16     `name:"edge-port" help:"Port of the edges, if it is not the one that they registered with the cluster." placeholder:"PORT"`
+	DNSPort       uint16     `name:"dns-port" help:"Port of the resolvers, if it is not the one that they registered with the cluster." placeholder:"PORT"`
+	Account       string     `default:"123456789012" help:"Account of an onprem client."`
+	Region        cli.Region `default:"us-west-2" help:"Region of an onprem client."`
 }
 
 // Help is shown by `postern vpc exec --help`.
@@ -123,7 +123,7 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 			_ = trust.Remove()
 		}
 	}()
-	ctx = cli.AsCaller(ctx, c.Account, c.Region)
+	ctx = cli.AsCaller(ctx, c.Account, string(c.Region))
 	// Register the program as a client in the VPC before it starts, and wait until the edges know the
 	// client. The edges need its security groups to admit its first connection.
 	placer := &vpcclient.Placer{

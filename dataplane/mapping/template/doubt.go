@@ -46,7 +46,7 @@ func (n *names) check(r *reference) {
 	}
 	n.doubts = append(n.doubts, &Error{
 		int(r.at.line), int(r.at.column),
-		fmt.Sprintf("$%s has no %s, so this is an empty text; it has %s", builtin[r.slot], name, strings.Join(slices.Compact(shown), ", ")),
+		fmt.Sprintf("$%s has no %s, so the result is an empty string; it has %s", builtin[r.slot], name, strings.Join(slices.Compact(shown), ", ")),
 	})
 }
 

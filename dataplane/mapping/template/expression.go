@@ -166,7 +166,7 @@ func (p *parser) primary() (expr, error) {
 	case p.keyword("false"):
 		return constant{false}, nil
 	case p.keyword("null"):
-		return nil, p.errorAt(p.at-4, "there is no null: compare with an empty text, as in $a == \"\"")
+		return nil, p.errorAt(p.at-4, "there is no null: compare with an empty string, as in $a == \"\"")
 	}
 	return nil, p.unexpected("a variable, a text in quotes, a number, [list] or {map} is missing")
 }

@@ -157,7 +157,7 @@ func TestMistakes(t *testing.T) {
 		{"#set($a == 5)", "needs one = after the variable"},
 		{"#set($context = 5)", "$context can't be replaced"},
 		{"#set($i = $i + 1 -1)", "write a blank after the minus sign"},
-		{"#if($a == null)#end", `compare with an empty text`},
+		{"#if($a == null)#end", `compare with an empty string`},
 		{"#set($a = 'x)", "column 11: the text has no closing '"},
 		{`#set($m = {a: 1})`, "names in a map need quotes"},
 		{`#set($m = {"a" 1})`, "a colon is missing"},

@@ -109,7 +109,7 @@ func (b *Balancers) Of(link string, targets []string) ([]Address, error) {
 	}
 	if len(all) == 0 {
 		name := nameOf(targets[0])
-		return nil, fmt.Errorf("nobody has said where the load balancer %s of VPC link %s is: postern api balancer set %s HOST:PORT, or start with --load-balancer %s=HOST:PORT",
+		return nil, fmt.Errorf("no address is set for the load balancer %s of VPC link %s: run postern api balancer set %s HOST:PORT, or start with --load-balancer %s=HOST:PORT",
 			name, link, name, name)
 	}
 	return all, nil

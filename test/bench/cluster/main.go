@@ -98,7 +98,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	flags.BoolVar(&o.plain, "plain-etcd", false, "etcd's members use no TLS among each other; those of Postern always do")
 	flags.StringVar(&o.binary, "postern", "", "`binary` to measure; by default it is built from this tree")
 	flags.StringVar(&o.base, "base", "", "another Postern `binary` that takes part")
-	flags.StringVar(&o.dir, "dir", "", "`folder` on the disk to use; by default the system's folder for temporary files")
+	flags.StringVar(&o.dir, "dir", "", "`directory` on the disk to use; by default the system's directory for temporary files")
 	serve := flags.String("serve", "", "be the server of a peer; how this program starts its own")
 	check := flags.Bool("check", false, "exit with 1 if a goal is missed")
 	output := flags.String("o", "text", "`format` of the report: text or json")
