@@ -151,7 +151,7 @@ type gatedConn struct {
 	// until is the deadline that raft set for the current request and its response.
 	until    time.Time
 	patience time.Duration
-	// sent is the number of bytes written since raft last set a deadline, which it does for each request.
+	// sent is the number of bytes written since SetDeadline or await last ran.
 	sent int
 }
 

@@ -176,7 +176,7 @@ func (b *Barrier) merge(election uint64, node string, reports []*clusterv1.Place
 		if s.index >= s.goal {
 			if s.current = s.goalAt; contact.Before(s.current) {
 				// The edge or DNS server is known to be up to date only as of its last contact, so use that
-				// time instead of the current time.
+				// time if it is earlier than goalAt.
 				s.current = contact
 			}
 			s.goalAt, s.goal = now, newest

@@ -8,8 +8,8 @@ import (
 )
 
 // permitFunctions finds the routes of a stage and its canary that call a Lambda function in another
-// account, and attaches the permissions that the function grants. It reports whether there is any such
-// route.
+// account, and attaches the permissions that the function grants. It reports whether the stage or its
+// canary refers to such a function, in an integration or an authorizer.
 func permitFunctions(v *state.View, m *edgev1.Stage) bool {
 	if m == nil {
 		return false

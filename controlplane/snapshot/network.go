@@ -123,8 +123,8 @@ func (b *Builder) vpc(v *state.View, n *network, r *statev1.Record) {
 	for _, address := range n.routed[k.ID] {
 		m.RoutedClients = append(m.RoutedClients, &edgev1.Client{Address: address, BindAddress: b.bind(netx.OnPremOctet, address)})
 	}
-	// Filter peered clients only if addresses are simulated on loopback. With real addresses (AsIs), the
-	// real network decides which of them get through.
+	// List the clients in peered VPCs only if addresses are simulated on loopback. With real addresses
+	// (AsIs), the real network decides which of them get through.
 	if !b.AsIs {
 		for _, c := range reach.PeeredClients(v, r) {
 			address := c.Interface.GetPrivateIpAddress()

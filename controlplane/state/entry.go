@@ -113,8 +113,7 @@ func (t *txn) decode(data []byte) (err error) {
 		case f.number == txnAudit:
 			t.event = join(t.event, f.bytes)
 		case f.number == txnReceipt:
-			// Ignore all other fields, such as the "receipts" that an earlier version wrote. They have no
-			// effect on the state.
+			// Ignore the receipt field. An earlier version wrote it, and it has no effect on the state.
 		default:
 			others = join(others, whole)
 		}

@@ -15,8 +15,8 @@ import (
 //
 // FaultLost, FaultReorder and FaultLag are stored with a DNS change when it is committed, so they do not
 // affect changes that are already propagating. FaultDown and FaultServfail determine how a name server
-// answers while they are active. FaultENILate delays the network interfaces of a new VPC endpoint, but not
-// its names.
+// answers while they are active. FaultENILate delays the network interfaces that a VPC endpoint gets when
+// it is created or modified, but not the endpoint's names.
 const (
 	FaultLost     = "dns-lost"
 	FaultReorder  = "dns-reorder"

@@ -41,7 +41,8 @@ func setOf(change *statev1.DnsChange, r *statev1.RecordChange) set {
 }
 
 // Spent returns the DNS changes that can be deleted, because they affect no name server's answer from the
-// time at onward. changes must contain all changes that are still stored; Spent sorts it by commit.
+// time at onward. changes must contain every change that is not yet marked as spent; Spent sorts it by
+// commit.
 //
 // A change is spent once newer changes have permanently replaced all its record sets at every name server.
 // A change that deletes a record set is also spent once all older changes of that set are. The result is

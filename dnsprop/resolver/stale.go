@@ -52,8 +52,9 @@ func (c *cache) stale(than zone.Version, at int64) int64 {
 
 // staleBelow returns the time until which the cache may serve outdated answers for names other than r's
 // own, or 0. Other names are affected if r is a wildcard or a delegation, creates or deletes a zone, or
-// changes which names a wildcard matches. The check scans the whole cache, so it runs only once a change
-// has reached all name servers. c.mu is held.
+// changes which names a wildcard matches. The check scans the whole cache, so dnsprop calls Stale only once
+// a change has reached all name servers. Progress queries use StaleIn, which does not wait for that. c.mu
+// is held.
 func (c *cache) staleBelow(r zone.Record, than zone.Version, at int64) (last int64) {
 	apex, wild := strings.CutPrefix(r.Name, "*.")
 	all := wild || r.Type == dns.TypeNS || r.Type == dns.TypeSOA

@@ -10,7 +10,7 @@ import (
 // in 8,192 above. The zero Histogram is empty.
 type Histogram struct {
 	// counts holds the buckets, grouped into ranges. The first range has one bucket per millisecond, and
-	// each later range covers twice the time of the previous one. A range is allocated on first use.
+	// each later range ends at twice the time at which it starts. A range is allocated on first use.
 	counts [parts][]uint64
 	// number counts all events, including those that never happened.
 	number uint64

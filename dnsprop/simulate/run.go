@@ -42,8 +42,9 @@ type Result struct {
 	ResolverFirst, ResolverGood Histogram
 	ClientFirst, ClientGood     Histogram
 	// Wrong is how long clients received outdated answers, such as NXDOMAIN for an added name. It runs from
-	// a client's first outdated answer until all its answers are correct. Late is the part of that time
-	// after all name servers had the change, and counts only the clients that were still affected then.
+	// a client's first outdated answer until all its answers are correct. Late runs from the time at which
+	// all name servers had the change until all of a client's answers are correct. It counts only the
+	// clients that received an outdated answer in that period.
 	Wrong, Late Histogram
 	// Failed is the number of clients that received a SERVFAIL.
 	Failed uint64

@@ -23,7 +23,7 @@ func readBody(w http.ResponseWriter, r *http.Request, protocol *awsv1.Protocol) 
 	data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		hint := ""
-		// Raise the size limit only for the services whose legitimate requests can be this large.
+		// Give specific advice only for the services whose legitimate requests can be this large.
 		switch protocol.GetSigningName() {
 		case "apigateway":
 			hint = "; an OpenAPI definition can have 6 MB"

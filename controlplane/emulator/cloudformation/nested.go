@@ -83,8 +83,8 @@ func (s *Server) resumePaused(ctx context.Context, id string, next status.Status
 // beginsNested reports whether an event of a parent stack says that work on a nested stack has started.
 //
 // Such events must be backdated. CDK shows a nested stack's events, including the reason for a failure,
-// only if they are later than the parent's start event. Postern writes the parent's event after the work is
-// done, so it gives the event a timestamp before the nested stack's own events.
+// only if they are later than the parent's latest start event. Postern writes the parent's event after the
+// work is done, so it gives the event a timestamp before the nested stack's own events.
 func beginsNested(e *cfnv1.StackEvent) bool {
 	return e.GetResourceType() == resource.NestedStack &&
 		e.GetPhysicalResourceId() != e.GetStackId() &&

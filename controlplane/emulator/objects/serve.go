@@ -69,8 +69,8 @@ func (o *Objects) Serve(w http.ResponseWriter, r *http.Request) *apierr.Error {
 	c := &call{Objects: o, s3: s3v1.NewS3Client(conn{o.cfg.Conn, w.Header()}), ctx: r.Context(), w: w, r: r, query: r.URL.Query()}
 	c.bucket, c.key, _ = strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	if c.key != "" && operation == "" && r.URL.RawQuery == "" {
-		// The S3 route patterns do not match an object key with empty path segments, such as a//b. Choose
-		// the operation by the HTTP method instead.
+		// The S3 route patterns do not match an object key that begins with a slash, such as /a. Choose the
+		// operation by the HTTP method instead.
 		operation = map[string]string{http.MethodGet: "GetObject", http.MethodPut: "PutObject"}[r.Method]
 	}
 	if owner := r.Header.Get("X-Amz-Expected-Bucket-Owner"); owner != "" && owner != account(c.ctx) {

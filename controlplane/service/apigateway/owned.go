@@ -79,8 +79,8 @@ func newestFirst(r state.Ref) string {
 	return ordinal(math.MaxUint64-r.CreateIndex, r.Key.ID)
 }
 
-// withTags gives m an empty tag map if it has no tags, and returns m. AWS's responses about a single object
-// always contain the map.
+// withTags returns m if it has a tag map, and otherwise a copy of m with an empty tag map. AWS's responses
+// about a single object always contain the map.
 func withTags[M interface {
 	proto.Message
 	GetTags() *awsv1.StringMap

@@ -11,7 +11,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// defaultRoleSession is the default duration of a role session, in seconds.
+// defaultRoleSession is the default duration of a role session, in seconds. It is also the default of a
+// role's MaxSessionDuration.
 const defaultRoleSession = 3600
 
 func (s *server) CreateRole(ctx context.Context, req *iamv1.CreateRoleRequest) (*iamv1.CreateRoleResponse, error) {

@@ -89,7 +89,8 @@ func endpointPatches(path string, before, now values) []any {
 	if !tree.Same(before["Types"], now["Types"]) {
 		out = append(out, operation("replace", path+"/types/0", kind))
 	}
-	// Patch the IP address type only for a public API, because a private API is always dualstack.
+	// A private API is always dualstack. An API that becomes public therefore starts from dualstack, and a
+	// private API gets a patch of its IP address type only if the template sets that property.
 	if kind != "PRIVATE" {
 		was := before["IpAddressType"]
 		if slices.Contains(tree.List(before["Types"]), "PRIVATE") {
