@@ -168,7 +168,8 @@ const (
 	warmUp = time.Second
 )
 
-// run is the main task of the clients' process. It follows the same steps as chaos.Run.
+// run starts the simulated cluster and its load, executes the experiment, and records the final state. It
+// follows the same steps as chaos.Run.
 func run(cfg Config, b *breaker, clients *load) (*runner.Journal, error) {
 	for _, m := range b.members {
 		if err := b.start(m); err != nil {

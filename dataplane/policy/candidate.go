@@ -82,8 +82,8 @@ func (c *collector) takeGeneral() {
 	}
 }
 
-// entry adds a candidate change that replaces the request's caller with text, an ARN or account ID from a
-// Principal element. An account ID stands for that account's root user.
+// entry adds a change to try on the request: another caller. The argument text names that caller. It is an
+// ARN or an account ID from a Principal element, and an account ID stands for the account's root user.
 func (c *collector) entry(text string) {
 	who := ""
 	if digits(text) {

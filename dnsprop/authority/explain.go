@@ -41,7 +41,8 @@ func (a *Authority) Explain(set *zone.Set, q message.Query, at int64, visit func
 	return reply
 }
 
-// Describe adds to link the source of an authority's answer.
+// Describe explains which name server and zone an answer came from. It writes the explanation into the
+// argument link.
 func (a *Answer) Describe(link *dnsv1.Link, number int, qtype uint16, at int64) {
 	link.Authority = propagation.PlaceOf(number)
 	link.Zone = a.Zone.Apex()

@@ -24,8 +24,8 @@ const (
 	holdBatch = 1000
 )
 
-// HoldContent handles another node's request that this node have a copy of certain content files. It
-// implements clusterv1.PeerServer.
+// HoldContent makes sure that this node stores the content files that another node names, and fetches the
+// missing files. It implements clusterv1.PeerServer.
 func (o *Objects) HoldContent(ctx context.Context, req *clusterv1.HoldContentRequest) (*clusterv1.HoldContentResponse, error) {
 	if len(req.GetSha256()) == 0 {
 		return &clusterv1.HoldContentResponse{Uploaded: o.uploads.recent()}, nil

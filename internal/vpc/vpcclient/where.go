@@ -134,8 +134,9 @@ type Placement struct {
 	Region string
 	// VPC is the id of the client's VPC; empty if it is in none.
 	VPC string
-	// Via is the network in which these addresses exist, if the cluster is on another
-	// machine or in another container. It has TCP only.
+	// Via opens connections through the cluster's proxy. It is set only if the cluster is on another
+	// machine or in another container, whose loopback addresses this process cannot dial. It supports TCP
+	// only.
 	Via netx.Network
 }
 
