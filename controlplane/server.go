@@ -197,14 +197,15 @@ func (s *Server) registerServices() {
 		changing:     make(chan struct{}, 1),
 	}
 	adminv1.RegisterAdminServer(s.rpc, admin.New(admin.Config{
-		Config:     cfg,
-		Membership: group,
-		Places:     s.barrier,
-		Questions:  s.questions(),
-		Peer:       s.peers.Conn,
-		AllowReset: s.cfg.Auth == AuthNone,
-		Servers:    s.servers,
-		Save:       s.saveBackup,
+		Config:      cfg,
+		Membership:  group,
+		Places:      s.barrier,
+		Questions:   s.questions(),
+		Peer:        s.peers.Conn,
+		AllowReset:  s.cfg.Auth == AuthNone,
+		Servers:     s.servers,
+		Save:        s.saveBackup,
+		EditedSince: apigateway.EditedSince,
 	}))
 	clusterv1.RegisterPeerServer(s.rpc, peerServer{
 		PeerServer:   s.node.PeerServer(),

@@ -93,6 +93,7 @@ type Edge struct {
 	listen      *listen.Server
 	denials     *denials
 	recent      recent
+	canaries    canaries
 	usage       usage.Meter
 	authorizers *authorizer.Answers
 	issuers     *issuer.Keys
@@ -200,6 +201,7 @@ func (e *Edge) Install(t *compile.Table) {
 		return nil
 	})
 	e.recent.keep(func(api, stage string) bool { return t.API(api) != nil && t.API(api).Stage(stage) != nil })
+	e.canaries.keep(t)
 	e.listen.Follow()
 }
 

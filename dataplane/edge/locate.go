@@ -52,7 +52,9 @@ func locate(e *Edge, q *request, r *http.Request) verdict {
 	case e.cfg.MaxStaleness > 0 && e.cfg.Freshness() > e.cfg.MaxStaleness:
 		return stale
 	}
-	if v := q.resolve(r); v != allowed {
+	v := q.resolve(r)
+	e.canaries.begin(q)
+	if v != allowed {
 		return v
 	}
 	return q.describe(r)

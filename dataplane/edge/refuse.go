@@ -20,14 +20,13 @@ func (e *Edge) refuse(q *request, r *http.Request, v verdict) {
 		header["x-amzn-ErrorType"] = []string{a.errorType}
 	}
 	e.tellFailure(q, v)
-	decision := ""
 	if v < firstFault {
-		decision = newDecisionID()
+		q.decision = newDecisionID()
 		if e.cfg.Headers {
-			header["x-postern-decision"] = []string{decision}
+			header["x-postern-decision"] = []string{q.decision}
 		}
 		// Store the denial before the response is sent, because the client may look it up immediately.
-		e.denials.add(newDenial(decision, q, r, v))
+		e.denials.add(newDenial(q.decision, q, r, v))
 	}
 	if own := q.ownAnswer(a); own != nil {
 		q.giveOwn(own, r, a.status)
@@ -40,7 +39,7 @@ func (e *Edge) refuse(q *request, r *http.Request, v verdict) {
 		w.WriteHeader(a.status)
 		w.Write([]byte(body)) // an error means that the client is gone
 	}
-	e.logRefusal(r.Context(), q, r, v, decision)
+	e.logRefusal(r.Context(), q, r, v)
 }
 
 // message builds the response body for a verdict whose message depends on the request.
@@ -88,7 +87,7 @@ func quote(s string) string {
 
 // logRefusal logs the details that an operator needs to explain a refusal. Failures are logged as warnings,
 // rate-limited by notices.
-func (e *Edge) logRefusal(ctx context.Context, q *request, r *http.Request, v verdict, decision string) {
+func (e *Edge) logRefusal(ctx context.Context, q *request, r *http.Request, v verdict) {
 	level, message := slog.LevelDebug, "request refused"
 	if v >= firstFault || refusals[v].status >= 500 {
 		// The request was not denied. It failed, for example because the backend did not respond.
@@ -106,7 +105,7 @@ func (e *Edge) logRefusal(ctx context.Context, q *request, r *http.Request, v ve
 		slog.String("why", refusals[v].reason),
 		slog.String("response_type", refusals[v].kind),
 		slog.String("request_id", q.requestID),
-		slog.String("decision", decision),
+		slog.String("decision", q.decision),
 		slog.String("policy", kinds[q.outcome.Source]),
 		slog.Int("statement", q.outcome.Statement),
 		slog.String("sid", q.sid()),

@@ -78,6 +78,12 @@ type request struct {
 	cached   cached
 	// refused is set when the gateway itself responds, and gives the reason.
 	refused verdict
+	// decision is the ID under which the request's denial is stored.
+	decision string
+	// completed is true once the whole response has been written.
+	completed bool
+	// counted is where the request is counted if its stage has a canary.
+	counted counted
 	// record collects the data for the stage's logs. It is nil if the stage has logging disabled.
 	record *record
 	// hasForwardedHeaders is true once forwarded has added its headers.
@@ -94,6 +100,7 @@ type request struct {
 // again resets the request so that it can be authorized again, this time against the configuration table
 // passed as in. It keeps the data that was already received from the client.
 func (q *request) again(in *installed) {
+	q.counted.cancel()
 	*q = request{
 		in: in, arrival: q.arrival, time: q.time, requestID: q.requestID, extendedID: q.extendedID,
 		verifier: q.verifier, out: q.out, body: q.body, head: q.head, sent: q.sent, record: q.record, draw: q.draw,

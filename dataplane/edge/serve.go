@@ -34,6 +34,7 @@ func (e *Edge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if q.record != nil {
 			e.tell(q)
 		}
+		q.counted.finish(q)
 		q.release()
 		q.reset()
 		requests.Put(q)
@@ -71,6 +72,7 @@ func (e *Edge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		q.refused = v
 		e.refuse(q, r, v)
 	}
+	q.completed = true
 }
 
 // traced returns the attributes of the request's span.

@@ -89,8 +89,12 @@ func (r *recent) note(q *request) {
 	if len(of.slots) < maxSeen {
 		of.slots = append(of.slots, seen{})
 	}
-	s := &of.slots[of.next%maxSeen]
+	of.slots[of.next%maxSeen].set(q)
 	of.next++
+}
+
+// set stores a request whose policies were evaluated.
+func (s *seen) set(q *request) {
 	// Copy the resource, because q's buffer is reused.
 	resource := append(s.request.Resource[:0], q.policy.Resource...)
 	s.request, s.policies = q.policy, q.policies
@@ -159,12 +163,18 @@ type judgement struct {
 	named    bool
 }
 
-func (s *seen) judge(t tried) (j judgement) {
+// replay returns the request as a resource policy sees it.
+func (s *seen) replay() *policy.Request {
 	// Clone the stored request, because evaluating a policy writes to the request's scratch buffers.
 	r := s.request.Clone()
 	if !s.signed {
 		forget(r)
 	}
+	return r
+}
+
+func (s *seen) judge(t tried) (j judgement) {
+	r := s.replay()
 	c := s.policies
 	// cut is true if the original resource policy explicitly denied the request, so that the other policies
 	// were never evaluated for it.

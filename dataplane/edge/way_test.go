@@ -56,7 +56,7 @@ func FuzzDecide(f *testing.F) {
 		if v >= policyDeny && v <= sessionSilent && len(q.message(v)) == 0 {
 			t.Error("a denial without a message")
 		}
-		e.logRefusal(t.Context(), q, r, v, "x")
+		e.logRefusal(t.Context(), q, r, v)
 	})
 }
 

@@ -30,7 +30,8 @@ var knownActions = []serviceActions{
 		InvalidateCache Invoke ManageConnections`)},
 	{"postern", true, strings.Fields(`
 		AddPeer AdvanceDns ClearDnsFaults CreateAccount CreateConsoleLink EnsureClient EnsureFunctionSession ExplainConnection
-		ExplainDecision ExplainName FollowDnsChanges GetSettings HashState KeepServer ListAccounts ListAuditEvents ListCertificates ListDecisions ListDnsChanges ListDnsFaults
+		ExplainDecision ExplainName FollowDnsChanges GetCanaryCounts GetSettings HashState KeepServer
+		ListAccounts ListAuditEvents ListCertificates ListDecisions ListDnsChanges ListDnsFaults
 		ListPeers ListServers ReadLogs RegisterPlaces RemovePeer RemovePlace RemoveServer Reset RevokeCertificate SaveSnapshot SetDnsFault Status
 		TransferLeader TryPolicy UpdateSettings UseConsoleLink Wait`)},
 	{"ec2", false, strings.Fields(`

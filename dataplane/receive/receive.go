@@ -47,6 +47,8 @@ type Decisions interface {
 	// TryPolicy evaluates a proposed resource policy against the edge's recent requests. It returns an
 	// error if the policy does not compile.
 	TryPolicy(*edgev1.PolicyTrial) (*edgev1.TrialResult, error)
+	// CanaryCounts returns how a stage and its canary have answered their requests.
+	CanaryCounts(*edgev1.CanaryQuery) *edgev1.CanaryCounts
 }
 
 // Logs provides the logs of the edge's requests.
@@ -187,6 +189,9 @@ func (r *Receiver) answer(q *syncv1.Query) *syncv1.Answer {
 	}
 	if query := q.GetDecisions(); query != nil {
 		return &syncv1.Answer{Message: &syncv1.Answer_Decisions{Decisions: r.cfg.Decisions.ListDecisions(query)}}
+	}
+	if query := q.GetCanary(); query != nil {
+		return &syncv1.Answer{Message: &syncv1.Answer_Canary{Canary: r.cfg.Decisions.CanaryCounts(query)}}
 	}
 	if trial := q.GetTrial(); trial != nil {
 		result, err := r.cfg.Decisions.TryPolicy(trial)

@@ -55,6 +55,7 @@ var ownAccount = map[string]bool{
 	"postern:ExplainDecision":   true,
 	"postern:ListDecisions":     true,
 	"postern:TryPolicy":         true,
+	"postern:GetCanaryCounts":   true,
 }
 
 // judge authorizes a call, and returns the error if the call is denied. It also records the denial.

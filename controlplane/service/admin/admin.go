@@ -75,6 +75,9 @@ type Config struct {
 	Servers    Servers
 	// Save writes a backup of the state v to w.
 	Save func(ctx context.Context, w io.Writer, v *state.View, at time.Time) error
+	// EditedSince reports whether an API has been edited since one of its deployments was created. If it is
+	// nil, every canary is reported as outdated.
+	EditedSince func(v *state.View, api *statev1.Record, deploymentID string) bool
 }
 
 type server struct {

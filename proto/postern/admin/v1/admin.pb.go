@@ -3956,6 +3956,114 @@ func (x *TryPolicyResponse) GetUnreached() map[string]string {
 	return nil
 }
 
+type GetCanaryCountsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// api_id can be the API's name, too.
+	Query         *v12.CanaryQuery `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetCanaryCountsRequest) Reset() {
+	*x = GetCanaryCountsRequest{}
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetCanaryCountsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetCanaryCountsRequest) ProtoMessage() {}
+
+func (x *GetCanaryCountsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetCanaryCountsRequest.ProtoReflect.Descriptor instead.
+func (*GetCanaryCountsRequest) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{62}
+}
+
+func (x *GetCanaryCountsRequest) GetQuery() *v12.CanaryQuery {
+	if x != nil {
+		return x.Query
+	}
+	return nil
+}
+
+type GetCanaryCountsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The counts of each edge, keyed by the edge's id.
+	Edges map[string]*v12.CanaryCounts `protobuf:"bytes,1,rep,name=edges,proto3" json:"edges,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The registered edges that did not answer, with the reason.
+	Unreached map[string]string `protobuf:"bytes,2,rep,name=unreached,proto3" json:"unreached,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Whether the API has been edited since the canary's deployment was created.
+	CanaryOutdated bool `protobuf:"varint,3,opt,name=canary_outdated,json=canaryOutdated,proto3" json:"canary_outdated,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *GetCanaryCountsResponse) Reset() {
+	*x = GetCanaryCountsResponse{}
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetCanaryCountsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetCanaryCountsResponse) ProtoMessage() {}
+
+func (x *GetCanaryCountsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetCanaryCountsResponse.ProtoReflect.Descriptor instead.
+func (*GetCanaryCountsResponse) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{63}
+}
+
+func (x *GetCanaryCountsResponse) GetEdges() map[string]*v12.CanaryCounts {
+	if x != nil {
+		return x.Edges
+	}
+	return nil
+}
+
+func (x *GetCanaryCountsResponse) GetUnreached() map[string]string {
+	if x != nil {
+		return x.Unreached
+	}
+	return nil
+}
+
+func (x *GetCanaryCountsResponse) GetCanaryOutdated() bool {
+	if x != nil {
+		return x.CanaryOutdated
+	}
+	return false
+}
+
 type ReadLogsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// api_id can be the API's name, too.
@@ -3966,7 +4074,7 @@ type ReadLogsRequest struct {
 
 func (x *ReadLogsRequest) Reset() {
 	*x = ReadLogsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3978,7 +4086,7 @@ func (x *ReadLogsRequest) String() string {
 func (*ReadLogsRequest) ProtoMessage() {}
 
 func (x *ReadLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3991,7 +4099,7 @@ func (x *ReadLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{62}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ReadLogsRequest) GetQuery() *v12.LogQuery {
@@ -4015,7 +4123,7 @@ type ReadLogsResponse struct {
 
 func (x *ReadLogsResponse) Reset() {
 	*x = ReadLogsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4027,7 +4135,7 @@ func (x *ReadLogsResponse) String() string {
 func (*ReadLogsResponse) ProtoMessage() {}
 
 func (x *ReadLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4040,7 +4148,7 @@ func (x *ReadLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsResponse.ProtoReflect.Descriptor instead.
 func (*ReadLogsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{63}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ReadLogsResponse) GetPages() map[string]*v12.LogPage {
@@ -4073,7 +4181,7 @@ type ExplainNameRequest struct {
 
 func (x *ExplainNameRequest) Reset() {
 	*x = ExplainNameRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4085,7 +4193,7 @@ func (x *ExplainNameRequest) String() string {
 func (*ExplainNameRequest) ProtoMessage() {}
 
 func (x *ExplainNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4098,7 +4206,7 @@ func (x *ExplainNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNameRequest.ProtoReflect.Descriptor instead.
 func (*ExplainNameRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{64}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ExplainNameRequest) GetQuestion() *v13.Question {
@@ -4119,7 +4227,7 @@ type ExplainNameResponse struct {
 
 func (x *ExplainNameResponse) Reset() {
 	*x = ExplainNameResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4131,7 +4239,7 @@ func (x *ExplainNameResponse) String() string {
 func (*ExplainNameResponse) ProtoMessage() {}
 
 func (x *ExplainNameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4144,7 +4252,7 @@ func (x *ExplainNameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNameResponse.ProtoReflect.Descriptor instead.
 func (*ExplainNameResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{65}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ExplainNameResponse) GetServers() []*NameServer {
@@ -4172,7 +4280,7 @@ type NameServer struct {
 
 func (x *NameServer) Reset() {
 	*x = NameServer{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4184,7 +4292,7 @@ func (x *NameServer) String() string {
 func (*NameServer) ProtoMessage() {}
 
 func (x *NameServer) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4197,7 +4305,7 @@ func (x *NameServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameServer.ProtoReflect.Descriptor instead.
 func (*NameServer) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{66}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *NameServer) GetId() string {
@@ -4231,7 +4339,7 @@ type ExplainConnectionRequest struct {
 
 func (x *ExplainConnectionRequest) Reset() {
 	*x = ExplainConnectionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4243,7 +4351,7 @@ func (x *ExplainConnectionRequest) String() string {
 func (*ExplainConnectionRequest) ProtoMessage() {}
 
 func (x *ExplainConnectionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4256,7 +4364,7 @@ func (x *ExplainConnectionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainConnectionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainConnectionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{67}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ExplainConnectionRequest) GetClient() string {
@@ -4307,7 +4415,7 @@ type ExplainConnectionResponse struct {
 
 func (x *ExplainConnectionResponse) Reset() {
 	*x = ExplainConnectionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4319,7 +4427,7 @@ func (x *ExplainConnectionResponse) String() string {
 func (*ExplainConnectionResponse) ProtoMessage() {}
 
 func (x *ExplainConnectionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4332,7 +4440,7 @@ func (x *ExplainConnectionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainConnectionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainConnectionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{68}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ExplainConnectionResponse) GetPaths() []*ConnectionPath {
@@ -4363,7 +4471,7 @@ type ConnectionPath struct {
 
 func (x *ConnectionPath) Reset() {
 	*x = ConnectionPath{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4375,7 +4483,7 @@ func (x *ConnectionPath) String() string {
 func (*ConnectionPath) ProtoMessage() {}
 
 func (x *ConnectionPath) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4388,7 +4496,7 @@ func (x *ConnectionPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionPath.ProtoReflect.Descriptor instead.
 func (*ConnectionPath) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{69}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ConnectionPath) GetSource() string {
@@ -4433,7 +4541,7 @@ type Hop struct {
 
 func (x *Hop) Reset() {
 	*x = Hop{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4445,7 +4553,7 @@ func (x *Hop) String() string {
 func (*Hop) ProtoMessage() {}
 
 func (x *Hop) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4458,7 +4566,7 @@ func (x *Hop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hop.ProtoReflect.Descriptor instead.
 func (*Hop) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{70}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Hop) GetKind() string {
@@ -4507,7 +4615,7 @@ type FollowDnsChangesRequest struct {
 
 func (x *FollowDnsChangesRequest) Reset() {
 	*x = FollowDnsChangesRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4519,7 +4627,7 @@ func (x *FollowDnsChangesRequest) String() string {
 func (*FollowDnsChangesRequest) ProtoMessage() {}
 
 func (x *FollowDnsChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4532,7 +4640,7 @@ func (x *FollowDnsChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowDnsChangesRequest.ProtoReflect.Descriptor instead.
 func (*FollowDnsChangesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{71}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *FollowDnsChangesRequest) GetSubject() string {
@@ -4561,7 +4669,7 @@ type FollowDnsChangesResponse struct {
 
 func (x *FollowDnsChangesResponse) Reset() {
 	*x = FollowDnsChangesResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4573,7 +4681,7 @@ func (x *FollowDnsChangesResponse) String() string {
 func (*FollowDnsChangesResponse) ProtoMessage() {}
 
 func (x *FollowDnsChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4586,7 +4694,7 @@ func (x *FollowDnsChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowDnsChangesResponse.ProtoReflect.Descriptor instead.
 func (*FollowDnsChangesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{72}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *FollowDnsChangesResponse) GetChanges() []*DnsChangeStatus {
@@ -4628,7 +4736,7 @@ type NameServerProgress struct {
 
 func (x *NameServerProgress) Reset() {
 	*x = NameServerProgress{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4640,7 +4748,7 @@ func (x *NameServerProgress) String() string {
 func (*NameServerProgress) ProtoMessage() {}
 
 func (x *NameServerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4653,7 +4761,7 @@ func (x *NameServerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameServerProgress.ProtoReflect.Descriptor instead.
 func (*NameServerProgress) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{73}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *NameServerProgress) GetId() string {
@@ -4678,7 +4786,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4690,7 +4798,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4703,7 +4811,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{74}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{76}
 }
 
 type ResetResponse struct {
@@ -4715,7 +4823,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4727,7 +4835,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4740,7 +4848,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{75}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ResetResponse) GetIndex() uint64 {
@@ -4768,7 +4876,7 @@ type ListAuditEventsRequest struct {
 
 func (x *ListAuditEventsRequest) Reset() {
 	*x = ListAuditEventsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4780,7 +4888,7 @@ func (x *ListAuditEventsRequest) String() string {
 func (*ListAuditEventsRequest) ProtoMessage() {}
 
 func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4793,7 +4901,7 @@ func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{76}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ListAuditEventsRequest) GetAfter() string {
@@ -4842,7 +4950,7 @@ type ListAuditEventsResponse struct {
 
 func (x *ListAuditEventsResponse) Reset() {
 	*x = ListAuditEventsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4854,7 +4962,7 @@ func (x *ListAuditEventsResponse) String() string {
 func (*ListAuditEventsResponse) ProtoMessage() {}
 
 func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4867,7 +4975,7 @@ func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{77}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ListAuditEventsResponse) GetEvents() []*AuditEvent {
@@ -4907,7 +5015,7 @@ type AuditEvent struct {
 
 func (x *AuditEvent) Reset() {
 	*x = AuditEvent{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4919,7 +5027,7 @@ func (x *AuditEvent) String() string {
 func (*AuditEvent) ProtoMessage() {}
 
 func (x *AuditEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4932,7 +5040,7 @@ func (x *AuditEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEvent.ProtoReflect.Descriptor instead.
 func (*AuditEvent) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{78}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *AuditEvent) GetId() string {
@@ -5049,7 +5157,7 @@ type AuditChange struct {
 
 func (x *AuditChange) Reset() {
 	*x = AuditChange{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5061,7 +5169,7 @@ func (x *AuditChange) String() string {
 func (*AuditChange) ProtoMessage() {}
 
 func (x *AuditChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5074,7 +5182,7 @@ func (x *AuditChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditChange.ProtoReflect.Descriptor instead.
 func (*AuditChange) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{79}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *AuditChange) GetType() string {
@@ -5129,7 +5237,7 @@ type CreateAccountRequest struct {
 
 func (x *CreateAccountRequest) Reset() {
 	*x = CreateAccountRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5141,7 +5249,7 @@ func (x *CreateAccountRequest) String() string {
 func (*CreateAccountRequest) ProtoMessage() {}
 
 func (x *CreateAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5154,7 +5262,7 @@ func (x *CreateAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAccountRequest.ProtoReflect.Descriptor instead.
 func (*CreateAccountRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{80}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *CreateAccountRequest) GetId() string {
@@ -5182,7 +5290,7 @@ type CreateAccountResponse struct {
 
 func (x *CreateAccountResponse) Reset() {
 	*x = CreateAccountResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5194,7 +5302,7 @@ func (x *CreateAccountResponse) String() string {
 func (*CreateAccountResponse) ProtoMessage() {}
 
 func (x *CreateAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5207,7 +5315,7 @@ func (x *CreateAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAccountResponse.ProtoReflect.Descriptor instead.
 func (*CreateAccountResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{81}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *CreateAccountResponse) GetAccount() *Account {
@@ -5239,7 +5347,7 @@ type CreateConsoleLinkRequest struct {
 
 func (x *CreateConsoleLinkRequest) Reset() {
 	*x = CreateConsoleLinkRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5251,7 +5359,7 @@ func (x *CreateConsoleLinkRequest) String() string {
 func (*CreateConsoleLinkRequest) ProtoMessage() {}
 
 func (x *CreateConsoleLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5264,7 +5372,7 @@ func (x *CreateConsoleLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateConsoleLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateConsoleLinkRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{82}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{84}
 }
 
 type CreateConsoleLinkResponse struct {
@@ -5278,7 +5386,7 @@ type CreateConsoleLinkResponse struct {
 
 func (x *CreateConsoleLinkResponse) Reset() {
 	*x = CreateConsoleLinkResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5290,7 +5398,7 @@ func (x *CreateConsoleLinkResponse) String() string {
 func (*CreateConsoleLinkResponse) ProtoMessage() {}
 
 func (x *CreateConsoleLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5303,7 +5411,7 @@ func (x *CreateConsoleLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateConsoleLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateConsoleLinkResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{83}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *CreateConsoleLinkResponse) GetToken() string {
@@ -5329,7 +5437,7 @@ type UseConsoleLinkRequest struct {
 
 func (x *UseConsoleLinkRequest) Reset() {
 	*x = UseConsoleLinkRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5341,7 +5449,7 @@ func (x *UseConsoleLinkRequest) String() string {
 func (*UseConsoleLinkRequest) ProtoMessage() {}
 
 func (x *UseConsoleLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5354,7 +5462,7 @@ func (x *UseConsoleLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseConsoleLinkRequest.ProtoReflect.Descriptor instead.
 func (*UseConsoleLinkRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{84}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *UseConsoleLinkRequest) GetToken() string {
@@ -5372,7 +5480,7 @@ type UseConsoleLinkResponse struct {
 
 func (x *UseConsoleLinkResponse) Reset() {
 	*x = UseConsoleLinkResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5384,7 +5492,7 @@ func (x *UseConsoleLinkResponse) String() string {
 func (*UseConsoleLinkResponse) ProtoMessage() {}
 
 func (x *UseConsoleLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5397,7 +5505,7 @@ func (x *UseConsoleLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseConsoleLinkResponse.ProtoReflect.Descriptor instead.
 func (*UseConsoleLinkResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{85}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{87}
 }
 
 type ListAccountsRequest struct {
@@ -5408,7 +5516,7 @@ type ListAccountsRequest struct {
 
 func (x *ListAccountsRequest) Reset() {
 	*x = ListAccountsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5420,7 +5528,7 @@ func (x *ListAccountsRequest) String() string {
 func (*ListAccountsRequest) ProtoMessage() {}
 
 func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5433,7 +5541,7 @@ func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ListAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{86}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{88}
 }
 
 type ListAccountsResponse struct {
@@ -5446,7 +5554,7 @@ type ListAccountsResponse struct {
 
 func (x *ListAccountsResponse) Reset() {
 	*x = ListAccountsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5458,7 +5566,7 @@ func (x *ListAccountsResponse) String() string {
 func (*ListAccountsResponse) ProtoMessage() {}
 
 func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5471,7 +5579,7 @@ func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ListAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{87}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ListAccountsResponse) GetAccounts() []*Account {
@@ -5498,7 +5606,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5510,7 +5618,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5523,7 +5631,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{88}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Account) GetId() string {
@@ -5583,7 +5691,7 @@ type HashStateRequest struct {
 
 func (x *HashStateRequest) Reset() {
 	*x = HashStateRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5595,7 +5703,7 @@ func (x *HashStateRequest) String() string {
 func (*HashStateRequest) ProtoMessage() {}
 
 func (x *HashStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5608,7 +5716,7 @@ func (x *HashStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashStateRequest.ProtoReflect.Descriptor instead.
 func (*HashStateRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{89}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{91}
 }
 
 type HashStateResponse struct {
@@ -5621,7 +5729,7 @@ type HashStateResponse struct {
 
 func (x *HashStateResponse) Reset() {
 	*x = HashStateResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5633,7 +5741,7 @@ func (x *HashStateResponse) String() string {
 func (*HashStateResponse) ProtoMessage() {}
 
 func (x *HashStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5646,7 +5754,7 @@ func (x *HashStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashStateResponse.ProtoReflect.Descriptor instead.
 func (*HashStateResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{90}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *HashStateResponse) GetIndex() uint64 {
@@ -5671,7 +5779,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5683,7 +5791,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5696,7 +5804,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{91}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{93}
 }
 
 type SaveSnapshotResponse struct {
@@ -5708,7 +5816,7 @@ type SaveSnapshotResponse struct {
 
 func (x *SaveSnapshotResponse) Reset() {
 	*x = SaveSnapshotResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5720,7 +5828,7 @@ func (x *SaveSnapshotResponse) String() string {
 func (*SaveSnapshotResponse) ProtoMessage() {}
 
 func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5733,7 +5841,7 @@ func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{92}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *SaveSnapshotResponse) GetData() []byte {
@@ -5747,7 +5855,7 @@ var File_postern_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1cpostern/admin/v1/admin.proto\x12\x10postern.admin.v1\x1a\x1cpostern/aws/v1/options.proto\x1a\x1cpostern/dns/v1/explain.proto\x1a\x1epostern/edge/v1/decision.proto\x1a\x19postern/edge/v1/log.proto\x1a\x1cpostern/state/v1/state.proto\x1a\x1apostern/sync/v1/sync.proto\"\x0f\n" +
+	"\x1cpostern/admin/v1/admin.proto\x12\x10postern.admin.v1\x1a\x1cpostern/aws/v1/options.proto\x1a\x1cpostern/dns/v1/explain.proto\x1a\x1cpostern/edge/v1/canary.proto\x1a\x1epostern/edge/v1/decision.proto\x1a\x19postern/edge/v1/log.proto\x1a\x1cpostern/state/v1/state.proto\x1a\x1apostern/sync/v1/sync.proto\"\x0f\n" +
 	"\rStatusRequest\"\xdf\x01\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
@@ -6061,6 +6169,19 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\tunreached\x18\x02 \x03(\v22.postern.admin.v1.TryPolicyResponse.UnreachedEntryR\tunreached\x1a<\n" +
 	"\x0eUnreachedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"L\n" +
+	"\x16GetCanaryCountsRequest\x122\n" +
+	"\x05query\x18\x01 \x01(\v2\x1c.postern.edge.v1.CanaryQueryR\x05query\"\xfd\x02\n" +
+	"\x17GetCanaryCountsResponse\x12J\n" +
+	"\x05edges\x18\x01 \x03(\v24.postern.admin.v1.GetCanaryCountsResponse.EdgesEntryR\x05edges\x12V\n" +
+	"\tunreached\x18\x02 \x03(\v28.postern.admin.v1.GetCanaryCountsResponse.UnreachedEntryR\tunreached\x12'\n" +
+	"\x0fcanary_outdated\x18\x03 \x01(\bR\x0ecanaryOutdated\x1aW\n" +
+	"\n" +
+	"EdgesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x123\n" +
+	"\x05value\x18\x02 \x01(\v2\x1d.postern.edge.v1.CanaryCountsR\x05value:\x028\x01\x1a<\n" +
+	"\x0eUnreachedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"B\n" +
 	"\x0fReadLogsRequest\x12/\n" +
 	"\x05query\x18\x01 \x01(\v2\x19.postern.edge.v1.LogQueryR\x05query\"\xd1\x02\n" +
@@ -6195,7 +6316,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\"\x15\n" +
 	"\x13SaveSnapshotRequest\"*\n" +
 	"\x14SaveSnapshotResponse\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data2\xe0\x1c\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data2\xc8\x1d\n" +
 	"\x05Admin\x12K\n" +
 	"\x06Status\x12\x1f.postern.admin.v1.StatusRequest\x1a .postern.admin.v1.StatusResponse\x12G\n" +
 	"\x04Wait\x12\x1d.postern.admin.v1.WaitRequest\x1a\x1e.postern.admin.v1.WaitResponse0\x01\x12T\n" +
@@ -6224,7 +6345,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\vListServers\x12$.postern.admin.v1.ListServersRequest\x1a%.postern.admin.v1.ListServersResponse\x12f\n" +
 	"\x0fExplainDecision\x12(.postern.admin.v1.ExplainDecisionRequest\x1a).postern.admin.v1.ExplainDecisionResponse\x12`\n" +
 	"\rListDecisions\x12&.postern.admin.v1.ListDecisionsRequest\x1a'.postern.admin.v1.ListDecisionsResponse\x12T\n" +
-	"\tTryPolicy\x12\".postern.admin.v1.TryPolicyRequest\x1a#.postern.admin.v1.TryPolicyResponse\x12Q\n" +
+	"\tTryPolicy\x12\".postern.admin.v1.TryPolicyRequest\x1a#.postern.admin.v1.TryPolicyResponse\x12f\n" +
+	"\x0fGetCanaryCounts\x12(.postern.admin.v1.GetCanaryCountsRequest\x1a).postern.admin.v1.GetCanaryCountsResponse\x12Q\n" +
 	"\bReadLogs\x12!.postern.admin.v1.ReadLogsRequest\x1a\".postern.admin.v1.ReadLogsResponse\x12Z\n" +
 	"\vExplainName\x12$.postern.admin.v1.ExplainNameRequest\x1a%.postern.admin.v1.ExplainNameResponse\x12l\n" +
 	"\x11ExplainConnection\x12*.postern.admin.v1.ExplainConnectionRequest\x1a+.postern.admin.v1.ExplainConnectionResponse\x12i\n" +
@@ -6250,7 +6372,7 @@ func file_postern_admin_v1_admin_proto_rawDescGZIP() []byte {
 	return file_postern_admin_v1_admin_proto_rawDescData
 }
 
-var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 102)
+var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 106)
 var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(*StatusRequest)(nil),                 // 0: postern.admin.v1.StatusRequest
 	(*Node)(nil),                          // 1: postern.admin.v1.Node
@@ -6314,59 +6436,65 @@ var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(*ListDecisionsResponse)(nil),         // 59: postern.admin.v1.ListDecisionsResponse
 	(*TryPolicyRequest)(nil),              // 60: postern.admin.v1.TryPolicyRequest
 	(*TryPolicyResponse)(nil),             // 61: postern.admin.v1.TryPolicyResponse
-	(*ReadLogsRequest)(nil),               // 62: postern.admin.v1.ReadLogsRequest
-	(*ReadLogsResponse)(nil),              // 63: postern.admin.v1.ReadLogsResponse
-	(*ExplainNameRequest)(nil),            // 64: postern.admin.v1.ExplainNameRequest
-	(*ExplainNameResponse)(nil),           // 65: postern.admin.v1.ExplainNameResponse
-	(*NameServer)(nil),                    // 66: postern.admin.v1.NameServer
-	(*ExplainConnectionRequest)(nil),      // 67: postern.admin.v1.ExplainConnectionRequest
-	(*ExplainConnectionResponse)(nil),     // 68: postern.admin.v1.ExplainConnectionResponse
-	(*ConnectionPath)(nil),                // 69: postern.admin.v1.ConnectionPath
-	(*Hop)(nil),                           // 70: postern.admin.v1.Hop
-	(*FollowDnsChangesRequest)(nil),       // 71: postern.admin.v1.FollowDnsChangesRequest
-	(*FollowDnsChangesResponse)(nil),      // 72: postern.admin.v1.FollowDnsChangesResponse
-	(*NameServerProgress)(nil),            // 73: postern.admin.v1.NameServerProgress
-	(*ResetRequest)(nil),                  // 74: postern.admin.v1.ResetRequest
-	(*ResetResponse)(nil),                 // 75: postern.admin.v1.ResetResponse
-	(*ListAuditEventsRequest)(nil),        // 76: postern.admin.v1.ListAuditEventsRequest
-	(*ListAuditEventsResponse)(nil),       // 77: postern.admin.v1.ListAuditEventsResponse
-	(*AuditEvent)(nil),                    // 78: postern.admin.v1.AuditEvent
-	(*AuditChange)(nil),                   // 79: postern.admin.v1.AuditChange
-	(*CreateAccountRequest)(nil),          // 80: postern.admin.v1.CreateAccountRequest
-	(*CreateAccountResponse)(nil),         // 81: postern.admin.v1.CreateAccountResponse
-	(*CreateConsoleLinkRequest)(nil),      // 82: postern.admin.v1.CreateConsoleLinkRequest
-	(*CreateConsoleLinkResponse)(nil),     // 83: postern.admin.v1.CreateConsoleLinkResponse
-	(*UseConsoleLinkRequest)(nil),         // 84: postern.admin.v1.UseConsoleLinkRequest
-	(*UseConsoleLinkResponse)(nil),        // 85: postern.admin.v1.UseConsoleLinkResponse
-	(*ListAccountsRequest)(nil),           // 86: postern.admin.v1.ListAccountsRequest
-	(*ListAccountsResponse)(nil),          // 87: postern.admin.v1.ListAccountsResponse
-	(*Account)(nil),                       // 88: postern.admin.v1.Account
-	(*HashStateRequest)(nil),              // 89: postern.admin.v1.HashStateRequest
-	(*HashStateResponse)(nil),             // 90: postern.admin.v1.HashStateResponse
-	(*SaveSnapshotRequest)(nil),           // 91: postern.admin.v1.SaveSnapshotRequest
-	(*SaveSnapshotResponse)(nil),          // 92: postern.admin.v1.SaveSnapshotResponse
-	nil,                                   // 93: postern.admin.v1.Settings.FunctionsEntry
-	nil,                                   // 94: postern.admin.v1.Settings.IssuersEntry
-	nil,                                   // 95: postern.admin.v1.Settings.LoadBalancersEntry
-	nil,                                   // 96: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	nil,                                   // 97: postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	nil,                                   // 98: postern.admin.v1.ReadLogsResponse.PagesEntry
-	nil,                                   // 99: postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	nil,                                   // 100: postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	nil,                                   // 101: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	(*v1.Certificate)(nil),                // 102: postern.sync.v1.Certificate
-	(*v11.DnsProfile)(nil),                // 103: postern.state.v1.DnsProfile
-	(*v11.Server)(nil),                    // 104: postern.state.v1.Server
-	(*v11.ServerPort)(nil),                // 105: postern.state.v1.ServerPort
-	(*v12.Decision)(nil),                  // 106: postern.edge.v1.Decision
-	(*v12.DecisionQuery)(nil),             // 107: postern.edge.v1.DecisionQuery
-	(*v12.PolicyTrial)(nil),               // 108: postern.edge.v1.PolicyTrial
-	(*v12.TrialResult)(nil),               // 109: postern.edge.v1.TrialResult
-	(*v12.LogQuery)(nil),                  // 110: postern.edge.v1.LogQuery
-	(*v13.Question)(nil),                  // 111: postern.dns.v1.Question
-	(*v13.Explanation)(nil),               // 112: postern.dns.v1.Explanation
-	(*v13.Progress)(nil),                  // 113: postern.dns.v1.Progress
-	(*v12.LogPage)(nil),                   // 114: postern.edge.v1.LogPage
+	(*GetCanaryCountsRequest)(nil),        // 62: postern.admin.v1.GetCanaryCountsRequest
+	(*GetCanaryCountsResponse)(nil),       // 63: postern.admin.v1.GetCanaryCountsResponse
+	(*ReadLogsRequest)(nil),               // 64: postern.admin.v1.ReadLogsRequest
+	(*ReadLogsResponse)(nil),              // 65: postern.admin.v1.ReadLogsResponse
+	(*ExplainNameRequest)(nil),            // 66: postern.admin.v1.ExplainNameRequest
+	(*ExplainNameResponse)(nil),           // 67: postern.admin.v1.ExplainNameResponse
+	(*NameServer)(nil),                    // 68: postern.admin.v1.NameServer
+	(*ExplainConnectionRequest)(nil),      // 69: postern.admin.v1.ExplainConnectionRequest
+	(*ExplainConnectionResponse)(nil),     // 70: postern.admin.v1.ExplainConnectionResponse
+	(*ConnectionPath)(nil),                // 71: postern.admin.v1.ConnectionPath
+	(*Hop)(nil),                           // 72: postern.admin.v1.Hop
+	(*FollowDnsChangesRequest)(nil),       // 73: postern.admin.v1.FollowDnsChangesRequest
+	(*FollowDnsChangesResponse)(nil),      // 74: postern.admin.v1.FollowDnsChangesResponse
+	(*NameServerProgress)(nil),            // 75: postern.admin.v1.NameServerProgress
+	(*ResetRequest)(nil),                  // 76: postern.admin.v1.ResetRequest
+	(*ResetResponse)(nil),                 // 77: postern.admin.v1.ResetResponse
+	(*ListAuditEventsRequest)(nil),        // 78: postern.admin.v1.ListAuditEventsRequest
+	(*ListAuditEventsResponse)(nil),       // 79: postern.admin.v1.ListAuditEventsResponse
+	(*AuditEvent)(nil),                    // 80: postern.admin.v1.AuditEvent
+	(*AuditChange)(nil),                   // 81: postern.admin.v1.AuditChange
+	(*CreateAccountRequest)(nil),          // 82: postern.admin.v1.CreateAccountRequest
+	(*CreateAccountResponse)(nil),         // 83: postern.admin.v1.CreateAccountResponse
+	(*CreateConsoleLinkRequest)(nil),      // 84: postern.admin.v1.CreateConsoleLinkRequest
+	(*CreateConsoleLinkResponse)(nil),     // 85: postern.admin.v1.CreateConsoleLinkResponse
+	(*UseConsoleLinkRequest)(nil),         // 86: postern.admin.v1.UseConsoleLinkRequest
+	(*UseConsoleLinkResponse)(nil),        // 87: postern.admin.v1.UseConsoleLinkResponse
+	(*ListAccountsRequest)(nil),           // 88: postern.admin.v1.ListAccountsRequest
+	(*ListAccountsResponse)(nil),          // 89: postern.admin.v1.ListAccountsResponse
+	(*Account)(nil),                       // 90: postern.admin.v1.Account
+	(*HashStateRequest)(nil),              // 91: postern.admin.v1.HashStateRequest
+	(*HashStateResponse)(nil),             // 92: postern.admin.v1.HashStateResponse
+	(*SaveSnapshotRequest)(nil),           // 93: postern.admin.v1.SaveSnapshotRequest
+	(*SaveSnapshotResponse)(nil),          // 94: postern.admin.v1.SaveSnapshotResponse
+	nil,                                   // 95: postern.admin.v1.Settings.FunctionsEntry
+	nil,                                   // 96: postern.admin.v1.Settings.IssuersEntry
+	nil,                                   // 97: postern.admin.v1.Settings.LoadBalancersEntry
+	nil,                                   // 98: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	nil,                                   // 99: postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	nil,                                   // 100: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	nil,                                   // 101: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	nil,                                   // 102: postern.admin.v1.ReadLogsResponse.PagesEntry
+	nil,                                   // 103: postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	nil,                                   // 104: postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	nil,                                   // 105: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	(*v1.Certificate)(nil),                // 106: postern.sync.v1.Certificate
+	(*v11.DnsProfile)(nil),                // 107: postern.state.v1.DnsProfile
+	(*v11.Server)(nil),                    // 108: postern.state.v1.Server
+	(*v11.ServerPort)(nil),                // 109: postern.state.v1.ServerPort
+	(*v12.Decision)(nil),                  // 110: postern.edge.v1.Decision
+	(*v12.DecisionQuery)(nil),             // 111: postern.edge.v1.DecisionQuery
+	(*v12.PolicyTrial)(nil),               // 112: postern.edge.v1.PolicyTrial
+	(*v12.TrialResult)(nil),               // 113: postern.edge.v1.TrialResult
+	(*v12.CanaryQuery)(nil),               // 114: postern.edge.v1.CanaryQuery
+	(*v12.LogQuery)(nil),                  // 115: postern.edge.v1.LogQuery
+	(*v13.Question)(nil),                  // 116: postern.dns.v1.Question
+	(*v13.Explanation)(nil),               // 117: postern.dns.v1.Explanation
+	(*v13.Progress)(nil),                  // 118: postern.dns.v1.Progress
+	(*v12.CanaryCounts)(nil),              // 119: postern.edge.v1.CanaryCounts
+	(*v12.LogPage)(nil),                   // 120: postern.edge.v1.LogPage
 }
 var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	3,   // 0: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
@@ -6379,11 +6507,11 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	1,   // 7: postern.admin.v1.ListPeersResponse.nodes:type_name -> postern.admin.v1.Node
 	16,  // 8: postern.admin.v1.RegisterPlacesRequest.places:type_name -> postern.admin.v1.PlaceRegistration
 	25,  // 9: postern.admin.v1.ListCertificatesResponse.holders:type_name -> postern.admin.v1.HeldCertificates
-	102, // 10: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
-	103, // 11: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
-	93,  // 12: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
-	94,  // 13: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
-	95,  // 14: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
+	106, // 10: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
+	107, // 11: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	95,  // 12: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
+	96,  // 13: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
+	97,  // 14: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
 	26,  // 15: postern.admin.v1.GetSettingsResponse.settings:type_name -> postern.admin.v1.Settings
 	26,  // 16: postern.admin.v1.UpdateSettingsRequest.settings:type_name -> postern.admin.v1.Settings
 	26,  // 17: postern.admin.v1.UpdateSettingsResponse.settings:type_name -> postern.admin.v1.Settings
@@ -6394,117 +6522,123 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	37,  // 22: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
 	37,  // 23: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
 	48,  // 24: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
-	104, // 25: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
-	105, // 26: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
-	104, // 27: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
+	108, // 25: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
+	109, // 26: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
+	108, // 27: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
 	51,  // 28: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
 	48,  // 29: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
-	104, // 30: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
-	106, // 31: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
-	107, // 32: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
-	106, // 33: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
-	96,  // 34: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	108, // 35: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
-	109, // 36: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
-	97,  // 37: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	110, // 38: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
-	98,  // 39: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
-	99,  // 40: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	111, // 41: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
-	66,  // 42: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
-	100, // 43: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	112, // 44: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
-	69,  // 45: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
-	70,  // 46: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
-	34,  // 47: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	73,  // 48: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
-	101, // 49: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	3,   // 50: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	113, // 51: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
-	78,  // 52: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
-	79,  // 53: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
-	88,  // 54: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
-	88,  // 55: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
-	114, // 56: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
-	0,   // 57: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
-	6,   // 58: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
-	8,   // 59: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
-	10,  // 60: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
-	12,  // 61: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
-	14,  // 62: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
-	17,  // 63: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
-	19,  // 64: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
-	21,  // 65: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
-	23,  // 66: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
-	27,  // 67: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
-	29,  // 68: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
-	31,  // 69: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
-	33,  // 70: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
-	38,  // 71: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
-	40,  // 72: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
-	42,  // 73: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
-	44,  // 74: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
-	46,  // 75: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
-	49,  // 76: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
-	52,  // 77: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
-	54,  // 78: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
-	56,  // 79: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
-	58,  // 80: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
-	60,  // 81: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
-	62,  // 82: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	64,  // 83: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	67,  // 84: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	71,  // 85: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	76,  // 86: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	80,  // 87: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	86,  // 88: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	82,  // 89: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	84,  // 90: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	91,  // 91: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	89,  // 92: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	74,  // 93: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	5,   // 94: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	7,   // 95: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	9,   // 96: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	11,  // 97: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	13,  // 98: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	15,  // 99: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	18,  // 100: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	20,  // 101: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	22,  // 102: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	24,  // 103: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	28,  // 104: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	30,  // 105: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	32,  // 106: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	36,  // 107: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	39,  // 108: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	41,  // 109: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	43,  // 110: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	45,  // 111: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	47,  // 112: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	50,  // 113: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	53,  // 114: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	55,  // 115: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	57,  // 116: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	59,  // 117: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	61,  // 118: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	63,  // 119: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	65,  // 120: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	68,  // 121: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	72,  // 122: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	77,  // 123: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	81,  // 124: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	87,  // 125: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	83,  // 126: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	85,  // 127: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	92,  // 128: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	90,  // 129: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	75,  // 130: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	94,  // [94:131] is the sub-list for method output_type
-	57,  // [57:94] is the sub-list for method input_type
-	57,  // [57:57] is the sub-list for extension type_name
-	57,  // [57:57] is the sub-list for extension extendee
-	0,   // [0:57] is the sub-list for field type_name
+	108, // 30: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
+	110, // 31: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
+	111, // 32: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
+	110, // 33: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
+	98,  // 34: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	112, // 35: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
+	113, // 36: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
+	99,  // 37: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	114, // 38: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
+	100, // 39: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	101, // 40: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	115, // 41: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
+	102, // 42: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
+	103, // 43: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	116, // 44: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
+	68,  // 45: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
+	104, // 46: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	117, // 47: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
+	71,  // 48: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
+	72,  // 49: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
+	34,  // 50: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	75,  // 51: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
+	105, // 52: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	3,   // 53: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	118, // 54: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
+	80,  // 55: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
+	81,  // 56: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
+	90,  // 57: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
+	90,  // 58: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
+	119, // 59: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
+	120, // 60: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
+	0,   // 61: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
+	6,   // 62: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
+	8,   // 63: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
+	10,  // 64: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
+	12,  // 65: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
+	14,  // 66: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
+	17,  // 67: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
+	19,  // 68: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
+	21,  // 69: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
+	23,  // 70: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
+	27,  // 71: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
+	29,  // 72: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
+	31,  // 73: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
+	33,  // 74: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
+	38,  // 75: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
+	40,  // 76: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
+	42,  // 77: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
+	44,  // 78: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
+	46,  // 79: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
+	49,  // 80: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
+	52,  // 81: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
+	54,  // 82: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
+	56,  // 83: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
+	58,  // 84: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
+	60,  // 85: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
+	62,  // 86: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
+	64,  // 87: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	66,  // 88: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	69,  // 89: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	73,  // 90: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	78,  // 91: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	82,  // 92: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	88,  // 93: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	84,  // 94: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	86,  // 95: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	93,  // 96: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	91,  // 97: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	76,  // 98: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	5,   // 99: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	7,   // 100: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	9,   // 101: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	11,  // 102: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	13,  // 103: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	15,  // 104: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	18,  // 105: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	20,  // 106: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	22,  // 107: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	24,  // 108: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	28,  // 109: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	30,  // 110: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	32,  // 111: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	36,  // 112: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	39,  // 113: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	41,  // 114: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	43,  // 115: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	45,  // 116: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	47,  // 117: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	50,  // 118: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	53,  // 119: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	55,  // 120: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	57,  // 121: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	59,  // 122: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	61,  // 123: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	63,  // 124: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	65,  // 125: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	67,  // 126: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	70,  // 127: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	74,  // 128: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	79,  // 129: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	83,  // 130: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	89,  // 131: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	85,  // 132: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	87,  // 133: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	94,  // 134: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	92,  // 135: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	77,  // 136: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	99,  // [99:137] is the sub-list for method output_type
+	61,  // [61:99] is the sub-list for method input_type
+	61,  // [61:61] is the sub-list for extension type_name
+	61,  // [61:61] is the sub-list for extension extendee
+	0,   // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_postern_admin_v1_admin_proto_init() }
@@ -6519,7 +6653,7 @@ func file_postern_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_admin_v1_admin_proto_rawDesc), len(file_postern_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   102,
+			NumMessages:   106,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

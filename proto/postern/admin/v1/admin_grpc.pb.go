@@ -46,6 +46,7 @@ const (
 	Admin_ExplainDecision_FullMethodName       = "/postern.admin.v1.Admin/ExplainDecision"
 	Admin_ListDecisions_FullMethodName         = "/postern.admin.v1.Admin/ListDecisions"
 	Admin_TryPolicy_FullMethodName             = "/postern.admin.v1.Admin/TryPolicy"
+	Admin_GetCanaryCounts_FullMethodName       = "/postern.admin.v1.Admin/GetCanaryCounts"
 	Admin_ReadLogs_FullMethodName              = "/postern.admin.v1.Admin/ReadLogs"
 	Admin_ExplainName_FullMethodName           = "/postern.admin.v1.Admin/ExplainName"
 	Admin_ExplainConnection_FullMethodName     = "/postern.admin.v1.Admin/ExplainConnection"
@@ -115,6 +116,8 @@ type AdminClient interface {
 	// TryPolicy compares a resource policy with the one that a stage has, on the latest
 	// requests that edges remember.
 	TryPolicy(ctx context.Context, in *TryPolicyRequest, opts ...grpc.CallOption) (*TryPolicyResponse, error)
+	// GetCanaryCounts returns each edge's counts of the requests that a stage and its canary have served.
+	GetCanaryCounts(ctx context.Context, in *GetCanaryCountsRequest, opts ...grpc.CallOption) (*GetCanaryCountsResponse, error)
 	// ReadLogs returns the requests that a stage has logged, from all edges.
 	ReadLogs(ctx context.Context, in *ReadLogsRequest, opts ...grpc.CallOption) (*ReadLogsResponse, error)
 	// ExplainName returns what every place answers for a name, from which source,
@@ -415,6 +418,16 @@ func (c *adminClient) TryPolicy(ctx context.Context, in *TryPolicyRequest, opts 
 	return out, nil
 }
 
+func (c *adminClient) GetCanaryCounts(ctx context.Context, in *GetCanaryCountsRequest, opts ...grpc.CallOption) (*GetCanaryCountsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetCanaryCountsResponse)
+	err := c.cc.Invoke(ctx, Admin_GetCanaryCounts_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *adminClient) ReadLogs(ctx context.Context, in *ReadLogsRequest, opts ...grpc.CallOption) (*ReadLogsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReadLogsResponse)
@@ -599,6 +612,8 @@ type AdminServer interface {
 	// TryPolicy compares a resource policy with the one that a stage has, on the latest
 	// requests that edges remember.
 	TryPolicy(context.Context, *TryPolicyRequest) (*TryPolicyResponse, error)
+	// GetCanaryCounts returns each edge's counts of the requests that a stage and its canary have served.
+	GetCanaryCounts(context.Context, *GetCanaryCountsRequest) (*GetCanaryCountsResponse, error)
 	// ReadLogs returns the requests that a stage has logged, from all edges.
 	ReadLogs(context.Context, *ReadLogsRequest) (*ReadLogsResponse, error)
 	// ExplainName returns what every place answers for a name, from which source,
@@ -714,6 +729,9 @@ func (UnimplementedAdminServer) ListDecisions(context.Context, *ListDecisionsReq
 }
 func (UnimplementedAdminServer) TryPolicy(context.Context, *TryPolicyRequest) (*TryPolicyResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method TryPolicy not implemented")
+}
+func (UnimplementedAdminServer) GetCanaryCounts(context.Context, *GetCanaryCountsRequest) (*GetCanaryCountsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetCanaryCounts not implemented")
 }
 func (UnimplementedAdminServer) ReadLogs(context.Context, *ReadLogsRequest) (*ReadLogsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadLogs not implemented")
@@ -1215,6 +1233,24 @@ func _Admin_TryPolicy_Handler(srv interface{}, ctx context.Context, dec func(int
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Admin_GetCanaryCounts_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetCanaryCountsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServer).GetCanaryCounts(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Admin_GetCanaryCounts_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServer).GetCanaryCounts(ctx, req.(*GetCanaryCountsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Admin_ReadLogs_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReadLogsRequest)
 	if err := dec(in); err != nil {
@@ -1526,6 +1562,10 @@ var Admin_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "TryPolicy",
 			Handler:    _Admin_TryPolicy_Handler,
+		},
+		{
+			MethodName: "GetCanaryCounts",
+			Handler:    _Admin_GetCanaryCounts_Handler,
 		},
 		{
 			MethodName: "ReadLogs",
