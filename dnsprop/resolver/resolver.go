@@ -307,8 +307,9 @@ func (r *Resolver) fetch(first int, set *zone.Set, private string, q message.Que
 	return &entry{Answer: answer, Span: r.span(answer, q, at), Type: q.Type, From: from, By: q.Source}, nil
 }
 
-// answering returns the name server that answers a query, and the zone from which it answers. It starts
-// with the server numbered first, and skips servers that are down, fail, or lack the zone. If none answers,
+// answering returns the name server that answers a query, and the zone from which it answers. The argument
+// first is the number of the server to try first. Servers that are down, fail, or lack the zone are
+// skipped. If none answers,
 // it returns a nil zone and the reason. Skipping a server takes no time, because a real timeout would run
 // on the wall clock, not on the simulated DNS clock.
 func (r *Resolver) answering(

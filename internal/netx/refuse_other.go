@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// settleTime is how long a client that has looked up a listener's Unix socket may take to connect to
-	// it.
+	// settleTime is how long a closing listener keeps waiting for late connections. A client may have found
+	// the listener's Unix socket just before it was removed, and still be connecting.
 	settleTime = 20 * time.Millisecond
 	// settleLimit is the maximum wait for pending connections, in case the program accepts none.
 	settleLimit = time.Second

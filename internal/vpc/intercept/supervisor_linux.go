@@ -31,9 +31,9 @@ type Supervisor struct {
 	waiting map[uint64]bool
 }
 
-// Start calls start, which starts the program, and intercepts the connections of the new
-// process. Run must follow at once: until then, the program's connections wait. If this
-// can't be done here, Start returns an Unavailable error without calling start.
+// Start calls start, which starts the program, and intercepts the connections of the new process. The
+// caller must call Run at once, because the program's connections block until then. If the kernel does not
+// allow interception, Start returns an Unavailable error without calling start.
 func Start(cfg Config, start func() error) (*Supervisor, error) {
 	s := &Supervisor{cfg: cfg, unheard: map[uint64]bool{}, waiting: map[uint64]bool{}}
 	released := make(chan struct{})
