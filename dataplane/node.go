@@ -69,7 +69,7 @@ type Config struct {
 	// After that, it denies every request. Zero means no limit.
 	MaxStaleness   time.Duration
 	TrustedProxies []netip.Prefix
-	// NoPosternHeaders leaves x-postern-version and x-postern-decision out of answers.
+	// NoPosternHeaders leaves the headers that begin with x-postern out of responses.
 	NoPosternHeaders bool
 	// Denials is how many recently denied requests the edge stores, so that it can explain them later. Zero
 	// means edge.DefaultDenials, and a negative number stores none.

@@ -45,6 +45,9 @@ const (
 	Wait Kind = "wait"
 	// Forge calls a private API from outside any VPC, with headers that claim a VPC endpoint as the origin.
 	Forge Kind = "forge"
+	// Request is the request Key, such as "GET /prod/pets", to a user's API. Value is the edge's decision,
+	// such as Allowed.
+	Request Kind = "request"
 
 	// Upload creates the object Key. Value is the hash of its content.
 	Upload Kind = "upload"
@@ -76,6 +79,17 @@ const (
 	// Others records a write by a client that is not part of the load. Client is that client, and Key is
 	// the operation.
 	Others Kind = "others"
+	// Command marks the start of the user's command whose effect `postern staleness` measures.
+	Command Kind = "command"
+	// Commit means that the user's command has committed Version. Key is the operation, and Values lists
+	// the types of the records that the operation changed.
+	Commit Kind = "commit"
+	// Progress describes a change of the DNS name Key that was committed at Version. Members lists the name
+	// servers and resolvers that, according to Postern, may still give the old answer.
+	Progress Kind = "progress"
+	// DNSClock is a reading of the DNS clock. Within is the time that has passed on that clock since the
+	// first reading, and Value is the clock's speed.
+	DNSClock Kind = "dns-clock"
 )
 
 // These are the possible decisions of the resource policy that the test clients keep changing. They are the
@@ -83,6 +97,18 @@ const (
 const (
 	Allowed = "allowed"
 	Denied  = "denied"
+)
+
+// Besides Allowed and Denied, these are the possible Values of a Request line.
+const (
+	// Throttled means that a rate limit or a quota refused the request.
+	Throttled = "throttled"
+	// Rejected means that the edge refused the request for another fault of the client, such as an invalid
+	// body.
+	Rejected = "rejected"
+	// Broken means that the edge itself responded with a server error, for example because the backend
+	// was unreachable.
+	Broken = "gateway error"
 )
 
 // Lost is the Value of a Download for which the node found no intact copy of the content.
@@ -129,6 +155,11 @@ type Line struct {
 	Members []string `json:"members,omitempty"`
 	// Version is the version in the response.
 	Version uint64 `json:"version,omitempty"`
+	// Status is the HTTP status of the response to a Request, and Digest is a hash of its body.
+	Status int    `json:"status,omitempty"`
+	Digest string `json:"digest,omitempty"`
+	// Code is the response code of a DNS answer, such as NXDOMAIN.
+	Code string `json:"code,omitempty"`
 	// TTL is the TTL of an answer or of a new name, in seconds.
 	TTL uint32 `json:"ttl,omitempty"`
 	// Within is a duration in microseconds. In a Bound line, it is how long the edge serves without contact

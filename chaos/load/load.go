@@ -19,6 +19,7 @@ import (
 
 	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/pace"
 )
 
 // Member is a process of the cluster, with the addresses at which clients reach it.
@@ -190,30 +191,10 @@ func (l *Load) clients(m Member) []*client {
 
 // pace starts a client's operations at a fixed rate, without waiting for earlier responses.
 func (l *Load) pace(ctx context.Context, c *client) {
-	every := time.Duration(float64(time.Second) / l.cfg.Rate)
-	free := make(chan struct{}, inFlight)
-	var begun sync.WaitGroup
-	defer begun.Wait()
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	for n := 0; ; n++ {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		select {
-		case free <- struct{}{}:
-		default:
-			// The client already has inFlight operations pending, so its target probably hangs. Skip this
-			// tick; the pending operations are recorded when they end.
-			continue
-		}
-		begun.Go(func() {
-			defer func() { <-free }()
-			one, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
-			defer cancel()
-			c.do(one, c, n)
-		})
-	}
+	schedule := pace.Schedule{Every: pace.Every(l.cfg.Rate), InFlight: inFlight}
+	schedule.Run(ctx, func(n int, _ time.Time) {
+		one, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+		defer cancel()
+		c.do(one, c, n)
+	})
 }

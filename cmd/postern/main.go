@@ -43,7 +43,7 @@ type commands struct {
 	Dev    role.Dev       `group:"start" longrunning:"" help:"Run a whole cluster on loopback, in one process."`
 	Doctor doctor.Command `group:"start" help:"Check this machine and a cluster for common problems."`
 
-	API      api.Commands      `group:"build" name:"api" help:"Import, compare and list APIs."`
+	API      api.Commands      `group:"build" name:"api" help:"Import, compare, roll out and benchmark APIs."`
 	Stack    stack.Commands    `group:"build" help:"List CloudFormation stacks, and compare them with templates."`
 	Function function.Commands `group:"build" help:"Run Lambda functions, or register where they run."`
 	Issuer   issuer.Commands   `group:"build" help:"Register the token issuers that authorizers trust."`
@@ -58,9 +58,10 @@ type commands struct {
 	DNS     dnsCommands   `group:"inspect" name:"dns" help:"Trace, explain and simulate DNS changes, or run the DNS server."`
 	Console admin.Console `group:"inspect" help:"Print a sign-in link to the cluster's web console."`
 
-	Cluster cluster.Commands `group:"break" help:"Run a cluster of real processes on this machine, and break it."`
-	Fault   fault.Commands   `group:"break" help:"Inject faults into name servers, network links, disks and processes."`
-	Chaos   chaos.Commands   `group:"break" help:"Run chaos experiments, and check the cluster's guarantees."`
+	Cluster   cluster.Commands `group:"break" help:"Run a cluster of real processes on this machine, and break it."`
+	Fault     fault.Commands   `group:"break" help:"Inject faults into name servers, network links, disks and processes."`
+	Staleness api.Staleness    `group:"break" help:"Run a command that changes an API, and measure how long old answers last."`
+	Chaos     chaos.Commands   `group:"break" help:"Run chaos experiments, and check the cluster's guarantees."`
 
 	Server role.Server    `group:"operate" longrunning:"" help:"Run a control-plane node."`
 	Edge   role.Edge      `group:"operate" longrunning:"" help:"Run an edge, which serves API requests."`

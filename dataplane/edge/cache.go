@@ -149,6 +149,7 @@ var ofRequest = map[string]bool{
 	"x-amzn-RequestId":  true,
 	"x-amz-apigw-id":    true,
 	"x-postern-version": true,
+	"x-postern-edge":    true,
 	"X-Amzn-Trace-Id":   true,
 	"Connection":        true,
 	"Warning":           true,

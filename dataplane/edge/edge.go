@@ -64,7 +64,7 @@ type Config struct {
 	// request. Zero means no limit.
 	MaxStaleness time.Duration
 	Freshness    func() time.Duration
-	// Headers adds x-postern-version to responses and x-postern-decision to denials.
+	// Headers adds x-postern-version and x-postern-edge to responses, and x-postern-decision to denials.
 	Headers bool
 	// Denials is how many recently denied requests are stored for FindDecision. Zero means DefaultDenials,
 	// and a negative number stores none.
@@ -101,6 +101,8 @@ type Edge struct {
 	logs        stagelog.Logs
 	caches      *stagecache.Caches
 	memory      bodies.Memory
+	// id is the value of the x-postern-edge header.
+	id []string
 }
 
 // installed is the configuration table that the edge is serving, plus values derived from it once so that
@@ -141,7 +143,7 @@ func New(cfg Config) (*Edge, error) {
 	cfg.MaxConnections = cmp.Or(cfg.MaxConnections, DefaultMaxConnections)
 	cfg.Denials = cmp.Or(cfg.Denials, DefaultDenials)
 	cfg.BodyMemory = cmp.Or(cfg.BodyMemory, DefaultBodyMemory)
-	e := &Edge{cfg: cfg, log: cfg.Logger.With("component", "edge", "node", cfg.ID)}
+	e := &Edge{cfg: cfg, id: []string{cfg.ID}, log: cfg.Logger.With("component", "edge", "node", cfg.ID)}
 	lab := cfg.Lab
 	if lab == nil {
 		lab = &Lab{}

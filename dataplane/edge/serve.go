@@ -64,6 +64,7 @@ func (e *Edge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	e.metrics.decision(v)
 	if e.cfg.Headers && q.in != nil && q.in.Table != nil {
 		header["x-postern-version"] = q.in.version
+		header["x-postern-edge"] = e.id
 	}
 	if v == allowed {
 		v = e.answer(q, r)

@@ -7,6 +7,7 @@ type Commands struct {
 	Import   importCmd        `cmd:"" longrunning:"" help:"Create or update an API from an OpenAPI file, and deploy it."`
 	Diff     diffCmd          `cmd:"" help:"Show what an OpenAPI file would change at a stage, and who would gain or lose access."`
 	List     listCmd          `cmd:"" help:"List the APIs and their stages."`
+	Bench    benchCmd         `cmd:"" help:"Put an API under load, and report throughput, latency and decisions."`
 	Balancer balancerCommands `cmd:"" help:"Register the addresses of the load balancers behind VPC links."`
 }
 

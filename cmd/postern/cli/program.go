@@ -16,6 +16,12 @@ func RunProgram(g *Globals, command []string) error {
 	run.Stdin = g.Stdin
 	run.Stdout = g.Stdout
 	run.Stderr = g.Stderr
+	return RunCommand(run)
+}
+
+// RunCommand runs a prepared program until it ends, and forwards signals to it meanwhile. It returns the
+// program's exit code as an error.
+func RunCommand(run *exec.Cmd) error {
 	signals := CatchSignals()
 	defer signal.Stop(signals)
 	if err := run.Start(); err != nil {

@@ -1,0 +1,128 @@
+package staleness
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/sched"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+// commitLog follows the cluster's audit log, and records each write as a Commit line.
+//
+// A commit's time is the moment at which this process learns of it. The audit event's own timestamp is not
+// used, because it comes from the leader's clock, which may differ from this machine's.
+type commitLog struct {
+	admin  adminv1.AdminClient
+	record *history.Recorder
+	// cursor is the id of the last audit event that was read.
+	cursor string
+	// versions contains the versions of the command's commits.
+	versions map[uint64]bool
+	// changedDNS is true if one of the commits started a change of DNS names.
+	changedDNS bool
+}
+
+const (
+	// callTimeout limits one call to the control plane. A node that hangs must not stall the measurement.
+	callTimeout = 3 * time.Second
+	// auditWait is how long the control plane holds a request for the next audit event.
+	auditWait = 200 * time.Millisecond
+	// auditPatience is how long to keep trying to read the command's commits after the command has ended.
+	auditPatience = time.Minute
+)
+
+// openLog checks that the caller may read the audit log.
+func (m *Measurement) openLog(ctx context.Context) (*commitLog, error) {
+	log := &commitLog{admin: m.Admin, record: m.Record, versions: map[uint64]bool{}}
+	return log, log.skip(ctx)
+}
+
+// skip moves the cursor to the end of the audit log.
+func (l *commitLog) skip(ctx context.Context) error {
+	page, err := l.admin.ListAuditEvents(ctx, &adminv1.ListAuditEventsRequest{Newest: true, Limit: 1})
+	if err != nil {
+		return err
+	}
+	for _, event := range page.GetEvents() {
+		l.cursor = event.GetId()
+	}
+	return nil
+}
+
+// during runs a command, and records the writes that are committed until it ends.
+func (l *commitLog) during(ctx context.Context, command func() error) error {
+	if err := l.skip(ctx); err != nil {
+		return err
+	}
+	var ended atomic.Int64
+	ended.Store(never)
+	following, stop := context.WithCancel(ctx)
+	defer stop()
+	followed := make(chan error, 1)
+	l.record.Event(history.Line{Kind: history.Command})
+	go func() { followed <- l.follow(following, &ended) }()
+	err := command()
+	ended.Store(l.record.Now())
+	if err != nil {
+		stop()
+		<-followed
+		return err
+	}
+	return <-followed
+}
+
+// follow records commits until it has read all that happened before the command ended.
+func (l *commitLog) follow(ctx context.Context, ended *atomic.Int64) error {
+	for {
+		request := &adminv1.ListAuditEventsRequest{After: l.cursor}
+		last := ended.Load() != never
+		if !last {
+			request.WaitMs = auditWait.Milliseconds()
+		}
+		one, cancel := context.WithTimeout(ctx, callTimeout)
+		page, err := l.admin.ListAuditEvents(one, request)
+		cancel()
+		if err != nil {
+			if l.record.Now()-ended.Load() > auditPatience.Microseconds() || !sched.Sleep(ctx, 50*time.Millisecond) {
+				return fmt.Errorf("read the command's writes from the audit log: %w", err)
+			}
+			continue
+		}
+		for _, event := range page.GetEvents() {
+			// The command's writes were committed before it ended, however late the control plane reports them.
+			l.add(event, min(l.record.Now(), ended.Load()))
+		}
+		if last && !page.GetMore() {
+			return nil
+		}
+	}
+}
+
+func (l *commitLog) add(event *adminv1.AuditEvent, at int64) {
+	l.cursor = event.GetId()
+	l.versions[event.GetIndex()] = true
+	var types []string
+	for _, change := range event.GetChanges() {
+		if !slices.Contains(types, change.GetType()) {
+			types = append(types, change.GetType())
+		}
+	}
+	if event.GetMoreChanges() > 0 || event.GetWipe() {
+		// The event lists only some of the changed records, so any type may be among the rest.
+		types = append(types, "others")
+	}
+	l.changedDNS = l.changedDNS || slices.Contains(types, "dns-change") || slices.Contains(types, "others")
+	l.record.Add(history.Line{
+		Kind:    history.Commit,
+		Key:     event.GetOperation(),
+		Call:    at,
+		Return:  at,
+		Version: event.GetIndex(),
+		Values:  types,
+	})
+}

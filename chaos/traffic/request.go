@@ -1,0 +1,77 @@
+package traffic
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"hash/fnv"
+	"io"
+	"net/http"
+	"strconv"
+
+	"github.com/posternhq/postern/chaos/history"
+)
+
+// Request is an HTTPS request to an API.
+type Request struct {
+	Method, Host string
+	// Path is the escaped path, beginning with the stage. It may end in a query.
+	Path   string
+	Header http.Header
+	Body   []byte
+	// Sign, if set, signs each copy of the request just before it is sent.
+	Sign func(*http.Request) error
+}
+
+// String returns the method and the path, such as "GET /prod/pets".
+func (r Request) String() string { return r.Method + " " + r.Path }
+
+// exchange sends the request over a connection, and describes the response in line.
+func (r Request) exchange(ctx context.Context, conn http.RoundTripper, line *history.Line) error {
+	request, err := http.NewRequestWithContext(ctx, r.Method, "https://"+r.Host+r.Path, bytes.NewReader(r.Body))
+	if err != nil {
+		return err
+	}
+	if r.Header != nil {
+		request.Header = r.Header.Clone()
+	}
+	if r.Sign != nil {
+		if err := r.Sign(request); err != nil {
+			return err
+		}
+	}
+	response, err := conn.RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	body := fnv.New64a()
+	if _, err := io.Copy(body, response.Body); err != nil {
+		return err
+	}
+	line.Outcome = history.OK
+	line.Target = cmp.Or(response.Header.Get("x-postern-edge"), AnyEdge)
+	// The version stays 0 if the edge runs with --postern-headers=off.
+	line.Version, _ = strconv.ParseUint(response.Header.Get("x-postern-version"), 10, 64)
+	line.Status = response.StatusCode
+	line.Value = decision(response)
+	line.Digest = strconv.FormatUint(body.Sum64(), 16)
+	return nil
+}
+
+// decision classifies a response by what the edge decided. Only the gateway's own errors have the headers
+// x-amzn-ErrorType or x-postern-decision, so any other response came from the integration, whatever its status.
+func decision(response *http.Response) string {
+	status := response.StatusCode
+	switch {
+	case response.Header.Get("x-amzn-ErrorType") == "" && response.Header.Get("x-postern-decision") == "":
+		return history.Allowed
+	case status == http.StatusUnauthorized || status == http.StatusForbidden:
+		return history.Denied
+	case status == http.StatusTooManyRequests:
+		return history.Throttled
+	case status >= http.StatusInternalServerError:
+		return history.Broken
+	}
+	return history.Rejected
+}

@@ -1,0 +1,291 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/traffic"
+	"github.com/posternhq/postern/cmd/postern/cli"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+type benchCmd struct {
+	callerFlags
+	Rate        *float64      `help:"Requests per second. Without this flag, the command finds the highest rate that the edges sustain." placeholder:"N"`
+	For         time.Duration `default:"10s" help:"How long to send requests." placeholder:"DURATION"`
+	Connections int           `default:"32" help:"Largest number of requests in flight. Each has its own connection." placeholder:"N"`
+	MaxP99      time.Duration `name:"max-p99" help:"Exit with code 1 if the 99th percentile of the latency is longer than this." placeholder:"DURATION"`
+	MaxErrors   *float64      `help:"Exit with code 1 if a larger percentage of the requests gets no response, or a status of 400 or above." placeholder:"PERCENT"`
+	History     string        `help:"Write every request to this new file, in the format of an experiment's history.jsonl." placeholder:"FILE" type:"path"`
+}
+
+// Help is shown by `postern api bench --help`.
+func (benchCmd) Help() string {
+	return `Sends one request again and again through all edges, over HTTP/1.1 connections that stay open. It reports the
+throughput, the latency, and how many requests the edges allowed, denied and throttled.
+
+With --rate, requests start on a fixed schedule, and latency counts from the scheduled time. A stalled edge therefore
+cannot hide its delay by slowing the load down (coordinated omission).
+
+Without --rate, the first half of the run sends requests as fast as the edges respond, which gives the throughput. The
+second half measures the latency on a fixed schedule, at 80% of that throughput.
+
+Exit codes: 0 if the run completed within its limits; 1 if a limit was exceeded, if no request got a response, or if the
+run was interrupted.
+
+Examples:
+  postern api bench petstore/test
+  postern api bench petstore/test --rate 500 --for 30s --max-p99 20ms --max-errors 0
+  postern api bench shop/prod --from vpc-0123456789abcdef0 -X POST --path /orders --body @order.json -H 'x-api-key: KEY'`
+}
+
+// Validate is called by kong.
+func (c *benchCmd) Validate() error {
+	switch {
+	case c.Rate != nil && !(*c.Rate >= 0.01 && *c.Rate <= 1e6):
+		return fmt.Errorf("--rate %g: must be 0.01 to 1000000", *c.Rate)
+	case c.For < 100*time.Millisecond || c.For > 24*time.Hour:
+		return fmt.Errorf("--for %v: must be 100ms to 24h", c.For)
+	case c.Connections < 1 || c.Connections > 4096:
+		return fmt.Errorf("--connections %d: must be 1 to 4096", c.Connections)
+	case c.MaxP99 < 0:
+		return fmt.Errorf("--max-p99 %v: must be positive", c.MaxP99)
+	case c.MaxErrors != nil && !(*c.MaxErrors >= 0 && *c.MaxErrors <= 100):
+		return fmt.Errorf("--max-errors %g: must be 0 to 100", *c.MaxErrors)
+	}
+	return nil
+}
+
+// latencyLoad is the fraction of the highest throughput at which the latency is measured. At the highest
+// throughput itself, the queue never drains, so the latency would only show the length of the run.
+const latencyLoad = 0.8
+
+func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
+	api, err := c.findAPI(ctx)
+	if err != nil {
+		return err
+	}
+	conn, closeConn, err := c.Conn()
+	if err != nil {
+		return err
+	}
+	defer closeConn()
+	ctx = c.InRegion(ctx)
+	cluster, err := adminv1.NewAdminClient(conn).Status(ctx, &adminv1.StatusRequest{})
+	if err != nil && status.Code(err) != codes.PermissionDenied {
+		return err
+	}
+	r, err := c.connect(ctx, conn, api, cluster.GetPlaces())
+	if err != nil {
+		return err
+	}
+	defer r.edges.Close()
+	record, err := newHistory(c.History, nil)
+	if err != nil {
+		return err
+	}
+	report := c.measure(ctx, g, r.edges, record)
+	if err := record.Close(); err != nil {
+		return err
+	}
+	report.Request = api.request.String()
+	report.Missing = r.edges.Missing()
+	report.Problems = c.problems(ctx, report)
+	if g.Output == "json" {
+		cli.JSON(g.Stdout, report)
+	} else {
+		report.print(g)
+	}
+	if len(report.Problems) > 0 {
+		return cli.ExitCouldNot
+	}
+	return nil
+}
+
+// newHistory starts a history in a new file. If the name is empty, the lines are only passed to also.
+func newHistory(name string, also func(history.Line)) (*history.Recorder, error) {
+	if name == "" {
+		return history.New(nil, time.Now, also), nil
+	}
+	record, err := history.Create(name, also)
+	if err != nil {
+		return nil, errors.New("--history: " + err.Error())
+	}
+	return record, nil
+}
+
+// measure sends the load.
+func (c *benchCmd) measure(ctx context.Context, g *cli.Globals, edges *traffic.Client, record *history.Recorder) *benchReport {
+	progress := newProgress(g)
+	defer progress.end()
+	run := func(rate float64, lasts time.Duration, what string) *traffic.Totals {
+		began := time.Now()
+		progress.show(what)
+		return traffic.Bench{
+			Rate:        rate,
+			For:         lasts,
+			Connections: c.Connections,
+			Record:      record,
+			Progress: func(requests int) {
+				bar := cli.Bar(int(min(time.Since(began), lasts).Milliseconds()), int(lasts.Milliseconds()), 20)
+				progress.show(fmt.Sprintf("%s %s: %s requests", bar, what, cli.Thousands(float64(requests))))
+			},
+		}.Run(ctx, edges)
+	}
+	if c.Rate != nil {
+		totals := run(*c.Rate, c.For, fmt.Sprintf("sending %g requests per second", *c.Rate))
+		return newBenchReport(*c.Rate, totals)
+	}
+	saturated := run(0, c.For/2, "finding the highest throughput")
+	rate := max(latencyLoad*saturated.Throughput(), 1)
+	report := newBenchReport(rate, saturated, run(rate, c.For/2, "measuring the latency"))
+	report.Saturated = true
+	return report
+}
+
+// problems returns the reasons why the run failed.
+func (c *benchCmd) problems(ctx context.Context, r *benchReport) []string {
+	problems := []string{}
+	if ctx.Err() != nil {
+		problems = append(problems, "The run was interrupted.")
+	}
+	if len(r.Edges) == 0 {
+		problems = append(problems, "No request got a response.")
+	}
+	if c.MaxP99 > 0 && r.Latency.P99 > calls.Milliseconds(c.MaxP99) {
+		problems = append(problems, fmt.Sprintf("The 99th percentile of the latency is %g ms, which exceeds --max-p99 %v.", r.Latency.P99, c.MaxP99))
+	}
+	if c.MaxErrors != nil && r.ErrorPercent > *c.MaxErrors {
+		problems = append(problems, fmt.Sprintf("%.3g%% of the requests failed, which exceeds --max-errors %g.", r.ErrorPercent, *c.MaxErrors))
+	}
+	return problems
+}
+
+// benchReport is the result of `postern api bench`.
+type benchReport struct {
+	Request string `json:"request"`
+	// Saturated is true if Throughput is the highest that the edges sustained.
+	Saturated  bool    `json:"saturated"`
+	Throughput float64 `json:"responses_per_second"`
+	// Rate is the number of requests per second at which Latency was measured.
+	Rate     float64 `json:"rate"`
+	Requests int     `json:"requests"`
+	// Unsent counts the requests that were due, but never got a free connection.
+	Unsent       int            `json:"unsent"`
+	ErrorPercent float64        `json:"error_percent"`
+	Latency      latencies      `json:"latency_ms"`
+	Results      []benchResult  `json:"results"`
+	Edges        map[string]int `json:"responses_by_edge"`
+	// Missing lists the edges that never responded.
+	Missing  []string `json:"missing_edges,omitempty"`
+	Failure  string   `json:"first_failure,omitempty"`
+	Problems []string `json:"problems"`
+}
+
+type latencies struct {
+	P50  float64 `json:"p50"`
+	P90  float64 `json:"p90"`
+	P99  float64 `json:"p99"`
+	P999 float64 `json:"p99.9"`
+	Max  float64 `json:"max"`
+}
+
+type benchResult struct {
+	Decision string `json:"decision"`
+	Status   int    `json:"status,omitempty"`
+	Requests int    `json:"requests"`
+}
+
+// newBenchReport combines the phases of a run. The throughput is that of the first phase, and the latency is
+// that of the last phase, which ran at the given rate.
+func newBenchReport(rate float64, phases ...*traffic.Totals) *benchReport {
+	latency := phases[len(phases)-1].Latency
+	at := func(fraction float64) float64 { return calls.Milliseconds(latency.Quantile(fraction)) }
+	r := &benchReport{
+		Throughput: phases[0].Throughput(),
+		Rate:       rate,
+		Latency:    latencies{P50: at(0.5), P90: at(0.9), P99: at(0.99), P999: at(0.999), Max: at(1)},
+		Results:    []benchResult{},
+		Edges:      map[string]int{},
+	}
+	results := map[traffic.Result]int{}
+	for _, phase := range phases {
+		r.Requests += phase.Requests
+		r.Unsent += phase.Unsent
+		r.Failure = cmp.Or(r.Failure, phase.Failure)
+		for result, n := range phase.Results {
+			results[result] += n
+		}
+		for edge, n := range phase.Edges {
+			r.Edges[edge] += n
+		}
+	}
+	failed := r.Unsent
+	for result, n := range results {
+		r.Results = append(r.Results, benchResult{Decision: result.Decision, Status: result.Status, Requests: n})
+		if result.Status == 0 || result.Status >= 400 {
+			failed += n
+		}
+	}
+	slices.SortFunc(r.Results, func(a, b benchResult) int {
+		return cmp.Or(cmp.Compare(a.Decision, b.Decision), cmp.Compare(a.Status, b.Status))
+	})
+	r.ErrorPercent = 100 * float64(failed) / float64(max(r.Requests+r.Unsent, 1))
+	return r
+}
+
+func (r *benchReport) print(g *cli.Globals) {
+	how := "responses per second"
+	if r.Saturated {
+		how += " at saturation"
+	}
+	cli.Fprintf(g.Stdout, "%s: %s %s\n\n", r.Request, cli.Thousands(r.Throughput), how)
+	row := []string{cli.Thousands(r.Rate) + " requests/s"}
+	for _, ms := range []float64{r.Latency.P50, r.Latency.P90, r.Latency.P99, r.Latency.P999, r.Latency.Max} {
+		row = append(row, fmt.Sprintf("%.2f ms", ms))
+	}
+	cli.Table(g.Stdout, [][]string{{"LATENCY AT", "P50", "P90", "P99", "P99.9", "MAX"}, row})
+	rows := [][]string{{"DECISION", "STATUS", "REQUESTS", "SHARE"}}
+	for _, result := range r.Results {
+		status := "-"
+		if result.Status != 0 {
+			status = strconv.Itoa(result.Status)
+		}
+		share := fmt.Sprintf("%.1f%%", 100*float64(result.Requests)/float64(r.Requests))
+		rows = append(rows, []string{result.Decision, status, cli.Thousands(float64(result.Requests)), share})
+	}
+	cli.Fprintln(g.Stdout)
+	cli.Table(g.Stdout, rows)
+	var edges []string
+	for _, edge := range slices.Sorted(maps.Keys(r.Edges)) {
+		edges = append(edges, edge+" "+cli.Thousands(float64(r.Edges[edge])))
+	}
+	if len(edges) > 0 {
+		cli.Fprintf(g.Stdout, "\nResponses by edge: %s.\n", strings.Join(edges, ", "))
+	}
+	if len(r.Missing) > 0 {
+		cli.Fprintf(g.Stdout, "These edges never responded: %s.\n", strings.Join(r.Missing, ", "))
+	}
+	if r.Failure != "" {
+		cli.Fprintf(g.Stdout, "The first request without a response failed with: %s\n", r.Failure)
+	}
+	if r.Unsent > 0 {
+		cli.Fprintf(g.Stdout, "The edges did not keep up, so %s requests were never sent. Lower --rate, or raise --connections.\n",
+			cli.Thousands(float64(r.Unsent)))
+	}
+	for _, problem := range r.Problems {
+		cli.Fprintln(g.Stdout, problem)
+	}
+}

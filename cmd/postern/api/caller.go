@@ -1,0 +1,212 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	"github.com/aws/aws-sdk-go-v2/service/apigateway"
+	"github.com/aws/aws-sdk-go-v2/service/apigateway/types"
+	"golang.org/x/net/http/httpguts"
+
+	"github.com/posternhq/postern/chaos/traffic"
+	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/aws/partition"
+)
+
+// callerFlags are the arguments of the commands that send requests to a user's API.
+type callerFlags struct {
+	cli.Client
+	cli.Regional
+	Stage    string   `arg:"" name:"api/stage" help:"Id or name of the API, and its stage."`
+	From     string   `help:"Id or Name tag of the VPC from which a private API is called. It may be omitted if only one VPC has an endpoint for APIs." placeholder:"VPC"`
+	Endpoint string   `help:"VPC endpoint through which a private API is called. By default it is an endpoint in the VPC of --from." placeholder:"ID"`
+	Path     string   `help:"Path below the stage, with an optional query. By default it is the API's shortest path without parameters that has the method." placeholder:"/PATH"`
+	Method   string   `short:"X" default:"GET" help:"HTTP method of the request."`
+	Header   []string `short:"H" sep:"none" help:"Header of the request. Repeatable." placeholder:"'NAME: VALUE'"`
+	Body     string   `help:"Body of the request, or @FILE to read the body from a file." placeholder:"TEXT"`
+	Sign     bool     `help:"Sign the request with the AWS CLI's access key. This is the default for a method with AWS_IAM authorization."`
+}
+
+// calledAPI describes the API to which requests are sent.
+type calledAPI struct {
+	id, region string
+	private    bool
+	// associated lists the VPC endpoints that are associated with the API.
+	associated []string
+	request    traffic.Request
+}
+
+// findAPI looks up the API and its stage, and builds the request.
+func (f *callerFlags) findAPI(ctx context.Context) (*calledAPI, error) {
+	name, err := parseStageName(f.Stage)
+	if err != nil {
+		return nil, err
+	}
+	request, err := f.request()
+	if err != nil {
+		return nil, err
+	}
+	config, err := f.AWSIn(ctx, f.Region)
+	if err != nil {
+		return nil, err
+	}
+	client := apigateway.NewFromConfig(config)
+	id, err := findGiven(ctx, client, name.API)
+	if err != nil {
+		return nil, err
+	}
+	described, err := client.GetRestApi(ctx, &apigateway.GetRestApiInput{RestApiId: &id})
+	if err != nil {
+		return nil, explained(err)
+	}
+	_, err = client.GetStage(ctx, &apigateway.GetStageInput{RestApiId: &id, StageName: &name.Stage})
+	if isNotFound(err) {
+		return nil, fmt.Errorf("the API %s has no stage %q; `postern api list` lists the stages", cli.Word(name.API), name.Stage)
+	}
+	if err != nil {
+		return nil, explained(err)
+	}
+	path, needsSignature, err := f.route(ctx, client, id)
+	if err != nil {
+		return nil, err
+	}
+	request.Host = id + "." + partition.APIDomain(config.Region)
+	request.Path = "/" + name.Stage + path
+	if f.Sign || needsSignature && request.Header.Get("Authorization") == "" {
+		request.Sign = signer(config, request.Body)
+	}
+	api := &calledAPI{id: id, region: config.Region, request: request}
+	if c := described.EndpointConfiguration; c != nil {
+		api.private = slices.Contains(c.Types, types.EndpointTypePrivate)
+		api.associated = c.VpcEndpointIds
+	}
+	return api, nil
+}
+
+// request checks the flags that describe the request, and returns the request without its host and path.
+func (f *callerFlags) request() (traffic.Request, error) {
+	request := traffic.Request{Method: strings.ToUpper(f.Method), Header: http.Header{}, Body: []byte(f.Body)}
+	if !httpguts.ValidHeaderFieldName(request.Method) {
+		return request, cli.Usagef("--method %q: must be an HTTP method, such as GET", f.Method)
+	}
+	if _, err := url.ParseRequestURI(f.Path); f.Path != "" && (err != nil || !strings.HasPrefix(f.Path, "/")) {
+		return request, cli.Usagef("--path %q: must be a URL path that begins with a slash, such as /pets?type=cat", f.Path)
+	}
+	for _, header := range f.Header {
+		name, value, found := strings.Cut(header, ":")
+		value = strings.TrimSpace(value)
+		if !found || !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) {
+			return request, cli.Usagef("--header %q: must be NAME: VALUE", header)
+		}
+		if strings.EqualFold(name, "Host") {
+			return request, cli.Usagef("--header Host: requests always go to the API's default host name")
+		}
+		request.Header.Add(name, value)
+	}
+	if file, isFile := strings.CutPrefix(f.Body, "@"); isFile {
+		var err error
+		if request.Body, err = os.ReadFile(file); err != nil {
+			return request, fmt.Errorf("--body: %w", err)
+		}
+	}
+	return request, nil
+}
+
+// route returns the path of the request below the stage, and reports whether its method requires a
+// signature. It reads the API's saved resources, which can be newer than the stage's deployment.
+func (f *callerFlags) route(ctx context.Context, client *apigateway.Client, id string) (path string, needsSignature bool, err error) {
+	method := strings.ToUpper(f.Method)
+	signed := map[string]bool{}
+	request := &apigateway.GetResourcesInput{RestApiId: &id, Embed: []string{"methods"}, Limit: aws.Int32(500)}
+	for {
+		page, err := client.GetResources(ctx, request)
+		if err != nil {
+			return "", false, explained(err)
+		}
+		for _, resource := range page.Items {
+			// The method itself comes last, because it takes precedence over ANY.
+			for _, name := range []string{"ANY", method} {
+				if m, found := resource.ResourceMethods[name]; found {
+					signed[aws.ToString(resource.Path)] = aws.ToString(m.AuthorizationType) == "AWS_IAM"
+				}
+			}
+		}
+		if request.Position = page.Position; page.Position == nil {
+			break
+		}
+	}
+	if f.Path != "" {
+		plain, _, _ := strings.Cut(f.Path, "?")
+		return f.Path, signed[closestResource(signed, plain)], nil
+	}
+	for candidate := range signed {
+		shorter := path == "" || cmp.Or(cmp.Compare(len(candidate), len(path)), cmp.Compare(candidate, path)) < 0
+		if shorter && !strings.Contains(candidate, "{") {
+			path = candidate
+		}
+	}
+	if path == "" {
+		return "", false, cli.Usagef("the API has no %s method on a path without parameters: choose the request with --path and --method", method)
+	}
+	return path, signed[path], nil
+}
+
+// closestResource returns the resource, such as /pets/{id}, that matches a path most specifically, or an
+// empty string if none matches.
+func closestResource(resources map[string]bool, path string) string {
+	best, bestRank := "", ""
+	for resource := range resources {
+		if rank, matches := matchRank(resource, path); matches && (best == "" || rank > bestRank) {
+			best, bestRank = resource, rank
+		}
+	}
+	return best
+}
+
+// matchRank reports whether a resource matches a path. The rank has one digit for each segment of the
+// resource: 2 for a literal, 1 for a parameter and 0 for a greedy parameter. A better match sorts later.
+func matchRank(resource, path string) (rank string, matches bool) {
+	patterns := strings.Split(resource, "/")
+	segments := strings.Split(path, "/")
+	for i, pattern := range patterns {
+		switch {
+		case i == len(segments):
+			return "", false
+		case strings.HasSuffix(pattern, "+}"):
+			return rank + "0", true
+		case strings.HasPrefix(pattern, "{") && segments[i] != "":
+			rank += "1"
+		case pattern == segments[i]:
+			rank += "2"
+		default:
+			return "", false
+		}
+	}
+	return rank, len(patterns) == len(segments)
+}
+
+// signer returns a function that signs requests with the given body, using Signature Version 4.
+func signer(config aws.Config, body []byte) func(*http.Request) error {
+	sum := sha256.Sum256(body)
+	hash := hex.EncodeToString(sum[:])
+	signer := v4.NewSigner()
+	keys := aws.NewCredentialsCache(config.Credentials)
+	return func(r *http.Request) error {
+		key, err := keys.Retrieve(r.Context())
+		if err != nil {
+			return fmt.Errorf("sign the request: %w", err)
+		}
+		return signer.SignHTTP(r.Context(), key, r, hash, "execute-api", config.Region, time.Now())
+	}
+}

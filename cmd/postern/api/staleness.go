@@ -1,0 +1,284 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/staleness"
+	"github.com/posternhq/postern/chaos/traffic"
+	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/netx"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
+)
+
+// Staleness is the command `postern staleness`.
+type Staleness struct {
+	callerFlags
+	Command  []string       `arg:"" passthrough:"" help:"The program that makes the change, and its arguments, after --."`
+	Max      *time.Duration `help:"Exit with code 1 if an old answer outlives the commit by more than this. For DNS names, the time is on the DNS clock." placeholder:"DURATION"`
+	Name     []string       `help:"Another DNS name to resolve, such as a custom domain name. Repeatable." placeholder:"NAME"`
+	Interval time.Duration  `default:"50ms" help:"Time between two requests to one edge, and between two queries for one name at one DNS server." placeholder:"DURATION"`
+	For      time.Duration  `help:"Keep measuring for at least this long after the command, in case a cache delays the change at every edge." placeholder:"DURATION"`
+	Timeout  time.Duration  `help:"Give up this long after the command. The default is 30m, or one minute more than --max." placeholder:"DURATION"`
+	SVG      string         `name:"svg" help:"Also draw the result as a chart in this file." placeholder:"FILE" type:"path"`
+	History  string         `help:"Write every request to this new file, in the format of an experiment's history.jsonl." placeholder:"FILE" type:"path"`
+}
+
+// Help is shown by `postern staleness --help`.
+func (Staleness) Help() string {
+	return `Runs a command that changes an API, such as an AWS CLI call or terraform apply. Before, during and after the command, it
+sends real requests to the API through every edge, and resolves the API's names at every name server and resolver.
+For each of them, it reports how long the old answer outlived the commit, and how many requests got the old answer.
+
+The command's output goes to standard error. AWS_ENDPOINT_URL is set to the cluster for the command, unless it is set already.
+
+Exit codes: 0 if every old answer ended, within --max if that is given; 1 if an old answer outlived the commit by more
+than --max; 2 if nothing changed, if the command failed, or if the measurement is incomplete.
+
+Examples:
+  postern staleness petstore/test --max 2s -- postern api import stricter.yaml --stage test
+  postern staleness shop/prod --from vpc-0123456789abcdef0 --path /orders --svg window.svg -- terraform apply -auto-approve`
+}
+
+// Validate is called by kong.
+func (c *Staleness) Validate() error {
+	switch {
+	case c.Interval < time.Millisecond || c.Interval > time.Minute:
+		return fmt.Errorf("--interval %v: must be 1ms to 1m", c.Interval)
+	case c.Max != nil && *c.Max < c.Interval:
+		return fmt.Errorf("--max %v: samples that are %v apart cannot prove this bound; lower --interval", *c.Max, c.Interval)
+	case c.For < 0 || c.Timeout < 0:
+		return errors.New("--for and --timeout must not be negative")
+	}
+	if c.SVG != "" {
+		if _, err := os.Stat(filepath.Dir(c.SVG)); err != nil {
+			return fmt.Errorf("--svg %s: %w", c.SVG, err)
+		}
+	}
+	return nil
+}
+
+// inconclusive is the exit code of a measurement that proves nothing.
+const inconclusive = cli.ExitCode(2)
+
+// Run implements the command.
+func (c *Staleness) Run(ctx context.Context, g *cli.Globals) error {
+	result, err := c.measure(ctx, g)
+	if err == nil && c.SVG != "" {
+		err = os.WriteFile(c.SVG, []byte(result.Chart(c.Max)), 0o644) //nolint:gosec // a chart is meant to be shared
+	}
+	if err != nil {
+		// Exit code 1 is reserved for an exceeded bound.
+		g.Complain(err)
+		return inconclusive
+	}
+	verdict := result.Judge(c.Max)
+	if ctx.Err() != nil && verdict.ExitCode == 0 {
+		verdict = staleness.Verdict{ExitCode: int(inconclusive), Summary: "The measurement was interrupted."}
+	}
+	if g.Output == "json" {
+		cli.JSON(g.Stdout, struct {
+			staleness.Verdict
+			Longest staleness.Duration `json:"stale_ms"`
+			staleness.Result
+		}{verdict, result.Longest().Old, result})
+	} else {
+		printWindows(g, result)
+		cli.Fprintln(g.Stdout, verdict.Summary)
+	}
+	return cli.ExitCode(verdict.ExitCode)
+}
+
+func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result staleness.Result, err error) {
+	command, err := c.program(g)
+	if err != nil {
+		return result, err
+	}
+	api, err := c.findAPI(ctx)
+	if err != nil {
+		return result, err
+	}
+	conn, closeConn, err := c.Conn()
+	if err != nil {
+		return result, err
+	}
+	defer closeConn()
+	ctx = c.InRegion(ctx)
+	admin := adminv1.NewAdminClient(conn)
+	cluster, err := admin.Status(ctx, &adminv1.StatusRequest{})
+	if err != nil {
+		return result, err
+	}
+	r, err := c.connect(ctx, conn, api, cluster.GetPlaces())
+	if err != nil {
+		return result, err
+	}
+	defer r.edges.Close()
+	if r.edges.Anonymous() {
+		return result, errors.New("an edge does not send the header x-postern-edge: upgrade the edges, and run them with --postern-headers=on")
+	}
+	change := staleness.NewChange(c.Interval, r.edges.Edges())
+	var record *history.Recorder
+	if record, err = newHistory(c.History, change.Add); err != nil {
+		return result, err
+	}
+	progress := newProgress(g)
+	defer progress.end()
+	result, err = (&staleness.Measurement{
+		Record:  record,
+		Change:  change,
+		Admin:   admin,
+		Edges:   r.edges,
+		Servers: c.nameServers(r, cluster.GetPlaces()),
+		Names:   c.names(api, r),
+		Command: command,
+		AtLeast: c.For,
+		Timeout: c.timeout(),
+		Progress: func(r staleness.Result, elapsed time.Duration) {
+			if waiting := r.Waiting(); len(waiting) > 0 && elapsed > time.Second {
+				progress.show(fmt.Sprintf("%v: waiting for a new answer from %s", elapsed.Round(time.Second), shortList(waiting)))
+			}
+		},
+	}).Run(ctx)
+	return result, errors.Join(err, record.Close())
+}
+
+func (c *Staleness) timeout() time.Duration {
+	switch {
+	case c.Timeout > 0:
+		return c.Timeout
+	case c.Max != nil:
+		return *c.Max + time.Minute
+	}
+	return 30 * time.Minute
+}
+
+// program checks the user's command, and returns a function that runs it.
+func (c *Staleness) program(g *cli.Globals) (func() error, error) {
+	command := c.Command
+	if len(command) > 0 && command[0] == "--" {
+		command = command[1:]
+	}
+	if len(command) == 0 {
+		return nil, cli.Usagef("the command that makes the change must be given after --")
+	}
+	if _, err := exec.LookPath(command[0]); err != nil {
+		return nil, fmt.Errorf("run %s: %w", command[0], err)
+	}
+	// Without these variables, the command would change the user's real AWS account, or another cluster.
+	var environment []string
+	if os.Getenv("AWS_ENDPOINT_URL") == "" && len(c.API) > 0 {
+		environment = append(environment, "AWS_ENDPOINT_URL="+c.API[0])
+	}
+	environment = append(environment, "POSTERN_API="+strings.Join(c.API, ","))
+	return func() error {
+		run := exec.Command(command[0], command[1:]...)
+		run.Env = append(os.Environ(), environment...)
+		run.Stdin = g.Stdin
+		run.Stdout = g.Stderr
+		run.Stderr = g.Stderr
+		if err := cli.RunCommand(run); err != nil {
+			return fmt.Errorf("nothing was measured, because %s failed: %w", command[0], err)
+		}
+		return nil
+	}, nil
+}
+
+// names returns the DNS names to resolve. A private API gets another name for each endpoint that is
+// associated with it. The command may associate any endpoint, so all of these names are included.
+func (c *Staleness) names(api *calledAPI, r *reach) []string {
+	names := []string{api.request.Host}
+	endpoints := slices.Clone(api.associated)
+	for _, e := range r.endpoints {
+		endpoints = append(endpoints, e.GetVpcEndpointId())
+	}
+	for _, id := range endpoints {
+		names = append(names, api.id+"-"+id+"."+partition.APIDomain(api.region))
+	}
+	for _, name := range c.Name {
+		names = append(names, strings.ToLower(strings.TrimSuffix(name, ".")))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// nameServers returns the name servers, the resolvers outside VPCs, and the resolver of the client's VPC and
+// of each other VPC that has an endpoint for APIs.
+func (c *Staleness) nameServers(r *reach, places []*adminv1.Place) (servers []traffic.NameServer) {
+	for _, p := range places {
+		if p.GetKind() == "edge" {
+			continue
+		}
+		servers = append(servers, traffic.NameServer{ID: p.GetId(), Address: c.reachable(p.GetAddress()), Dial: dialDirectly})
+		// Each DNS process reports the port of its VPC resolvers together with its public resolver.
+		process, isPublic := strings.CutSuffix(p.GetId(), "-resolver")
+		if !isPublic || p.GetVpcPort() == 0 || r.client.VPC == "" {
+			continue
+		}
+		at := func(resolver netip.Addr) string { return netip.AddrPortFrom(resolver, uint16(p.GetVpcPort())).String() }
+		own := traffic.NameServer{ID: process + "-" + r.client.VPC, Address: at(r.client.Resolver.Addr()), Dial: r.client.Dial}
+		servers = append(servers, own)
+		seen := map[string]bool{r.client.VPC: true}
+		for _, m := range r.client.Mappings {
+			hasEndpoint := slices.ContainsFunc(r.endpoints, func(e *ec2v1.VpcEndpoint) bool { return e.GetVpcId() == m.VPC })
+			if seen[m.VPC] || !hasEndpoint || m.Octet == 0 || r.client.Via != nil {
+				continue
+			}
+			seen[m.VPC] = true
+			// As on AWS, a VPC's resolver is at the VPC's base address plus two.
+			resolver := netx.ToLoopback(m.Octet, m.Prefix.Addr().Next().Next())
+			servers = append(servers, traffic.NameServer{ID: process + "-" + m.VPC, Address: at(resolver), Dial: dialDirectly})
+		}
+	}
+	return servers
+}
+
+// printWindows prints a table for each question whose answer changed, and lists the other questions.
+func printWindows(g *cli.Globals, r staleness.Result) {
+	var unchanged []string
+	for _, q := range r.Questions {
+		if !q.Changed {
+			unchanged = append(unchanged, q.Text)
+			continue
+		}
+		cli.Fprintf(g.Stdout, "%s\n%s\n", q.Text, q.Cause())
+		if q.DNS && q.DNSSpeed != 1 {
+			cli.Fprintf(g.Stdout, "times are on the DNS clock, which runs at %g times real time\n", q.DNSSpeed)
+		}
+		rows := [][]string{{"PLACE", "BEFORE", "AFTER", "STALE FOR", "OLD ANSWERS"}}
+		for _, w := range q.Windows {
+			row := []string{w.Place, w.Before, w.After, w.Old.String(), strconv.Itoa(w.OldAnswers)}
+			if w.State != staleness.Changed {
+				row[2] = "(" + string(w.State) + ")"
+			}
+			switch w.State {
+			case staleness.Unchanged, staleness.NeverResponded:
+				row[3], row[4] = "-", "-"
+			case staleness.StillOld, staleness.NoResponse:
+				row[3] = "at least " + row[3]
+			}
+			rows = append(rows, row)
+		}
+		cli.Fprintln(g.Stdout)
+		cli.Table(g.Stdout, rows)
+		cli.Fprintln(g.Stdout)
+	}
+	for _, text := range unchanged {
+		cli.Fprintf(g.Stdout, "unchanged: %s\n", text)
+	}
+	if len(unchanged) > 0 {
+		cli.Fprintln(g.Stdout)
+	}
+}
