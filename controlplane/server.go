@@ -155,6 +155,7 @@ func New(cfg Config) (*Server, error) {
 		Keyring:     keyring,
 		Guarded:     cfg.Auth == AuthSigV4,
 		TestInvoker: s.invoker,
+		FaultHit:    cfg.Faults.HitRecorded,
 	}.WithDefaults()
 
 	// Every call to a service passes through one chain of interceptors. Create the chain before the

@@ -18,6 +18,7 @@ import (
 	"github.com/posternhq/postern/internal/clock"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/sched"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // Config configures a Server. Only ID is required.
@@ -57,6 +58,8 @@ type Config struct {
 	Shuffle    func(n int, swap func(i, j int))
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
+	// FaultHit, if set, is called for each query that a "down" or "servfail" fault affects.
+	FaultHit func(*statev1.DnsFault)
 
 	// public and vpc are the cache options of the public resolver and of the VPC resolvers, derived from
 	// Cache and Resolvers. Nil means that the DNS profile's options apply.

@@ -108,6 +108,7 @@ func New(cfg Config) (*Server, error) {
 	for i := range s.authorities {
 		s.authorities[i] = authority.New(authority.Config{
 			Number: i, Zones: s.zones.Load, Now: cfg.Now, Shuffle: cfg.Shuffle, MayTransfer: authority.LoopbackAnd(cfg.Transfer),
+			FaultHit: cfg.FaultHit,
 		})
 	}
 	s.public = resolver.Public(s.resolverConfig(s.cacheOf(cfg.public)))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/internal/delivery"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -93,6 +94,29 @@ func TestMostSpecificPrivateZoneAnswers(t *testing.T) {
 					t.Errorf("%s without DNS support: %q", name, got)
 				}
 			}
+		}
+	})
+}
+
+// The private DNS name of an API fails while no name server answers for it.
+func TestFaultsHitPrivateDNS(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, "aws")
+		l.vpc(7, privateDNS(eni))
+		for _, c := range []struct {
+			fault *statev1.DnsFault
+			want  string
+		}{
+			{&statev1.DnsFault{Kind: propagation.FaultDown}, "SERVFAIL"},
+			{&statev1.DnsFault{Kind: propagation.FaultServfail, Name: apiName}, "SERVFAIL"},
+			{&statev1.DnsFault{Kind: propagation.FaultDown, Zone: apiZone}, "SERVFAIL"},
+			{&statev1.DnsFault{Kind: propagation.FaultDown, Place: "ns1"}, eni + " 60"},
+			{&statev1.DnsFault{Kind: propagation.FaultDown, Name: aliasName}, eni + " 60"},
+		} {
+			l.fault(c.fault)
+			l.expect(inVPC(7, 1), apiName, c.want)
+			l.clear()
+			l.expect(inVPC(7, 1), apiName, eni+" 60")
 		}
 	})
 }

@@ -31,6 +31,7 @@ func (s *subscription) sender() func(*syncv1.SubscribeResponse) error {
 			if err := s.spoil(snapshot, effect); err != nil {
 				return err
 			}
+			s.p.cfg.Faults.HitSnapshots(s.carrier.key.id, effect)
 		}
 		return s.rpc.Send(answer)
 	}

@@ -58,9 +58,21 @@ type Config struct {
 	// TestInvoker makes the outgoing calls of test invocations. If it is nil, test invocations are
 	// unavailable.
 	TestInvoker TestInvoker
+	// FaultHit, if set, is called for each DNS change or network interface that an injected fault affects.
+	FaultHit func(*statev1.DnsFault)
 
 	roots   *rootQueues
 	answers *answers
+}
+
+// CountHits reports to FaultHit that each of the faults has affected a write.
+func (cfg Config) CountHits(faults []*statev1.DnsFault) {
+	if cfg.FaultHit == nil {
+		return
+	}
+	for _, f := range faults {
+		cfg.FaultHit(f)
+	}
 }
 
 // WithDefaults returns cfg with defaults in its unset optional fields. Every service's constructor calls

@@ -17,6 +17,7 @@ import (
 
 	"github.com/posternhq/postern/dataplane/compile"
 	"github.com/posternhq/postern/dataplane/vpce"
+	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/sched"
 )
@@ -55,17 +56,11 @@ func (s *Server) wanted(t *compile.Table) map[netip.AddrPort]string {
 	want := make(map[netip.AddrPort]string)
 	azs := s.cfg.AZs
 	for _, l := range t.Listeners() {
-		if len(azs) == 0 || slices.ContainsFunc(azs, func(az string) bool { return isZone(az, l.AZ) }) {
+		if partition.Covers(azs, l.AZ) {
 			want[netip.AddrPortFrom(l.Bind, s.cfg.Port)] = l.Endpoint
 		}
 	}
 	return want
-}
-
-// isZone reports whether an availability zone, such as us-west-2a, matches a flag value. A single letter,
-// such as "a", matches that zone in every region.
-func isZone(flag, zone string) bool {
-	return flag == zone || len(flag) == 1 && strings.HasSuffix(zone, flag)
 }
 
 // Follow updates the listening sockets to match the current configuration table: it binds new VPC endpoint

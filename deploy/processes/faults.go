@@ -43,6 +43,9 @@ type Held struct {
 	Left time.Duration
 	// Renewed means that a command renews the fault as long as it runs.
 	Renewed bool
+	// Hits is the number of operations that the fault has affected. It can be up to fault.Renew old while the
+	// fault is active, and lacks the last hits in a process that was killed.
+	Hits int64
 }
 
 type heldJSON struct {
@@ -50,18 +53,19 @@ type heldJSON struct {
 	Fault   fault.Fault `json:"fault"`
 	LeftMS  int64       `json:"left_ms,omitempty"`
 	Renewed bool        `json:"renewed,omitempty"`
+	Hits    int64       `json:"hits,omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler.
 func (h Held) MarshalJSON() ([]byte, error) {
-	return json.Marshal(heldJSON{h.ID, h.Fault, h.Left.Milliseconds(), h.Renewed})
+	return json.Marshal(heldJSON{h.ID, h.Fault, h.Left.Milliseconds(), h.Renewed, h.Hits})
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (h *Held) UnmarshalJSON(text []byte) error {
 	var v heldJSON
 	err := json.Unmarshal(text, &v)
-	*h = Held{v.ID, v.Fault, time.Duration(v.LeftMS) * time.Millisecond, v.Renewed}
+	*h = Held{v.ID, v.Fault, time.Duration(v.LeftMS) * time.Millisecond, v.Renewed, v.Hits}
 	return err
 }
 
@@ -75,6 +79,8 @@ type Faults struct {
 	mu   sync.Mutex
 	held []*lease
 	made int
+	// clearing holds the faults that are being cleared, until the processes have reported their last hits.
+	clearing []*lease
 	// faulty is the set of members whose last response listed faults. They keep getting updates until they
 	// confirm that they have none.
 	faulty map[string]bool
@@ -96,6 +102,8 @@ type lease struct {
 	renewed bool
 	// tried is true while Run is trying to end the expired fault. Faults.mu guards it.
 	tried bool
+	// hits holds the number of hits in each process, by its name. Faults.mu guards it.
+	hits map[string]int64
 
 	ending sync.Mutex
 	ended  bool
@@ -177,7 +185,7 @@ func (f *Faults) add(ctx context.Context, wanted fault.Fault, w *Wanted) (Added,
 	if err != nil {
 		return Added{}, misuse("%w", err)
 	}
-	l := &lease{fault: resolved, renewed: w != nil && w.ForMS <= 0}
+	l := &lease{fault: resolved, renewed: w != nil && w.ForMS <= 0, hits: map[string]int64{}}
 	switch resolved.Kind {
 	case fault.Process, fault.Certificate:
 		l.end, err = f.cfg.Impose(ctx, resolved)
@@ -204,8 +212,15 @@ func (f *Faults) add(ctx context.Context, wanted fault.Fault, w *Wanted) (Added,
 		f.Push()
 		return Added{}, fmt.Errorf("%s: %w", resolved, err)
 	}
+	if resolved.Effect == fault.Kill || resolved.Effect == fault.Pause {
+		for _, name := range resolved.On {
+			f.hitProcess(resolved, name)
+		}
+	}
+	_, silent := f.tell(ctx, func(name string) bool { return concerns(resolved, name) })
+	// A fault that the supervisor applies is in force without a confirmation. The processes only count its hits.
 	if l.end == nil {
-		_, out.Silent = f.tell(ctx, func(name string) bool { return concerns(resolved, name) })
+		out.Silent = silent
 	}
 	// Wake Run, so that it learns when the lease expires.
 	f.Push()
@@ -215,10 +230,24 @@ func (f *Faults) add(ctx context.Context, wanted fault.Fault, w *Wanted) (Added,
 // held describes the lease. Faults.mu is held.
 func (l *lease) held() Held {
 	h := Held{ID: l.id, Fault: l.fault, Renewed: l.renewed}
+	for _, hits := range l.hits {
+		h.Hits += hits
+	}
 	if !l.until.IsZero() {
 		h.Left = max(time.Until(l.until), time.Millisecond)
 	}
 	return h
+}
+
+// hitProcess counts that an active fault has killed or paused the named process.
+func (f *Faults) hitProcess(applied fault.Fault, name string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, l := range f.held {
+		if l.fault.String() == applied.String() {
+			l.hits[name]++
+		}
+	}
 }
 
 func (f *Faults) renew(id string, lasting time.Duration) (Held, error) {
@@ -270,6 +299,9 @@ func (f *Faults) clear(ctx context.Context, ids []string) (Cleared, error) {
 	if len(ids) > len(ending) {
 		return out, misuse("fault %q: no such fault is in force", ids[0])
 	}
+	f.mu.Lock()
+	f.clearing = append(f.clearing, ending...)
+	f.mu.Unlock()
 	var group sync.WaitGroup
 	errs := make([]error, len(ending))
 	for i, l := range ending {
@@ -277,6 +309,13 @@ func (f *Faults) clear(ctx context.Context, ids []string) (Cleared, error) {
 	}
 	group.Wait()
 	out.Clean, out.Silent = f.tell(ctx, func(string) bool { return true })
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for i, l := range ending {
+		out.Cleared[i].Hits = l.held().Hits
+		at := slices.Index(f.clearing, l)
+		f.clearing = slices.Delete(f.clearing, at, at+1)
+	}
 	return out, errors.Join(errs...)
 }
 
@@ -381,15 +420,16 @@ func (f *Faults) expire(ending *sync.WaitGroup) time.Duration {
 	return next
 }
 
-// concerns reports whether a fault must be sent to the named process.
+// concerns reports whether a fault must be sent to the named process, which applies the fault or counts its hits.
 func concerns(f fault.Fault, name string) bool {
 	switch f.Kind {
 	case fault.Link:
 		return slices.Contains(f.On, name) || slices.Contains(f.To, name)
-	case fault.Disk, fault.Clock:
+	case fault.Disk, fault.Clock, fault.Certificate:
 		return slices.Contains(f.On, name)
-	case fault.Snapshots, fault.Backend:
-		// Send these to all processes, because every node sends snapshots and every edge calls backends.
+	case fault.Snapshots, fault.Backend, fault.DNS, fault.Endpoints:
+		// Send these to all processes, because every node sends snapshots and may commit DNS changes, every
+		// edge calls backends, and every DNS server answers queries.
 		return true
 	}
 	return false
@@ -454,7 +494,7 @@ func (f *Faults) tellOne(ctx context.Context, name string, client fault.Client, 
 	want := []fault.Leased{}
 	f.mu.Lock()
 	for _, l := range f.held {
-		if l.end == nil && concerns(l.fault, name) {
+		if concerns(l.fault, name) {
 			want = append(want, fault.Leased{ID: l.id, Fault: l.fault})
 		}
 	}
@@ -465,13 +505,17 @@ func (f *Faults) tellOne(ctx context.Context, name string, client fault.Client, 
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(got) > 0 {
+	for _, l := range slices.Concat(f.held, f.clearing) {
+		// Keep the larger count, because a restarted process counts from 0 again.
+		l.hits[name] = max(l.hits[name], got.Hits[l.id])
+	}
+	if len(got.Faults) > 0 {
 		f.faulty[name] = true
 	} else {
 		delete(f.faulty, name)
 	}
-	if len(got) != len(want) {
-		return fmt.Errorf("%d faults are in force, not %d", len(got), len(want))
+	if len(got.Faults) != len(want) {
+		return fmt.Errorf("%d faults are in force, not %d", len(got.Faults), len(want))
 	}
 	return nil
 }

@@ -119,6 +119,20 @@ func (p *party) want(t *testing.T, text string) Held {
 	return held
 }
 
+// Ending a fault returns its hits in all processes, including those since the last renewal.
+func TestClearedFaultsHaveHits(t *testing.T) {
+	p := newParty(t, "n1", "n2", "n3")
+	for text, want := range map[string]int64{"disk nodes full": 2, "disk n3 full": 0, "process n3 pause": 1} {
+		held := p.want(t, text)
+		p.sets["n1"].Disk(fault.Write)
+		p.sets["n2"].Disk(fault.Write)
+		cleared, err := p.clear(t.Context(), []string{held.ID})
+		if err != nil || cleared.Cleared[0].Hits != want {
+			t.Errorf("%s: %+v, %v; want %d hits", text, cleared, err, want)
+		}
+	}
+}
+
 func TestFaultsReachMembers(t *testing.T) {
 	p := newParty(t, "n1", "n2", "n3")
 	if got := p.want(t, "link leader n2 cut").Fault.String(); got != "link n1 n2 cut" {

@@ -54,7 +54,10 @@ func (s *Supervisor) impose(ctx context.Context, f fault.Fault) (end func() erro
 		}
 		return end, err
 	case fault.Loop:
-		return s.repeat(members, f.Time, func(m *member) error { return m.Kill() }), nil
+		return s.repeat(members, f.Time, func(m *member) error {
+			s.faults.hitProcess(f, m.ID)
+			return m.Kill()
+		}), nil
 	case fault.Memory:
 		for _, m := range members {
 			if _, err := m.memory(ctx); err != nil {
@@ -69,6 +72,7 @@ func (s *Supervisor) impose(ctx context.Context, f fault.Fault) (end func() erro
 				return nil
 			}
 			s.log.Info("killed, because it uses too much memory", "member", m.ID, "bytes", used, "limit", f.Bytes)
+			s.faults.hitProcess(f, m.ID)
 			return m.Kill()
 		}), nil
 	}

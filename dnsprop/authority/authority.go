@@ -20,6 +20,7 @@ import (
 	"github.com/posternhq/postern/dnsprop/message"
 	"github.com/posternhq/postern/dnsprop/zone"
 	"github.com/posternhq/postern/internal/clock"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // Config configures an Authority.
@@ -36,6 +37,8 @@ type Config struct {
 	// MayTransfer reports whether an address may transfer zones. If it is nil, none
 	// may.
 	MayTransfer func(netip.Addr) bool
+	// FaultHit, if set, is called for each query that a fault of this name server affects.
+	FaultHit func(*statev1.DnsFault)
 }
 
 // Authority is one public name server.
@@ -113,11 +116,26 @@ func (a *Authority) Condition(set *zone.Set, name string, at int64) zone.Conditi
 	return set.Condition(name, a.cfg.Number, at)
 }
 
+// CountHits reports a query for a canonical name to Config.FaultHit, once for each fault that keeps this name
+// server from answering the query.
+func (a *Authority) CountHits(set *zone.Set, name string, at int64) {
+	if a.cfg.FaultHit == nil {
+		return
+	}
+	for _, f := range set.Faults {
+		if zone.Stops(f, name, a.cfg.Number, at) {
+			a.cfg.FaultHit(f)
+		}
+	}
+}
+
 // Respond implements message.Responder. It converts TTLs to the client's wall
 // time. With a fast DNS clock they are shorter than those of the zone.
 func (a *Authority) Respond(q message.Query) message.Reply {
 	set := a.cfg.Zones()
-	return a.respond(set, q, set.At(a.cfg.Now()), a.cfg.Shuffle, nil)
+	at := set.At(a.cfg.Now())
+	a.CountHits(set, q.Key, at)
+	return a.respond(set, q, at, a.cfg.Shuffle, nil)
 }
 
 func (a *Authority) respond(

@@ -68,6 +68,7 @@ func (a *Authority) Transfer(q message.TransferQuery) (records func(func(dns.RR)
 		return nil, nil, refuse(dns.RcodeNotAuth, dns.ExtendedErrorCodeNotAuthoritative, "")
 	}
 	at := set.At(a.cfg.Now())
+	a.CountHits(set, q.Zone, at)
 	switch a.Condition(set, q.Zone, at) {
 	case zone.Down:
 		return nil, nil, &message.Reply{Silent: true}

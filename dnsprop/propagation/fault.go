@@ -124,8 +124,8 @@ func At(f *statev1.DnsFault, authority int) bool {
 
 // Befall stores in a new DNS change the effects of its profile and of the active faults, such as lag or
 // loss. The change must not have been resent yet. A fault that matches any name in the change applies to
-// the whole change, because a change arrives as a unit.
-func Befall(change *statev1.DnsChange, faults []*statev1.DnsFault) {
+// the whole change, because a change arrives as a unit. Befall returns the faults that it applied.
+func Befall(change *statev1.DnsChange, faults []*statev1.DnsFault) (applied []*statev1.DnsFault) {
 	committed := change.GetAttempts()[0]
 	var lag [Authorities]int64
 	if p, err := Resolve(change.GetProfile(), change.GetCustomProfile()); err == nil {
@@ -139,6 +139,9 @@ func Befall(change *statev1.DnsChange, faults []*statev1.DnsFault) {
 			return Befalls(f, r.GetName())
 		}) {
 			continue
+		}
+		if kind := f.GetKind(); kind == FaultLost || kind == FaultReorder || kind == FaultLag {
+			applied = append(applied, f)
 		}
 		for a := range Authorities {
 			if !At(f, a) {
@@ -157,20 +160,21 @@ func Befall(change *statev1.DnsChange, faults []*statev1.DnsFault) {
 	if lag != [Authorities]int64{} {
 		change.Lag = lag[:]
 	}
+	return applied
 }
 
 // Late returns how long after an endpoint's names become visible its network interface starts accepting
 // connections. It depends on the faults in force when the endpoint is created, and on its availability zone
 // and region. A fault matches the endpoint by the name of its private zone,
-// execute-api.REGION.amazonaws.com in most partitions.
-func Late(faults []*statev1.DnsFault, at int64, region, zone string) time.Duration {
-	late := int64(0)
+// execute-api.REGION.amazonaws.com in most partitions. Late also returns the faults that match.
+func Late(faults []*statev1.DnsFault, at int64, region, zone string) (late time.Duration, applied []*statev1.DnsFault) {
 	for _, f := range faults {
 		if f.GetKind() == FaultENILate && InForce(f, at) &&
 			Befalls(f, partition.APIDomain(region)+".") &&
 			(f.GetPlace() == "" || f.GetPlace() == zone) {
-			late = max(late, f.GetLag())
+			late = max(late, time.Duration(f.GetLag()))
+			applied = append(applied, f)
 		}
 	}
-	return time.Duration(late)
+	return late, applied
 }

@@ -199,7 +199,7 @@ func TestLateInterfaces(t *testing.T) {
 		{"eu-west-1", "eu-west-1a", 100, 0},
 		{"us-east-1", "us-east-1a", 0, 0},
 	} {
-		if got := Late(faults, c.at, c.region, c.zone); got != c.want {
+		if got, _ := Late(faults, c.at, c.region, c.zone); got != c.want {
 			t.Errorf("%s at %d: %v, want %v", c.zone, c.at, got, c.want)
 		}
 	}

@@ -69,12 +69,25 @@ func (r *Resolver) Explain(q message.Query, i Inquiry) Inquired {
 		case p == nil:
 			return r.consider(caches.public, "", q, i, &out)
 		case p.Hosted == "":
-			i.tell(&dnsv1.Link{Name: q.Key, Source: dnsv1.Source_SOURCE_ENDPOINT, Zone: p.Name, Private: true})
-			return p.facts(i.Set).Reply(q, asRecorded), ""
+			return r.considerEndpoint(p, q, i), ""
 		}
 		return r.consider(caches.hosted[p.Hosted], p.Hosted, q, i, &out)
 	})
 	return out
+}
+
+// considerEndpoint answers one name of an Explain query from the private zone of a VPC endpoint.
+func (r *Resolver) considerEndpoint(p *PrivateZone, q message.Query, i Inquiry) message.Reply {
+	link := &dnsv1.Link{Name: q.Key, Source: dnsv1.Source_SOURCE_ENDPOINT, Zone: p.Name, Private: true}
+	defer i.tell(link)
+	for a := range r.cfg.Authorities {
+		link.Faults = append(link.Faults, i.Set.FaultsOf(q.Key, a, i.At)...)
+	}
+	if r.outage(i.Set, q.Key, i.At) != nil {
+		link.Source = dnsv1.Source_SOURCE_NONE
+		return message.Reply{Rcode: dns.RcodeServerFailure}
+	}
+	return p.facts(i.Set).Reply(q, asRecorded)
 }
 
 func asRecorded(int, func(i, j int)) {}

@@ -1,6 +1,13 @@
 package resolver
 
-import "time"
+import (
+	"time"
+
+	"github.com/miekg/dns"
+
+	"github.com/posternhq/postern/dnsprop/message"
+	"github.com/posternhq/postern/dnsprop/zone"
+)
 
 const (
 	// minFailure and maxFailure bound how long a failure is remembered
@@ -38,3 +45,35 @@ func (f Failure) Holds(at int64) bool { return at < f.until }
 // Forgotten reports whether the backoff has been reset, so that the next failure starts with the shortest
 // wait. That happens when the last wait has ended and the same time has passed again without a query.
 func (f Failure) Forgotten(at int64) bool { return at >= f.until+int64(f.wait) }
+
+// outage returns the reason why no name server answers for a name, or nil if at least one name server does.
+func (r *Resolver) outage(set *zone.Set, name string, at int64) []message.ExtendedError {
+	reached := false
+	for _, a := range r.cfg.Authorities {
+		switch a.Condition(set, name, at) {
+		case zone.Answering:
+			return nil
+		case zone.Failing:
+			reached = true
+		}
+	}
+	return unanswered(reached)
+}
+
+// unanswered returns the reason for a SERVFAIL after all name servers were tried. reached is true if at least
+// one of them responded.
+func unanswered(reached bool) []message.ExtendedError {
+	if reached {
+		return because(dns.ExtendedErrorCodeNetworkError, "name servers fail")
+	}
+	return because(dns.ExtendedErrorCodeNoReachableAuthority, "")
+}
+
+// countHits counts a query that needs the name servers as a hit of each fault that takes a name server away
+// from it. The count does not depend on which name server the resolver happens to try first. That choice is
+// random and does not change the client's result, so it must not decide the outcome of an experiment.
+func (r *Resolver) countHits(set *zone.Set, name string, at int64) {
+	for _, a := range r.cfg.Authorities {
+		a.CountHits(set, name, at)
+	}
+}

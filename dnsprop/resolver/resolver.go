@@ -215,6 +215,10 @@ func (r *Resolver) step(rules *rules, q message.Query) (reply message.Reply, fol
 	case p == nil:
 		return r.resolve(caches.public, "", q)
 	case p.Hosted == "":
+		r.countHits(set, q.Key, at)
+		if why := r.outage(set, q.Key, at); why != nil {
+			return message.Reply{Rcode: dns.RcodeServerFailure, Errors: why}, ""
+		}
 		return p.facts(set).Reply(q, r.cfg.Shuffle), ""
 	}
 	return r.resolve(caches.hosted[p.Hosted], p.Hosted, q)
@@ -287,6 +291,7 @@ func (r *Resolver) ask(c *cache, set *zone.Set, private string, q message.Query,
 	if c.failing(q.Key, at) {
 		return nil, because(dns.ExtendedErrorCodeCachedError, "")
 	}
+	r.countHits(set, q.Key, at)
 	e, why := r.fetch(r.cfg.Pick(len(r.cfg.Authorities)), set, private, q, at)
 	if e == nil {
 		c.fail(q.Key, at, spare)
@@ -331,10 +336,7 @@ func (r *Resolver) answering(
 		}
 		from = (from + 1) % n
 	}
-	if reached {
-		return 0, nil, because(dns.ExtendedErrorCodeNetworkError, "name servers fail")
-	}
-	return 0, nil, because(dns.ExtendedErrorCodeNoReachableAuthority, "")
+	return 0, nil, unanswered(reached)
 }
 
 // span returns how long an answer to q may be cached. The SOA and NS records at

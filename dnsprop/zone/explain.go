@@ -8,6 +8,7 @@ import (
 
 	"github.com/posternhq/postern/dnsprop/propagation"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // Upcoming returns the times at which a name server's answers can change without new input, in ascending
@@ -39,15 +40,20 @@ func (s *Set) Public(name string) *Zone {
 	return enclosing(s.public, name)
 }
 
+// Stops reports whether a fault makes an authority not answer, or answer SERVFAIL, for a canonical name.
+func Stops(f *statev1.DnsFault, name string, authority int, at int64) bool {
+	if f.GetKind() != propagation.FaultDown && f.GetKind() != propagation.FaultServfail {
+		return false
+	}
+	return propagation.InForce(f, at) && propagation.At(f, authority) && propagation.Befalls(f, name)
+}
+
 // FaultsOf returns the faults that make an authority not answer, or answer
 // SERVFAIL, for a canonical name.
 func (s *Set) FaultsOf(name string, authority int, at int64) []*dnsv1.FaultInForce {
 	var all []*dnsv1.FaultInForce
 	for _, f := range s.Faults {
-		if f.GetKind() != propagation.FaultDown && f.GetKind() != propagation.FaultServfail {
-			continue
-		}
-		if propagation.InForce(f, at) && propagation.At(f, authority) && propagation.Befalls(f, name) {
+		if Stops(f, name, authority, at) {
 			all = append(all, &dnsv1.FaultInForce{
 				Id:        propagation.FaultID(f),
 				Authority: propagation.PlaceOf(authority),

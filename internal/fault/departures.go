@@ -118,6 +118,7 @@ func (s *stream) queue(data []byte, end ending) {
 		d.schedule.rest()
 	}
 	e := s.path.Load().sending()
+	e.counters.hit(Blackhole)
 	at := d.schedule.inOrder(e, time.Now(), len(data))
 	d.queue = append(d.queue, piece{at: at, data: d.schedule.corrupted(e, data), end: end})
 	d.size += len(data)

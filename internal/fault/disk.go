@@ -20,7 +20,7 @@ const (
 
 // diskFaults is the combined effect of all faults on a disk.
 type diskFaults struct {
-	any        bool
+	counters   counters
 	slow       time.Duration
 	hang, full bool
 	// The probability, from 0 to 1, that an operation fails or is damaged in each way.
@@ -32,14 +32,14 @@ type diskFaults struct {
 	random *rand.Rand
 }
 
-func newDiskFaults(faults []Leased, random *rand.Rand) diskFaults {
+func newDiskFaults(faults counters, random *rand.Rand) diskFaults {
 	d := diskFaults{mu: new(sync.Mutex), random: random}
-	for _, leased := range faults {
-		f := leased.Fault
+	for _, c := range faults {
+		f := c.Fault
 		if f.Kind != Disk {
 			continue
 		}
-		d.any = true
+		d.counters = append(d.counters, c)
 		switch f.Effect {
 		case Slow:
 			d.slow += f.Time
@@ -78,7 +78,7 @@ func (s *Set) Disk(op Operation) Outcome {
 		return Outcome{}
 	}
 	now := s.now.Load()
-	if now == nil || !now.disk.any {
+	if now == nil || now.disk.counters == nil {
 		return Outcome{}
 	}
 	return s.disk(now, op)
@@ -86,14 +86,16 @@ func (s *Set) Disk(op Operation) Outcome {
 
 func (s *Set) disk(now *state, op Operation) Outcome {
 	for now != nil && now.disk.hang && op != Read {
+		now.disk.counters.hit(Hang)
 		<-now.changed
 		now = s.now.Load()
 	}
-	if now == nil || !now.disk.any {
+	if now == nil || now.disk.counters == nil {
 		return Outcome{}
 	}
 	d := &now.disk
 	if d.slow > 0 && op == Sync {
+		d.counters.hit(Slow)
 		t := time.NewTimer(d.slow)
 		select {
 		case <-t.C:
@@ -103,18 +105,25 @@ func (s *Set) disk(now *state, op Operation) Outcome {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	happens := func(p float64) bool { return p > 0 && d.random.Float64() < p }
+	happens := func(effect Effect, p float64) bool {
+		if p == 0 || d.random.Float64() >= p {
+			return false
+		}
+		d.counters.hit(effect)
+		return true
+	}
 	switch {
-	case op == Read && happens(d.readError):
+	case op == Read && happens(ReadError, d.readError):
 		return Outcome{Err: syscall.EIO}
 	case op != Write:
 	case d.full:
+		d.counters.hit(Full)
 		return Outcome{Err: syscall.ENOSPC}
-	case happens(d.lost):
+	case happens(Lost, d.lost):
 		return Outcome{effect: Lost}
-	case happens(d.torn):
+	case happens(Torn, d.torn):
 		return Outcome{effect: Torn, at: d.random.Uint64()}
-	case happens(d.flip):
+	case happens(Flip, d.flip):
 		return Outcome{effect: Flip, at: d.random.Uint64()}
 	}
 	return Outcome{}

@@ -6,8 +6,11 @@ import (
 	"time"
 )
 
-// effects is the combined effect of all faults on one direction of a link. It is comparable.
+// effects is the combined effect of all faults on one direction of a link.
 type effects struct {
+	// counters holds the hit counters of the combined faults.
+	counters counters
+
 	cut, blackhole bool
 	delay, jitter  time.Duration
 	// answer is the backend's extra response time, in addition to the link's delay.
@@ -21,7 +24,9 @@ type effects struct {
 	corrupt         float64
 }
 
-func (e *effects) add(f Fault) {
+func (e *effects) add(c *counter) {
+	e.counters = append(e.counters, c)
+	f := c.Fault
 	p := f.Percent / 100
 	switch f.Effect {
 	case Cut:
@@ -68,10 +73,37 @@ func (p *path) cut() bool { return p != nil && (p.out.cut || p.in.cut) }
 
 func (p *path) blackhole() bool { return p != nil && (p.out.blackhole || p.in.blackhole) }
 
+// same reports whether the same faults apply to both paths.
+func (p *path) same(other *path) bool {
+	return slices.Equal(p.sending().counters, other.sending().counters) &&
+		slices.Equal(p.receiving().counters, other.receiving().counters)
+}
+
+// hit counts a hit for the faults in both directions that have one of the effects.
+func (p *path) hit(effects ...Effect) {
+	p.out.counters.hit(effects...)
+	for _, c := range p.in.counters {
+		if !slices.Contains(p.out.counters, c) {
+			counters{c}.hit(effects...)
+		}
+	}
+}
+
+// refused counts a connection that a cut link or a refusing backend has prevented or broken.
+func (p *path) refused() {
+	p.hit(Refuse)
+	// The effect Cut of a backend breaks responses, not connections.
+	isCutLink := func(f Fault) bool { return f.Kind == Link && f.Effect == Cut }
+	p.out.counters.hitIf(isCutLink)
+	if !p.out.cut {
+		p.in.counters.hitIf(isCutLink)
+	}
+}
+
 var none effects
 
 // sends reports whether any fault affects outgoing data.
-func (p *path) sends() bool { return p != nil && p.out != none }
+func (p *path) sends() bool { return p != nil && p.out.counters != nil }
 
 func (p *path) sending() *effects {
 	if p == nil {
@@ -109,24 +141,24 @@ func (p *peer) in(t Targets) bool {
 // pathTo combines the faults between a process and a peer. It returns nil if there are none.
 func (s *state) pathTo(self string, other *peer) *path {
 	var p path
-	for _, leased := range s.list() {
-		f := leased.Fault
+	for _, c := range s.counters {
+		f := c.Fault
 		switch f.Kind {
 		case Backend:
-			if other.in(Targets{f.Address}) && !slices.Contains(other.over, leased.ID) {
-				p.in.add(f)
+			if other.in(Targets{f.Address}) && !slices.Contains(other.over, c.ID) {
+				p.in.add(c)
 			}
 		case Link:
 			from, to := slices.Contains(f.On, self) && other.in(f.To), other.in(f.On) && slices.Contains(f.To, self)
 			if from || f.Both && to {
-				p.out.add(f)
+				p.out.add(c)
 			}
 			if to || f.Both && from {
-				p.in.add(f)
+				p.in.add(c)
 			}
 		}
 	}
-	if p == (path{}) {
+	if p.out.counters == nil && p.in.counters == nil {
 		return nil
 	}
 	return &p
@@ -159,10 +191,20 @@ type schedule struct {
 // already been delivered.
 func (s *schedule) rest() { s.free, s.last = time.Time{}, time.Time{} }
 
-func (s *schedule) happens(p float64) bool { return p > 0 && s.random.Float64() < p }
+// happens decides whether an effect with the probability p applies to a piece of data, and counts the hit.
+func (s *schedule) happens(e *effects, effect Effect, p float64) bool {
+	if p == 0 || s.random.Float64() >= p {
+		return false
+	}
+	e.counters.hit(effect)
+	return true
+}
 
 // at returns the arrival time of n bytes that are sent now.
 func (s *schedule) at(e *effects, now time.Time, n int) time.Time {
+	if n > 0 {
+		e.counters.hit(Delay, Rate, Slow)
+	}
 	if e.rate > 0 {
 		if s.free.Before(now) {
 			s.free = now
@@ -188,7 +230,7 @@ const maxLosses = 6
 // times. first is the initial retransmission timeout, which doubles with each loss.
 func (s *schedule) again(e *effects, first time.Duration) (late time.Duration) {
 	for range maxLosses {
-		if !s.happens(e.loss) {
+		if !s.happens(e, Loss, e.loss) {
 			break
 		}
 		late += first
@@ -213,16 +255,17 @@ const maxBacklog = time.Second
 // packet applies the faults to one UDP packet. It calls deliver with the arrival time of each copy: not at
 // all if the packet is lost, and twice if it is duplicated.
 func (s *schedule) packet(e *effects, now time.Time, data []byte, deliver func(at time.Time, data []byte)) {
-	if e.cut || e.blackhole || s.happens(e.loss) || s.free.Sub(now) > maxBacklog {
+	e.counters.hit(Cut, Blackhole)
+	if e.cut || e.blackhole || s.happens(e, Loss, e.loss) || s.free.Sub(now) > maxBacklog {
 		return
 	}
 	copies := 1
-	if s.happens(e.duplicate) {
+	if s.happens(e, Duplicate, e.duplicate) {
 		copies++
 	}
 	for range copies {
 		at := s.at(e, now, len(data))
-		if s.happens(e.reorder) {
+		if s.happens(e, Reorder, e.reorder) {
 			at = at.Add(overtaken)
 		}
 		deliver(at, s.corrupted(e, data))
@@ -231,7 +274,7 @@ func (s *schedule) packet(e *effects, now time.Time, data []byte, deliver func(a
 
 // corrupted returns data, or a copy with one flipped bit.
 func (s *schedule) corrupted(e *effects, data []byte) []byte {
-	if len(data) == 0 || !s.happens(e.corrupt) {
+	if len(data) == 0 || !s.happens(e, Corrupt, e.corrupt) {
 		return data
 	}
 	data = slices.Clone(data)

@@ -101,6 +101,9 @@ type Fault struct {
 // to each affected process.
 func (f Fault) Recorded() bool { return f.Kind == DNS || f.Kind == Endpoints }
 
+// SkewsClock reports whether the fault makes a clock wrong. That is true of all clock faults except "rate 1".
+func (f Fault) SkewsClock() bool { return f.Kind == Clock && (f.Effect == Jump || f.Factor != 1) }
+
 // String returns the text of the fault, which Parse reads.
 func (f Fault) String() string {
 	words := []string{string(f.Kind)}

@@ -23,6 +23,8 @@ type order struct {
 // report is the response, which lists the faults in force.
 type report struct {
 	Faults []reported `json:"faults"`
+	// Hits is the result of Set.Hits.
+	Hits map[string]int64 `json:"hits,omitempty"`
 }
 
 type reported struct {
@@ -62,7 +64,7 @@ func (s *Set) Handler(secret string) http.Handler {
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		answer := report{Faults: []reported{}}
+		answer := report{Faults: []reported{}, Hits: s.Hits()}
 		faults, left := s.List()
 		for _, f := range faults {
 			answer.Faults = append(answer.Faults, reported{f, left.Milliseconds()})
@@ -81,29 +83,38 @@ type Client struct {
 	HTTP *http.Client
 }
 
-// Put replaces the faults in force in the process, and returns the resulting list.
-func (c Client) Put(ctx context.Context, faults []Leased, addresses map[string][]string) ([]Leased, error) {
+// Report describes the faults of a process.
+type Report struct {
+	// Faults lists the faults in force.
+	Faults []Leased
+	// Hits is the result of Set.Hits in the process.
+	Hits map[string]int64
+}
+
+// Put replaces the faults in force in the process, and returns the process's report after the change.
+func (c Client) Put(ctx context.Context, faults []Leased, addresses map[string][]string) (Report, error) {
 	if faults == nil {
 		faults = []Leased{}
 	}
 	body, err := json.Marshal(order{faults, addresses})
 	if err != nil {
-		return nil, err
+		return Report{}, err
 	}
 	return c.call(ctx, http.MethodPut, bytes.NewReader(body))
 }
 
 // List returns the faults in force in the process.
 func (c Client) List(ctx context.Context) ([]Leased, error) {
-	return c.call(ctx, http.MethodGet, nil)
+	r, err := c.call(ctx, http.MethodGet, nil)
+	return r.Faults, err
 }
 
-func (c Client) call(ctx context.Context, method string, body io.Reader) ([]Leased, error) {
+func (c Client) call(ctx context.Context, method string, body io.Reader) (Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, Lease)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, method, "http://"+c.Address+"/faults", body)
 	if err != nil {
-		return nil, err
+		return Report{}, err
 	}
 	r.Header.Set("Authorization", "Bearer "+c.Secret)
 	client := c.HTTP
@@ -112,27 +123,27 @@ func (c Client) call(ctx context.Context, method string, body io.Reader) ([]Leas
 	}
 	answer, err := client.Do(r)
 	if err != nil {
-		return nil, err
+		return Report{}, err
 	}
 	defer answer.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(answer.Body, maxOrder))
 	switch {
 	case answer.StatusCode == http.StatusNotFound:
-		return nil, errors.New("the process was started without faults")
+		return Report{}, errors.New("the process was started without faults")
 	case answer.StatusCode != http.StatusOK:
-		return nil, fmt.Errorf("faults of %s: %s: %s", c.Address, answer.Status, bytes.TrimSpace(text))
+		return Report{}, fmt.Errorf("faults of %s: %s: %s", c.Address, answer.Status, bytes.TrimSpace(text))
 	case err != nil:
-		return nil, err
+		return Report{}, err
 	}
 	var inForce report
 	if err := json.Unmarshal(text, &inForce); err != nil {
-		return nil, fmt.Errorf("faults of %s: %w", c.Address, err)
+		return Report{}, fmt.Errorf("faults of %s: %w", c.Address, err)
 	}
 	var faults []Leased
 	for _, f := range inForce.Faults {
 		faults = append(faults, f.Leased)
 	}
-	return faults, nil
+	return Report{Faults: faults, Hits: inForce.Hits}, nil
 }
 
 // Renew is how often a supervisor should renew the faults of a process.

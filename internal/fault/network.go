@@ -80,7 +80,7 @@ func (n *network) update() {
 
 func (n *network) look(w *wire) {
 	before, now := w.path.Load(), n.pathTo(&w.peer)
-	if before == now || before != nil && now != nil && *before == *now {
+	if before.same(now) {
 		return
 	}
 	w.path.Store(now)
@@ -119,8 +119,10 @@ func (n *network) connect(ctx context.Context, to *peer) error {
 			return nil
 		}
 		if p.cut() {
+			p.refused()
 			return os.NewSyscallError("connect", syscall.ECONNREFUSED)
 		}
+		p.hit(Blackhole, Delay)
 		var arrives <-chan time.Time
 		if !p.blackhole() {
 			s := schedule{random: n.set.random(n.set.streams.Add(1))}
@@ -161,7 +163,8 @@ func (n *network) Dial(ctx context.Context, network, address string, opts ...net
 		return n.dialled(inner, packets, to), nil
 	}
 	conn := n.stream(inner, to)
-	if conn.path.Load().cut() {
+	if p := conn.path.Load(); p.cut() {
+		p.refused()
 		conn.Close()
 		refused := os.NewSyscallError("connect", syscall.ECONNREFUSED)
 		return nil, &net.OpError{Op: "dial", Net: network, Addr: hostPort(address), Err: refused}

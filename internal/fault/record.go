@@ -7,6 +7,7 @@ import (
 
 	"github.com/posternhq/postern/internal/aws/partition"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // Words formats a DNS or endpoint fault from the cluster's state in the syntax of `postern fault add`, if
@@ -53,6 +54,17 @@ func Record(f Fault) *adminv1.SetDnsFaultRequest {
 	}
 	request.Place = place
 	return request
+}
+
+// StoredAs reports whether record is the form in which the cluster's state stores the fault. The state has
+// one record for each kind and target, so the lag is not compared.
+func (f Fault) StoredAs(record *statev1.DnsFault) bool {
+	if !f.Recorded() {
+		return false
+	}
+	own := Record(f)
+	return own.GetKind() == record.GetKind() && own.GetPlace() == record.GetPlace() &&
+		own.GetName() == record.GetName() && own.GetZone() == record.GetZone()
 }
 
 func fullName(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) + "." }

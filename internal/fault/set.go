@@ -35,6 +35,8 @@ type Set struct {
 	until  time.Time
 	expiry *time.Timer
 	tell   []func()
+	// counters holds the hit counters of the recently ended faults, followed by those of the active faults.
+	counters counters
 
 	// members maps a listening address to the name of its cluster member. A stored map is never modified.
 	members atomic.Pointer[map[string]string]
@@ -46,7 +48,9 @@ type Set struct {
 // state is an immutable snapshot of the faults in force.
 type state struct {
 	faults []Leased
-	disk   diskFaults
+	// counters holds the hit counter of each element of faults.
+	counters counters
+	disk     diskFaults
 	// begun counts, by fault ID, the requests since each first-N fault began.
 	begun map[string]*atomic.Int64
 	// changed is closed when this state is replaced.
@@ -137,11 +141,14 @@ func (s *Set) replace(faults []Leased) {
 	var after *state
 	if len(faults) > 0 {
 		after = &state{faults: slices.Clone(faults), changed: make(chan struct{})}
-		after.disk = newDiskFaults(faults, s.random(s.streams.Add(1)))
+		after.counters = s.countersOf(faults)
+		after.disk = newDiskFaults(after.counters, s.random(s.streams.Add(1)))
 		after.begun = before.counted(faults)
 	}
 	s.now.Store(after)
 	adjustClock(before.list(), after.list())
+	// A process reads its clock all the time, so a wrong clock hits as soon as it is set.
+	s.hitIf(Fault.SkewsClock)
 	s.publish()
 	if before != nil {
 		close(before.changed)

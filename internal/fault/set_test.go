@@ -145,8 +145,8 @@ func TestHandler(t *testing.T) {
 	c := Client{Address: strings.TrimPrefix(server.URL, "http://"), Secret: "secret"}
 	want := must(t, "link n1 n2 cut", "disk n1 slow 1s")
 	got, err := c.Put(t.Context(), want, map[string][]string{"n2": {"127.0.0.1:1"}})
-	if err != nil || texts(got) != texts(want) || s.member("127.0.0.1:1") != "n2" {
-		t.Errorf("put: %s, %v", texts(got), err)
+	if err != nil || texts(got.Faults) != texts(want) || s.member("127.0.0.1:1") != "n2" {
+		t.Errorf("put: %s, %v", texts(got.Faults), err)
 	}
 	for _, secret := range []string{"", "wrong"} {
 		if _, err := (Client{Address: c.Address, Secret: secret}).Put(t.Context(), nil, nil); err == nil || !strings.Contains(err.Error(), "401") {
@@ -156,8 +156,8 @@ func TestHandler(t *testing.T) {
 	if got, err := c.List(t.Context()); err != nil || texts(got) != texts(want) {
 		t.Errorf("list: %s, %v", texts(got), err)
 	}
-	if got, err := c.Put(t.Context(), nil, nil); err != nil || len(got) != 0 {
-		t.Errorf("clear: %s, %v", texts(got), err)
+	if got, err := c.Put(t.Context(), nil, nil); err != nil || len(got.Faults) != 0 {
+		t.Errorf("clear: %s, %v", texts(got.Faults), err)
 	}
 	for body, want := range map[string]string{`{"faults":[{"id":"1","fault":"disk"}]}`: "the target is missing", `{"fault":[]}`: "unknown field", "": "EOF"} {
 		r := httptest.NewRequest(http.MethodPut, "/faults", strings.NewReader(body))

@@ -35,7 +35,12 @@ func (n *network) stream(inner net.Conn, p peer) *stream {
 
 // change reacts to a change of the faults on the connection's path. It must not block or take network.mu.
 func (s *stream) change() {
-	if s.path.Load().cut() {
+	if p := s.path.Load(); p.cut() {
+		// Closing an idle connection to a backend affects no request.
+		idle := s.peer.name == "" && s.answered.Load() > 0
+		if !idle {
+			p.refused()
+		}
 		s.reset()
 	}
 	s.in.stir(s)
@@ -104,6 +109,7 @@ func (s *stream) answers(n int) bool {
 
 // cut aborts a backend's response.
 func (s *stream) cut() error {
+	s.path.Load().receiving().counters.hit(Cut)
 	s.reset()
 	return s.failed("read", net.ErrClosed)
 }

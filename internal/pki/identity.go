@@ -39,6 +39,8 @@ type Identity struct {
 	// volatile makes Run reload the files often and accept a certificate for another name, for fault
 	// injection. See Volatile.
 	volatile bool
+	// onFlaw is nil, or the function that was passed to OnFlaw.
+	onFlaw atomic.Pointer[func()]
 
 	// reloading serializes the reloads of the files.
 	reloading sync.Mutex

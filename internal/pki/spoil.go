@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"crypto/tls"
 	"fmt"
 	"path/filepath"
 	"time"
@@ -39,3 +40,19 @@ func (c *CA) Spoil(dir string, role Role, id string, flaw Flaw) error {
 // Volatile makes Run reload the files promptly and accept any content, so that a process under test uses a
 // flawed certificate. It must be called before Run.
 func (i *Identity) Volatile() { i.volatile = true }
+
+// OnFlaw makes the identity call presented for each TLS handshake with another process of the cluster in
+// which its certificate has one of the flaws.
+func (i *Identity) OnFlaw(presented func()) { i.onFlaw.Store(&presented) }
+
+// present returns the certificate in m for a TLS handshake with another process of the cluster.
+func (i *Identity) present(m *material) *tls.Certificate {
+	presented := i.onFlaw.Load()
+	if presented == nil {
+		return m.cert
+	}
+	if _, id, _ := roleOfCertificate(m.leaf); id == stranger || m.leaf.NotAfter.Before(time.Now()) {
+		(*presented)()
+	}
+	return m.cert
+}

@@ -27,7 +27,7 @@ func (i *Identity) ServerTLS(alpn ...string) *tls.Config {
 		// crypto/tls takes their keys from the outer configuration.
 		m := i.now.Load()
 		c := fixed.Clone()
-		c.Certificates = []tls.Certificate{*m.cert}
+		c.Certificates = []tls.Certificate{*i.present(m)}
 		c.ClientCAs = m.pool
 		return c, nil
 	}
@@ -56,7 +56,7 @@ func (i *Identity) ClientTLS(peers []Role, alpn ...string) *tls.Config {
 		// Always use full-size TLS records, which need fewer system calls.
 		DynamicRecordSizingDisabled: true,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			return i.certificate(), nil
+			return i.present(i.now.Load()), nil
 		},
 		// crypto/tls would check the name that was dialled. VerifyConnection
 		// instead verifies the chain and checks the role, also when a session is

@@ -78,6 +78,7 @@ func (c *DNS) Run(ctx context.Context, g *cli.Globals) error {
 		Resolvers:   c.Resolvers,
 		Logger:      g.Logger(slog.LevelInfo),
 		Registerer:  registry,
+		FaultHit:    faults.HitRecorded,
 	}
 	server, err := dnsprop.New(cfg)
 	if err != nil {

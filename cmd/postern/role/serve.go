@@ -93,6 +93,9 @@ func (f *flags) serve(
 	}
 	logger.Info("starting", append([]any{"id", f.ID, "admin", ln.Addr().String()}, addresses...)...)
 	f.underSupervisor(g, identity)
+	if faults != nil {
+		identity.OnFlaw(faults.HitCertificate)
+	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return admin.Run(ctx) })
 	group.Go(func() error {

@@ -98,3 +98,47 @@ func TestPrivateDNSWarns(t *testing.T) {
 		t.Errorf("in a VPC without private zones: captured %q, %v", got, err)
 	}
 }
+
+// An endpoint in an availability zone without an edge is created, but with a warning.
+func TestZoneWithoutEdgeWarns(t *testing.T) {
+	l := newLab(t)
+	edge := &statev1.Place{Id: "edge1", Kind: "edge", Az: "a,us-west-2b"}
+	record := state.NewRecord(state.Key{Type: statev1.Type_TYPE_PLACE, ID: edge.GetId()}, edge)
+	if _, err := l.Config.Cluster.Propose(t.Context(), &statev1.Txn{Puts: []*statev1.Record{record}}); err != nil {
+		t.Fatal(err)
+	}
+	vpc := l.VPCWithDNS("10.1.0.0/16")
+	subnet := func(n, zone string) string { return l.Subnet(vpc, "10.1."+n+".0/24", zone).GetSubnetId() }
+	a, b, c := subnet("1", "us-west-2a"), subnet("2", "us-west-2b"), subnet("3", "us-west-2c")
+	var id string
+	create := func(subnet string) []string {
+		t.Helper()
+		headers := &servicetest.Headers{}
+		req := servicetest.EndpointRequest(vpc, subnet)
+		req.PrivateDnsEnabled = new(false)
+		answer, err := l.CreateVpcEndpoint(grpc.NewContextWithServerTransportStream(l.Ctx(), headers), req)
+		id = servicetest.Must(t, answer, err).GetVpcEndpoint().GetVpcEndpointId()
+		return headers.Get("x-postern-warning")
+	}
+	add := func(subnet string) []string {
+		t.Helper()
+		headers := &servicetest.Headers{}
+		req := &ec2v1.ModifyVpcEndpointRequest{VpcEndpointId: &id, AddSubnetIds: []string{subnet}}
+		if _, err := l.ModifyVpcEndpoint(grpc.NewContextWithServerTransportStream(l.Ctx(), headers), req); err != nil {
+			t.Fatal(err)
+		}
+		return headers.Get("x-postern-warning")
+	}
+	warned := func(got []string) bool {
+		return len(got) == 1 && strings.HasPrefix(got[0], "no edge serves the availability zone us-west-2c")
+	}
+	if got := create(c); !warned(got) {
+		t.Errorf("created in zone c: warnings %q", got)
+	}
+	if got := slices.Concat(create(a), add(b)); len(got) > 0 {
+		t.Errorf("zones a and b: warnings %q", got)
+	}
+	if got := add(c); !warned(got) {
+		t.Errorf("extended to zone c: warnings %q", got)
+	}
+}

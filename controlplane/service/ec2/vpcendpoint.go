@@ -85,6 +85,7 @@ func (s *server) CreateVpcEndpoint(ctx context.Context, req *ec2v1.CreateVpcEndp
 		answer.VpcEndpoint = describeEndpoint(s.cfg, v, w.key, w.vpc, e)
 		answer.ClientToken = req.ClientToken
 		warnings = slices.Concat(warnings, gaps.In(answer.GetVpcEndpoint()), captureWarnings(v, w.key, e))
+		warnings = append(warnings, w.unservedWarnings(nil, e)...)
 		return service.Decided(w.done(), answer, warnings...), nil
 	})
 }
@@ -404,7 +405,9 @@ func (d *endpointEdit) late(there time.Time) {
 	for _, eni := range d.added {
 		zone := eni.GetAvailabilityZone()
 		d.e.Late = slices.DeleteFunc(d.e.Late, func(l *statev1.LateInterface) bool { return l.GetAvailabilityZone() == zone })
-		if by := propagation.Late(dnschange.Faults(d.w.view), now, d.w.key.Region, zone); by > 0 {
+		by, faults := propagation.Late(dnschange.Faults(d.w.view), now, d.w.key.Region, zone)
+		d.w.cfg.CountHits(faults)
+		if by > 0 {
 			d.e.Late = append(d.e.Late, &statev1.LateInterface{AvailabilityZone: zone, AcceptsAt: there.Add(by).UnixNano()})
 		}
 	}

@@ -51,6 +51,7 @@ func (s *server) ModifyVpcEndpoint(ctx context.Context, req *ec2v1.ModifyVpcEndp
 		if !r.GetVpcEndpoint().GetEndpoint().GetPrivateDnsEnabled() {
 			warnings = append(warnings, captureWarnings(v, key, w.open(key).GetVpcEndpoint())...)
 		}
+		warnings = append(warnings, w.unservedWarnings(r.GetVpcEndpoint(), w.open(key).GetVpcEndpoint())...)
 		return service.Decided(w.done(), &ec2v1.ModifyVpcEndpointResponse{Return: new(true)}, warnings...), nil
 	})
 }
