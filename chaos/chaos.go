@@ -90,6 +90,7 @@ type Result struct {
 func Judge(e *experiment.Experiment, journal *runner.Journal, judges *check.Checkers, cfg verdict.Config) *Result {
 	r := &Result{Journal: journal, Verdicts: judges.Verdicts()}
 	cfg.Warnings = judges.Warnings()
+	cfg.StaleEdges = judges.StaleEdges()
 	r.Outcome = verdict.Of(e, journal, r.Verdicts, cfg)
 	// Chaos Toolkit's tools ignore Outcome. They treat a run as successful if it completed and did not
 	// deviate, so the journal must reflect the failure.
@@ -235,6 +236,7 @@ func run(ctx, asked context.Context, cfg Config, s system, shown *live) (*runner
 	// Ctrl-C in the terminal also stops those processes.
 	if journal != nil && ctx.Err() == nil {
 		journal.Programs = append(journal.Programs, s.Crashed(ctx, began)...)
+		s.Inspect(ctx)
 	}
 	// The request to stop may have arrived after the last step.
 	if journal != nil && asked.Err() != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/posternhq/postern/chaos/lab"
 	"github.com/posternhq/postern/chaos/load"
 	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/test/clusters"
@@ -103,7 +104,10 @@ func TestFaults(t *testing.T) {
 			if len(mistakes) > 0 {
 				t.Fatalf("%v in\n%s", mistakes, text)
 			}
-			result, err := Run(t.Context(), Config{Experiment: e, Cluster: cluster, Out: filepath.Join(dir, fmt.Sprint(i)), Rate: 10, Seed: uint64(i)})
+			result, err := Run(t.Context(), Config{Experiment: e, Cluster: cluster, Out: filepath.Join(dir, fmt.Sprint(i)), Rate: 10, Seed: uint64(i),
+				// A fault that threatens no guarantee may hit nothing.
+				Judged: verdict.Config{Drawn: f.guarantees == nil},
+			})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -55,12 +55,16 @@ var outcomes = map[string]struct {
 	"a fault gets no time":           {hypothesis + method("{type: action, name: cut, provider: {type: postern, fault: links edge1 nodes cut, for: 20s}}"), 2, "Not done", "instead of 20s; to let it run longer, add pauses: {after: 20}"},
 	"a step leaves its tolerance":    {method("{type: probe, name: count, tolerance: {type: range, target: stdout, range: [1, 3]}, provider: {type: process, path: echo, arguments: ['5']}}"), 1, "Deviated", `"count" deviated: "5" instead of range [1,3]`},
 	"a program dies":                 {method(pause) + program("sh", "[-c, exit 3]"), 1, "Failed", `The program "shop" failed: it ended by itself: exit status 3`},
-	"a program has done its work":    {hypothesis + method(pause, open) + program("sh", "[-c, exit 0]"), 0, "Held", `"There is a door" held.`},
+	"a program has done its work":    {hypothesis + method(open, ask) + program("sh", "[-c, 'until [ -e DOOR.asked ]; do sleep 0.01; done']"), 0, "Held", `"There is a door" held.`},
+	"a fault has no pause":           {hypothesis + method(injects("links leader followers cut", 0)), 2, "Not tested", "add pauses"},
+	"a DNS name is misspelt":         {hypothesis + method(injects("dns shop.exmaple.com down", 1)), 2, "Not tested", "hit nothing"},
+	"a backend is never called":      {hypothesis + method(injects("backend 127.0.0.1:9 refuse", 1)), 2, "Not tested", "hit nothing"},
+	"a link is cut":                  {hypothesis + method(injects("links edge1 nodes cut", 1)), 0, "Held", `"There is a door" held.`},
 	"a program is killed by a step":  {hypothesis + method("{type: action, name: kill, provider: {type: postern, program: kill shop}}") + program("sleep", "[60]"), 0, "Held", `"There is a door" held.`},
 	"a node dies":                    {method("{type: action, name: look, pauses: {after: 0.5}, provider: {type: process, path: sh, arguments: [-c, 'kill -9 NODE']}}") + "rollbacks: [{type: action, name: start, provider: {type: postern, cluster: start n2}}]", 1, "Failed", `The program "n2" failed: it ended by itself: signal: killed`},
 	"a safeguard stops it":           {"controls: [{name: s, provider: {type: python, module: chaosaddons.controls.safeguards, arguments: {probes: [{type: probe, name: enough, tolerance: 0, provider: {type: process, path: 'false'}}]}}}]\n" + method(open), 2, "Not done", `The safeguard "enough" did not hold: exit code 1 instead of 0`},
 	"a safeguard hangs":              {"controls: [{name: s, provider: {type: python, module: chaosaddons.controls.safeguards, arguments: {probes: [{type: probe, name: shop, frequency: 1, tolerance: 200, provider: {type: http, url: 'SERVER/slow', timeout: 0.2}}]}}}]\n" + method(open), 2, "Not done", `The safeguard "shop" did not hold: no answer within 200ms`},
-	"its only fault is dry":          {hypothesis + method("{type: action, name: kill, dry: true, provider: {type: postern, fault: process leader kill}}"), 0, "Nothing was tested", `"There is a door" was not exercised: nothing was broken`},
+	"its only fault is dry":          {hypothesis + method("{type: action, name: kill, dry: true, provider: {type: postern, fault: process leader kill}}"), 2, "Not tested", `"There is a door" was not tested: nothing was broken`},
 	"a dead probe finds nothing":     {"steady-state-hypothesis: {title: nothing is lost, probes: [{type: probe, name: lost, tolerance: {type: jsonpath, target: stdout, path: '$.lost[*]', count: 0}, provider: {type: process, path: sh, arguments: [-c, exit 28]}}]}\n" + method(open), 2, "Never held", "before the first step, lost: it ended with exit code 28 instead of jsonpath"},
 	"a guarantee that nothing broke": {"steady-state-hypothesis: {title: fresh, probes: [{type: probe, name: g, provider: {type: postern, guarantee: 2}}]}\n" + method(open), 2, "Not checked", "guarantee 2 was not exercised"},
 	"nothing was asked":              {method(process("probe", "'true'", "")), 0, "Nothing was tested", ""},
@@ -80,6 +84,7 @@ const (
 	hypothesis = "steady-state-hypothesis: {title: There is a door, probes: [{type: probe, name: door, tolerance: 0, provider: {type: process, path: test, arguments: [-e, DOOR]}}]}\n"
 	open       = "{type: action, name: open, provider: {type: process, path: touch, arguments: [DOOR]}}"
 	remove     = "{type: action, name: remove, provider: {type: process, path: rm, arguments: [DOOR]}}"
+	ask        = "{type: probe, name: ask, pauses: {after: 0.3}, provider: {type: process, path: touch, arguments: [DOOR.asked]}}"
 	pause      = "{type: probe, name: wait, provider: {type: process, path: sleep, arguments: ['0.3']}}"
 )
 
@@ -88,6 +93,11 @@ var long = "{type: action, name: wait, " + sleeps("60")
 // sleeps returns the rest of a step that signals that it has started.
 func sleeps(seconds string) string {
 	return "provider: {type: process, path: sh, arguments: [-c, 'touch DOOR.begun; sleep " + seconds + "']}}"
+}
+
+// injects returns a step that injects a fault and then pauses.
+func injects(fault string, seconds int) string {
+	return "{type: action, name: break, pauses: {after: " + strconv.Itoa(seconds) + "}, provider: {type: postern, fault: '" + fault + "'}}"
 }
 
 func method(steps ...string) string { return "method: [" + strings.Join(steps, ", ") + "]\n" }

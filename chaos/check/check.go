@@ -82,16 +82,17 @@ type Checkers struct {
 	faults   *faults
 	all      []checker
 	warnings warnings
+	stale    staleEdges
 }
 
 // New returns the checkers of all guarantees.
 func New(cfg Config) *Checkers {
 	f := &faults{
-		brief:   cfg.Brief,
-		active:  map[string]history.Line{},
-		imposed: map[string]int64{},
-		bounds:  map[string]time.Duration{},
-		began:   map[int]int64{},
+		effective: effective{brief: cfg.Brief},
+		active:    map[string]history.Line{},
+		imposed:   map[string]int64{},
+		bounds:    map[string]time.Duration{},
+		began:     map[int]int64{},
 	}
 	of := func(guarantee int) first { return first{faults: f, guarantee: guarantee} }
 	return &Checkers{faults: f, warnings: warnings{samples: map[string]int{}, over: map[string]int{}}, all: []checker{
@@ -129,6 +130,7 @@ func (c *Checkers) Add(l history.Line) {
 	defer c.mu.Unlock()
 	c.faults.add(l)
 	c.warnings.add(l)
+	c.stale.add(l, c.faults.bounds)
 	for _, one := range c.all {
 		one.add(l)
 	}
@@ -152,7 +154,7 @@ func (c *Checkers) Verdicts() []Verdict {
 func (c *Checkers) Verdict(guarantee int) Verdict {
 	c.mu.Lock()
 	v := c.all[guarantee-1].verdict()
-	if c.faults.disturbed&exercises[guarantee].disturbed == 0 || guarantee == 9 && (c.faults.delayed || c.warnings.edgesOnly) {
+	if c.faults.effective.disturbed()&exercises[guarantee].disturbed == 0 || guarantee == 9 && (c.faults.delayed || c.warnings.edgesOnly) {
 		v.Checked = 0
 	}
 	c.mu.Unlock()
@@ -170,15 +172,7 @@ func (c *Checkers) Verdict(guarantee int) Verdict {
 
 // faults tracks the faults that are active at the current line of the history.
 type faults struct {
-	brief time.Duration
-	// young contains the active faults that do not yet count as having tested a guarantee, usually because
-	// they began too recently. The function struck decides when a fault counts.
-	young []history.Line
-	// missed contains the faults that lasted long enough but ended without a visible effect, such as an
-	// expired certificate that made no request fail. The report warns about them.
-	missed []string
-	// disturbed contains the parts of the cluster that a fault has affected.
-	disturbed parts
+	effective effective
 	active    map[string]history.Line
 	// imposed contains, for each active fault, the time at which all its targets had confirmed it.
 	imposed map[string]int64
@@ -202,20 +196,7 @@ type faults struct {
 }
 
 func (f *faults) add(l history.Line) {
-	if l.Kind == history.Fault {
-		f.young = append(f.young, l)
-	}
-	f.young = slices.DeleteFunc(f.young, func(young history.Line) bool {
-		if struck(young, l, f.brief) {
-			f.disturbed |= disturbed(young)
-			return true
-		}
-		over := l.Kind == history.Healed && l.Key == young.Key
-		if over && l.Call-young.Call >= f.brief.Microseconds() && !slices.Contains(f.missed, young.Value) {
-			f.missed = append(f.missed, young.Value)
-		}
-		return over
-	})
+	f.effective.add(l)
 	switch l.Kind {
 	case history.Fault:
 		f.active[l.Key], f.any = l, true

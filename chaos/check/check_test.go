@@ -23,7 +23,7 @@ func line(t *testing.T, text string) history.Line {
 		t.Fatalf("%q: %v", text, err)
 	}
 	l.Call, l.Return, l.Kind = l.Call*1000, l.Return*1000, history.Kind(words[2])
-	if l.Kind < "a" || strings.Contains("fault healed name place leader state bound machine", words[2]) {
+	if l.Kind < "a" || strings.Contains("fault healed name place leader state bound machine hits stale unserved", words[2]) {
 		l.Outcome = ""
 	} else {
 		l.Outcome = history.OK
@@ -220,9 +220,9 @@ func TestBriefFaults(t *testing.T) {
 		"1 1 fault key=1 value=process_n1_loop_1m members=n1\n2001 2001 healed key=1\n":                                   NotExercised,
 		"1 1 fault key=1 value=process_n1_loop_1s members=n1\n2001 2001 healed key=1\n":                                   Held,
 		"1 1 fault key=1 value=snapshots_n1_corrupt members=n1\n2001 2001 healed key=1\n":                                 NotExercised,
-		"1 1 fault key=1 value=certificate_n1_expired members=n1\n2001 2001 healed key=1\n":                               NotExercised,
-		"1 1 fault key=1 value=process_n1_memory_1GB members=n1\n5 6 read at=n2 outcome=failed\n2001 2001 healed key=1\n": NotExercised,
-		"1 1 fault key=1 value=process_n1_memory_1GB members=n1\n5 6 read at=n1 outcome=failed\n2001 2001 healed key=1\n": Held,
+		"1 1 fault key=1 value=certificate_n1_expired members=n1\n2001 2001 hits key=1 value=0\n2001 2001 healed key=1\n": NotExercised,
+		"1 1 fault key=1 value=links_n1_n2_cut members=n1,n2\n2001 2001 hits key=1 value=0\n2001 2001 healed key=1\n":     NotExercised,
+		"1 1 fault key=1 value=process_n1_memory_1GB members=n1\n2001 2001 hits key=1 value=1\n2001 2001 healed key=1\n":  Held,
 		"1 1 fault key=1 value=process_n1_kill members=n1\n9 9 healed key=1\n":                                            Held,
 		"1 1 fault key=1 value=process_n1_restart members=n1\n9 9 healed key=1\n":                                         Held,
 	} {
@@ -261,7 +261,8 @@ func TestWarnings(t *testing.T) {
 		{"rarely busy", busy + strings.Repeat("1 1 machine key=load value=1\n", 20), ""},
 		{"a clock", "1 1 machine key=clock value=-3600000", "jumped by -1h0m0s"},
 		{"others", "1 1 others key=apigateway:CreateRestApi\n1 1 others key=apigateway:DeleteRestApi", "2 of the writes"},
-		{"a fault without an occasion", "1 1 fault key=1 value=certificate_n1_expired members=n1\n2001 2001 healed key=1", "had an effect"},
+		{"a fault without an occasion", "1 1 fault key=1 value=certificate_n1_expired members=n1\n2001 2001 hits key=1 value=0", "hit nothing"},
+		{"a zone without an edge", "1 1 unserved key=vpce-1 value=us-west-2c", "us-west-2c, which has no edge"},
 		{"a flipped bit", "1 1 fault key=1 value=disk_n1_flip members=n1", "corrupts data permanently"},
 		{"slow names", "2 3 wait by=settle at=edges version=5", "DNS servers"},
 	} {

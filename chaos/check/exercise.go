@@ -1,10 +1,10 @@
 package check
 
 import (
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/internal/fault"
 )
@@ -44,10 +44,9 @@ var exercises = [...]struct {
 	14: {nodes | clients, "a fault of a node or of its clients' connections, and a repeated create after it"},
 }
 
-// struck reports whether the fault that started with the line began has had an effect by the time of the
-// line now. Most faults count once they have lasted for the duration brief. Faults that may go unnoticed,
-// such as an expired certificate, count only once a request to an affected process has failed.
-func struck(began, now history.Line, brief time.Duration) bool {
+// matured reports whether the fault that started with the line began has lasted long enough to count, by the
+// time of the line now. Most faults must last for the duration brief.
+func matured(began, now history.Line, brief time.Duration) bool {
 	lasted := time.Duration(now.Call-began.Call) * time.Microsecond
 	switch f, err := fault.Parse(began.Value); {
 	case err != nil, f.Effect == fault.Kill:
@@ -55,13 +54,56 @@ func struck(began, now history.Line, brief time.Duration) bool {
 		return true
 	case f.Effect == fault.Loop:
 		return lasted >= f.Time
-	case f.Kind == fault.Certificate, f.Effect == fault.Memory, f.Kind == fault.Snapshots && disturbed(began) == 0,
-		// A DNS fault that targets a particular name or zone may not affect the names that the clients
-		// query.
-		f.Kind == fault.DNS && strings.Contains(f.On.String(), "."):
-		return calls.Counts(now) && now.Outcome != history.OK && lasted > 0 && began.Concerns(now.Target)
 	}
 	return lasted >= brief
+}
+
+// effective tracks which faults count as tests of the guarantees. A fault counts if it has lasted long
+// enough, unless the history says that it hit nothing.
+type effective struct {
+	brief time.Duration
+	// young contains the active faults that have not yet lasted long enough, and mature contains the other
+	// active faults.
+	young, mature []history.Line
+	// past contains the parts of the cluster that the ended faults have disturbed.
+	past parts
+	// missed contains the faults that lasted long enough but hit nothing. The report warns about them.
+	missed []string
+}
+
+func (e *effective) add(l history.Line) {
+	if l.Kind == history.Fault {
+		e.young = append(e.young, l)
+	}
+	missed := l.Kind == history.Hits && l.Value == "0"
+	ends := func(f history.Line) bool { return f.Key == l.Key && (missed || l.Kind == history.Healed) }
+	e.young = slices.DeleteFunc(e.young, func(f history.Line) bool {
+		if matured(f, l, e.brief) {
+			e.mature = append(e.mature, f)
+			return true
+		}
+		return ends(f)
+	})
+	e.mature = slices.DeleteFunc(e.mature, func(f history.Line) bool {
+		switch {
+		case !ends(f):
+			return false
+		case !missed:
+			e.past |= disturbed(f)
+		case !slices.Contains(e.missed, f.Value):
+			e.missed = append(e.missed, f.Value)
+		}
+		return true
+	})
+}
+
+// disturbed returns the parts of the cluster that the faults which count have disturbed.
+func (e *effective) disturbed() parts {
+	all := e.past
+	for _, f := range e.mature {
+		all |= disturbed(f)
+	}
+	return all
 }
 
 // Quick is the longest DNS propagation time for which a run waits for the DNS servers.

@@ -35,6 +35,8 @@ type warnings struct {
 	jumped time.Duration
 	// edgesOnly is true if the final wait skipped the DNS servers.
 	edgesOnly bool
+	// unserved contains the Unserved lines.
+	unserved []history.Line
 }
 
 func (w *warnings) add(l history.Line) {
@@ -60,6 +62,8 @@ func (w *warnings) add(l history.Line) {
 		if f, err := fault.Parse(l.Value); err == nil && f.Effect == fault.Flip {
 			w.flips = append(w.flips, l.Value)
 		}
+	case history.Unserved:
+		w.unserved = append(w.unserved, l)
 	case history.Others:
 		w.others++
 	case history.Wait:
@@ -68,8 +72,8 @@ func (w *warnings) add(l history.Line) {
 }
 
 // Warnings returns one message for each circumstance that weakens the run's conclusions: an overloaded
-// machine, a clock jump, other users of the cluster, faults that may have had no effect or that cause
-// permanent damage, and slow DNS.
+// machine, a clock jump, other users of the cluster, faults that hit nothing or that cause
+// permanent damage, endpoints in availability zones without an edge, and slow DNS.
 func (c *Checkers) Warnings() (out []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -87,11 +91,16 @@ func (c *Checkers) Warnings() (out []string) {
 	if w.others > 0 {
 		out = append(out, fmt.Sprintf("The cluster had other users: the load did not make %d of the writes. Those writes may explain the clients' observations.", w.others))
 	}
-	for _, text := range c.faults.missed {
-		out = append(out, fmt.Sprintf("There is no evidence that the fault %q had an effect, so it exercises no guarantee.", text))
+	for _, text := range c.faults.effective.missed {
+		out = append(out, fmt.Sprintf("The fault %q hit nothing, so it exercises no guarantee.", text))
 	}
 	for _, text := range w.flips {
 		out = append(out, fmt.Sprintf("The fault %q corrupts data permanently. The node keeps running from memory, but will refuse to restart.", text))
+	}
+	for _, l := range w.unserved {
+		out = append(out, fmt.Sprintf(
+			"The endpoint %s has an address in the availability zone %s, which has no edge, so connections to that address are refused. "+
+				"To add an edge, run: postern cluster add edge --azs %[2]s", l.Key, l.Value))
 	}
 	if w.edgesOnly {
 		out = append(out, "DNS changes propagate slowly in this cluster, so the run did not wait for DNS servers at its end. It does not show that they converge (guarantees 9 and 11).")

@@ -7,10 +7,12 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/fault"
 )
@@ -24,7 +26,8 @@ const (
 
 // held is a fault that this run has injected.
 type held struct {
-	fault fault.Fault
+	injection *runner.Injection
+	// began is the time just before the fault was requested.
 	began time.Time
 	// key identifies the fault in the history.
 	key  string
@@ -49,24 +52,25 @@ type added struct {
 }
 
 // Break implements runner.Cluster.
-func (l *Lab) Break(ctx context.Context, f fault.Fault, lasts time.Duration) (fault.Fault, error) {
+func (l *Lab) Break(ctx context.Context, f fault.Fault, lasts time.Duration) (*runner.Injection, error) {
 	var in fault.Fault
 	err := patiently(ctx, func() (err error) {
 		in, err = l.named(ctx, f)
 		return err
 	})
 	if err != nil {
-		return fault.Fault{}, err
+		return nil, err
 	}
 	// Record the fault first, because clients notice it before the supervisor responds.
 	began, key := time.Now(), l.begins(in.String(), concerned(in))
 	var a added
 	if err := l.client.Call(ctx, http.MethodPost, "/faults", wanted{in, leased.Milliseconds()}, &a); err != nil {
 		l.ends(key)
-		return fault.Fault{}, err
+		return nil, err
 	}
 	holding, stop := context.WithCancel(context.WithoutCancel(ctx))
-	h := &held{fault: in, began: began, done: make(chan struct{}), stop: stop, key: key}
+	injection := &runner.Injection{Fault: in, Began: time.Now()}
+	h := &held{injection: injection, began: began, done: make(chan struct{}), stop: stop, key: key}
 	l.mu.Lock()
 	l.held[a.Fault.ID] = h
 	for _, name := range in.On {
@@ -79,9 +83,9 @@ func (l *Lab) Break(ctx context.Context, f fault.Fault, lasts time.Duration) (fa
 	go l.hold(holding, a.Fault.ID, h, lasts)
 	if len(a.Silent) > 0 && in.Kind != fault.Process {
 		name := slices.Sorted(maps.Keys(a.Silent))[0]
-		return in, fmt.Errorf("%s has not confirmed the fault %q: %s", name, in, a.Silent[name])
+		return nil, fmt.Errorf("%s has not confirmed the fault %q: %s", name, in, a.Silent[name])
 	}
-	return in, nil
+	return injection, nil
 }
 
 // named returns the fault with roles, such as leader, replaced by the names of the processes that have
@@ -146,24 +150,35 @@ func (l *Lab) hold(ctx context.Context, id string, h *held, lasts time.Duration)
 	}
 	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*leased)
 	defer cancel()
-	h.err = l.client.Call(ending, http.MethodDelete, "/faults", map[string][]string{"ids": {id}}, nil)
-	if f := h.fault; h.err == nil && f.Kind == fault.Disk && (f.Effect == fault.Lost || f.Effect == fault.Torn) {
-		h.err = l.powerOn(context.WithoutCancel(ctx), h)
+	ended := time.Now()
+	var cleared processes.Cleared
+	h.err = l.client.Call(ending, http.MethodDelete, "/faults", processes.Unwanted{IDs: []string{id}}, &cleared)
+	var hits int64
+	if f := h.injection.Fault; h.err == nil && f.Kind == fault.Disk && (f.Effect == fault.Lost || f.Effect == fault.Torn) {
+		// A process that loses power cannot report the hit.
+		hits, h.err = l.powerOn(context.WithoutCancel(ctx), h)
 	}
+	for _, f := range cleared.Cleared {
+		hits += f.Hits
+	}
+	h.injection.End(ended, hits)
+	l.record.Event(history.Line{Kind: history.Hits, Key: h.key, Value: strconv.FormatInt(hits, 10)})
 	l.ends(h.key)
 }
 
 // powerOn restarts the nodes that a torn or lost write has stopped. Those faults simulate a power failure.
-func (l *Lab) powerOn(ctx context.Context, h *held) error {
+// powerOn returns the number of these failures.
+func (l *Lab) powerOn(ctx context.Context, h *held) (failures int64, err error) {
 	var status processes.Status
 	if err := l.client.Call(ctx, http.MethodGet, "/status", nil, &status); err != nil {
-		return err
+		return 0, err
 	}
 	var off fault.Targets
 	l.mu.Lock()
 	for _, m := range status.Members {
 		for _, crash := range m.Crashes {
-			if slices.Contains(h.fault.On, m.Name) && crash.Time.After(h.began) && strings.HasPrefix(crash.Why, "signal: killed") {
+			if slices.Contains(h.injection.Fault.On, m.Name) && crash.Time.After(h.began) && strings.HasPrefix(crash.Why, "signal: killed") {
+				failures++
 				if l.meant[crash.Time.UnixNano()] = true; m.State == processes.Ended && !slices.Contains(off, m.Name) {
 					off = append(off, m.Name)
 				}
@@ -172,9 +187,9 @@ func (l *Lab) powerOn(ctx context.Context, h *held) error {
 	}
 	l.mu.Unlock()
 	if len(off) == 0 {
-		return nil
+		return failures, nil
 	}
-	return l.client.Call(ctx, http.MethodPost, "/restart", processes.Selection{Targets: off}, nil)
+	return failures, l.client.Call(ctx, http.MethodPost, "/restart", processes.Selection{Targets: off}, nil)
 }
 
 // End implements runner.Cluster. It also restarts killed processes and resumes paused ones.

@@ -43,6 +43,9 @@ type Lab struct {
 	// flipped contains the members whose data was corrupted on purpose.
 	flipped map[string]bool
 	serial  int
+
+	// deniedBefore is the result of staleDenials when the Lab was opened.
+	deniedBefore map[string]float64
 }
 
 // Open finds the cluster in a directory. An empty dir selects the default directory.
@@ -59,6 +62,7 @@ func Open(dir string, record *history.Recorder) (*Lab, error) {
 		meant:   map[int64]bool{},
 		flipped: map[string]bool{},
 	}
+	l.deniedBefore = l.staleDenials(context.Background())
 	return l, l.refresh()
 }
 
@@ -127,7 +131,9 @@ func (l *Lab) refresh() error {
 	defer l.mu.Unlock()
 	l.members = nil
 	for _, m := range state.Members {
-		l.members = append(l.members, load.Member{Name: m.Name, API: m.API, Public: m.Public, DNS: m.DNS, MaxStaleness: m.MaxStaleness})
+		l.members = append(l.members, load.Member{
+			Name: m.Name, API: m.API, Public: m.Public, DNS: m.DNS, MaxStaleness: m.MaxStaleness, AZs: m.AZs,
+		})
 	}
 	return nil
 }
@@ -222,6 +228,14 @@ func (l *Lab) Operate(ctx context.Context, operation string, on fault.Targets) (
 		}
 	}
 	return changed.Members, err
+}
+
+// Inspect records the circumstances that may explain the result of the run: edges that have exceeded their
+// staleness bound, and endpoints that no edge serves. Call it after the experiment's last check.
+func (l *Lab) Inspect(ctx context.Context) {
+	l.recordStaleEdges(ctx)
+	// Ignore the error. The run's own checks report a cluster that does not respond.
+	_ = l.recordUnservedEndpoints(ctx)
 }
 
 // Crashed returns the processes that have exited unexpectedly since the given time.

@@ -99,7 +99,7 @@ func (l *Load) prepare(ctx context.Context) error {
 			}
 		}
 	}
-	if err := l.private.connect(ctx, nodes[0], l.cfg.EdgePort); err != nil {
+	if err := l.private.connect(ctx, nodes[0], l.cfg.Members(), l.cfg.EdgePort); err != nil {
 		return fmt.Errorf("connect the private API: %w", err)
 	}
 	return l.ready(ctx)

@@ -34,6 +34,8 @@ type Member struct {
 	// MaxStaleness is how long an edge serves requests without contact to the control plane. 0 means no
 	// limit.
 	MaxStaleness time.Duration
+	// AZs lists the availability zones that an edge serves. An empty list means all zones.
+	AZs []string
 }
 
 // Config configures a load.

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strconv"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/netx"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -26,15 +28,22 @@ type private struct {
 	api      string
 	endpoint string
 	from     netip.Addr
-	// eni is the address of the endpoint's network interface, as bound on this machine.
+	// eni is the address of the endpoint's network interface, as bound on this machine. It is empty if
+	// the endpoint has no network interface in an availability zone with an edge.
 	eni string
 }
 
 // name returns the API's host name in the VPC.
 func (p *private) name() string { return host(p.api) }
 
-// connect creates the endpoint and the client.
-func (p *private) connect(ctx context.Context, node Member, port int) error {
+// HasEdge reports whether one of the members is an edge that serves an availability zone.
+func HasEdge(members []Member, zone string) bool {
+	return slices.ContainsFunc(members, func(m Member) bool { return m.Public != "" && partition.Covers(m.AZs, zone) })
+}
+
+// connect creates the endpoint and the client. It avoids availability zones without an edge, because requests
+// to such a zone fail without any fault.
+func (p *private) connect(ctx context.Context, node Member, members []Member, port int) error {
 	conn, err := channel.ToCluster("passthrough:///"+node.API, insecure.NewCredentials())
 	if err != nil {
 		return err
@@ -49,7 +58,8 @@ func (p *private) connect(ctx context.Context, node Member, port int) error {
 	if len(subnets.GetSubnets()) == 0 {
 		return errors.New("the default VPC has no subnet")
 	}
-	subnet := subnets.GetSubnets()[0]
+	served := slices.IndexFunc(subnets.GetSubnets(), func(s *ec2v1.Subnet) bool { return HasEdge(members, s.GetAvailabilityZone()) })
+	subnet := subnets.GetSubnets()[max(served, 0)]
 	endpoint, err := endpointIn(ctx, ec2, subnet)
 	if err != nil {
 		return err
@@ -68,10 +78,13 @@ func (p *private) connect(ctx context.Context, node Member, port int) error {
 	if err != nil {
 		return err
 	}
-	if len(described.GetNetworkInterfaces()) == 0 {
-		return errors.New("the endpoint has no network interface")
+	served = slices.IndexFunc(described.GetNetworkInterfaces(), func(eni *ec2v1.NetworkInterface) bool {
+		return slices.Contains(endpoint.GetNetworkInterfaceIds(), eni.GetNetworkInterfaceId()) && HasEdge(members, eni.GetAvailabilityZone())
+	})
+	if served < 0 {
+		return nil
 	}
-	vpc, err := netip.ParseAddr(described.GetNetworkInterfaces()[0].GetPrivateIpAddress())
+	vpc, err := netip.ParseAddr(described.GetNetworkInterfaces()[served].GetPrivateIpAddress())
 	if err != nil {
 		return err
 	}
@@ -104,6 +117,9 @@ func endpointIn(ctx context.Context, ec2 ec2v1.EC2Client, subnet *ec2v1.Subnet) 
 
 // visit calls the private API from its VPC, over a new connection.
 func (l *Load) visit(ctx context.Context, c *client, _ int) {
+	if l.private.eni == "" {
+		return
+	}
 	answered := l.cfg.Record.Call(history.Line{
 		Kind:   history.Invoke,
 		Client: c.name,

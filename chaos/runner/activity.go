@@ -30,6 +30,7 @@ func (r *run) activity(ctx context.Context, phase Phase, a *experiment.Activity)
 	wrong := r.pause(ctx, a.Before)
 	now := r.cfg.Sched.Now()
 	out := &Run{name: a.Name, dry: a.Dry, Activity: a.At.Any(), instant: now, Start: Time(now), Status: succeeded}
+	out.postern = a.Provider.Postern
 	if list, ok := out.Tolerance().([]any); ok {
 		for _, bound := range list {
 			filled := r.settings().Fill(bound)
@@ -44,7 +45,7 @@ func (r *run) activity(ctx context.Context, phase Phase, a *experiment.Activity)
 	r.tell(phase, out, false)
 	raw, err := any(nil), wrong
 	if err == nil {
-		raw, err = r.provide(ctx, a)
+		raw, err = r.provide(ctx, a, out)
 		out.Output = decoded(raw)
 	}
 	if err == nil && a.Tolerance == nil {
@@ -78,9 +79,6 @@ func (r *run) activity(ctx context.Context, phase Phase, a *experiment.Activity)
 		out.undone, out.unknown = true, ctx.Err() != nil || errors.As(err, &unknown{})
 	}
 	out.broke = err == nil && a.Breaks()
-	if p := a.Provider.Postern; out.broke && p != nil && p.Program == "" && p.Operation != "restart" {
-		out.fault = p
-	}
 	out.End = Time(r.cfg.Sched.Now())
 	out.Duration = r.cfg.Sched.Now().Sub(now).Seconds()
 	r.tell(phase, out, true)
@@ -135,7 +133,8 @@ func (r *run) seconds(v any) (time.Duration, error) {
 	return experiment.Seconds(r.settings().Fill(v))
 }
 
-func (r *run) provide(ctx context.Context, a *experiment.Activity) (any, error) {
+// provide performs an activity and returns its output. It records in out what the activity has disrupted.
+func (r *run) provide(ctx context.Context, a *experiment.Activity, out *Run) (any, error) {
 	switch p := a.Provider; {
 	case a.Dry:
 		return nil, nil
@@ -147,14 +146,15 @@ func (r *run) provide(ctx context.Context, a *experiment.Activity) (any, error) 
 	case p.HTTP != nil:
 		return r.http(ctx, p.HTTP)
 	default:
-		return r.postern(ctx, p.Postern)
+		return r.postern(ctx, p.Postern, out)
 	}
 }
 
 var errNoCluster = errors.New("no Postern cluster to act on")
 
-func (r *run) postern(ctx context.Context, p *experiment.Postern) (any, error) {
+func (r *run) postern(ctx context.Context, p *experiment.Postern, out *Run) (any, error) {
 	if p.Program != "" {
+		out.targets = []string{"program " + p.Program}
 		return map[string]any{"operation": p.Operation, "program": p.Program}, r.programs[p.Program].operate(ctx, p.Operation)
 	}
 	c := r.cfg.Cluster
@@ -173,13 +173,15 @@ func (r *run) postern(ctx context.Context, p *experiment.Postern) (any, error) {
 	}
 	if p.Operation != "" {
 		names, err := c.Operate(ctx, p.Operation, p.Targets)
+		out.targets = names
 		return map[string]any{"operation": p.Operation, "members": names}, err
 	}
-	broken, err := c.Break(ctx, p.Fault, p.For)
+	injection, err := c.Break(ctx, p.Fault, p.For)
 	if err != nil {
 		return nil, err
 	}
-	return map[string]any{"fault": broken.String()}, nil
+	out.Injection = injection
+	return map[string]any{"fault": injection.Fault.String()}, nil
 }
 
 // measure returns a latency or an error rate, rounded to one decimal. It first waits for the requests in

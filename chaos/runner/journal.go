@@ -12,7 +12,7 @@ import (
 )
 
 // Journal is the record of a run, in the JSON format that Chaos Toolkit's reporting tools read. The check
-// after the rollbacks (Recovered), Programs, Stopped and StoppedBy are Postern's extensions.
+// after the rollbacks (Recovered), Programs, Stopped, StoppedBy and Run.Injection are Postern's extensions.
 type Journal struct {
 	Version      string       `json:"chaoslib-version"`
 	Platform     string       `json:"platform"`
@@ -41,10 +41,11 @@ type Journal struct {
 // requested duration, which is 0 for "until the end". ok is false for steps without a fault, and while the
 // experiment is running.
 func (j *Journal) Lasted(r *Run) (lasted, wanted time.Duration, ok bool) {
-	if r.fault == nil || j.mended.IsZero() {
+	p := r.postern
+	if !r.broke || p == nil || p.Program != "" || p.Operation == "restart" || j.mended.IsZero() {
 		return 0, 0, false
 	}
-	return j.mended.Sub(time.Time(r.End)), r.fault.For, true
+	return j.mended.Sub(time.Time(r.End)), p.For, true
 }
 
 // StoppedBy is the cancellation cause (see context.Cause) when a user stops an experiment deliberately. A
@@ -82,13 +83,19 @@ type Run struct {
 	Status       string   `json:"status"`
 	Exception    []string `json:"exception,omitempty"`
 	ToleranceMet *bool    `json:"tolerance_met,omitempty"`
+	// Injection is the fault that the activity has injected, if any.
+	Injection *Injection `json:"injection,omitempty"`
 
 	name               string
 	undone, broke, dry bool
 	// unknown is true if the activity was interrupted, or had nothing to measure.
 	unknown bool
-	// fault is the fault that the activity injected into the cluster.
-	fault *experiment.Postern
+	// postern is the activity's provider, if its type is "postern".
+	postern *experiment.Postern
+	// targets lists the processes to which the activity has applied an operation such as kill.
+	targets []string
+	// finished is true for a program that has exited by itself with code 0.
+	finished bool
 	// bounds is the activity's tolerance if the tolerance is a list, such as [1, "${max}"]. Variables are
 	// replaced by their values, except for string values, which may be secrets.
 	bounds []any
@@ -120,10 +127,16 @@ func (r *Run) Dry() bool { return r.dry }
 // injecting a fault.
 func (r *Run) Broke() bool { return r.broke }
 
-// Killed reports whether the activity killed a process of the cluster, which is a fault without a duration.
+// Killed reports whether the activity killed a process, which is a fault without a duration.
 func (r *Run) Killed() bool {
-	return r.fault != nil && (r.fault.Operation == "kill" || r.fault.Fault.Effect == fault.Kill)
+	return r.broke && r.postern != nil && (r.postern.Operation == "kill" || r.postern.Fault.Effect == fault.Kill)
 }
+
+// Postern returns the activity's provider if its type is "postern", and nil otherwise.
+func (r *Run) Postern() *experiment.Postern { return r.postern }
+
+// Finished reports whether one of the experiment's programs has exited by itself with code 0.
+func (r *Run) Finished() bool { return r.finished }
 
 // Crashed returns the journal entry for a process that exited unexpectedly.
 func Crashed(name string, at time.Time, why string) *Run {

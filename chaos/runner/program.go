@@ -31,8 +31,10 @@ type program struct {
 	cmd  *exec.Cmd
 	// done is closed when cmd has exited.
 	done chan struct{}
-	out  *Run
-	text [2]*limited
+	// exited is when cmd exited. It is valid once done is closed.
+	exited time.Time
+	out    *Run
+	text   [2]*limited
 }
 
 // startPrograms starts the programs of the experiment. The function end stops them, and writes their output
@@ -82,6 +84,7 @@ func (p *program) start(ctx context.Context) error {
 		defer close(p.done)
 		// The journal records the exit code.
 		_ = cmd.Wait()
+		p.exited = p.run.cfg.Sched.Now()
 	}()
 	return nil
 }
@@ -115,7 +118,7 @@ func (p *program) stop(gently bool) {
 	// Also kill any remaining children.
 	_ = p.signal("kill")
 	<-p.done
-	out, now := p.out, p.run.cfg.Sched.Now()
+	out := p.out
 	state := p.cmd.ProcessState
 	out.Output = map[string]any{"status": state.ExitCode(), "stdout": p.text[0].String(), "stderr": p.text[1].String()}
 	why := ""
@@ -130,7 +133,9 @@ func (p *program) stop(gently bool) {
 		out.undone = true
 		out.Exception = []string{why + state.String()}
 	}
-	out.End, out.Duration = Time(now), now.Sub(out.instant).Seconds()
+	out.finished = crashed && state.Success()
+	out.End = Time(p.exited)
+	out.Duration = p.exited.Sub(out.instant).Seconds()
 	p.run.change(func(j *Journal) { j.Programs = append(j.Programs, out) })
 	p.out = nil
 	p.run.tell(PhasePrograms, out, true)

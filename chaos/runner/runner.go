@@ -26,9 +26,8 @@ import (
 // Cluster is the interface through which activities with the provider type "postern" control and query a
 // cluster.
 type Cluster interface {
-	// Break injects a fault for the given duration, or until End if the duration is 0. It returns the fault
-	// with names in place of roles.
-	Break(ctx context.Context, f fault.Fault, lasts time.Duration) (fault.Fault, error)
+	// Break injects a fault for the given duration, or until End if the duration is 0.
+	Break(ctx context.Context, f fault.Fault, lasts time.Duration) (*Injection, error)
 	// Operate applies an operation such as kill or pause to members, and returns their names.
 	Operate(ctx context.Context, operation string, on fault.Targets) ([]string, error)
 	// Holds reports whether a guarantee has held so far, and returns the evidence.

@@ -35,9 +35,9 @@ func (l *lab) note(format string, args ...any) {
 	l.did = append(l.did, fmt.Sprintf(format, args...))
 }
 
-func (l *lab) Break(_ context.Context, f fault.Fault, lasts time.Duration) (fault.Fault, error) {
+func (l *lab) Break(_ context.Context, f fault.Fault, lasts time.Duration) (*Injection, error) {
 	l.note("%v for %v", f, lasts)
-	return f, nil
+	return &Injection{Fault: f}, nil
 }
 
 func (l *lab) Operate(_ context.Context, operation string, on fault.Targets) ([]string, error) {

@@ -23,7 +23,6 @@ type breaker struct {
 	// stir keeps the simulated clients sending requests for the duration d. Without it the clients go idle,
 	// which lets the simulation fast-forward its virtual clock.
 	stir func(d time.Duration)
-	held map[int]*held
 	// down contains the members that an operation has killed or paused.
 	down   map[string]bool
 	serial int
@@ -31,8 +30,11 @@ type breaker struct {
 
 // held is an active fault.
 type held struct {
-	fault fault.Fault
-	over  *event
+	fault     fault.Fault
+	injection *runner.Injection
+	// hits counts the operations that the fault has affected, except for snapshots (see hitsOf).
+	hits int64
+	over *event
 	// recorded is set only for a DNS fault. It is the ID under which the fault is stored in the cluster's
 	// state, which heal needs in order to clear it.
 	recorded string
@@ -43,7 +45,7 @@ var _ runner.Cluster = (*breaker)(nil)
 // supported lists the faults that can be simulated. The remaining faults need real programs, sockets or
 // machines.
 var supported = map[fault.Kind][]fault.Effect{
-	fault.Link:      {fault.Cut, fault.Blackhole, fault.Delay, fault.Loss, fault.Duplicate, fault.Reorder, fault.Corrupt, fault.Rate},
+	fault.Link:      {fault.Cut, fault.Blackhole, fault.Delay, fault.Loss, fault.Corrupt, fault.Rate},
 	fault.Disk:      {fault.Slow, fault.Hang, fault.Full, fault.Torn, fault.Lost},
 	fault.Process:   {fault.Kill, fault.Pause},
 	fault.Clock:     {fault.Jump, fault.Rate},
@@ -63,18 +65,18 @@ func unsupported(f fault.Fault) error {
 }
 
 // Break implements runner.Cluster.
-func (b *breaker) Break(ctx context.Context, f fault.Fault, lasts time.Duration) (fault.Fault, error) {
+func (b *breaker) Break(ctx context.Context, f fault.Fault, lasts time.Duration) (*runner.Injection, error) {
 	var in fault.Fault
 	err := b.patiently(ctx, func() (err error) {
 		in, err = f.Resolve(b.describe())
 		return err
 	})
 	if err != nil {
-		return fault.Fault{}, err
+		return nil, err
 	}
 	if in.Kind == fault.Process {
 		if _, err := b.running(in.On); err != nil {
-			return fault.Fault{}, fmt.Errorf("%s: %w", in, err)
+			return nil, fmt.Errorf("%s: %w", in, err)
 		}
 	}
 	b.serial++
@@ -84,7 +86,10 @@ func (b *breaker) Break(ctx context.Context, f fault.Fault, lasts time.Duration)
 		members = []string{history.Clients}
 	}
 	b.record.event(history.Line{Kind: history.Fault, Key: fmt.Sprint(id), Value: in.String(), Members: members})
-	h := &held{fault: in}
+	h := &held{fault: in, injection: &runner.Injection{Fault: in, Began: b.clients.Now()}}
+	if in.Kind == fault.Process || in.SkewsClock() {
+		h.hits = int64(len(in.On))
+	}
 	b.held[id] = h
 	if lasts > 0 {
 		h.over = b.world.at(b.world.now()+lasts, b.clients, func() { b.clients.begin(func() { b.heal(id) }) })
@@ -96,10 +101,10 @@ func (b *breaker) Break(ctx context.Context, f fault.Fault, lasts time.Duration)
 	}
 	if err != nil {
 		b.heal(id)
-		return fault.Fault{}, err
+		return nil, err
 	}
 	b.record.event(history.Line{Kind: history.Imposed, Key: fmt.Sprint(id)})
-	return in, nil
+	return h.injection, nil
 }
 
 func (b *breaker) heal(id int) {
@@ -107,6 +112,9 @@ func (b *breaker) heal(id int) {
 	if h == nil {
 		return
 	}
+	hits := b.hitsOf(id)
+	h.injection.End(b.clients.Now(), hits)
+	b.record.event(history.Line{Kind: history.Hits, Key: fmt.Sprint(id), Value: fmt.Sprint(hits)})
 	delete(b.held, id)
 	if h.over != nil {
 		h.over.do = nil
@@ -167,17 +175,18 @@ func (b *breaker) apply(ctx context.Context) error {
 
 // faulty applies the active disk, clock and snapshot faults to one running member.
 func (l *cluster) faulty(m *member) {
-	if l.inForce == nil || m.process == nil {
+	if m.process == nil {
 		return
 	}
 	var disk []fault.Fault
 	var snapshots []fault.Leased
 	ahead, rate := time.Duration(0), 1.0
-	for i, f := range l.inForce() {
+	for _, id := range slices.Sorted(maps.Keys(l.held)) {
+		f := l.held[id].fault
 		concerned := slices.Contains(f.On, m.name)
 		switch {
 		case f.Kind == fault.Snapshots:
-			snapshots = append(snapshots, fault.Leased{ID: fmt.Sprint(i), Fault: f})
+			snapshots = append(snapshots, fault.Leased{ID: fmt.Sprint(id), Fault: f})
 		case !concerned:
 		case f.Kind == fault.Disk:
 			disk = append(disk, f)

@@ -25,8 +25,11 @@ type cluster struct {
 	record  *recorder
 	// nodes contains the names of the nodes.
 	nodes []string
-	// inForce returns the active faults.
-	inForce func() []fault.Fault
+	// held contains the active faults, by ID.
+	held map[int]*held
+	// faultSets contains the fault set of every node process that was ever started. These sets count the hits
+	// of snapshot faults.
+	faultSets []*fault.Set
 	// stays reports whether a member must not be restarted after a power failure, because the experiment
 	// has also killed or paused it.
 	stays func(m *member) bool
@@ -53,8 +56,14 @@ type member struct {
 }
 
 func newCluster(w *world, nodes, edges, dns int) *cluster {
-	l := &cluster{world: w, network: newNetwork(w), byName: map[string]*member{}}
+	l := &cluster{world: w, network: newNetwork(w), byName: map[string]*member{}, held: map[int]*held{}}
+	l.network.hit = l.hit
 	add := func(m *member) {
+		if m.disk != nil {
+			m.disk.hit = l.hitDiskOf(m.name)
+		} else {
+			m.dir.hit = l.hitDiskOf(m.name)
+		}
 		l.members = append(l.members, m)
 		l.byName[m.name] = m
 	}

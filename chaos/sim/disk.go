@@ -12,6 +12,8 @@ import (
 // the process.
 type disk struct {
 	faults []fault.Fault
+	// hit counts an operation that a fault with this effect has affected.
+	hit func(fault.Effect)
 	// powerOff is called when a simulated power failure interrupts a write.
 	powerOff func()
 	// refused is called when there is no room for a write.
@@ -47,10 +49,14 @@ const (
 )
 
 // interrupted reports whether a power failure interrupts a write, which is then torn or lost.
-func interrupted(p *process, faults []fault.Fault) bool {
-	return slices.ContainsFunc(faults, func(f fault.Fault) bool {
-		return (f.Effect == fault.Torn || f.Effect == fault.Lost) && p.world.random.Float64() < f.Percent/100
-	})
+func interrupted(p *process, faults []fault.Fault, hit func(fault.Effect)) bool {
+	for _, f := range faults {
+		if (f.Effect == fault.Torn || f.Effect == fault.Lost) && p.world.random.Float64() < f.Percent/100 {
+			hit(f.Effect)
+			return true
+		}
+	}
+	return false
 }
 
 // full reports whether nothing more can be written.
@@ -76,27 +82,31 @@ func (d *disk) sync(p *process) {
 	}
 	d.syncing = true
 	if d.hangs() {
+		d.hit(fault.Hang)
 		d.hung = append(d.hung, func() { d.syncing = false; d.sync(p) })
 		return
 	}
 	took := fastSync + time.Duration(p.world.random.Int64N(int64(slowSync-fastSync)))
 	for _, f := range d.faults {
 		if f.Effect == fault.Slow {
+			d.hit(fault.Slow)
 			took += f.Time
 		}
 	}
 	batch := len(d.waiting)
 	p.world.after(took, p, func() {
 		if d.hangs() {
+			d.hit(fault.Hang)
 			d.hung = append(d.hung, func() { d.syncing = false; d.sync(p) })
 			return
 		}
-		if interrupted(p, d.faults) {
+		if interrupted(p, d.faults, d.hit) {
 			d.powerOff()
 			// Return without syncing. The writes stay pending, so a crash loses some of them.
 			return
 		}
 		if d.full() {
+			d.hit(fault.Full)
 			d.refused()
 			p.world.after(100*time.Millisecond, p, func() { d.syncing = false; d.sync(p) })
 			return

@@ -28,6 +28,7 @@ func (l *cluster) startDNS(m *member) error {
 	var err error
 	if d.server, err = dnsprop.New(dnsprop.Config{
 		ID: m.name, Network: noNetwork{}, Sched: p, Now: p.wall, Pick: random.IntN, Shuffle: random.Shuffle, Logger: l.record.log(p),
+		FaultHit: l.hitRecorded,
 	}); err != nil {
 		return err
 	}

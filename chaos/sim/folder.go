@@ -18,6 +18,8 @@ type folder struct {
 	// p is the process that currently uses the directory.
 	p      *process
 	faults []fault.Fault
+	// hit counts an operation that a fault with this effect has affected.
+	hit func(fault.Effect)
 	// powerOff is called when a write is interrupted.
 	powerOff func()
 	now      map[string]*file
@@ -55,14 +57,17 @@ func (d *folder) has(effect fault.Effect) bool {
 // operate waits while the disk is slow or hangs.
 func (d *folder) operate(writes bool) error {
 	for d.has(fault.Hang) {
+		d.hit(fault.Hang)
 		sleep(d.p, 50*time.Millisecond)
 	}
 	for _, f := range d.faults {
 		if f.Effect == fault.Slow {
+			d.hit(fault.Slow)
 			sleep(d.p, f.Time)
 		}
 	}
 	if writes && d.has(fault.Full) {
+		d.hit(fault.Full)
 		return syscall.ENOSPC
 	}
 	return nil
@@ -143,7 +148,7 @@ func (o opened) WriteAt(b []byte, at int64) (int, error) {
 	if err := o.in.operate(true); err != nil {
 		return 0, err
 	}
-	if interrupted(o.in.p, o.in.faults) {
+	if interrupted(o.in.p, o.in.faults, o.in.hit) {
 		o.in.powerOff()
 		// Never return from the interrupted write. powerOff kills the process long before this sleep ends.
 		sleep(o.in.p, time.Hour)

@@ -23,6 +23,7 @@ type network struct {
 	// processes contains the running processes, by name.
 	processes map[string]*process
 	faults    []fault.Fault
+	hit       hitFunc
 	// refused contains the processes whose certificates are rejected.
 	refused map[string]bool
 	conns   map[*conn]bool
@@ -35,20 +36,27 @@ func newNetwork(w *world) *network {
 
 // link combines the faults that affect traffic from one process to another.
 type link struct {
+	from, to       string
 	cut, blackhole bool
 	delay, jitter  time.Duration
 	loss, corrupt  float64
 	rate           int64
 }
 
-func (n *network) link(from, to string) (l link) {
+// affects reports whether a fault applies to the traffic from one process to another.
+func affects(f fault.Fault, from, to string) bool {
+	if f.Kind != fault.Link || from == to {
+		return false
+	}
+	forth := slices.Contains(f.On, from) && slices.Contains(f.To, to)
+	back := f.Both && slices.Contains(f.On, to) && slices.Contains(f.To, from)
+	return forth || back
+}
+
+func (n *network) link(from, to string) link {
+	l := link{from: from, to: to}
 	for _, f := range n.faults {
-		if f.Kind != fault.Link || from == to {
-			continue
-		}
-		forth := slices.Contains(f.On, from) && slices.Contains(f.To, to)
-		back := f.Both && slices.Contains(f.On, to) && slices.Contains(f.To, from)
-		if !forth && !back {
+		if !affects(f, from, to) {
 			continue
 		}
 		switch f.Effect {
@@ -77,6 +85,7 @@ func (n *network) broken(a, b string) bool { return n.link(a, b).cut || n.link(b
 
 // travel returns how long a message takes. Lost packets are sent again.
 func (n *network) travel(l link, bytes int) time.Duration {
+	n.hitLink(l.from, l.to, fault.Delay, fault.Rate)
 	random := n.world.random
 	d := nearest + time.Duration(random.Int64N(int64(farthest-nearest))) + l.delay
 	if l.jitter > 0 {
@@ -87,6 +96,7 @@ func (n *network) travel(l link, bytes int) time.Duration {
 		if l.loss == 0 || random.Float64() >= l.loss {
 			break
 		}
+		n.hitLink(l.from, l.to, fault.Loss)
 		d += again
 		again *= 2
 	}
@@ -100,7 +110,12 @@ func (n *network) travel(l link, bytes int) time.Duration {
 // and are retried.
 func (n *network) send(from, to *process, bytes int, deliver func()) {
 	l := n.link(from.name, to.name)
-	if from.ended || l.cut || l.blackhole || n.link(to.name, from.name).cut {
+	if from.ended {
+		return
+	}
+	if l.blackhole || n.broken(from.name, to.name) {
+		n.hitLink(from.name, to.name, fault.Blackhole)
+		n.hitCut(from.name, to.name)
 		return
 	}
 	n.world.after(n.travel(l, bytes), to, deliver)
@@ -129,10 +144,17 @@ type parcel struct {
 // connect returns a connection, or nil if the other process is down or unreachable. A black hole does not
 // make it fail; it delays the messages instead.
 func (n *network) connect(from, to *process) *conn {
-	if to == nil || to.ended || from.ended || n.broken(from.name, to.name) {
+	if to == nil || to.ended || from.ended {
+		return nil
+	}
+	if n.broken(from.name, to.name) {
+		n.hitCut(from.name, to.name)
 		return nil
 	}
 	if !from.dated && (n.refused[from.name] || n.refused[to.name]) {
+		n.hit(func(f fault.Fault) bool {
+			return f.Kind == fault.Certificate && (slices.Contains(f.On, from.name) || slices.Contains(f.On, to.name))
+		})
 		return nil
 	}
 	n.serial++
@@ -148,12 +170,14 @@ func (c *conn) send(from, bytes int, deliver func()) {
 	}
 	l := c.net.link(c.ends[from].name, c.ends[1-from].name)
 	if l.blackhole || len(c.held) > 0 && slices.ContainsFunc(c.held, func(p parcel) bool { return p.from == from }) {
+		c.net.hitLink(l.from, l.to, fault.Blackhole)
 		c.held = append(c.held, parcel{from, bytes, deliver})
 		return
 	}
 	w := c.net.world
 	if l.corrupt > 0 && w.random.Float64() < l.corrupt {
 		// TLS would detect the corrupted data, so simulate the corruption as a connection reset.
+		c.net.hitLink(l.from, l.to, fault.Corrupt)
 		c.reset()
 		return
 	}
@@ -211,6 +235,7 @@ func (n *network) changed(faults []fault.Fault) {
 	n.faults = faults
 	n.each(func(c *conn) {
 		if n.broken(c.ends[0].name, c.ends[1].name) {
+			n.hitCut(c.ends[0].name, c.ends[1].name)
 			c.reset()
 			return
 		}

@@ -54,7 +54,8 @@ func (l *cluster) startNode(m *member) error {
 		return err
 	}
 	n := &node{lab: l, p: p, consensus: c, faults: fault.NewSet(m.name)}
-	n.writes = service.Config{Cluster: c, Now: p.wall, Rand: l.randomness(), Sched: p}.WithDefaults()
+	l.faultSets = append(l.faultSets, n.faults)
+	n.writes = service.Config{Cluster: c, Now: p.wall, Rand: l.randomness(), Sched: p, FaultHit: l.hitRecorded}.WithDefaults()
 	peer := func(name string) (grpc.ClientConnInterface, error) { return channel{l, p, name}, nil }
 	n.rpc = rpc.New(rpc.Config{
 		Leadership: c,

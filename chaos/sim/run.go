@@ -119,22 +119,15 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	for _, name := range l.nodes {
 		clients.hashed[name] = &hashed{}
 	}
-	b := &breaker{cluster: l, calls: &tally, stir: clients.stir, held: map[int]*held{}, down: map[string]bool{},
+	b := &breaker{cluster: l, calls: &tally, stir: clients.stir, down: map[string]bool{},
 		judge: func(g int) (bool, any) {
 			v := judges.Verdict(g)
 			return v.Result != check.Violated, v
 		}}
 	l.stays = func(m *member) bool {
-		return b.down[m.name] || slices.ContainsFunc(l.inForce(), func(f fault.Fault) bool {
-			return f.Kind == fault.Process && f.Effect == fault.Kill && slices.Contains(f.On, m.name)
+		return b.down[m.name] || slices.ContainsFunc(slices.Collect(maps.Values(l.held)), func(h *held) bool {
+			return h.fault.Effect == fault.Kill && slices.Contains(h.fault.On, m.name)
 		})
-	}
-	l.inForce = func() []fault.Fault {
-		var out []fault.Fault
-		for _, id := range slices.Sorted(maps.Keys(b.held)) {
-			out = append(out, b.held[id].fault)
-		}
-		return out
 	}
 	w.quiet = func() bool {
 		return len(b.held) == 0 && len(b.down) == 0 && clients.rests() && clients.busy == 0 && clients.settled

@@ -138,13 +138,13 @@ func TestVerdictsOfFaults(t *testing.T) {
 		warning   string
 	}{
 		{"pauses: {after: 45}, provider: {type: postern, fault: dns ns1 lag 5s, for: 5s}", 0, 11, check.Held, ""},
-		{"pauses: {after: 45}, provider: {type: postern, fault: dns all lag 48h, for: 5s}", 0, 11, check.NotExercised, "did not wait for DNS servers"},
-		{"pauses: {after: 20}, provider: {type: postern, fault: clock dns1 jump +1h, for: 10s}", 0, 9, check.NotExercised, "did not wait for DNS servers"},
+		{"pauses: {after: 45}, provider: {type: postern, fault: dns all lag 48h, for: 5s}", 2, 11, check.NotExercised, "did not wait for DNS servers"},
+		{"pauses: {after: 20}, provider: {type: postern, fault: clock dns1 jump +1h, for: 10s}", 2, 9, check.NotExercised, "did not wait for DNS servers"},
 		{"pauses: {before: 5, after: 20}, provider: {type: postern, fault: clock dns1 jump -1h, for: 10s}", 0, 9, check.NotExercised, ""},
 		{"pauses: {after: 10}, provider: {type: postern, fault: clock leader rate 5, for: 10s}", 0, 11, check.NotExercised, "did not wait for DNS servers"},
 		{"pauses: {after: 10}, provider: {type: postern, fault: clock leader rate 1.5, for: 10s}", 0, 11, check.Held, ""},
 		{"provider: {type: postern, fault: links leader followers cut, for: 20s}", 2, 2, check.NotExercised, ""},
-		{"provider: {type: postern, cluster: pause leader}", 0, 2, check.NotExercised, "ended with the experiment after 0.0 s"},
+		{"provider: {type: postern, cluster: pause leader}", 2, 2, check.NotExercised, ""},
 		{"pauses: {after: 5}, provider: {type: postern, fault: links leader followers cut, for: 20s}", 0, 2, check.Held, "after 5.0 s instead of 20s"},
 	} {
 		e, mistakes := experiment.Parse([]byte("title: t\nmethod: [{type: action, name: it, " + c.step + "}]"))
@@ -167,7 +167,7 @@ func TestVerdictsOfFaults(t *testing.T) {
 func TestHypothesisOfErrors(t *testing.T) {
 	for step, want := range map[string]string{
 		"pauses: {after: 4}, provider: {type: postern, cluster: pause edges}": "Deviated",
-		"provider: {type: postern, cluster: pause n1}":                        "Nothing was tested",
+		"provider: {type: postern, cluster: pause n1}":                        "Not tested",
 		"pauses: {after: 4}, provider: {type: postern, cluster: pause dns1}":  "Held",
 	} {
 		e, mistakes := experiment.Parse([]byte(`

@@ -8,6 +8,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -19,7 +20,11 @@ func (c *consensus) Propose(ctx context.Context, txn *statev1.Txn) (state.Result
 	if err := state.Check(txn); err != nil {
 		return state.Result{}, err
 	}
-	if c.role != leads || c.disk.full() {
+	if c.role != leads {
+		return state.Result{}, rpc.ErrNotLeader
+	}
+	if c.disk.full() {
+		c.disk.hit(fault.Full)
 		return state.Result{}, rpc.ErrNotLeader
 	}
 	p := &proposal{txn: txn, done: make(chan struct{})}

@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/experiment"
@@ -32,6 +31,9 @@ const (
 	NotDone Result = "not done"
 	// NotChecked means that the hypothesis, or a guarantee that a step asks about, could not be checked.
 	NotChecked Result = "not checked"
+	// NotTested means that the experiment asks for a fault, but did not put anything to the test with it. For
+	// example, the fault hit nothing, or no probe ran while the fault lasted.
+	NotTested Result = "not tested"
 	// Held means that the hypothesis or guarantee held.
 	Held Result = "held"
 	// NotExercised means that no fault of the run could have caused a violation.
@@ -39,14 +41,14 @@ const (
 )
 
 // order lists the results from most to least important.
-var order = []Result{Deviated, Violated, Failed, NeverHeld, NotDone, NotChecked, Held, NotExercised}
+var order = []Result{Deviated, Violated, Failed, NeverHeld, NotDone, NotChecked, NotTested, Held, NotExercised}
 
 // ExitCode returns 1 for a failure of the system, 2 for an inconclusive result, and 0 otherwise.
 func (r Result) ExitCode() int {
 	switch r {
 	case Deviated, Violated, Failed:
 		return 1
-	case NeverHeld, NotDone, NotChecked:
+	case NeverHeld, NotDone, NotChecked, NotTested:
 		return 2
 	}
 	return 0
@@ -79,12 +81,14 @@ type Outcome struct {
 // Config controls how a run is judged.
 type Config struct {
 	// Drawn is true if the experiment's faults were chosen at random. Such a fault may be impossible to
-	// inject, because another fault has killed or paused its target.
+	// inject, because another fault has killed or paused its target, and it may hit nothing.
 	Drawn bool
 	// Running is true if the run has not ended yet, so the outcome is provisional.
 	Running bool
 	// Warnings contains the warnings from checking the history.
 	Warnings []string
+	// StaleEdges contains a description of each edge that has denied requests because of its staleness bound.
+	StaleEdges []string
 }
 
 // Of computes the outcome of a run from its journal and the verdicts on the guarantees.
@@ -120,15 +124,11 @@ func Of(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict,
 				left, counted(len(j.Run), "drawn fault")),
 		)
 	}
-	if stopped := j.Status == runner.Interrupted || j.Deviated && e.Runtime.FailFast; !stopped {
-		for i, r := range j.Run {
-			switch why, untested := cutShort(j, r); {
-			case untested && !slices.ContainsFunc(j.Run[i+1:], func(later *runner.Run) bool { return later.ToleranceMet != nil }):
-				add("step", r.Name(), NotDone, why)
-			case why != "":
-				cfg.Warnings = append(cfg.Warnings, fmt.Sprintf("In the step %q, %s.", r.Name(), why))
-			}
-		}
+	complete := !cfg.Running && j.Status != runner.Interrupted && (!j.Deviated || !e.Runtime.FailFast)
+	if complete {
+		findings, warnings := faultSteps(j, cfg.Drawn)
+		all = append(all, findings...)
+		cfg.Warnings = append(cfg.Warnings, warnings...)
 	}
 	for _, r := range j.Programs {
 		if r.Undone() {
@@ -149,7 +149,14 @@ func Of(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict,
 	})
 	if e.Hypothesis != nil && len(e.Hypothesis.Probes) > 0 {
 		all = slices.Insert(all, 0, hypothesis(e, j, guarantees, cfg.Running))
+		if complete && all[0].Result == Held {
+			cfg.Warnings = append(cfg.Warnings, unwatched(e, j)...)
+		}
 	}
+	if complete && !cfg.Drawn && !slices.ContainsFunc(all, func(f Finding) bool { return f.ExitCode() > 0 }) {
+		all = conclusion(e, j, all)
+	}
+	blameStaleEdges(all, cfg.StaleEdges)
 	out := tell(all)
 	out.Warnings = cfg.Warnings
 	if cfg.Running {
@@ -164,8 +171,37 @@ func Of(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict,
 	return out
 }
 
-// Brief is the minimum time for which a fault must last so that the cluster is certain to notice it.
-const Brief = time.Second
+// faultSteps returns a finding for each step whose fault has tested nothing, and a warning for each other
+// fault that was cut short. Faults that were drawn at random may miss.
+func faultSteps(j *runner.Journal, drawn bool) (findings []Finding, warnings []string) {
+	for _, d := range disruptions(j) {
+		step := Finding{Kind: "step", Name: d.Name(), Result: NotTested}
+		if !drawn {
+			step.Why = cmp.Or(d.ineffective(j), d.absentProgram(j))
+		}
+		short, untested := cutShort(j, d.Run)
+		later := j.Run[slices.Index(j.Run, d.Run)+1:]
+		if untested && !slices.ContainsFunc(later, func(r *runner.Run) bool { return r.ToleranceMet != nil }) {
+			step.Result = NotDone
+			step.Why = short
+		}
+		if step.Why != "" {
+			findings = append(findings, step)
+		} else if short != "" {
+			warnings = append(warnings, fmt.Sprintf("In the step %q, %s.", d.Name(), short))
+		}
+	}
+	return findings, warnings
+}
+
+// blameStaleEdges names the edges that exceeded their staleness bound in the first finding that their denials
+// can explain. Users do not expect these denials, because the built-in cluster gives an edge the bound.
+func blameStaleEdges(findings []Finding, edges []string) {
+	i := slices.IndexFunc(findings, func(f Finding) bool { return f.Result == Deviated || f.Result == Failed })
+	if i >= 0 && len(edges) > 0 {
+		findings[i].Why += ". A possible cause: " + strings.Join(edges, "; ")
+	}
+}
 
 // cutShort returns a warning if the experiment ended so soon after the step r injected a fault that the
 // fault ran for too short a time. untested is true if the step asked for a duration, but the fault was
@@ -183,8 +219,8 @@ func cutShort(j *runner.Journal, r *runner.Run) (why string, untested bool) {
 }
 
 // hypothesis returns the finding for the experiment's steady-state hypothesis, based on its checks before,
-// during and after the steps. A hypothesis that held counts as NotExercised if no step disrupted the
-// system.
+// during and after the steps. If all checks succeeded, exposure decides whether the hypothesis counts
+// as Held.
 func hypothesis(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict, running bool) Finding {
 	out := Finding{Kind: "hypothesis", Name: cmp.Or(e.Hypothesis.Title, "the hypothesis")}
 	none := "no check followed the first step"
@@ -238,15 +274,8 @@ func hypothesis(e *experiment.Experiment, j *runner.Journal, guarantees []check.
 			}
 		}
 	}
-	broke := slices.ContainsFunc(j.Run, func(r *runner.Run) bool {
-		lasted, _, ok := j.Lasted(r)
-		return r.Broke() && (!ok || lasted >= Brief || r.Killed())
-	}) || states.Recovered != nil && slices.ContainsFunc(j.Rollbacks, (*runner.Run).Broke)
-	if out.Result == Held && !running && !broke {
-		out.Result, out.Why = NotExercised, "nothing was broken"
-		if slices.ContainsFunc(j.Run, (*runner.Run).Broke) {
-			out.Why += " for as long as a second"
-		}
+	if out.Result == Held && !running {
+		out.Result, out.Why = exposure(e, j)
 	}
 	return out
 }
@@ -308,7 +337,14 @@ func (f Finding) String() string {
 	case "guarantee":
 		text = fmt.Sprintf("Guarantee %d, %s, was %s", f.Guarantee, f.Name, f.Result)
 	case "step", "program", "safeguard", "run":
-		verb := map[Result]string{Deviated: "deviated", NotDone: "could not be performed", NotChecked: "was not checked", Failed: "failed"}[f.Result]
+		verb := map[Result]string{
+			Deviated:   "deviated",
+			Failed:     "failed",
+			NotDone:    "could not be performed",
+			NotChecked: "was not checked",
+			NotTested:  "tested nothing",
+			Held:       "succeeded despite the faults",
+		}[f.Result]
 		if f.Kind == "safeguard" {
 			verb = "did not hold"
 		}
@@ -319,7 +355,7 @@ func (f Finding) String() string {
 			text = fmt.Sprintf("The hypothesis %q held", f.Name)
 		case Deviated:
 			text = fmt.Sprintf("The system deviated from the hypothesis %q", f.Name)
-		case NotChecked, NotExercised:
+		case NotChecked, NotTested, NotExercised:
 			text = fmt.Sprintf("The hypothesis %q was %s", f.Name, f.Result)
 		case NeverHeld:
 			text = fmt.Sprintf("The hypothesis did not hold (%q)", f.Name)

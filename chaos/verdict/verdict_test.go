@@ -63,7 +63,7 @@ func TestOf(t *testing.T) {
 			headline: "Not checked", says: `The step "g" was not checked: guarantee 2 was not exercised`, code: 2,
 		},
 		"fault in the rollbacks": {text: door("'true'") + "method: []\nrollbacks: [{type: action, name: a, provider: {type: process, path: 'true'}}]", headline: "Held", says: `"There is a door" held.`},
-		"dry fault":              {text: door("'true'") + "method: [{type: action, name: kill, dry: true, provider: {type: postern, cluster: kill n1}}]", headline: "Nothing was tested", says: `"There is a door" was not exercised: nothing was broken.`},
+		"dry fault":              {text: door("'true'") + "method: [{type: action, name: kill, dry: true, provider: {type: postern, cluster: kill n1}}]", headline: "Not tested", says: `"There is a door" was not tested: nothing was broken.`, code: 2},
 		"look around":            {text: door("'true'") + "method: [{type: probe, name: look, provider: {type: process, path: 'false'}}]", headline: "Nothing was tested", says: "nothing was broken."},
 		"program that reports a failure at its end": {
 			text:     "method: [{type: action, name: wait, provider: {type: process, path: sh, arguments: [-c, 'while [ ! -e FILE ]; do sleep 0.01; done']}}]\nextensions: [{name: postern, programs: [{name: shop, path: sh, arguments: [-c, 'trap \"exit 5\" TERM; touch FILE; while :; do sleep 0.01; done']}]}]",

@@ -1,0 +1,47 @@
+package check
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/posternhq/postern/chaos/history"
+)
+
+// staleEdges collects the edges that have denied requests because of their staleness bound.
+type staleEdges struct {
+	// bounds contains the staleness bound of each such edge, by its name.
+	bounds map[string]time.Duration
+}
+
+// add processes a line. known contains the staleness bounds of all edges that have one.
+func (s *staleEdges) add(l history.Line, known map[string]time.Duration) {
+	var bound time.Duration
+	switch {
+	case l.Kind == history.Stale:
+		bound = time.Duration(l.Within) * time.Microsecond
+	case l.Kind == history.Invoke && l.Outcome == history.Refused:
+		// The API of an Invoke allows every caller, so only a stale edge refuses the request.
+		bound = known[l.Target]
+	}
+	if bound == 0 {
+		return
+	}
+	if s.bounds == nil {
+		s.bounds = map[string]time.Duration{}
+	}
+	s.bounds[l.Target] = bound
+}
+
+// StaleEdges describes each edge that has denied requests because it exceeded its staleness bound.
+func (c *Checkers) StaleEdges() (out []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, edge := range slices.Sorted(maps.Keys(c.stale.bounds)) {
+		out = append(out, fmt.Sprintf(
+			"%s has a staleness bound of %v (--max-staleness), and denied all requests once it had been out of contact with the nodes for longer",
+			edge, c.stale.bounds[edge]))
+	}
+	return out
+}

@@ -1,0 +1,14 @@
+package history
+
+// These are the kinds of events that help to interpret the result of a run.
+const (
+	// Hits records that the fault Key has affected Value operations, such as packets, writes or queries. It
+	// precedes the fault's Healed line. Operations on processes, such as a restart, have no such line.
+	Hits Kind = "hits"
+	// Stale records that the edge Target has denied requests because it exceeded its staleness bound, which
+	// is Within.
+	Stale Kind = "stale"
+	// Unserved records that the VPC endpoint Key has a network interface in the availability zone Value,
+	// which no edge serves.
+	Unserved Kind = "unserved"
+)

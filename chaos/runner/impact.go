@@ -1,0 +1,95 @@
+package runner
+
+import (
+	"encoding/json"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/posternhq/postern/internal/fault"
+)
+
+// Injection is a fault that a Cluster has injected. It is safe for concurrent use.
+type Injection struct {
+	// Fault is the fault, with names in place of roles.
+	Fault fault.Fault
+	// Began is the time from which the fault was in force.
+	Began time.Time
+
+	end atomic.Pointer[ending]
+}
+
+type ending struct {
+	at   time.Time
+	hits int64
+}
+
+// End records when the fault ended, and how many operations it has affected. The Cluster calls End before its
+// own method End returns.
+func (i *Injection) End(at time.Time, hits int64) { i.end.Store(&ending{at, hits}) }
+
+// MarshalJSON implements json.Marshaler. It writes the fault's hits and its duration in seconds.
+func (i *Injection) MarshalJSON() ([]byte, error) {
+	end := i.end.Load()
+	if end == nil {
+		return []byte("null"), nil
+	}
+	return json.Marshal(map[string]any{"hits": end.hits, "duration": end.at.Sub(i.Began).Seconds()})
+}
+
+// Impact describes what a step did to the cluster or to a program.
+type Impact struct {
+	// From and To limit the period in which the fault was in force, or in which the process was down.
+	From, To time.Time
+	// Hits is the number of operations that the fault has affected. A killed, paused or restarted process is
+	// one hit.
+	Hits int64
+}
+
+// Duration returns the length of the period.
+func (i Impact) Duration() time.Duration { return i.To.Sub(i.From) }
+
+// Impact returns the impact of a step that has injected a fault, or has killed, paused or restarted a
+// process. ok is false for other steps, and while the experiment is running.
+func (j *Journal) Impact(r *Run) (impact Impact, ok bool) {
+	if !r.broke || r.postern == nil || j.mended.IsZero() {
+		return Impact{}, false
+	}
+	if r.Injection != nil {
+		impact = Impact{From: r.Injection.Began, To: j.mended}
+		if end := r.Injection.end.Load(); end != nil {
+			impact.Hits = end.hits
+			if end.at.Before(impact.To) {
+				impact.To = end.at
+			}
+		}
+		return impact, true
+	}
+	impact = Impact{From: time.Time(r.End), Hits: int64(len(r.targets))}
+	if r.postern.Operation == "restart" {
+		impact.From = time.Time(r.Start)
+		impact.To = time.Time(r.End)
+		return impact, true
+	}
+	for _, name := range r.targets {
+		if revived := j.revived(name, r); revived.After(impact.To) {
+			impact.To = revived
+		}
+	}
+	return impact, true
+}
+
+// revived returns when the named process ran again after the step r had killed or paused it.
+func (j *Journal) revived(name string, r *Run) time.Time {
+	at := j.mended
+	for _, later := range slices.Concat(j.Run, j.Rollbacks) {
+		began := time.Time(later.Start)
+		if later.undone || !slices.Contains(later.targets, name) || began.Before(time.Time(r.End)) {
+			continue
+		}
+		if operation := later.postern.Operation; operation != "kill" && operation != "pause" && began.Before(at) {
+			at = began
+		}
+	}
+	return at
+}

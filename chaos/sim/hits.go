@@ -1,0 +1,58 @@
+package sim
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/posternhq/postern/internal/fault"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// hitFunc counts one hit for each active fault for which applied returns true. A hit is an operation that a
+// fault has affected.
+type hitFunc func(applied func(fault.Fault) bool)
+
+// hit is the hitFunc of the cluster.
+func (l *cluster) hit(applied func(fault.Fault) bool) {
+	for _, h := range l.held {
+		if applied(h.fault) {
+			h.hits++
+		}
+	}
+}
+
+// hitRecorded counts a DNS query or a DNS change that a fault in the cluster's state has affected.
+func (l *cluster) hitRecorded(record *statev1.DnsFault) {
+	l.hit(func(f fault.Fault) bool { return f.StoredAs(record) })
+}
+
+// hitDiskOf returns the function that counts an operation on a member's disk which a fault with a given effect
+// has affected.
+func (l *cluster) hitDiskOf(name string) func(fault.Effect) {
+	return func(effect fault.Effect) {
+		l.hit(func(f fault.Fault) bool {
+			return f.Kind == fault.Disk && f.Effect == effect && slices.Contains(f.On, name)
+		})
+	}
+}
+
+// hitsOf returns all hits of the active fault with this ID.
+func (l *cluster) hitsOf(id int) int64 {
+	hits := l.held[id].hits
+	for _, set := range l.faultSets {
+		hits += set.Hits()[strconv.Itoa(id)]
+	}
+	return hits
+}
+
+// hitLink counts a message from one process to another that a fault with one of the effects has affected.
+func (n *network) hitLink(from, to string, effects ...fault.Effect) {
+	if len(n.faults) > 0 {
+		n.hit(func(f fault.Fault) bool { return slices.Contains(effects, f.Effect) && affects(f, from, to) })
+	}
+}
+
+// hitCut counts a connection between two processes that a cut in either direction has prevented or broken.
+func (n *network) hitCut(a, b string) {
+	n.hit(func(f fault.Fault) bool { return f.Effect == fault.Cut && (affects(f, a, b) || affects(f, b, a)) })
+}

@@ -1,0 +1,292 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/internal/fault"
+)
+
+// Brief is the minimum time for which a fault must last so that the cluster is certain to notice it.
+const Brief = time.Second
+
+// disruption is a step of the method that has injected a fault, or has killed, paused or restarted a process.
+type disruption struct {
+	*runner.Run
+	runner.Impact
+}
+
+// disruptions returns the steps of a finished run's method that disrupted the cluster or a program.
+func disruptions(j *runner.Journal) (all []disruption) {
+	for _, r := range j.Run {
+		if impact, ok := j.Impact(r); ok {
+			all = append(all, disruption{r, impact})
+		}
+	}
+	return all
+}
+
+// ineffective returns why the disruption has tested nothing, or an empty string if it was a real test.
+func (d disruption) ineffective(j *runner.Journal) string {
+	const advice = "a fault must last for at least a second"
+	p := d.Postern()
+	switch {
+	case d.Impact.Duration() >= Brief, d.Killed(), p.Operation == "restart":
+	case actsOnRequests(p.Fault) && d.Hits > 0 && slices.ContainsFunc(ownChecks(j), d.observedBy):
+	case p.For > 0 && p.For < Brief:
+		return fmt.Sprintf("it asks for only %v, but %s", p.For, advice)
+	default:
+		return fmt.Sprintf("it lasted %.1f s, but %s; add pauses: {after: 5}", d.Impact.Duration().Seconds(), advice)
+	}
+	if d.Hits == 0 {
+		return fmt.Sprintf("the fault %q hit nothing: %s", p.Fault, whyMissed(p.Fault))
+	}
+	return ""
+}
+
+// actsOnRequests reports whether a fault has its full effect on the first request that meets it. All other
+// faults need time, because the cluster must notice them and react.
+func actsOnRequests(f fault.Fault) bool {
+	toClients := f.Kind == fault.Link && slices.Contains(slices.Concat(f.On, f.To), fault.Clients)
+	return toClients || f.Kind == fault.Backend || f.Recorded()
+}
+
+// whyMissed explains what a fault without hits would have needed.
+func whyMissed(f fault.Fault) string {
+	switch {
+	case f.Kind == fault.Link && (f.Effect == fault.Duplicate || f.Effect == fault.Reorder):
+		return "it affected no UDP packet, and TCP hides this effect"
+	case f.Kind == fault.Link:
+		return "it affected no traffic; check that the two ends talk to each other while it lasts"
+	case f.Kind == fault.Backend && f.Effect == fault.Cut:
+		return "no edge received a longer response from this address; check the size, and the address in the API's integration"
+	case f.Kind == fault.Backend:
+		return "no edge called this address; check the address in the API's integration, and call the API while the fault lasts"
+	case f.Kind == fault.Disk:
+		return "it affected no file operation; processes write when the configuration changes, and read mostly when they start"
+	case f.Kind == fault.Snapshots:
+		return "its target received no snapshot; only edges and DNS servers do, when the configuration changes"
+	case f.Kind == fault.Certificate:
+		return "only new connections between processes use the certificate; restart the process while the fault lasts"
+	case f.Kind == fault.DNS && (f.Effect == fault.Down || f.Effect == fault.ServFail):
+		return "no query for such a name reached the name servers; check the spelling, and whether a cache answered instead"
+	case f.Kind == fault.DNS:
+		return "no change of such a name was committed while it lasted; check the spelling, and make the change after this step"
+	case f.Kind == fault.Endpoints:
+		return "no endpoint got a network interface there while it lasted; check the region or zone, and create the endpoint after this step"
+	case f.Effect == fault.Memory:
+		return "the process stayed below the limit"
+	case f.Effect == fault.Loop:
+		return "it ended before its first interval had passed"
+	}
+	return "the clock kept its normal speed"
+}
+
+// observedBy reports whether a probe or a step ran during the disruption. A probe that began earlier counts
+// only if it ran on for a while, because it may have had its result before the fault took effect.
+func (d disruption) observedBy(r *runner.Run) bool {
+	start, end := time.Time(r.Start), time.Time(r.End)
+	if start.After(d.From) {
+		return start.Before(d.To)
+	}
+	return d.lastedUntil(end)
+}
+
+// lastedUntil reports whether something that began before the disruption, and ended at the given time, was
+// exposed to the disruption for a second or until its end.
+func (d disruption) lastedUntil(end time.Time) bool {
+	return !end.Before(d.To) || end.Sub(d.From) >= Brief
+}
+
+// ownChecks returns the runs of the user's own checks during and right after the method. These are the
+// programs and HTTP requests whose results are compared with a tolerance.
+func ownChecks(j *runner.Journal) []*runner.Run {
+	all := slices.Clone(j.Run)
+	for _, s := range checksUnderFaults(j) {
+		all = append(all, s.Probes...)
+	}
+	return slices.DeleteFunc(all, func(r *runner.Run) bool { return r.ToleranceMet == nil || r.Postern() != nil })
+}
+
+// checksUnderFaults returns the checks of the hypothesis that may have run while a fault was in force.
+func checksUnderFaults(j *runner.Journal) []*runner.State {
+	if j.SteadyStates.After == nil {
+		return j.SteadyStates.During
+	}
+	return append(slices.Clone(j.SteadyStates.During), j.SteadyStates.After)
+}
+
+// absentProgram returns why one of the experiment's programs did not experience the disruption, or an empty
+// string if all programs did. A program that a step has killed is absent on purpose.
+func (d disruption) absentProgram(j *runner.Journal) string {
+	for _, program := range j.Programs {
+		if !program.Finished() || d.lastedUntil(time.Time(program.End)) {
+			continue
+		}
+		startedAgain := func(other *runner.Run) bool {
+			start := time.Time(other.Start)
+			return other.Name() == program.Name() && start.After(time.Time(program.Start)) && !start.After(d.To)
+		}
+		if !slices.ContainsFunc(j.Programs, startedAgain) {
+			return fmt.Sprintf("the program %q exited after %.1f s, before the step %q had its effect; keep it running until the experiment ends",
+				program.Name(), program.Duration, d.Name())
+		}
+	}
+	return ""
+}
+
+// blindProbe returns the name of a probe of the hypothesis that never ran during the disruption, or an empty
+// string if there is none. Probes of the provider "postern" are exempt, because they evaluate everything that
+// the load has recorded so far.
+func (d disruption) blindProbe(j *runner.Journal) string {
+	checks := checksUnderFaults(j)
+	if len(checks) == 0 || d.Postern().Operation == "restart" && d.Postern().Program != "" {
+		// A program is started again so quickly that no probe can run in between.
+		return ""
+	}
+	for i, probe := range checks[0].Probes {
+		observes := func(s *runner.State) bool { return i < len(s.Probes) && d.observedBy(s.Probes[i]) }
+		if probe.Postern() == nil && !slices.ContainsFunc(checks, observes) {
+			return probe.Name()
+		}
+	}
+	return ""
+}
+
+// hastyProbe returns the name of a probe of the hypothesis that measures the load, and that last ran less
+// than a second after the disruption had killed a process. The load has then sent too few requests to show
+// the effect. hastyProbe returns an empty string if there is no such probe.
+func (d disruption) hastyProbe(j *runner.Journal) string {
+	checks := checksUnderFaults(j)
+	if len(checks) == 0 || !d.Killed() {
+		return ""
+	}
+	for _, probe := range checks[len(checks)-1].Probes {
+		if p := probe.Postern(); p != nil && p.Guarantee == 0 && time.Time(probe.Start).Sub(d.From) < Brief {
+			return probe.Name()
+		}
+	}
+	return ""
+}
+
+// exposure judges whether the method has put a hypothesis to the test, given that all its checks succeeded.
+// The result is Held, NotExercised or NotTested.
+func exposure(e *experiment.Experiment, j *runner.Journal) (result Result, why string) {
+	all := disruptions(j)
+	watched := e.Runtime.Hypothesis == experiment.Continuously || e.Runtime.Hypothesis == experiment.During
+	for _, d := range all {
+		if d.ineffective(j) != "" {
+			// The step has its own finding, which gives the reason and sets the exit code.
+			return NotExercised, fmt.Sprintf("the step %q broke nothing", d.Name())
+		}
+		if d.absentProgram(j) != "" {
+			return NotExercised, "a program exited too early"
+		}
+		if probe := d.blindProbe(j); probe != "" && watched {
+			return NotTested, fmt.Sprintf(
+				"the probe %q never ran in the %.1f s that the step %q was in effect; "+
+					"set frequency, the number of seconds between checks, to less than that",
+				probe, d.Impact.Duration().Seconds(), d.Name())
+		}
+		if probe := d.hastyProbe(j); probe != "" {
+			return NotTested, fmt.Sprintf("the probe %q measured the load right after the step %q; add pauses: {after: 5}", probe, d.Name())
+		}
+	}
+	if len(all) > 0 {
+		return Held, ""
+	}
+	if asksForFault(e) {
+		return NotExercised, "nothing was broken"
+	}
+	return exposureToActions(e, j)
+}
+
+// exposureToActions is like exposure, for an experiment that has no faults of the provider "postern" in its
+// method. Postern cannot tell what a program or an HTTP request does, so any action may be the fault.
+func exposureToActions(e *experiment.Experiment, j *runner.Journal) (result Result, why string) {
+	if first := slices.IndexFunc(j.Run, (*runner.Run).Broke); first >= 0 {
+		began := time.Time(j.Run[first].Start)
+		if why := (disruption{j.Run[first], runner.Impact{From: began, To: began}}).absentProgram(j); why != "" {
+			return NotTested, why
+		}
+		return Held, ""
+	}
+	if !slices.ContainsFunc(e.Method, disrupts) && j.SteadyStates.Recovered != nil && slices.ContainsFunc(j.Rollbacks, (*runner.Run).Broke) {
+		return Held, ""
+	}
+	return NotExercised, "nothing was broken"
+}
+
+// disrupts reports whether an activity would disrupt the system if it were not dry.
+func disrupts(a *experiment.Activity) bool {
+	performed := *a
+	performed.Dry = false
+	return performed.Breaks()
+}
+
+// asksForFault reports whether the method has a step of the provider "postern" that disrupts the system. Dry
+// steps count too.
+func asksForFault(e *experiment.Experiment) bool {
+	return slices.ContainsFunc(e.Method, func(a *experiment.Activity) bool { return a.Provider.Postern != nil && disrupts(a) })
+}
+
+// unwatched returns warnings about a hypothesis that held, but that may not have been checked while a fault
+// was in force.
+func unwatched(e *experiment.Experiment, j *runner.Journal) (warnings []string) {
+	all := disruptions(j)
+	if len(all) == 0 && e.Runtime.Hypothesis == experiment.Continuously && len(j.SteadyStates.During) == 1 {
+		return []string{"The continuous check ran only at the start of the method. Add pauses, or set frequency to fewer seconds."}
+	}
+	if len(e.Programs) > 0 {
+		// The hypothesis can check what the programs experienced during the faults.
+		return nil
+	}
+	for _, d := range all {
+		if probe := d.blindProbe(j); probe != "" {
+			warnings = append(warnings, fmt.Sprintf(
+				"The probe %q did not run while the step %q was in effect, so it shows only that the system recovered. "+
+					"To check during the fault, use the strategy continuously.", probe, d.Name()))
+		}
+	}
+	return warnings
+}
+
+// conclusion returns the findings that complete the result of a run in which nothing has gone wrong. If the
+// experiment asks for a fault, then something must have held under that fault, or the run is inconclusive.
+func conclusion(e *experiment.Experiment, j *runner.Journal, found []Finding) []Finding {
+	if len(found) > 0 && found[0].Kind == "hypothesis" {
+		if found[0].Result == NotExercised && slices.ContainsFunc(e.Method, disrupts) {
+			found[0].Result = NotTested
+		}
+		return found
+	}
+	if !asksForFault(e) || slices.ContainsFunc(found, func(f Finding) bool { return f.Result == Held }) {
+		return found
+	}
+	run := Finding{Kind: "run", Name: e.Title, Result: NotTested, Why: "its faults are all dry"}
+	if all := disruptions(j); len(all) > 0 {
+		if held := survivors(j, all[0]); len(held) > 0 {
+			return append(held, found...)
+		}
+		run.Why = "nothing checked the effect of its faults; add a hypothesis, or a later step with a tolerance"
+	}
+	return slices.Insert(found, 0, run)
+}
+
+// survivors returns findings for the checks of an experiment without a hypothesis: the steps that met their
+// tolerance after the first disruption, and the programs.
+func survivors(j *runner.Journal, first disruption) (held []Finding) {
+	for _, r := range slices.Concat(j.Run, j.Rollbacks) {
+		measured := r.Postern() == nil || time.Time(r.Start).Sub(first.From) >= Brief
+		if r.ToleranceMet != nil && measured && time.Time(r.End).After(first.From) {
+			held = append(held, Finding{Kind: "step", Name: r.Name(), Result: Held})
+		}
+	}
+	for _, r := range j.Programs {
+		held = append(held, Finding{Kind: "program", Name: r.Name(), Result: Held})
+	}
+	return held
+}
