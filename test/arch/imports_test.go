@@ -160,7 +160,7 @@ func TestCommandGroups(t *testing.T) {
 		}
 		groups++
 		for _, imported := range p.Imports {
-			if within(imported, commands) && imported != commands+"/cli" {
+			if within(imported, commands) && imported != commands+"/cli" && !within(imported, p.ImportPath) {
 				t.Errorf("the commands %s import %s: move what both need to cmd/postern/cli", group, strings.TrimPrefix(imported, commands+"/"))
 			}
 		}

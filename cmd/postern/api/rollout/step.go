@@ -1,0 +1,97 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/posternhq/postern/internal/sched"
+)
+
+// hangTimeout is a little longer than API Gateway's default integration timeout of 29 seconds. By then, a
+// request that hangs has been counted as failed.
+const hangTimeout = 35 * time.Second
+
+// watch polls the edges until a step is decided. It returns an empty outcome if the step has passed.
+//
+// baseline holds the old deployment's sample from the previous step, and is updated for the next step. The
+// last step is compared with baseline, because the old deployment gets no requests in that step.
+func (r *run) watch(ctx context.Context, percent float64, baseline *sample) (Outcome, string) {
+	w := newWindow(split{r.report.Old, r.report.New, percent})
+	r.report.Steps = append(r.report.Steps, Step{Percent: percent})
+	step := &r.report.Steps[len(r.report.Steps)-1]
+	began := time.Now()
+	for {
+		answer, err := r.poll(ctx)
+		if err != nil && !transient(err) {
+			return stopped(ctx, err)
+		}
+		now := time.Now()
+		if err == nil {
+			w.update(answer, now)
+		}
+		before, after := w.samples()
+		if percent == 100 {
+			before = *baseline
+		}
+		step.Old, step.New = before.Counts, after.Counts
+		step.Edges = len(w.latest)
+		step.DurationMS = now.Sub(began).Milliseconds()
+
+		// Missing counts prevent a pass, but not a revert: the edges that did report are evidence enough.
+		v := r.judge(before, after)
+		if v.worse != "" {
+			r.report.Causes = causesOf(before, after)
+			return Regressed, fmt.Sprintf("at %v%%, %s", percent, v.worse)
+		}
+		switch watched := w.watched(now); {
+		case err != nil:
+			step.Waiting = "the edges' counts are unavailable: " + message(err)
+		case len(w.missing) > 0:
+			step.Waiting = "counts are missing from " + listed(w.missing)
+		case v.undecided != "":
+			step.Waiting = v.undecided
+		case v.doubt != "" && percent < 100:
+			// In the last step the old deployment's sample no longer grows, so waiting may never settle a doubt.
+			step.Waiting = v.doubt
+		case watched < r.Hold:
+			step.Waiting = fmt.Sprintf("all edges have been watched for %v of %v", watched.Truncate(time.Second), r.Hold)
+		case watched < hangTimeout && hanging(before, after):
+			step.Waiting = fmt.Sprintf("%d requests to the new deployment are still unanswered", after.pending)
+		default:
+			step.Waiting = ""
+		}
+		if ctx.Err() != nil {
+			return stopped(ctx, ctx.Err())
+		}
+		if outcome, reason := r.checkStage(ctx, w.split); outcome != "" {
+			return outcome, reason
+		}
+		step.Passed = step.Waiting == ""
+		r.Progress(*step)
+		if step.Passed {
+			*baseline = before
+			return "", ""
+		}
+		if now.Sub(began) > r.Hold+r.Timeout {
+			return Inconclusive, fmt.Sprintf("at %v%%, %s", percent, step.Waiting)
+		}
+		if !sched.Sleep(ctx, pollEvery) {
+			return stopped(ctx, ctx.Err())
+		}
+	}
+}
+
+// checkStage returns an outcome if someone else has changed the split that the rollout has set.
+func (r *run) checkStage(ctx context.Context, want split) (Outcome, string) {
+	s, err := r.read(ctx)
+	switch {
+	case err != nil:
+		return stopped(ctx, err)
+	case s.marked != want.canary || s.percent != want.percent:
+		return Abandoned, "someone else has changed or removed the canary"
+	case s.deployment != want.deployment:
+		return Inconclusive, "someone else has changed the stage's deployment to " + s.deployment
+	}
+	return "", ""
+}
