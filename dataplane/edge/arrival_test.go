@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -260,6 +261,40 @@ func TestSecurityGroups(t *testing.T) {
 	w.vpces[0].IngressCidrs = nil
 	r.install(w)
 	silentTo(t, r, clientA, eniA, "", "no rule at all")
+}
+
+// A client that connects before the edge has heard of it is served as soon as the edge has, as if the client
+// had resent its SYN.
+func TestClientAdmittedAfterConnecting(t *testing.T) {
+	w := newWorld()
+	w.vpces[0].IngressCidrs = nil
+	w.vpces[0].IngressGroups = []string{"sg-clients"}
+	w.groups = []*edgev1.SecurityGroup{{Id: "sg-clients", VpcId: vpcA}}
+	r := start(t, w, nil)
+	early, err := netx.Host().Dial(t.Context(), "tcp", net.JoinHostPort(eniA, portText(r.port)), from(clientA))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer early.Close()
+	silentTo(t, r, clientA, eniA, "", "not yet in the group")
+
+	w.groups[0].MemberAddresses = []string{"10.61.0.50"}
+	r.install(w)
+	if err := early.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+		t.Fatal(err)
+	}
+	conn := r.secure(early)
+	if _, err := io.WriteString(conn, "GET /prod/pets HTTP/1.1\r\nHost: "+privateHost+"\r\n\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	res, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	if res.StatusCode != http.StatusOK {
+		t.Errorf("got %s", res.Status)
+	}
 }
 
 // S12: endpoints speak TLS 1.2 and HTTP/1.1, nothing else.

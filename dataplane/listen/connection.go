@@ -8,6 +8,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/posternhq/postern/dataplane/vpce"
 )
 
 // handshakeTime is how long a client has for the handshake.
@@ -32,6 +34,16 @@ func (s *Server) take(l net.Listener) error {
 		time.Sleep(delay)
 		delay = min(2*delay, longest)
 	}
+}
+
+// serveLate serves a connection whose client was admitted only after it had connected.
+func (s *Server) serveLate(conn *vpce.Conn) {
+	if s.Draining() || s.conns.Load() >= int64(s.cfg.MaxConnections) {
+		_ = conn.Close()
+		return
+	}
+	s.conns.Add(1)
+	go s.serveConn(tls.Server(conn, s.tls.outer))
 }
 
 // serveConn serves a connection with the fast server of package http1, and hands the connection to net/http

@@ -64,8 +64,9 @@ func (s *Server) wanted(t *compile.Table) map[netip.AddrPort]string {
 }
 
 // Follow updates the listening sockets to match the current configuration table: it binds new VPC endpoint
-// addresses and releases removed ones. It must be called after each change of the table, and may be called
-// before Run. It does not wait for requests or connections.
+// addresses and releases removed ones. It also admits the waiting clients that the table now allows. It must
+// be called after each change of the table, and may be called before Run. It does not wait for requests or
+// connections.
 func (s *Server) Follow() {
 	t := s.cfg.Table()
 	if s.cfg.Keeper != nil {
@@ -75,6 +76,7 @@ func (s *Server) Follow() {
 		s.cfg.Keeper.Serve(t.Certified())
 	}
 	s.tls.widen(t.Settings().TLSMax == "1.3")
+	s.silence.Retry()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.installed = true

@@ -63,6 +63,9 @@ type Config struct {
 	Trusted []netip.Prefix
 	// Silence holds rejected connections open without responding, which imitates dropped packets.
 	Silence *Silence
+	// Late serves a connection that Silence held at first, and whose client has been admitted since. It
+	// must not block. If Late is nil, a rejected connection stays rejected.
+	Late func(*Conn)
 }
 
 // Listener accepts connections and determines the origin (Arrival) of each.
@@ -90,11 +93,21 @@ func (l *Listener) Accept() (net.Conn, error) {
 		}
 		a, ok := l.Arrival(remote, addrOf(raw.LocalAddr()))
 		if !ok {
-			l.cfg.Silence.Take(raw)
+			l.cfg.Silence.hold(raw, func() func() { return l.admitLate(raw) })
 			continue
 		}
 		return &Conn{Conn: raw, arrival: a}, nil
 	}
+}
+
+// admitLate checks a rejected connection again. It returns a function that serves the connection, or nil if
+// the client is still not admitted.
+func (l *Listener) admitLate(raw net.Conn) (serve func()) {
+	a, ok := l.Arrival(addrOf(raw.RemoteAddr()), addrOf(raw.LocalAddr()))
+	if !ok || l.cfg.Late == nil {
+		return nil
+	}
+	return func() { l.cfg.Late(&Conn{Conn: raw, arrival: a}) }
 }
 
 func (l *Listener) trusts(remote netip.Addr) bool {

@@ -3,6 +3,7 @@ package vpce
 import (
 	"context"
 	"net"
+	"slices"
 	"sync"
 	"time"
 )
@@ -17,20 +18,31 @@ const (
 
 // Silence imitates a firewall that drops packets: it holds the connections of refused clients open without
 // responding. It closes each connection after 130 seconds, and closes the oldest early if there are more
-// than 2048. The zero value is ready for use, but connections time out only while Run is running.
+// than 2048.
+//
+// A real client keeps resending a dropped SYN, and connects as soon as the firewall admits it. Silence
+// imitates that too, by checking the held connections again every second and whenever Retry is called. A new
+// client can therefore connect to an edge that has not yet heard of the client.
+//
+// The zero value is ready for use, but connections time out only while Run is running.
 type Silence struct {
 	mu     sync.Mutex
-	held   []heldConn // oldest first
+	held   []*heldConn // oldest first
 	closed bool
 }
 
 type heldConn struct {
 	conn  net.Conn
 	until time.Time
+	// retry checks whether the client is admitted by now. If so, it returns a function that serves the
+	// connection, and otherwise nil. retry itself is nil for a connection that is refused for good.
+	retry func() (serve func())
 }
 
 // Take takes over a connection. The caller must not use it again.
-func (s *Silence) Take(conn net.Conn) {
+func (s *Silence) Take(conn net.Conn) { s.hold(conn, nil) }
+
+func (s *Silence) hold(conn net.Conn, retry func() (serve func())) {
 	s.mu.Lock()
 	var drop net.Conn
 	switch {
@@ -39,15 +51,42 @@ func (s *Silence) Take(conn net.Conn) {
 	default:
 		if len(s.held) >= silenceMax {
 			drop = s.held[0].conn
-			s.held[0] = heldConn{}
+			s.held[0] = nil
 			s.held = s.held[1:]
 		}
-		s.held = append(s.held, heldConn{conn, time.Now().Add(silenceLife)})
+		s.held = append(s.held, &heldConn{conn, time.Now().Add(silenceLife), retry})
 	}
 	s.mu.Unlock()
 	if drop != nil {
 		drop.Close()
 	}
+}
+
+// Retry hands the connections whose clients are admitted by now back to their listeners.
+func (s *Silence) Retry() {
+	s.mu.Lock()
+	held := slices.Clone(s.held)
+	s.mu.Unlock()
+	for _, h := range held {
+		if h.retry == nil {
+			continue
+		}
+		if serve := h.retry(); serve != nil && s.release(h) {
+			serve()
+		}
+	}
+}
+
+// release stops holding a connection. It returns false if the connection has been closed or released already.
+func (s *Silence) release(h *heldConn) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := slices.Index(s.held, h)
+	if i < 0 {
+		return false
+	}
+	s.held = slices.Delete(s.held, i, i+1)
+	return true
 }
 
 // Len returns the number of connections that are held.
@@ -77,6 +116,7 @@ func (s *Silence) Run(ctx context.Context) error {
 			for _, conn := range s.expired(now) {
 				conn.Close()
 			}
+			s.Retry()
 		}
 	}
 }
@@ -86,7 +126,7 @@ func (s *Silence) expired(now time.Time) (conns []net.Conn) {
 	defer s.mu.Unlock()
 	for len(s.held) > 0 && !now.Before(s.held[0].until) {
 		conns = append(conns, s.held[0].conn)
-		s.held[0] = heldConn{}
+		s.held[0] = nil
 		s.held = s.held[1:]
 	}
 	return conns

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/posternhq/postern/internal/vpc/vpcclient"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 )
@@ -23,6 +24,7 @@ type session struct {
 	warn func(problem string)
 	// credentials holds the function's current credentials. It is nil until the cluster has issued any.
 	credentials atomic.Pointer[adminv1.EnsureFunctionSessionResponse]
+	edges       vpcclient.Edges
 
 	// mu is held while the credentials are checked, so that no call proceeds with old credentials during a
 	// renewal.
@@ -62,7 +64,9 @@ func (s *session) renew(ctx context.Context, patience time.Duration) bool {
 		return false
 	}
 	s.credentials.Store(response)
-	s.awaitEdges(ctx)
+	// Give the edges a moment to learn of the new session, because the function may use it at once to call
+	// an API. The function must run even if that fails, so the error is ignored.
+	_ = s.edges.Await(ctx, s.admin, 0)
 	return true
 }
 
@@ -71,17 +75,6 @@ func (s *session) report(problem string) {
 	if problem != s.problem {
 		s.problem = problem
 		s.warn(problem)
-	}
-}
-
-// awaitEdges gives the edges a moment to learn of a new session, since the function may use it at once
-// to call an API. An edge that is down must not keep the function from running, so errors are ignored.
-func (s *session) awaitEdges(ctx context.Context) {
-	stream, err := s.admin.Wait(ctx, &adminv1.WaitRequest{Kinds: []string{"edges"}, TimeoutMs: askPatience.Milliseconds()})
-	for done := false; err == nil && !done; {
-		var progress *adminv1.WaitResponse
-		progress, err = stream.Recv()
-		done = progress.GetDone()
 	}
 }
 

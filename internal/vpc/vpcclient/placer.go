@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/netip"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -18,8 +16,8 @@ import (
 )
 
 // Placer asks the control plane for a client's network configuration (Placement). It registers the client
-// as a network interface and waits until the edges know it, so that security groups apply from the first
-// connection.
+// as a network interface, and waits briefly for the healthy edges to learn of it. An edge that learns of the
+// client later holds the client's connections until then (see vpce.Silence).
 type Placer struct {
 	Admin adminv1.AdminClient
 	// DNSPort and EdgePort override the ports of the resolvers and of the edges, which
@@ -34,11 +32,9 @@ type Placer struct {
 	LocalVPC string
 	// AllowIncomplete accepts a cluster without edges or DNS servers. The missing port is then 0.
 	AllowIncomplete bool
-}
 
-// edgePatience bounds the wait for the edges. If an edge is unreachable, the
-// client proceeds after this time, and that edge may not know the client yet.
-const edgePatience = 3 * time.Second
+	edges Edges
+}
 
 // Place implements Config.Resolve.
 func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
@@ -58,7 +54,7 @@ func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
 		return Placement{}, err
 	}
 	if answer.GetNetworkInterfaceId() != "" && !known {
-		if err := p.await(ctx, answer.GetIndex()); err != nil {
+		if err := p.edges.Await(ctx, p.Admin, answer.GetIndex()); err != nil {
 			return Placement{}, err
 		}
 	}
@@ -123,21 +119,4 @@ func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
 // Stale returns a context for calls that a node answers from its local state, without a leader.
 func Stale(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, "x-postern-consistency", "stale")
-}
-
-// await waits until the edges know the client.
-func (p *Placer) await(ctx context.Context, index uint64) error {
-	stream, err := p.Admin.Wait(ctx, &adminv1.WaitRequest{Index: index, Kinds: []string{"edges"}, TimeoutMs: edgePatience.Milliseconds()})
-	if err != nil {
-		return err
-	}
-	for {
-		m, err := stream.Recv()
-		if errors.Is(err, io.EOF) || err == nil && m.GetDone() {
-			return nil
-		}
-		if err != nil {
-			return fmt.Errorf("wait for the edges: %w", err)
-		}
-	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/vpc/vpcclient"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -287,12 +288,10 @@ func (s *Server) keep(ctx context.Context, since time.Time) (*adminv1.KeepServer
 
 // announce tells the user where the program can be reached, as soon as it is reachable.
 func (s *Server) announce(ctx context.Context, known *adminv1.KeepServerResponse) {
-	stream, err := s.cfg.Admin.Wait(ctx, &adminv1.WaitRequest{Index: known.GetIndex(), TimeoutMs: time.Hour.Milliseconds()})
-	for err == nil {
-		var m *adminv1.WaitResponse
-		if m, err = stream.Recv(); m.GetDone() {
-			break
-		}
+	var edges vpcclient.Edges
+	err := edges.Await(ctx, s.cfg.Admin, known.GetIndex())
+	if err == nil {
+		err = s.awaitName(ctx, known.GetIndex())
 	}
 	if err != nil {
 		// The program has exited or the cluster has stopped, which update reports.
@@ -302,6 +301,28 @@ func (s *Server) announce(ctx context.Context, known *adminv1.KeepServerResponse
 		at := net.JoinHostPort(known.GetServer().GetName(), strconv.Itoa(int(p.GetPort())))
 		s.tellOnce(at, fmt.Sprintf("%s is ready for clients in %s, with the address %s",
 			at, known.GetServer().GetVpcId(), known.GetServer().GetAddress()))
+	}
+}
+
+// awaitName waits until the DNS servers that can be reached have the given version, and so resolve the
+// server's name.
+func (s *Server) awaitName(ctx context.Context, version uint64) error {
+	reachable := func(p *adminv1.Place) bool { return p.GetState() != "unreachable" }
+	// Wait in short rounds, because the control plane sends no progress when a DNS server becomes unreachable.
+	request := &adminv1.WaitRequest{Index: version, Kinds: []string{"dns"}, TimeoutMs: time.Second.Milliseconds()}
+	for {
+		stream, err := s.cfg.Admin.Wait(ctx, request)
+		var m *adminv1.WaitResponse
+		for err == nil && !m.GetDone() {
+			m, err = stream.Recv()
+		}
+		if err != nil {
+			return err
+		}
+		rejected := slices.ContainsFunc(m.GetBlocking(), func(p *adminv1.Place) bool { return p.GetState() == "nacked" })
+		if rejected || !slices.ContainsFunc(m.GetBlocking(), reachable) {
+			return nil
+		}
 	}
 }
 

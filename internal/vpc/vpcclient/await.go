@@ -1,0 +1,92 @@
+package vpcclient
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+const (
+	// edgePatience limits the wait while no edge has the version yet.
+	edgePatience = time.Second
+	// edgeGrace is how long the other edges may take once one edge has the version.
+	edgeGrace = 200 * time.Millisecond
+)
+
+// Edges gives the healthy edges of a cluster a moment to receive a version, so that a client that starts
+// right after a change usually sees that change. Unlike `postern wait`, it guarantees nothing: it does not
+// wait for an edge that is cut off or much slower than the others.
+//
+// The zero value is ready for use, and is safe for concurrent use.
+type Edges struct {
+	mu sync.Mutex
+	// awaited is the newest version that Await has waited for.
+	awaited uint64
+	// late contains the IDs of the edges that missed the last wait. They are not waited for again until
+	// they have caught up.
+	late map[string]bool
+}
+
+// Await waits until the healthy edges have the given version. Version 0 means the newest version.
+func (e *Edges) Await(ctx context.Context, admin adminv1.AdminClient, version uint64) error {
+	e.mu.Lock()
+	awaited, late := e.awaited, e.late
+	e.mu.Unlock()
+	if version != 0 && version <= awaited {
+		return nil
+	}
+	worthWaiting := func(p *adminv1.Place) bool {
+		return p.GetState() != "unreachable" && !(late[p.GetId()] && p.GetVersion() < awaited)
+	}
+	last, err := follow(ctx, admin, version, worthWaiting)
+	if err != nil {
+		return fmt.Errorf("wait for the edges: %w", err)
+	}
+	missed := map[string]bool{}
+	for _, p := range last.GetBlocking() {
+		missed[p.GetId()] = true
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if last.GetIndex() > e.awaited {
+		e.awaited = last.GetIndex()
+		e.late = missed
+	}
+	return nil
+}
+
+// follow reads the progress of a version until no edge without the version is worth waiting for, or until
+// the time is up. It returns the last progress report, which is nil if the control plane sent none in time.
+func follow(
+	ctx context.Context, admin adminv1.AdminClient, version uint64, worthWaiting func(*adminv1.Place) bool,
+) (last *adminv1.WaitResponse, err error) {
+	waiting, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	timer := time.AfterFunc(edgePatience, giveUp)
+	defer timer.Stop()
+	arrived := false
+	stream, err := admin.Wait(waiting, &adminv1.WaitRequest{Index: version, Kinds: []string{"edges"}})
+	for err == nil {
+		var progress *adminv1.WaitResponse
+		if progress, err = stream.Recv(); err != nil {
+			break
+		}
+		last = progress
+		if last.GetDone() || !slices.ContainsFunc(last.GetBlocking(), worthWaiting) {
+			return last, nil
+		}
+		if !arrived && len(last.GetBlocking()) < int(last.GetTotal()) {
+			arrived = true
+			timer.Reset(edgeGrace)
+		}
+	}
+	if waiting.Err() != nil {
+		// The time is up, which is an error only if the caller's own context has ended.
+		return last, ctx.Err()
+	}
+	return nil, err
+}
