@@ -26,6 +26,9 @@ type Layout struct {
 	// MaxStaleness holds the value of --max-staleness for the first edge, the second edge and so on. Zero
 	// means no limit.
 	MaxStaleness []time.Duration
+	// EdgeStaleness, if set, is the value of --max-staleness for all edges, including those that are added
+	// later. In a new cluster, MaxStaleness overrides it for individual edges.
+	EdgeStaleness *time.Duration
 	// FreePorts picks a free port for every address that is not set here.
 	FreePorts bool
 	// These are listen addresses. API, Admin and Proxy are those of the whole cluster, GRPC is the first
@@ -106,6 +109,9 @@ func (l *Layout) Differs(s *State) error {
 	port("--authority-port", l.AuthorityPort, server.Authorities)
 	port("--edge-port", l.EdgePort, a.EdgePort)
 	is("--other-services", l.OtherServices, s.OtherServices)
+	if l.EdgeStaleness != nil {
+		is("--max-staleness", l.EdgeStaleness.String(), s.MaxStaleness.String())
+	}
 	if l.DNSArgs != nil {
 		is("the DNS options", strings.Join(l.DNSArgs, " "), strings.Join(s.DNSArgs, " "))
 	}
@@ -119,6 +125,14 @@ func (l *Layout) Differs(s *State) error {
 // requested addresses, and picks free ones for the rest.
 func (l *Layout) lay(s *State, binary, data string) error {
 	fresh := len(s.Members) == 0
+	if l.EdgeStaleness != nil {
+		s.MaxStaleness = *l.EdgeStaleness
+		for i := range s.Members {
+			if m := &s.Members[i]; m.Role == fault.Edge {
+				m.MaxStaleness = s.MaxStaleness
+			}
+		}
+	}
 	if fresh {
 		s.AZs = l.AZs
 		for _, role := range []struct {
@@ -203,6 +217,9 @@ func (s *State) add(role fault.Role) *Member {
 	m := Member{Role: role}
 	if len(s.AZs) > 0 {
 		m.AZs = []string{s.AZs[s.count(role)%len(s.AZs)]}
+	}
+	if role == fault.Edge {
+		m.MaxStaleness = s.MaxStaleness
 	}
 	m.Name = s.name(role)
 	s.Members = append(s.Members, m)

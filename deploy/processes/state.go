@@ -43,6 +43,8 @@ type State struct {
 	DNSArgs []string `json:"dns_args,omitempty"`
 	// OtherServices is --other-services of the nodes.
 	OtherServices string `json:"other_services,omitempty"`
+	// MaxStaleness is the --max-staleness that new edges get. Zero means no limit.
+	MaxStaleness time.Duration `json:"max_staleness,omitempty"`
 }
 
 // Control is how commands reach the supervisor.
@@ -74,6 +76,8 @@ type Member struct {
 	// Joined is set for a node once it is a member of the cluster. Until then it asks the
 	// others to add it.
 	Joined bool `json:"joined,omitempty"`
+	// Unfinished is set from the start of the member's addition or removal until that command has succeeded.
+	Unfinished Change `json:"unfinished,omitempty"`
 }
 
 // bound returns the address to bind so that clients can reach the given address.
@@ -129,11 +133,25 @@ func (s *State) write(dir string) error {
 	return durable.WriteFile(durable.Host{}, filepath.Join(dir, stateName), append(text, '\n'))
 }
 
+// namePrefixes holds the part of a member's name that precedes its number.
+var namePrefixes = map[fault.Role]string{fault.Node: "n", fault.Edge: "edge", fault.DNSServer: "dns"}
+
 // name returns the name of the next member of a role.
 func (s *State) name(role fault.Role) string {
-	prefix := map[fault.Role]string{fault.Node: "n", fault.Edge: "edge", fault.DNSServer: "dns"}[role]
 	s.Made[role]++
-	return prefix + strconv.Itoa(s.Made[role])
+	return namePrefixes[role] + strconv.Itoa(s.Made[role])
+}
+
+// everNamed reports whether a current or former member has the given name.
+func (s *State) everNamed(name string) bool {
+	for role, made := range s.Made {
+		for n := 1; n <= made; n++ {
+			if name == namePrefixes[role]+strconv.Itoa(n) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // count returns the number of members of a role.

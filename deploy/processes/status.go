@@ -42,6 +42,8 @@ type MemberStatus struct {
 	// behind.
 	Version uint64 `json:"version"`
 	Lag     uint64 `json:"lag"`
+	// Advice says how to finish or undo the member's addition or removal, if that is unfinished.
+	Advice string `json:"advice,omitempty"`
 	// Crashes lists the member's unexpected exits since the supervisor started.
 	Crashes []Crash `json:"crashes,omitempty"`
 }
@@ -82,6 +84,9 @@ func (s *Supervisor) Status(ctx context.Context) Status {
 	slices.SortStableFunc(members, func(a, b *member) int { return rank(a.role) - rank(b.role) })
 	for i, m := range members {
 		out.Members[i].Member = *s.of(m)
+		if recorded := s.of(m); recorded.Unfinished != "" {
+			out.Members[i].Advice = recorded.advice(s.cfg.Dir)
+		}
 	}
 	s.mu.Unlock()
 	for i, m := range members {

@@ -360,7 +360,10 @@ func (s *Supervisor) start(ctx context.Context, report func(Progress)) error {
 	s.mu.Lock()
 	s.ready = true
 	for i := range s.state.Members {
-		s.state.Members[i].Joined = true
+		// A node whose addition is unfinished may still have to ask the others to let it join.
+		if m := &s.state.Members[i]; m.Unfinished == "" {
+			m.Joined = true
+		}
 	}
 	open := s.state.Open()
 	err = s.record()
@@ -388,7 +391,10 @@ func (s *Supervisor) await(ctx context.Context, members []*member, report func(P
 	}
 	// lost counts the nodes that failed to start.
 	var lost atomic.Int32
-	enough := func(m *member) bool { return m.role != fault.Node || 2*int(lost.Add(1)) < len(s.nodes()) }
+	enough := func(m *member) bool {
+		// A node whose addition or removal is unfinished may not be a voter, so it does not count as lost.
+		return m.role != fault.Node || s.unfinished(m) != "" || 2*int(lost.Add(1)) < len(s.nodes())
+	}
 	for _, m := range members {
 		group.Go(func() error {
 			report(Progress{Member: m.ID, State: stateStarting})
@@ -478,7 +484,9 @@ func (s *Supervisor) awaitPlaces(ctx context.Context, client adminv1.AdminClient
 			missing := ""
 			for _, m := range s.list() {
 				owned := func(p *adminv1.Place) bool { return ownerOf(p.GetId()) == m.ID }
-				if m.role != fault.Node && !slices.ContainsFunc(status.GetPlaces(), owned) {
+				// A member that has exited, or whose addition or removal is unfinished, may never register.
+				expected := m.role != fault.Node && m.Running() && s.unfinished(m) == ""
+				if expected && !slices.ContainsFunc(status.GetPlaces(), owned) {
 					missing = m.ID
 				}
 			}

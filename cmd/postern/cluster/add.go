@@ -16,7 +16,12 @@ type addCmd struct {
 }
 
 func (addCmd) Help() string {
-	return "Examples:\n  postern cluster add node 2\n  postern cluster add edge"
+	return `If the command fails or is interrupted, repeat it: it continues with the processes that it has already created, and adds
+only the missing ones. To undo it instead, remove those processes. postern cluster status names them.
+
+Examples:
+  postern cluster add node 2
+  postern cluster add edge`
 }
 
 func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {

@@ -91,6 +91,11 @@ func printStatus(g *cli.Globals, s processes.Status) {
 		}
 	}
 	cli.Table(g.Stdout, rows)
+	for _, m := range s.Members {
+		if m.Unfinished != "" {
+			cli.Fprintf(g.Stdout, "\nThe command to %s %s has not finished: %s.\n", m.Unfinished, m.Name, m.Advice)
+		}
+	}
 	if len(s.Faults) > 0 {
 		cli.Fprintln(g.Stdout)
 		cli.PrintFaults(g, s.Faults)

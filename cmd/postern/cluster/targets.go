@@ -107,7 +107,13 @@ type removeCmd struct {
 }
 
 func (removeCmd) Help() string {
-	return "postern wait no longer waits for a removed process, and its name is never reused.\n\nExample:\n  postern cluster remove n3"
+	return `postern wait no longer waits for a removed process, and its name is never reused.
+
+If the command fails or is interrupted, repeat it with the names of the processes. To keep a process instead, run
+postern cluster restart for it. That works until the control plane has committed the removal.
+
+Example:
+  postern cluster remove n3`
 }
 
 func (c *removeCmd) Run(ctx context.Context, g *cli.Globals) error {

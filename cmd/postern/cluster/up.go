@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -37,6 +38,9 @@ type upCmd struct {
 	Proxy      string   `name:"listen-proxy" help:"Address of the SOCKS5 and HTTP CONNECT proxy for clients inside VPCs. 127.0.0.1:4790 by default." placeholder:"HOST:PORT"`
 	EdgePort   int      `name:"edge-port" help:"Port of the endpoints' addresses, and of public APIs on 127.0.0.1. 8443 by default." placeholder:"PORT"`
 	ReadyFile  string   `name:"ready-file" help:"Write all addresses to this file, as JSON, when the cluster is ready." placeholder:"FILE" type:"path"`
+
+	MaxStaleness *time.Duration `name:"max-staleness" help:"Make every edge deny all requests after this long without contact with the control plane. The cluster remembers the value, also for edges that are added later. 0 means no limit, which is the default of a new cluster." placeholder:"DURATION"`
+
 	cli.OtherServicesFlags
 	cli.SecondaryFlags
 	Resolvers    []string `name:"resolver" sep:";" help:"Add a resolver with its own caches and options, on the next port after those of the name servers. The names public and vpc set the options of the default resolvers. Repeatable." placeholder:"NAME:OPTIONS"`
@@ -62,8 +66,8 @@ func (upCmd) Help() string {
 environment variables for AWS clients. The processes run in the background until postern cluster down.
 
 If the directory already contains a cluster, that cluster restarts with its data and addresses. If it is running, the
-command restarts the processes that have exited, and adds the given settings and accounts. To change addresses or
-resolvers, run postern cluster down first.
+command restarts the processes that have exited, and adds the given settings and accounts. To change addresses,
+resolvers or --max-staleness, run postern cluster down first.
 
 Examples:
   postern cluster up
@@ -85,6 +89,8 @@ func (c *upCmd) Validate() error {
 		return fmt.Errorf("--accounts %d: must be 0 to %d", c.Accounts, setup.MaxAccounts)
 	case c.EdgePort < 0 || c.EdgePort > 65535:
 		return fmt.Errorf("--edge-port %d: must be 0 to 65535", c.EdgePort)
+	case c.MaxStaleness != nil && *c.MaxStaleness < 0:
+		return fmt.Errorf("--max-staleness %s: must not be negative", *c.MaxStaleness)
 	}
 	if err := cli.CheckHost(c.Host, c.API, c.Proxy); err != nil {
 		return err
@@ -125,6 +131,7 @@ func (c *upCmd) Run(ctx context.Context, g *cli.Globals) error {
 		Proxy:         c.Proxy,
 		AuthorityPort: c.DNSPort,
 		EdgePort:      c.EdgePort,
+		EdgeStaleness: c.MaxStaleness,
 		DNSArgs:       c.dnsArguments(),
 		OtherServices: c.OtherServices.String(),
 		Settings:      settings, Accounts: c.Accounts, ReadyFile: c.ReadyFile,
