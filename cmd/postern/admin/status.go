@@ -32,6 +32,7 @@ only the faults that the supervisor has set; postern fault clear ends all faults
 
 STATE is ready, starting, unreachable, nacked or degraded. A nacked place rejected some resources, which are listed
 with the reasons. A degraded place serves requests but has another problem, such as a cache that it cannot write.
+REASON also says why a place is behind, for example because a DNS change was lost. Suggested fixes follow the table.
 
 PROBLEM appears if a node's disk rejects writes, its state has diverged from the leader's, or it lacks the content of
 objects or functions. postern doctor suggests a fix.
@@ -69,6 +70,8 @@ type placeJSON struct {
 	State       string `json:"state"`
 	Reason      string `json:"reason"`
 	LastContact string `json:"last_contact"`
+	// Fix says what the user can do about the problem that Reason describes.
+	Fix string `json:"fix,omitempty"`
 	// Rejections lists the resources whose newest version this place (an edge, name server or resolver)
 	// could not apply.
 	Rejections []cli.Rejection `json:"rejections,omitempty"`
@@ -117,18 +120,26 @@ func placesJSON(places []*adminv1.Place) []placeJSON {
 			contact = cli.Timestamp(time.UnixMilli(ms))
 		}
 		out = append(out, placeJSON{
-			p.GetId(),
-			p.GetKind(),
-			p.GetAz(),
-			p.GetAddress(),
-			p.GetVersion(),
-			p.GetState(),
-			p.GetReason(),
-			contact,
-			cli.Rejections(p.GetRejections()),
+			ID:          p.GetId(),
+			Kind:        p.GetKind(),
+			AZ:          p.GetAz(),
+			Address:     p.GetAddress(),
+			Version:     p.GetVersion(),
+			State:       p.GetState(),
+			Reason:      p.GetReason(),
+			LastContact: contact,
+			Rejections:  cli.Rejections(p.GetRejections()),
 		})
 	}
 	return out
+}
+
+// withFixes adds to each place the fix for its obstacle.
+func withFixes(places []placeJSON, obstacles cli.Obstacles) []placeJSON {
+	for i := range places {
+		places[i].Fix = obstacles[places[i].ID].Fix
+	}
+	return places
 }
 
 func (c *Status) Run(ctx context.Context, g *cli.Globals) error {
@@ -145,10 +156,12 @@ func (c *Status) Run(ctx context.Context, g *cli.Globals) error {
 		return err
 	}
 	var soon []cli.Held
+	var obstacles cli.Obstacles
 	if s.GetLeader() != "" {
 		soon = cli.EndingSoon(ctx, client)
+		obstacles = cli.Explain(ctx, client, s, s.GetPlaces(), s.GetIndex())
 	}
-	c.print(g, s, c.translated(ctx, client, s), soon)
+	c.print(g, s, c.translated(ctx, client, s), soon, obstacles)
 	if s.GetLeader() == "" {
 		return noLeader(s.GetNodes())
 	}
@@ -204,13 +217,14 @@ func statusOf(s *adminv1.StatusResponse) statusJSON {
 	}
 }
 
-func (c *Status) print(g *cli.Globals, s *adminv1.StatusResponse, translated bool, soon []cli.Held) {
+func (c *Status) print(g *cli.Globals, s *adminv1.StatusResponse, translated bool, soon []cli.Held, obstacles cli.Obstacles) {
 	if g.Output == "json" {
 		way := ""
 		if translated {
 			way = cli.VPCAddressKind()
 		}
 		out := statusOf(s)
+		out.Places = withFixes(out.Places, obstacles)
 		out.VPCAddresses, out.Certificates = way, soon
 		cli.JSON(g.Stdout, out)
 		return
@@ -250,6 +264,7 @@ func (c *Status) print(g *cli.Globals, s *adminv1.StatusResponse, translated boo
 	}
 	cli.Table(g.Stdout, rows)
 	cli.PrintRejections(g.Stdout, rejections)
+	obstacles.PrintFixes(g.Stdout, s.GetPlaces())
 	if len(soon) > 0 {
 		cli.Fprintln(g.Stdout)
 		cli.Table(g.Stdout, certificateRows(soon))

@@ -19,7 +19,7 @@ func TestStatusNamesRejections(t *testing.T) {
 	}
 	var out bytes.Buffer
 	g := &cli.Globals{Output: "text", Stdout: &out}
-	(&Status{}).print(g, &adminv1.StatusResponse{Places: []*adminv1.Place{{Id: "dns1-resolver", State: "nacked", Reason: "…and 1 more", Rejections: rejections}}}, false, nil)
+	(&Status{}).print(g, &adminv1.StatusResponse{Places: []*adminv1.Place{{Id: "dns1-resolver", State: "nacked", Reason: "…and 1 more", Rejections: rejections}}}, false, nil, nil)
 	if !strings.Contains(out.String(), "vpc/vpc-2") || !strings.Contains(out.String(), "the snapshot") {
 		t.Errorf("status does not name all:\n%s", out.String())
 	}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -13,6 +15,7 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/sched"
 )
 
 // Wait is the command `postern wait`.
@@ -28,6 +31,7 @@ type Wait struct {
 func (Wait) Help() string {
 	return `Returns when every place shows the version or a later one. A place is an edge, a name server or a resolver with its caches.
 The command also waits for places that can't be reached, because they may still serve an older version, and names them.
+If the wait fails, or has lasted five seconds, the command says what holds each place back and how to fix that.
 Exit code 0: all places show the version; 1: the timeout expired, or a place rejected the version.
 
 Examples:
@@ -54,8 +58,11 @@ func (c *Wait) Run(ctx context.Context, g *cli.Globals) error {
 	defer closeConn()
 	req := &adminv1.WaitRequest{Index: c.Index, Kinds: c.For, TimeoutMs: c.Timeout.Milliseconds()}
 	for began := time.Now(); ; {
-		heard, err := c.follow(ctx, g, client, req)
-		if !heard || status.Code(err) != codes.Unavailable || ctx.Err() != nil {
+		last, err := c.follow(ctx, g, client, req)
+		if err == nil {
+			return c.answer(g, last, explain(ctx, client, last))
+		}
+		if last == nil || status.Code(err) != codes.Unavailable || ctx.Err() != nil {
 			return err
 		}
 		// The node stopped or lost its leader during the wait, so retry with another node.
@@ -65,43 +72,111 @@ func (c *Wait) Run(ctx context.Context, g *cli.Globals) error {
 	}
 }
 
-// follow sends the wait request to one node and reads its progress until the wait ends. heard reports
-// whether the node sent any progress.
-func (c *Wait) follow(ctx context.Context, g *cli.Globals, client adminv1.AdminClient, req *adminv1.WaitRequest) (heard bool, err error) {
+// explainAfter is how long a wait lasts before the command says what it is waiting for.
+const explainAfter = 5 * time.Second
+
+// follow sends the wait request to one node and reads its progress until the wait ends. It returns the last
+// message that the node sent, also with an error.
+func (c *Wait) follow(
+	ctx context.Context, g *cli.Globals, client adminv1.AdminClient, req *adminv1.WaitRequest,
+) (last *adminv1.WaitResponse, err error) {
 	stream, err := client.Wait(ctx, req)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	interactive := cli.IsTerminal(g.Stderr) && g.Output == "text"
+	// screen keeps the progress bar and the explanation from mixing on standard error.
+	var screen sync.Mutex
+	show := func(text string) {
+		screen.Lock()
+		defer screen.Unlock()
+		if interactive {
+			text = "\r\033[K" + text
+		}
+		cli.Raw(g.Stderr, text)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var explaining sync.WaitGroup
+	defer func() {
+		cancel()
+		explaining.Wait()
+		show("")
+	}()
 	for {
 		m, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
-			return heard, errors.New("the cluster ended the wait without a result")
+			return last, errors.New("the cluster ended the wait without a result")
 		}
 		if err != nil {
-			return heard, err
+			return last, err
 		}
-		heard, req.Index = true, m.GetIndex()
-		if !m.GetDone() {
-			if interactive {
-				done := int(m.GetTotal()) - len(m.GetBlocking())
-				cli.Fprintf(g.Stderr, "\r\033[K%s %d/%d places at version %d  %s",
-					cli.Bar(done, int(m.GetTotal()), 30), done, m.GetTotal(), m.GetIndex(),
-					cli.Blockers(m.GetBlocking()))
-			}
-			continue
+		if m.GetDone() {
+			return m, nil
 		}
+		if last == nil && g.Output == "text" {
+			explaining.Go(func() {
+				if sched.Sleep(ctx, explainAfter) {
+					show(c.interim(ctx, client, m.GetIndex()))
+				}
+			})
+		}
+		last, req.Index = m, m.GetIndex()
 		if interactive {
-			cli.Raw(g.Stderr, "\r\033[K")
+			done := int(m.GetTotal()) - len(m.GetBlocking())
+			show(fmt.Sprintf("%s %d/%d places at version %d  %s",
+				cli.Bar(done, int(m.GetTotal()), 30), done, m.GetTotal(), m.GetIndex(), cli.Blockers(m.GetBlocking())))
 		}
-		return heard, c.answer(g, m)
 	}
 }
 
-func (c *Wait) answer(g *cli.Globals, m *adminv1.WaitResponse) error {
+// interim describes what a wait for the given version is still waiting for. It returns "" if the wait is
+// over, or if the cluster does not respond.
+func (c *Wait) interim(ctx context.Context, client adminv1.AdminClient, version uint64) string {
+	// The node sends progress only when a place arrives, so ask for the current state of the other places.
+	stream, err := client.Wait(ctx, &adminv1.WaitRequest{Index: version, Kinds: c.For, TimeoutMs: time.Second.Milliseconds()})
+	var m *adminv1.WaitResponse
+	for err == nil && !m.GetDone() {
+		m, err = stream.Recv()
+	}
+	obstacles := explain(ctx, client, m)
+	if len(obstacles) == 0 || ctx.Err() != nil {
+		return ""
+	}
+	var text strings.Builder
+	cli.Fprintf(&text, "still waiting for %d of %d places to show version %d\n", len(m.GetBlocking()), m.GetTotal(), version)
+	printBlocking(&text, m.GetBlocking(), obstacles)
+	return text.String()
+}
+
+// explain finds out what holds back the places that a wait reports as blocking.
+func explain(ctx context.Context, client adminv1.AdminClient, m *adminv1.WaitResponse) cli.Obstacles {
+	if len(m.GetBlocking()) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, cli.InvestigationTime)
+	defer cancel()
+	// Without the status, which the caller may not be allowed to read, the reasons are only less specific.
+	s, _ := client.Status(ctx, &adminv1.StatusRequest{})
+	return cli.Explain(ctx, client, s, m.GetBlocking(), m.GetIndex())
+}
+
+// printBlocking prints the places that block a wait, with the reasons and the fixes.
+func printBlocking(w io.Writer, places []*adminv1.Place, obstacles cli.Obstacles) {
+	for _, p := range places {
+		cli.Fprintf(w, "  %s  version %d  %s  %s\n", p.GetId(), p.GetVersion(), p.GetState(), p.GetReason())
+	}
+	for _, p := range places {
+		if len(p.GetRejections()) > cli.ReasonsShown {
+			cli.PrintRejections(w, p.GetRejections())
+		}
+	}
+	obstacles.PrintFixes(w, places)
+}
+
+func (c *Wait) answer(g *cli.Globals, m *adminv1.WaitResponse, obstacles cli.Obstacles) error {
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, waitJSON{
-			m.GetIndex(), m.GetReached(), m.GetWaitedMs(), placesJSON(m.GetBlocking()), placesJSON(m.GetDegraded()),
+			m.GetIndex(), m.GetReached(), m.GetWaitedMs(), withFixes(placesJSON(m.GetBlocking()), obstacles), placesJSON(m.GetDegraded()),
 		})
 	} else if m.GetReached() {
 		places := fmt.Sprintf("all %d places show", m.GetTotal())
@@ -115,14 +190,7 @@ func (c *Wait) answer(g *cli.Globals, m *adminv1.WaitResponse) error {
 	} else {
 		cli.Fprintf(g.Stdout, "%d of %d places do not show version %d (waited %d ms)\n",
 			len(m.GetBlocking()), m.GetTotal(), m.GetIndex(), m.GetWaitedMs())
-		for _, p := range m.GetBlocking() {
-			cli.Fprintf(g.Stdout, "  %s  version %d  %s  %s\n", p.GetId(), p.GetVersion(), p.GetState(), p.GetReason())
-		}
-		for _, p := range m.GetBlocking() {
-			if len(p.GetRejections()) > cli.ReasonsShown {
-				cli.PrintRejections(g.Stdout, p.GetRejections())
-			}
-		}
+		printBlocking(g.Stdout, m.GetBlocking(), obstacles)
 	}
 	if !m.GetReached() {
 		return cli.ExitCouldNot

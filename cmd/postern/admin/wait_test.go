@@ -13,7 +13,7 @@ func TestNumberOfPlaces(t *testing.T) {
 	var out bytes.Buffer
 	g := &cli.Globals{Output: "text", Stdout: &out}
 	for _, total := range []uint32{1, 2} {
-		if err := (&Wait{}).answer(g, &adminv1.WaitResponse{Index: 7, Reached: true, Total: total}); err != nil {
+		if err := (&Wait{}).answer(g, &adminv1.WaitResponse{Index: 7, Reached: true, Total: total}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -57,22 +57,11 @@ func (c *Command) cluster(ctx context.Context) (all []finding) {
 	for _, n := range s.GetNodes() {
 		all = append(all, nodeProblems(n)...)
 	}
-	for _, p := range s.GetPlaces() {
-		switch p.GetState() {
-		case "unreachable":
-			all = append(
-				all,
-				problem(p.GetKind()+" "+p.GetId(), p.GetReason(),
-					"start it; if it is gone for good: postern admin places remove "+p.GetId()),
-			)
-		case "nacked", "degraded":
-			all = append(all, problem(p.GetKind()+" "+p.GetId(), p.GetReason(), "the reason says what it lacks; its log says more"))
-		}
-	}
+	all = append(all, places(ctx, client, s)...)
 	for _, held := range cli.EndingSoon(ctx, client) {
 		all = append(all, problem("certificate of "+held.Holder, held.File+" expires at "+held.Expires, held.Advice))
 	}
-	if len(all) == before {
+	if !slices.ContainsFunc(all[before:], func(f finding) bool { return !f.OK }) {
 		all = append(
 			all,
 			good(

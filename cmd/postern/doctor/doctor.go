@@ -18,9 +18,9 @@ type Command struct {
 // Help is shown by `postern doctor --help`.
 func (Command) Help() string {
 	return `Checks that the cluster at --api is reachable, is trusted and has a leader, and that its clock agrees with this
-machine's. It reports problems of nodes, edges, DNS servers and certificates. On this machine, it checks ports, the
-limit on open files, the AWS CLI and the disk, and with --data the owner of the data. Each problem comes with a
-suggested fix.
+machine's. It reports problems of nodes, edges, DNS servers and certificates, active DNS faults, and DNS changes that are
+stuck. On this machine, it checks ports, the limit on open files, the AWS CLI and the disk, and with --data the owner
+of the data. Each problem comes with a suggested fix.
 
 The exit code is 1 if there is a problem.
 

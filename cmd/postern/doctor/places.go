@@ -1,0 +1,81 @@
+package doctor
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/display/progress"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+// catchUp is how long a healthy edge may take to acknowledge a version.
+const catchUp = 2 * time.Second
+
+// places checks what keeps edges, name servers and resolvers from serving the newest version. A DNS change
+// that is merely on its way is reported, but is not a problem.
+func places(ctx context.Context, client adminv1.AdminClient, s *adminv1.StatusResponse) (all []finding) {
+	evidence := cli.Investigate(ctx, client, s)
+	slow := slowEdges(ctx, client, s)
+	for _, p := range s.GetPlaces() {
+		name := p.GetKind() + " " + p.GetId()
+		if p.GetState() == "degraded" {
+			all = append(all, problem(name, p.GetReason(), "the reason says what it lacks; its log says more"))
+		}
+		switch o, found := evidence.Obstacle(p, s.GetIndex()); {
+		case !found:
+		case o.Stuck || slices.Contains(slow, p.GetId()):
+			all = append(all, problem(name, o.Reason, o.Fix))
+		case p.GetKind() != "edge":
+			all = append(all, good(name, o.Reason))
+		}
+	}
+	all = merged(all)
+	if len(evidence.Faults) > 0 {
+		all = append(all, problem("DNS faults", strings.Join(evidence.Faults, ", "), "if they are no longer wanted: postern fault clear"))
+	}
+	if s.GetDns().GetFrozen() {
+		all = append(all, good("DNS clock", "it is frozen, so DNS changes and new VPC endpoints wait for postern dns advance"))
+	}
+	return all
+}
+
+// slowEdges returns the IDs of the edges that seem healthy, but do not catch up with the status's version.
+func slowEdges(ctx context.Context, client adminv1.AdminClient, s *adminv1.StatusResponse) (ids []string) {
+	behind := func(p *adminv1.Place) bool {
+		return p.GetKind() == "edge" && p.GetState() != "unreachable" && p.GetVersion() < s.GetIndex()
+	}
+	if !slices.ContainsFunc(s.GetPlaces(), behind) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	stream, err := client.Wait(ctx, &adminv1.WaitRequest{Index: s.GetIndex(), Kinds: []string{"edges"}, TimeoutMs: catchUp.Milliseconds()})
+	var result *adminv1.WaitResponse
+	for err == nil && !result.GetDone() {
+		result, err = stream.Recv()
+	}
+	for _, p := range result.GetBlocking() {
+		ids = append(ids, p.GetId())
+	}
+	return ids
+}
+
+// merged combines the findings that differ only in the place that they are about.
+func merged(all []finding) (out []finding) {
+	checks := map[finding][]string{}
+	for _, f := range all {
+		check := f.Check
+		f.Check = ""
+		if checks[f] == nil {
+			out = append(out, f)
+		}
+		checks[f] = append(checks[f], check)
+	}
+	for i, f := range out {
+		out[i].Check = progress.Names(checks[f], 6)
+	}
+	return out
+}

@@ -1,0 +1,130 @@
+package progress
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+// Obstacle says what keeps a place (an edge, name server or resolver) from serving a version.
+type Obstacle struct {
+	// Reason describes the cause, and Fix says what the user can do about it.
+	Reason, Fix string
+	// Stuck is true if the obstacle is not expected to disappear by itself.
+	Stuck bool
+}
+
+// Evidence is what a cluster has reported about the propagation of its versions. Any part may be missing,
+// for example because the caller lacks the permission to read it.
+type Evidence struct {
+	Status *adminv1.StatusResponse
+	// Steps contains the progress of the DNS changes that may be holding places back.
+	Steps []Step
+	// Faults lists the active DNS faults, in the syntax of `postern fault add`.
+	Faults []string
+}
+
+// Obstacle explains why a place does not serve the given version, or serves it with a defect. It returns
+// false if it finds nothing wrong with the place.
+func (e Evidence) Obstacle(p *adminv1.Place, version uint64) (Obstacle, bool) {
+	switch p.GetState() {
+	case "unreachable":
+		fix := "start it, or repair its connection to the nodes (postern fault list shows injected faults); " +
+			"if it is gone for good: postern admin places remove " + p.GetId()
+		return Obstacle{Reason: p.GetReason(), Fix: fix, Stuck: true}, true
+	case "nacked":
+		return Obstacle{Reason: p.GetReason(), Fix: "correct what the reason names; the process's log says more", Stuck: true}, true
+	}
+	if step, ok := e.worstStep(p, version); ok {
+		return e.ofStep(step), true
+	}
+	switch newest := e.Status.GetIndex(); {
+	case p.GetVersion() >= version:
+		return Obstacle{}, false
+	case e.Status != nil && version > newest && p.GetVersion() >= newest:
+		return Obstacle{
+			Reason: fmt.Sprintf("version %d does not exist yet: the newest version is %d", version, newest),
+			Fix:    "use the x-postern-version of a write to this cluster, or --latest",
+		}, true
+	case p.GetState() == "starting":
+		return Obstacle{Reason: p.GetReason(), Fix: "give it time to connect and to load its first snapshot"}, true
+	}
+	return Obstacle{
+		Reason: fmt.Sprintf("has not acknowledged version %d yet", version),
+		Fix:    "if this lasts, check its disk and its connection to the nodes (postern fault list shows injected faults)",
+	}, true
+}
+
+// worstStep returns the DNS change, up to the given version, that holds a place back the longest.
+func (e Evidence) worstStep(p *adminv1.Place, version uint64) (Step, bool) {
+	var open []Step
+	for _, s := range e.Steps {
+		if !s.Over() && s.Kind != "server" && s.Change.GetIndex() <= version && e.reportsFor(p, s) {
+			open = append(open, s)
+		}
+	}
+	if len(open) == 0 {
+		return Step{}, false
+	}
+	never := func(s Step) int {
+		if s.Until.IsZero() {
+			return 1
+		}
+		return 0
+	}
+	return slices.MaxFunc(open, func(a, b Step) int { return cmp.Or(cmp.Compare(never(a), never(b)), a.Until.Compare(b.Until)) }), true
+}
+
+// reportsFor reports whether a step counts toward the version of a place. The resolvers of VPCs are not
+// places themselves: they count toward the public resolver of their DNS server.
+func (e Evidence) reportsFor(p *adminv1.Place, s Step) bool {
+	resolver, _, _ := strings.Cut(s.Place, "/")
+	if resolver == p.GetId() {
+		return true
+	}
+	server, public := strings.CutSuffix(p.GetId(), "-resolver")
+	registered := slices.ContainsFunc(e.Status.GetPlaces(), func(other *adminv1.Place) bool { return other.GetId() == resolver })
+	return public && !registered && strings.HasPrefix(resolver, server+"-vpc-")
+}
+
+// ofStep describes a DNS change that a name server or resolver does not show yet.
+func (e Evidence) ofStep(s Step) Obstacle {
+	change := fmt.Sprintf("DNS change %s of version %d (%s)", s.Change.GetId(), s.Change.GetIndex(), Names(s.Change.GetNames(), 1))
+	var o Obstacle
+	switch s.State {
+	case "lost":
+		o.Reason = change + " was lost"
+	case "overtaken":
+		o.Reason = change + " was overtaken by an older change"
+	case "stale":
+		o.Reason = "a cached answer in " + s.Place + " is older than " + change
+	default:
+		o.Reason = change + " is still propagating"
+	}
+	if s.Kind == "resolver" && s.State != "stale" {
+		o.Reason += " at a name server"
+	}
+	// Round up, so that advancing the DNS clock by this time is enough.
+	left := s.Until.Sub(s.Now).Truncate(time.Second) + time.Second
+	switch {
+	case s.Until.IsZero():
+		o.Stuck = true
+		o.Fix = "send the change again: deploy the API, or repeat the association or the UPSERT. " +
+			"If that is impossible, postern dns advance 1h makes Postern resend it"
+	case s.UntilWall.IsZero():
+		o.Stuck = true
+		o.Reason += ", and the DNS clock is frozen"
+		o.Fix = fmt.Sprintf("run postern dns clock --speed 1, or postern dns advance %s", left)
+	default:
+		o.Reason += ", for another " + For(time.Until(s.UntilWall))
+		o.Fix = fmt.Sprintf("wait, or skip the time with postern dns advance %s", left)
+	}
+	if len(e.Faults) > 0 {
+		o.Fix += ". Active DNS faults (" + Names(e.Faults, 3) + ") can affect new changes too: postern fault clear ends them"
+	}
+	return o
+}

@@ -1,0 +1,59 @@
+package procs_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/posternhq/postern/test/tenant"
+)
+
+// When a version does not reach every place, wait, status and doctor all name the cause and the fix.
+func TestStuckVersionIsExplained(t *testing.T) {
+	c := up(t, t.TempDir(), "--nodes", "1", "--edges", "1", "--dns-profile", "fast")
+	call := func(path string, in any) (id string) {
+		t.Helper()
+		var made struct{ ID string }
+		if _, err := tenant.AWS(within(t, patience), http.DefaultClient, c.addresses.API, "POST", path, in, &made); err != nil {
+			t.Fatal(err)
+		}
+		return made.ID
+	}
+	// A new REGIONAL API gets a DNS name.
+	addName := func() { call("/restapis", map[string]any{"name": "a", "endpointConfiguration": map[string]any{"types": []string{"REGIONAL"}}}) }
+	must := func(args ...string) {
+		t.Helper()
+		if r := c.postern(t, args...); r.Exit != 0 {
+			t.Fatalf("%v: %+v", args, r)
+		}
+	}
+	explained := func(reason, fix string) {
+		t.Helper()
+		for _, command := range [][]string{{"wait", "--latest", "--timeout", "100ms"}, {"status"}, {"doctor"}} {
+			var text string
+			eventually(t, command[0]+" names the cause", func() error {
+				text = c.postern(t, command...).Stdout
+				if !strings.Contains(text, reason) || !strings.Contains(text, fix) {
+					return &tenant.Error{Body: "want " + reason + " and " + fix + " in:\n" + text}
+				}
+				return nil
+			})
+			t.Log(text)
+		}
+	}
+
+	must("dns", "clock", "--speed", "0")
+	addName()
+	explained("the DNS clock is frozen", "postern dns advance")
+	must("dns", "clock", "--speed", "1")
+	must("wait", "--latest", "--timeout", "50s")
+
+	c.fault(t, "dns", "all", "lost")
+	addName()
+	explained("was lost", "deploy the API")
+	c.clearFaults(t)
+
+	c.run(t, "kill", "edge1")
+	addName()
+	explained("silent for", "postern admin places remove edge1")
+}
