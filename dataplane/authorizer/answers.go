@@ -3,6 +3,7 @@ package authorizer
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"strconv"
 	"sync"
 	"time"
 
@@ -21,6 +22,16 @@ type Answers struct {
 type kept struct {
 	answer *Answer
 	until  time.Time
+	// version is the version of the configuration under which the answer was obtained.
+	version uint64
+}
+
+// Freshness says which cached answers a request may use.
+type Freshness struct {
+	Now time.Time
+	// Version is the version of the configuration that decides the request. Answers that were obtained under
+	// a version older than MinVersion are not used.
+	Version, MinVersion uint64
 }
 
 // maxKept limits the number of cached answers, each of which takes a few kilobytes.
@@ -28,43 +39,48 @@ const maxKept = 10_000
 
 // Of returns the answer for a caller. It calls ask unless a fresh answer is cached; concurrent calls for
 // the same caller share one call of ask.
-func (a *Answers) Of(p *Plan, identity []string, now time.Time, ask func() (*Answer, error)) (*Answer, error) {
+func (a *Answers) Of(p *Plan, identity []string, f Freshness, ask func() (*Answer, error)) (*Answer, error) {
 	if p.ttl <= 0 {
 		return ask()
 	}
 	key := keyOf(p, identity)
-	if answer := a.find(key, now); answer != nil {
+	if answer := a.find(key, f); answer != nil {
 		return answer, nil
 	}
-	answer, err, _ := a.asking.Do(key, func() (any, error) {
+	flight := key
+	if f.MinVersion > 0 {
+		// Do not share a call that began under an older version.
+		flight += strconv.FormatUint(f.Version, 10)
+	}
+	answer, err, _ := a.asking.Do(flight, func() (any, error) {
 		// A concurrent call may have just cached the answer.
-		if answer := a.find(key, now); answer != nil {
+		if answer := a.find(key, f); answer != nil {
 			return answer, nil
 		}
 		answer, err := ask()
 		if err == nil {
-			a.keep(key, answer, now.Add(p.ttl))
+			a.keep(key, kept{answer: answer, until: f.Now.Add(p.ttl), version: f.Version})
 		}
 		return answer, err
 	})
 	return answer.(*Answer), err
 }
 
-func (a *Answers) find(key string, now time.Time) *Answer {
+func (a *Answers) find(key string, f Freshness) *Answer {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.kept == nil {
 		return nil
 	}
-	if k, ok := a.kept.Get(key); ok && now.Before(k.until) {
+	if k, ok := a.kept.Get(key); ok && f.Now.Before(k.until) && k.version >= f.MinVersion {
 		return k.answer
 	}
 	return nil
 }
 
-func (a *Answers) keep(key string, answer *Answer, until time.Time) {
-	if t := answer.Token; t != nil && t.Expires.Before(until) {
-		until = t.Expires
+func (a *Answers) keep(key string, k kept) {
+	if t := k.answer.Token; t != nil && t.Expires.Before(k.until) {
+		k.until = t.Expires
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -72,7 +88,7 @@ func (a *Answers) keep(key string, answer *Answer, until time.Time) {
 		// NewLRU fails only for a size that is not positive.
 		a.kept, _ = simplelru.NewLRU[string, kept](maxKept, nil)
 	}
-	a.kept.Add(key, kept{answer, until})
+	a.kept.Add(key, k)
 }
 
 func keyOf(p *Plan, identity []string) string {

@@ -105,7 +105,7 @@ func TestAnswers(t *testing.T) {
 	var all sync.WaitGroup
 	for range 5 {
 		all.Go(func() {
-			got, err := answers.Of(p, []string{"a"}, now, func() (*Answer, error) {
+			got, err := answers.Of(p, []string{"a"}, Freshness{Now: now}, func() (*Answer, error) {
 				calls <- struct{}{}
 				<-release
 				return want, nil
@@ -123,7 +123,7 @@ func TestAnswers(t *testing.T) {
 	}
 	failure := errors.New("down")
 	ask := func(p *Plan, identity string, at time.Time) (asked bool) {
-		_, err := answers.Of(p, []string{identity}, at, func() (*Answer, error) { asked = true; return nil, failure })
+		_, err := answers.Of(p, []string{identity}, Freshness{Now: at}, func() (*Answer, error) { asked = true; return nil, failure })
 		if asked != errors.Is(err, failure) {
 			t.Errorf("asked %v, %v", asked, err)
 		}
@@ -161,7 +161,7 @@ func TestAnswersAreBounded(t *testing.T) {
 	var answers Answers
 	p, now := plan(func(*apigatewayv1.Authorizer) {}), time.Unix(1000, 0)
 	for i := range maxKept + 100 {
-		if _, err := answers.Of(p, []string{time.Duration(i).String()}, now, func() (*Answer, error) { return &Answer{}, nil }); err != nil {
+		if _, err := answers.Of(p, []string{time.Duration(i).String()}, Freshness{Now: now}, func() (*Answer, error) { return &Answer{}, nil }); err != nil {
 			t.Fatal(err)
 		}
 	}

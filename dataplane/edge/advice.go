@@ -2,8 +2,12 @@ package edge
 
 // advice suggests a fix for each refusal that is not caused by a policy.
 var advice = [firstFault]string{
-	unready: "Wait until the edge has received its first snapshot. postern status shows its progress.",
-	stale:   "Restore the edge's connection to the control plane, or start it with a larger --max-staleness.",
+	unready:        "Wait until the edge has received its first snapshot. postern status shows its progress.",
+	stale:          "Restore the edge's connection to the control plane, or start it with a larger --max-staleness.",
+	badMinIndex:    "Send x-postern-min-index once, with the x-postern-version of a write as its value.",
+	behind:         "Try again, if possible at another edge. postern status shows the newest version, and why an edge is behind.",
+	tooManyWaiting: "Try again, if possible at another edge. postern status shows the newest version, and why an edge is behind.",
+	notAdmitted:    "Let the endpoint's security groups and network ACLs allow the client. postern vpc why shows which rule is missing.",
 	unknownAPI: "Check the API's id in the host name. Through an endpoint's own name, the id must be in the header x-apigw-api-id. " +
 		"A new API is known once postern wait --latest returns.",
 	unmapped: "Create a base path mapping of the domain name for this path.",

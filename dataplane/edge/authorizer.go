@@ -38,6 +38,11 @@ func (q *request) identified(r *http.Request) (in mapping.Input, identity []stri
 	return in, identity, allowed
 }
 
+// freshness says which of an authorizer's cached answers the request may use.
+func (q *request) freshness() authorizer.Freshness {
+	return authorizer.Freshness{Now: q.time, Version: q.in.complete, MinVersion: q.minIndex}
+}
+
 // askAuthorizer asks the method's Lambda authorizer which methods the caller may invoke.
 func (e *Edge) askAuthorizer(q *request, r *http.Request, c *policy.Combination) verdict {
 	begin := time.Now()
@@ -49,7 +54,7 @@ func (e *Edge) askAuthorizer(q *request, r *http.Request, c *policy.Combination)
 		return v
 	}
 	plan := q.method.Authorizer
-	answer, err := e.authorizers.Of(plan, identity, q.time, func() (*authorizer.Answer, error) {
+	answer, err := e.authorizers.Of(plan, identity, q.freshness(), func() (*authorizer.Answer, error) {
 		event, err := plan.Event(&in, identity, string(q.policy.Resource))
 		if err != nil {
 			return nil, err
@@ -98,7 +103,7 @@ func (e *Edge) verifyToken(q *request, r *http.Request, c *policy.Combination) v
 		return v
 	}
 	pools, plan := q.in.Settings().Issuers, q.method.Authorizer
-	answer, err := e.authorizers.Of(plan, []string{identity[0], pools.Version}, q.time, func() (*authorizer.Answer, error) {
+	answer, err := e.authorizers.Of(plan, []string{identity[0], pools.Version}, q.freshness(), func() (*authorizer.Answer, error) {
 		return plan.Verify(context.WithoutCancel(r.Context()), e.issuers, pools, identity[0], q.time)
 	})
 	switch {

@@ -108,14 +108,16 @@ func (e *Edge) serve(q *request) (integration.Fault, error) {
 	key := c.Key(&q.outgoing.Input)
 	if !q.cached.fresh {
 		r := e.caches.Get(q.stage.Cache, key, q.time)
-		e.metrics.cache(r != nil)
-		if r != nil {
+		hit := r != nil && r.Version >= q.minIndex
+		e.metrics.cache(hit)
+		if hit {
 			return give(&q.out, r)
 		}
 	}
 	w := &keeper{ResponseWriter: &q.out}
 	fault, err := e.cfg.Backends.Serve(w, &q.outgoing)
 	if fault == integration.None && w.response.Status != 0 && !w.tooLong {
+		w.response.Version = q.in.complete
 		w.response.Until = e.cfg.Now().Add(c.TTL)
 		e.caches.Put(q.stage.Cache, key, &w.response)
 	}

@@ -9,6 +9,9 @@
 // Package vpce determines where a connection came from before its first byte is read, so nothing in a
 // request can change that. The edge denies every request that it can't decide.
 //
+// A request can demand a minimum version of the configuration. It then waits briefly for that version before
+// the first step (see minindex.go).
+//
 // For methods with AWS_IAM authorization, the signature is verified first. An edge holds no secret access
 // keys, only signing keys, each valid for one day and region. The caller's own policies are then evaluated
 // along with the policies of the API and the endpoint.

@@ -27,6 +27,7 @@ import (
 	"github.com/posternhq/postern/internal/bodies"
 	"github.com/posternhq/postern/internal/clock"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/sched"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
@@ -78,6 +79,8 @@ type Config struct {
 	// BodyMemory limits the memory for bodies of signed requests, in bytes; 0 means
 	// DefaultBodyMemory. Beyond it, signed requests with a body are answered 503.
 	BodyMemory int64
+	// Sched lets requests wait for a version. Nil means ordinary goroutines and real time.
+	Sched sched.Scheduler
 }
 
 // DefaultMaxConnections is the default limit on an edge's open connections, counting VPC endpoints and
@@ -90,6 +93,7 @@ type Edge struct {
 	log         *slog.Logger
 	metrics     *metrics
 	now         atomic.Pointer[installed]
+	room        waitingRoom
 	listen      *listen.Server
 	denials     *denials
 	recent      recent
@@ -111,6 +115,9 @@ type installed struct {
 	*compile.Table
 	// version is the value of the x-postern-version header.
 	version []string
+	// complete is the newest version that the table contains in full. It is lower than the table's own
+	// version while the table has the last valid copy of a resource in place of a rejected one.
+	complete uint64
 	// classic is true if the setting deny-detail is "classic". Denial messages then add at most "with an
 	// explicit deny", without naming the kind of policy.
 	classic bool
@@ -156,7 +163,7 @@ func New(cfg Config) (*Edge, error) {
 	e.memory.Limit, e.memory.Largest = cfg.BodyMemory, integration.MaxBody
 	e.issuers = issuer.NewKeys(cfg.Backends, e.log)
 	var err error
-	if e.metrics, err = newMetrics(cfg.Registerer, &e.memory, e.caches); err != nil {
+	if e.metrics, err = newMetrics(cfg.Registerer, &e.memory, e.caches, &e.room); err != nil {
 		return nil, err
 	}
 	e.logs.Out = cfg.Logs
@@ -187,8 +194,13 @@ func New(cfg Config) (*Edge, error) {
 // denies every request.
 func (e *Edge) Install(t *compile.Table) {
 	s := t.Settings()
+	complete := t.Index()
+	if len(t.Rejections()) > 0 {
+		complete = e.now.Load().completeVersion()
+	}
 	in := &installed{
 		Table:    t,
+		complete: complete,
 		version:  []string{strconv.FormatUint(t.Index(), 10)},
 		classic:  s.DenyDetail == "classic",
 		sourceIP: s.SourceIPOnPrivate,
@@ -205,6 +217,7 @@ func (e *Edge) Install(t *compile.Table) {
 	e.recent.keep(func(api, stage string) bool { return t.API(api) != nil && t.API(api).Stage(stage) != nil })
 	e.canaries.keep(t)
 	e.listen.Follow()
+	e.room.wake()
 }
 
 // Table returns the current table, nil before the first Install.

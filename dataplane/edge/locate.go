@@ -33,6 +33,10 @@ func measure(_ *Edge, q *request, r *http.Request) verdict {
 	}
 	size := len("Host: \r\n") + len(r.Host)
 	for name, values := range r.Header {
+		// Note this header here, so that requests without it need not pay for a lookup.
+		if name == minIndexHeader {
+			q.demanded = values
+		}
 		for _, v := range values {
 			size += len(name) + len(": \r\n") + len(v)
 		}
@@ -111,6 +115,9 @@ func (q *request) reach(id, region string, r *http.Request) verdict {
 		}
 		if q.endpoint.Region != q.api.Region {
 			return wrongRegion
+		}
+		if !q.stillAdmitted() {
+			return notAdmitted
 		}
 	}
 	return allowed

@@ -27,7 +27,7 @@ type metrics struct {
 	cacheMisses prometheus.Counter
 }
 
-func newMetrics(reg prometheus.Registerer, waiting *bodies.Memory, caches *stagecache.Caches) (*metrics, error) {
+func newMetrics(reg prometheus.Registerer, waiting *bodies.Memory, caches *stagecache.Caches, room *waitingRoom) (*metrics, error) {
 	decisions := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "postern_edge_decisions_total",
 		Help: "Requests by decision.",
@@ -62,7 +62,11 @@ func newMetrics(reg prometheus.Registerer, waiting *bodies.Memory, caches *stage
 		Name: "postern_edge_body_bytes",
 		Help: "Size of the signed requests' bodies that are in memory, in bytes.",
 	}, func() float64 { return float64(waiting.Size()) })
-	for _, c := range []prometheus.Collector{decisions, m.requests, m.answers, m.evaluations, held, cached, kept} {
+	delayed := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "postern_edge_waiting_requests",
+		Help: "Requests that are waiting for the version in their x-postern-min-index header.",
+	}, func() float64 { return float64(room.waiting.Load()) })
+	for _, c := range []prometheus.Collector{decisions, m.requests, m.answers, m.evaluations, held, cached, kept, delayed} {
 		if err := reg.Register(c); err != nil {
 			return nil, fmt.Errorf("register metrics: %w", err)
 		}

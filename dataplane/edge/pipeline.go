@@ -27,6 +27,9 @@ func (e *Edge) pass(q *request, r *http.Request) verdict {
 	if v := measure(e, q, r); v != allowed {
 		return v
 	}
+	if v := e.requireVersion(q, r); v != allowed {
+		return v
+	}
 	v := e.timedDecide(q, r)
 	if in := e.now.Load(); q.body.read && (in != q.in || e.cfg.MaxStaleness > 0) {
 		// Authenticate and authorize the request again now that its body has arrived. A client can send the

@@ -47,6 +47,8 @@ func (q *request) message(v verdict) string {
 	switch v {
 	case badAuthorization, badSignature:
 		return `{"message":` + quote(q.complaint) + `}`
+	case behind, tooManyWaiting:
+		return `{"message":` + quote(q.reason) + `}`
 	case authorizerDeny:
 		suffix := " with an explicit deny"
 		if !q.in.classic {

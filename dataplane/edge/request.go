@@ -36,6 +36,10 @@ type request struct {
 	// rest is the undecoded path after the stage, including its leading slash.
 	rest string
 	time time.Time
+	// demanded holds the values of the header x-postern-min-index, and minIndex is the parsed value: the
+	// oldest version that may decide the request. It is 0 if any version may.
+	demanded []string
+	minIndex uint64
 
 	policy  policy.Request
 	scratch [512]byte
@@ -104,6 +108,7 @@ func (q *request) again(in *installed) {
 	*q = request{
 		in: in, arrival: q.arrival, time: q.time, requestID: q.requestID, extendedID: q.extendedID,
 		verifier: q.verifier, out: q.out, body: q.body, head: q.head, sent: q.sent, record: q.record, draw: q.draw,
+		minIndex: q.minIndex,
 	}
 }
 

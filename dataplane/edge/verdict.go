@@ -8,6 +8,10 @@ const (
 	allowed verdict = iota
 	unready
 	stale
+	badMinIndex
+	behind
+	tooManyWaiting
+	notAdmitted
 	unknownAPI
 	unmapped
 	wrongVantage
@@ -99,6 +103,7 @@ var (
 	missingAuthentication = reply{403, "MissingAuthenticationTokenException", "MISSING_AUTHENTICATION_TOKEN",
 		`{"message":"Missing Authentication Token"}`}
 	accessDenied       = reply{403, "AccessDeniedException", "ACCESS_DENIED", ""}
+	versionMissing     = reply{503, "ServiceUnavailableException", "", ""}
 	uriTooLong         = reply{414, "", "", `{"message":"Request URI too long"}`}
 	configurationError = reply{500, "InternalServerErrorException", "API_CONFIGURATION_ERROR", bodyInternal}
 )
@@ -117,7 +122,12 @@ var refusals = [numVerdicts]refusal{
 	domainDeny:       {forbidden, "domain_explicit_deny", "the policy of the private domain name denies"},
 	domainSilent:     {forbidden, "domain_implicit_deny", "the policy of the private domain name does not allow"},
 	domainEndpoint:   {forbidden, "domain_endpoint_deny", "the endpoint policy does not allow the private domain name"},
-	missingToken:     {missingAuthentication, "unauthenticated", "the method requires a signature"},
+	badMinIndex: {reply{400, "BadRequestException", "", `{"message":"x-postern-min-index must be a single version number"}`},
+		"invalid", "the header x-postern-min-index is malformed"},
+	behind:         {versionMissing, "behind", "the version in x-postern-min-index did not arrive in time"},
+	tooManyWaiting: {versionMissing, "behind", "too many requests are waiting for the version in their x-postern-min-index"},
+	notAdmitted:    {forbidden, "forbidden", "the endpoint's security groups or network ACLs no longer admit the connection"},
+	missingToken:   {missingAuthentication, "unauthenticated", "the method requires a signature"},
 	badAuthorization: {reply{403, "IncompleteSignatureException", "INVALID_SIGNATURE", ""},
 		"unauthenticated", "the signature is incomplete"},
 	badSignature: {reply{403, "InvalidSignatureException", "INVALID_SIGNATURE", ""},

@@ -52,6 +52,8 @@ type Response struct {
 	Header map[string][]string
 	Body   []byte
 	Until  time.Time
+	// Version is the version of the configuration that produced the response.
+	Version uint64
 
 	size int64
 }

@@ -1,0 +1,130 @@
+package edge
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/posternhq/postern/internal/sched"
+)
+
+// This file implements guarantee 15: a request with the header x-postern-min-index is handled with that
+// version of the configuration or a later one, or not at all.
+
+const (
+	// minIndexHeader is the canonical form of the header's name.
+	minIndexHeader = "X-Postern-Min-Index"
+	// versionPatience is how long a request waits for its version. A healthy edge gets a version within
+	// milliseconds, so a longer wait would only keep the client from trying another edge.
+	versionPatience = time.Second
+	// maxWaiting limits the number of requests that wait for a version at the same time. It counts requests
+	// rather than connections, because one HTTP/2 connection carries many requests.
+	maxWaiting = 1024
+)
+
+// retryAfter is the value of the Retry-After header, in seconds, for a request whose version has not arrived.
+var retryAfter = []string{"1"}
+
+// waitingRoom holds the requests that wait for a newer table. The zero value is ready for use.
+type waitingRoom struct {
+	waiting atomic.Int64
+
+	mu sync.Mutex
+	// installed is closed when the next table is installed. It is nil if no request has asked for it.
+	installed chan struct{}
+}
+
+// next returns a channel that is closed when the next table has been installed.
+func (w *waitingRoom) next() <-chan struct{} {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.installed == nil {
+		w.installed = make(chan struct{})
+	}
+	return w.installed
+}
+
+// wake makes the waiting requests check the edge's table again.
+func (w *waitingRoom) wake() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.installed != nil {
+		close(w.installed)
+		w.installed = nil
+	}
+}
+
+// completeVersion returns the newest version that the table contains in full, or 0 if there is no table.
+func (in *installed) completeVersion() uint64 {
+	if in == nil {
+		return 0
+	}
+	return in.complete
+}
+
+// requireVersion makes sure that q.in has the version that the request demands, if it demands one.
+func (e *Edge) requireVersion(q *request, r *http.Request) verdict {
+	if len(q.demanded) == 0 {
+		return allowed
+	}
+	version, err := strconv.ParseUint(q.demanded[0], 10, 64)
+	if err != nil || len(q.demanded) > 1 {
+		return badMinIndex
+	}
+	q.minIndex = version
+	if q.in.completeVersion() >= version {
+		return allowed
+	}
+	v := e.awaitVersion(r.Context(), q)
+	// Policies and signatures must be checked against the time after the wait.
+	q.time = e.cfg.Now()
+	if v != allowed {
+		q.reason = q.shortfall()
+		q.out.Header()["Retry-After"] = retryAfter
+	}
+	return v
+}
+
+// awaitVersion waits until the edge has the version q.minIndex. It leaves the newest table in q.in.
+func (e *Edge) awaitVersion(ctx context.Context, q *request) verdict {
+	defer e.room.waiting.Add(-1)
+	if e.room.waiting.Add(1) > maxWaiting {
+		return tooManyWaiting
+	}
+	on := sched.Or(e.cfg.Sched)
+	deadline := on.Now().Add(versionPatience)
+	for {
+		// Get the channel before the table, so that no installation in between is missed.
+		installed := e.room.next()
+		q.in = e.now.Load()
+		if q.in.completeVersion() >= q.minIndex {
+			return allowed
+		}
+		left := deadline.Sub(on.Now())
+		if left <= 0 || on.Wait(ctx, left, installed) == sched.Ended {
+			return behind
+		}
+	}
+}
+
+// shortfall describes how the edge's table falls short of the version that the request demands.
+func (q *request) shortfall() string {
+	switch {
+	case q.in == nil || q.in.Table == nil:
+		return fmt.Sprintf("Version %d is required, and this edge has no configuration", q.minIndex)
+	case q.in.Index() >= q.minIndex:
+		return fmt.Sprintf("Version %d is required, and this edge has rejected a part of it", q.minIndex)
+	}
+	return fmt.Sprintf("Version %d is required, and this edge has version %d", q.minIndex, q.in.Index())
+}
+
+// stillAdmitted reports whether the table in q.in admits the request's connection to its VPC endpoint.
+// Security groups and network ACLs normally apply only when a connection is opened. A request that demands a
+// version must not profit from a connection that an older version admitted.
+func (q *request) stillAdmitted() bool {
+	return q.minIndex == 0 || q.endpoint.Admits(q.arrival.Source, q.arrival.Interface)
+}
