@@ -3,6 +3,7 @@ package publish
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -71,6 +72,8 @@ type Barrier struct {
 	term    uint64
 	elected time.Time
 	places  map[string]*placeState
+	// sharing caches the result of the method edges.
+	sharing edgeCount
 	// changed is closed and replaced whenever the Barrier's state changes.
 	changed chan struct{}
 }
@@ -111,6 +114,7 @@ func (b *Barrier) SetLeading(leading bool) {
 	}
 	b.leading = leading
 	b.places = map[string]*placeState{}
+	b.sharing = edgeCount{}
 	if leading {
 		b.election++
 		b.elected = b.cfg.Sched.Now()
@@ -198,8 +202,12 @@ func (b *Barrier) merge(election uint64, node string, reports []*clusterv1.Place
 func (b *Barrier) forget(ids map[string]bool, stale func(id, instance string) bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for id, s := range b.places {
-		if (ids == nil || ids[id]) && stale(id, s.instance) {
+	candidates := maps.Keys(ids)
+	if ids == nil {
+		candidates = maps.Keys(b.places)
+	}
+	for id := range candidates {
+		if s := b.places[id]; s != nil && stale(id, s.instance) {
 			delete(b.places, id)
 		}
 	}

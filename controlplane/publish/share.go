@@ -10,6 +10,20 @@ import (
 // is longer than a restart takes. The period starts again after an election.
 const sharesFor = 10 * time.Second
 
+// Counting the edges visits every registered place, and each node asks for the count up to 50 times a
+// second. A count is therefore reused for recountPerEdge times the number of edges, but at most for
+// recountMost. A small cluster still counts for every report.
+const (
+	recountPerEdge = time.Millisecond
+	recountMost    = time.Second
+)
+
+// edgeCount is the number of edges that share the rate limits. It may be reused until it expires.
+type edgeCount struct {
+	edges   uint32
+	expires time.Time
+}
+
 // edges returns the number of edges that share the rate limits of APIs. These are the registered edges that
 // have not been silent for longer than sharesFor. It returns 0 if this node does not lead.
 //
@@ -22,6 +36,9 @@ func (b *Barrier) edges() (count uint32) {
 	v, now := b.cfg.Store.View(), b.cfg.Sched.Now()
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if now.Before(b.sharing.expires) {
+		return b.sharing.edges
+	}
 	for r := range v.All(statev1.Type_TYPE_PLACE) {
 		p := r.GetPlace()
 		contact := b.elected
@@ -32,5 +49,6 @@ func (b *Barrier) edges() (count uint32) {
 			count++
 		}
 	}
+	b.sharing = edgeCount{edges: count, expires: now.Add(min(time.Duration(count)*recountPerEdge, recountMost))}
 	return count
 }

@@ -332,6 +332,7 @@ func (s *subscription) receive() {
 	}
 }
 
+// answer records that the client has acknowledged or rejected the version index.
 func (s *subscription) answer(index uint64) {
 	before := s.answered.Load()
 	if index <= before {
@@ -342,5 +343,9 @@ func (s *subscription) answer(index uint64) {
 	if at, ok := s.feed.published(index); ok && s.feed.domain == syncv1.Domain_DOMAIN_EDGE {
 		s.p.metrics.programming.Observe(s.p.cfg.Sched.Now().Sub(at).Seconds())
 	}
-	s.poke()
+	// Wake the sending goroutine only if a newer version has been waiting for this answer. If the feed
+	// advances after this check, the feed wakes that goroutine, which then sees the answer.
+	if s.feed.at() > index {
+		s.poke()
+	}
 }
