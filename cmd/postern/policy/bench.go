@@ -1,28 +1,32 @@
 package policy
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"os"
 	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/dataplane/policy"
-	"github.com/posternhq/postern/dataplane/policy/jsonlines"
 )
 
 type benchCmd struct {
-	policyFlag
-	Requests   string        `aliases:"request" help:"File with requests, one JSON object per line, as for policy eval; - is standard input. By default, the command makes requests that reach each statement." placeholder:"FILE"`
-	Bind       []string      `sep:"none" help:"Specialize the policy for a value that all requests share: action, resource (the beginning of the ARN) or a condition key. A condition key without a value means that it is absent, and anonymous means anonymous callers. Repeatable." placeholder:"KEY[=VALUE]"`
-	Duration   time.Duration `default:"2s" help:"Duration of the measurement for each number of CPU cores."`
-	Processors []int         `help:"Numbers of CPU cores to measure with. By default every number from 1 to all cores is measured." placeholder:"N"`
-	SVG        string        `name:"svg" help:"Also write a chart to this file." placeholder:"FILE"`
+	File           string         `arg:"" optional:"" help:"File with the policy; - is standard input."`
+	Policy         []string       `sep:"none" help:"The same as the argument. Give it twice to compare an old policy with a new one." placeholder:"FILE"`
+	EndpointPolicy string         `help:"Also evaluate this VPC endpoint policy for each request." placeholder:"FILE"`
+	IdentityPolicy []string       `sep:"none" help:"Also evaluate this identity policy for each request that has a principal. Repeatable." placeholder:"FILE"`
+	Requests       string         `aliases:"request" help:"File with requests, one JSON object per line, as for policy eval; - is standard input. By default, the command makes requests that reach each statement." placeholder:"FILE"`
+	Bind           []string       `sep:"none" help:"Specialize the policy for a value that all requests share: action, resource (the beginning of the ARN) or a condition key. A condition key without a value means that it is absent, and anonymous means anonymous callers. Repeatable." placeholder:"KEY[=VALUE]"`
+	Duration       time.Duration  `default:"2s" help:"Duration of the measurement for each policy and number of CPU cores. It is divided among the runs."`
+	Count          *int           `help:"Number of runs. The default is 10 when the command compares, saves or checks a limit, and otherwise 1." placeholder:"N"`
+	Processors     []int          `help:"Numbers of CPU cores to measure with. The default is 1 when the command compares, saves or checks a limit, and otherwise every number from 1 to all cores." placeholder:"N"`
+	Save           string         `help:"Write all runs to this file in Go's benchmark format, for --baseline and for benchstat; - is standard output." placeholder:"FILE"`
+	Baseline       string         `help:"Compare with the runs that --save wrote to this file." placeholder:"FILE"`
+	MaxSlowdown    *percent       `help:"Exit with 1 if a decision takes this many percent more CPU time than with the old policy or in the baseline." placeholder:"PERCENT"`
+	MaxTime        *time.Duration `help:"Exit with 1 if a decision takes more CPU time than this, such as 500ns." placeholder:"DURATION"`
+	SVG            string         `name:"svg" help:"Also write a chart to this file." placeholder:"FILE"`
 	kindFlag
 }
 
@@ -35,151 +39,187 @@ The command evaluates the requests repeatedly, in random order, and prints one l
 evaluation takes less time than reading the clock, so the command times batches. Percentiles are computed over the
 batches' means, and are accurate to 2%. ns is the wall time of a decision on one core, and CPU ns is the CPU time that
 this command spent on the decision. A warning appears if other processes use more than 5% of the CPU. The times
-exclude reading files, compiling the policy and building requests. Bytes and allocations are those of the whole
-process during the measurement, divided by the number of evaluations.
+exclude reading files and building requests. The time to parse and compile the policy is reported separately. Bytes and
+allocations are those of the whole process during the measurement, divided by the number of evaluations.
+
+With several runs, the figures are medians, and spread is the 95% confidence interval of CPU ns. --max-slowdown and
+--max-time compare a confidence interval with the limit. The exit code is 0 if the whole interval is within the limit,
+and 1 if the whole interval is above it. The exit code is 2 if the runs are too noisy to tell, or if the baseline
+measured other requests.
 
 Examples:
   postern policy bench
-  postern policy bench policy.json
-  postern policy bench policy.json --requests requests.jsonl
+  postern policy bench policy.json --count 10
+  postern policy bench policy.json --endpoint-policy endpoint.json --identity-policy role.json --requests requests.jsonl
+  postern policy bench --policy old.json --policy new.json --max-slowdown 20
+  postern policy bench policy.json --requests requests.jsonl --save old.txt
+  postern policy bench policy.json --requests requests.jsonl --baseline old.txt --max-slowdown 20
   postern policy bench policy.json --requests requests.jsonl --bind resource=arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/ --bind anonymous --svg bench.svg`
 }
 
-type benchJSON struct {
-	// Workload names a built-in workload.
-	Workload   string         `json:"workload,omitempty"`
-	Statements int            `json:"statements"`
-	Size       int            `json:"size"`
-	Requests   int            `json:"requests"`
-	Decisions  map[string]int `json:"decisions"`
-	Bound      bool           `json:"bound"`
-	// Constant is true if the values given with --bind determine the decision, whatever the request.
-	Constant bool       `json:"constant"`
-	ClockNS  float64    `json:"clock_ns"`
-	Runs     []benchRun `json:"runs"`
-}
+const (
+	// usualRuns is the default of --count for results that are compared with something.
+	usualRuns = 10
+	// maxRuns limits --count, and the runs of one benchmark in a baseline.
+	maxRuns = 1000
+)
 
 func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
-	if c.Duration <= 0 {
-		return cli.Usagef("--duration %v: must be more than 0", c.Duration)
-	}
-	if err := c.take(); err != nil {
+	if err := c.check(); err != nil {
 		return err
 	}
-	if err := once(c.Policy, c.Requests); err != nil {
-		return err
-	}
-	processors, err := c.processors()
+	subjects, err := c.subjects(g)
 	if err != nil {
 		return err
 	}
-	known, err := parseBind(c.Bind)
+	setup := c.setup(subjects)
+	// Check the baseline before measuring, so that a wrong file is reported at once.
+	baseline, err := c.loadBaseline(g, setup, subjects)
 	if err != nil {
 		return err
 	}
-	if c.Policy == "" {
-		if c.Requests != "" || known != nil || len(c.Processors) > 0 || c.SVG != "" {
-			return cli.Usagef("policy bench: a policy must be given with --requests, --bind, --processors and --svg")
-		}
-		return c.builtIn(ctx, g)
-	}
-	program, err := c.load(g, c.Policy)
-	if err != nil {
+	if err := c.measure(ctx, g, subjects); err != nil {
 		return err
 	}
-	queries, err := c.queries(g, program.Document())
-	if err != nil {
-		return err
-	}
-	b := bench{program: program, queries: queries, clock: clockCost()}
-	if known != nil {
-		b.program = program.Bind(known)
-	}
-	answer := benchJSON{
-		Statements: program.Document().Statements(), Size: program.Document().Size(), Requests: len(queries),
-		Bound: known != nil, ClockNS: float64(b.clock.Nanoseconds()),
-	}
-	_, answer.Constant = b.program.Constant()
-	if answer.Decisions, err = c.decisions(program, b.program, queries); err != nil {
-		return err
-	}
-	var first histogram
-	for i, p := range processors {
-		progress := benchProgress(g, c.Duration, i, len(processors))
-		run, h, err := b.run(ctx, p, c.Duration, progress)
-		if err != nil {
+	report := *g
+	switch c.Save {
+	case "":
+	case "-":
+		cli.Raw(g.Stdout, formatRuns(setup, subjects))
+		report.Stdout = g.Stderr
+	default:
+		if err := os.WriteFile(c.Save, []byte(formatRuns(setup, subjects)), 0o644); err != nil {
 			return err
 		}
-		if i == 0 {
-			first = h
-		}
-		answer.Runs = append(answer.Runs, run)
 	}
 	if c.SVG != "" {
-		if err := os.WriteFile(c.SVG, []byte(benchChart(&answer, &first)), 0o644); err != nil {
+		chart := benchChart(subjects[0].summary(), &subjects[0].series[0].latencies)
+		if err := os.WriteFile(c.SVG, []byte(chart), 0o644); err != nil {
 			return err
 		}
 	}
-	if g.Output == "json" {
-		cli.JSON(g.Stdout, answer)
-	} else {
-		answer.print(g)
+	printSubjects(&report, subjects)
+	return c.compare(subjects, baseline).report(&report)
+}
+
+// check rejects flags that contradict each other, and fills in the defaults that depend on other flags.
+func (c *benchCmd) check() error {
+	if c.File != "" && len(c.Policy) > 0 {
+		return cli.Usagef("the policy is given twice: %s, and --policy %s; to compare two policies, give --policy twice",
+			c.File, c.Policy[0])
+	}
+	if c.File != "" {
+		c.Policy = []string{c.File}
+	}
+	two := len(c.Policy) == 2
+	limited := c.MaxSlowdown != nil || c.MaxTime != nil
+	compared := two || limited || c.Baseline != "" || c.Save != ""
+	if c.Count == nil {
+		c.Count = new(1)
+		if compared {
+			c.Count = new(usualRuns)
+		}
+	}
+	switch {
+	case c.Duration <= 0:
+		return cli.Usagef("--duration %v: must be more than 0", c.Duration)
+	case *c.Count < 1 || *c.Count > maxRuns:
+		return cli.Usagef("--count %d: must be 1 to %d", *c.Count, maxRuns)
+	case *c.Count < leastRuns && (two || limited || c.Baseline != ""):
+		return cli.Usagef("--count %d: a comparison or a limit needs at least %d runs", *c.Count, leastRuns)
+	case len(c.Policy) > 2:
+		return cli.Usagef("--policy is given %d times, but the command compares only two policies", len(c.Policy))
+	case two && (c.Baseline != "" || c.SVG != ""):
+		return cli.Usagef("--baseline and --svg can't be used together with two policies")
+	case c.MaxSlowdown != nil && !two && c.Baseline == "":
+		return cli.Usagef("--max-slowdown needs something to compare with: give --policy twice, or --baseline")
+	case c.MaxTime != nil && *c.MaxTime <= 0:
+		return cli.Usagef("--max-time %v: must be more than 0", *c.MaxTime)
+	case len(c.Policy) == 0 && (c.Requests != "" || len(c.Bind) > 0 || len(c.Processors) > 0 || c.SVG != ""):
+		return cli.Usagef("policy bench: a policy must be given with --requests, --bind, --processors and --svg")
+	case len(c.Policy) == 0 && c.combines():
+		return cli.Usagef("policy bench: a resource policy must be given with --endpoint-policy and --identity-policy")
+	}
+	inputs := slices.Concat(c.Policy, c.IdentityPolicy, []string{c.EndpointPolicy, c.Requests, c.Baseline})
+	for _, name := range inputs {
+		// Overwriting the baseline would also let a check that has just failed pass when it is repeated.
+		if sameFile(c.Save, name) {
+			return cli.Usagef("--save %s would overwrite an input of this command; choose another file", c.Save)
+		}
+	}
+	if err := once(inputs...); err != nil {
+		return err
+	}
+	return c.chooseProcessors(compared || len(c.Policy) == 0)
+}
+
+// combines reports whether other policies are evaluated together with the resource policy.
+func (c *benchCmd) combines() bool { return c.EndpointPolicy != "" || len(c.IdentityPolicy) > 0 }
+
+func sameFile(a, b string) bool {
+	first, err := os.Stat(a)
+	if err != nil {
+		return false
+	}
+	second, err := os.Stat(b)
+	return err == nil && os.SameFile(first, second)
+}
+
+// chooseProcessors checks --processors. Without that flag, it chooses one core if single is true, and
+// otherwise every number of cores.
+func (c *benchCmd) chooseProcessors(single bool) error {
+	all := runtime.GOMAXPROCS(0)
+	for _, p := range c.Processors {
+		if p < 1 || p > all {
+			return cli.Usagef("--processors %d: must be 1 to %d", p, all)
+		}
+	}
+	if len(c.Processors) > 0 {
+		return nil
+	}
+	if single {
+		all = 1
+	}
+	for p := range all {
+		c.Processors = append(c.Processors, p+1)
 	}
 	return nil
 }
 
-// queries returns the requests to measure with.
-func (c *benchCmd) queries(g *cli.Globals, doc *policy.Document) ([]*policy.Query, error) {
-	if c.Requests != "" {
-		return loadQueries(g, c.Requests)
+// measure makes all runs. The subjects take turns, so that a change in the machine's speed affects all of
+// them. Each run compiles the policies and builds the requests again, so that the spread includes the
+// effect of their positions in memory.
+func (c *benchCmd) measure(ctx context.Context, g *cli.Globals, subjects []*subject) error {
+	duration := c.Duration / time.Duration(*c.Count)
+	if len(c.Policy) == 0 {
+		// There are eight built-in workloads, so each gets only a quarter of the time.
+		duration /= 4
 	}
-	queries, missed, err := reach(doc)
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("%s: make requests: %w", c.Policy, err)
-	case len(queries) == 0:
-		return nil, fmt.Errorf("%s: no request to an API reaches any statement; name requests with --requests", c.Policy)
-	case missed > 0:
-		cli.Fprintf(g.Stderr, "%s: no request was found that reaches %s\n", c.Policy, cli.Counted(missed, "statement"))
-	}
-	return queries, nil
-}
-
-func (c *benchCmd) processors() ([]int, error) {
-	all := runtime.GOMAXPROCS(0)
-	if len(c.Processors) == 0 {
-		out := make([]int, all)
-		for i := range out {
-			out[i] = i + 1
+	duration = max(duration, time.Millisecond)
+	done, total := 0, *c.Count*len(subjects)*len(c.Processors)
+	order := slices.Clone(subjects)
+	for range *c.Count {
+		for _, s := range order {
+			programs, err := s.timeCompile(duration / 20)
+			if err != nil {
+				return err
+			}
+			for _, series := range s.series {
+				b := bench{programs: programs, queries: s.queries, clock: s.clock, batch: s.batch}
+				run, latencies, err := b.run(ctx, series.processors, duration, benchProgress(g, duration, done, total))
+				if err != nil {
+					return err
+				}
+				s.batch = b.batch
+				series.runs = append(series.runs, run)
+				series.latencies.add(&latencies)
+				done++
+			}
 		}
-		return out, nil
+		// Reverse the order, so that no subject always runs first.
+		slices.Reverse(order)
 	}
-	for _, p := range c.Processors {
-		if p < 1 || p > all {
-			return nil, cli.Usagef("--processors %d: must be 1 to %d", p, all)
-		}
-	}
-	return c.Processors, nil
-}
-
-// decisions counts how many requests are allowed, explicitly denied and implicitly denied. bound is the
-// same policy, compiled with the fixed request values from --bind. If bound decides a request differently,
-// the request contradicts those values, and decisions returns an error.
-func (c *benchCmd) decisions(program, bound *policy.Program, queries []*policy.Query) (map[string]int, error) {
-	count := map[string]int{}
-	for i, q := range queries {
-		r, err := q.Request()
-		if err != nil {
-			return nil, inFile(c.Requests, i, err)
-		}
-		d := program.Eval(r)
-		if b := bound.Eval(r); b != d {
-			return nil, fmt.Errorf("%s: request %d contradicts --bind: %s becomes %s",
-				c.Requests, i, jsonlines.Word(d.Effect), jsonlines.Word(b.Effect))
-		}
-		count[jsonlines.Word(d.Effect)]++
-	}
-	return count, nil
+	return nil
 }
 
 // parseBind parses the values of --bind, which fix parts of the request in advance. It returns nil if there
@@ -225,64 +265,4 @@ func benchProgress(g *cli.Globals, duration time.Duration, run, runs int) func(e
 			cli.Raw(g.Stderr, "\r\033[K")
 		}
 	}
-}
-
-func (a *benchJSON) print(g *cli.Globals) {
-	var decided []string
-	for _, d := range []string{"allow", "explicit-deny", "implicit-deny"} {
-		if n := a.Decisions[d]; n > 0 {
-			decided = append(decided, fmt.Sprintf("%d %s", n, d))
-		}
-	}
-	cli.Fprintf(g.Stdout, "%s, %d characters; %s: %s\n",
-		cli.Counted(a.Statements, "statement"), a.Size, cli.Counted(a.Requests, "request"),
-		strings.Join(decided, ", "))
-	switch {
-	case a.Constant:
-		cli.Fprintln(g.Stdout, "bound: the decision is the same for all requests")
-	case a.Bound:
-		cli.Fprintln(g.Stdout, "bound")
-	}
-	rows := [][]string{{"processors", "decisions/s", "ns", "CPU ns", "p50", "p90", "p99", "p99.9", "bytes", "allocations"}}
-	for _, r := range a.Runs {
-		rows = append(rows, []string{
-			strconv.Itoa(r.Processors),
-			cli.Thousands(r.PerSecond),
-			short(r.NS),
-			short(r.CPU),
-			short(r.P50),
-			short(r.P90),
-			short(r.P99),
-			short(r.P999),
-			short(r.Bytes),
-			short(r.Allocations),
-		})
-	}
-	cli.Table(g.Stdout, rows)
-	cli.Fprintf(g.Stdout, "ns (wall time), CPU ns, bytes and allocations are per decision; percentiles are of the means of batches of %d\n", a.Runs[0].Batch)
-	warnBusy(g, a.Runs)
-}
-
-// muchElsewhere is the CPU percentage used by other processes above which the machine counts as busy.
-const muchElsewhere = 5
-
-// warnBusy warns if other processes used much of the CPU.
-func warnBusy(g *cli.Globals, runs []benchRun) {
-	most := slices.MaxFunc(runs, func(a, b benchRun) int { return cmp.Compare(a.Elsewhere, b.Elsewhere) })
-	if most.Elsewhere > muchElsewhere {
-		cli.Fprintf(g.Stderr, "warning: this machine is busy: other processes took up to %g %% of the processors meanwhile. Expect faster results on an idle machine; CPU ns is the least affected column.\n", most.Elsewhere)
-	}
-}
-
-// short formats a number with two decimals below 10, one decimal below 100, and none otherwise.
-func short(v float64) string {
-	switch {
-	case v == 0:
-		return "0"
-	case v < 10:
-		return strconv.FormatFloat(v, 'f', 2, 64)
-	case v < 100:
-		return strconv.FormatFloat(v, 'f', 1, 64)
-	}
-	return strconv.FormatFloat(v, 'f', 0, 64)
 }

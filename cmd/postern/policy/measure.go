@@ -12,10 +12,10 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// bench measures how fast a compiled policy (program) evaluates a set of requests (queries).
+// bench measures how fast compiled policies (programs) decide a set of requests (queries).
 type bench struct {
-	program *policy.Program
-	queries []*policy.Query
+	programs *programs
+	queries  []*policy.Query
 	// clock is the cost of reading the clock twice.
 	clock time.Duration
 	// batch is the number of decisions timed together, or 0 before calibration.
@@ -37,8 +37,35 @@ type benchRun struct {
 	P999        float64 `json:"p999_ns"`
 	Bytes       float64 `json:"bytes"`
 	Allocations float64 `json:"allocations"`
+	// Compile is the wall time of parsing and compiling the policies once.
+	Compile float64 `json:"compile_ns"`
+	// If this is the summary of several runs, CPURuns lists the CPU figure of each run, and Spread is the
+	// uncertainty of their median.
+	CPURuns []float64 `json:"cpu_ns_runs,omitempty"`
+	Spread  *float64  `json:"spread_percent,omitempty"`
+	// Decisions is the number of decisions that one run made.
+	Decisions int `json:"-"`
 	// Batch is the number of decisions timed together.
 	Batch int `json:"batch"`
+}
+
+func cpuOf(r benchRun) float64       { return r.CPU }
+func elsewhereOf(r benchRun) float64 { return r.Elsewhere }
+
+// series contains the runs of one subject with one number of CPU cores.
+type series struct {
+	processors int
+	runs       []benchRun
+	latencies  histogram
+}
+
+// each returns one figure of every run.
+func (s *series) each(figure func(benchRun) float64) []float64 {
+	values := make([]float64, len(s.runs))
+	for i, r := range s.runs {
+		values[i] = figure(r)
+	}
+	return values
 }
 
 // clockCost returns the shortest time between two readings of the clock.
@@ -53,7 +80,7 @@ func clockCost() time.Duration {
 
 // benchWorker is one goroutine's share of a run.
 type benchWorker struct {
-	requests  []*policy.Request
+	requests  []call
 	latencies histogram
 	decisions int
 }
@@ -71,7 +98,7 @@ func (b *bench) run(
 		// realistic, because an edge evaluates a request that it has just read.
 		order := rand.New(rand.NewPCG(uint64(i), 1)).Perm(len(b.queries))
 		for _, at := range order {
-			r, err := b.queries[at].Request()
+			r, err := newCall(b.queries[at])
 			if err != nil {
 				return benchRun{}, histogram{}, err
 			}
@@ -114,6 +141,7 @@ func (b *bench) run(
 		P50: all.percentile(50), P90: all.percentile(90), P99: all.percentile(99), P999: all.percentile(99.9),
 		Bytes:       perDecision(after.TotalAlloc-before.TotalAlloc, n),
 		Allocations: perDecision(after.Mallocs-before.Mallocs, n),
+		Decisions:   decisions,
 		Batch:       b.batch,
 	}, all, nil
 }
@@ -188,8 +216,14 @@ func (b *bench) work(w *benchWorker, stop *atomic.Bool) {
 // decide decides a batch of requests, beginning at an index, and returns the
 // next index.
 func (b *bench) decide(w *benchWorker, at, batch int) int {
+	alone := b.programs.alone()
 	for range batch {
-		b.program.Eval(w.requests[at])
+		if alone != nil {
+			alone.Eval(w.requests[at].request)
+		} else {
+			var c policy.Combination
+			b.programs.combine(w.requests[at], &c)
+		}
 		if at++; at == len(w.requests) {
 			at = 0
 		}

@@ -1,10 +1,8 @@
 package policy
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
-	"time"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/dataplane/policy"
@@ -96,48 +94,38 @@ func reach(doc *policy.Document) (queries []*policy.Query, missed int, err error
 	return queries, missed, nil
 }
 
-// builtIn benchmarks each built-in policy of package workload on one CPU core, for a quarter of --duration,
-// and prints the results.
-func (c *benchCmd) builtIn(ctx context.Context, g *cli.Globals) error {
-	rows := [][]string{{"workload", "statements", "characters", "requests", "decisions/s", "ns", "CPU ns", "p50", "p99", "allocations"}}
-	var runs []benchRun
+// generate returns requests that reach the statements of the policies. Two policies that are compared are
+// both measured with all of these requests.
+func generate(g *cli.Globals, files []*policyFile) (all []*policy.Query, err error) {
+	for _, f := range files {
+		queries, missed, err := reach(f.doc)
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("%s: make requests: %w", f.name, err)
+		case len(queries) == 0:
+			return nil, fmt.Errorf("%s: no request to an API reaches any statement; name requests with --requests", f.name)
+		case missed > 0:
+			cli.Fprintf(g.Stderr, "%s: no request was found that reaches %s\n", f.name, cli.Counted(missed, "statement"))
+		}
+		all = append(all, queries...)
+	}
+	return all, nil
+}
+
+// builtIn returns a subject for each workload of package workload.
+func builtIn() (subjects []*subject, err error) {
 	for _, name := range workload.Names() {
 		w, err := workload.New(name)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		doc, err := policy.Parse(w.Document)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		program, err := policy.Compile(doc)
-		if err != nil {
-			return err
-		}
-		answer := benchJSON{Workload: name, Statements: doc.Statements(), Size: doc.Size(), Requests: len(w.Queries)}
-		b := bench{program: program, queries: w.Queries, clock: clockCost()}
-		answer.ClockNS = float64(b.clock.Nanoseconds())
-		if answer.Decisions, err = c.decisions(program, program, w.Queries); err != nil {
-			return err
-		}
-		run, _, err := b.run(ctx, 1, max(c.Duration/4, time.Millisecond), nil)
-		if err != nil {
-			return err
-		}
-		answer.Runs = []benchRun{run}
-		runs = append(runs, run)
-		if g.Output == "json" {
-			cli.JSON(g.Stdout, answer)
-			continue
-		}
-		rows = append(rows, []string{name, fmt.Sprint(answer.Statements), cli.Thousands(float64(answer.Size)),
-			cli.Thousands(float64(answer.Requests)),
-			cli.Thousands(run.PerSecond), short(run.NS), short(run.CPU), short(run.P50), short(run.P99), short(run.Allocations)})
+		s := &subject{name: name, main: &policyFile{name: name, text: w.Document, doc: doc}, queries: w.Queries}
+		s.facts.Workload = name
+		subjects = append(subjects, s)
 	}
-	if g.Output != "json" {
-		cli.Table(g.Stdout, rows)
-		cli.Fprintln(g.Stdout, "one processor; ns (wall time), CPU ns and allocations are per decision. Measure a policy of your own with --policy FILE")
-		warnBusy(g, runs)
-	}
-	return nil
+	return subjects, nil
 }

@@ -1,0 +1,215 @@
+package policy
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"os"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/posternhq/postern/cmd/postern/cli"
+)
+
+// This file writes and reads saved runs. Their format is Go's benchmark format
+// (https://go.dev/design/14313-benchmark-format), so the same file serves --baseline and benchstat.
+
+// These are the units of a saved run that a comparison uses.
+const (
+	unitCPU       = "cpu-ns/op"
+	unitElsewhere = "elsewhere-%"
+)
+
+const decideBenchmark = "BenchmarkDecide"
+
+// machineKeys are the configuration keys that describe the machine. workloadKey identifies what was measured.
+var machineKeys = []string{"goos", "goarch", "cpu"}
+
+const workloadKey = "workload"
+
+// setup returns the configuration that two results must share to be comparable. The workload is a hash of
+// the requests, of --bind and of the kinds of policies. It omits the text of the user's policies, because a
+// comparison is meant to show the effect of changing that text.
+func (c *benchCmd) setup(subjects []*subject) map[string]string {
+	hash := sha256.New()
+	encoder := json.NewEncoder(hash)
+	// Encoding strings and Booleans to a hash cannot fail.
+	_ = encoder.Encode([]any{slices.Sorted(slices.Values(c.Bind)), c.EndpointPolicy != "", len(c.IdentityPolicy) > 0})
+	for _, s := range subjects {
+		_ = encoder.Encode(s.queries)
+		if s.facts.Workload != "" {
+			_ = encoder.Encode(s.main.text)
+		}
+	}
+	return map[string]string{
+		"goos":      runtime.GOOS,
+		"goarch":    runtime.GOARCH,
+		"cpu":       cpuModel(),
+		workloadKey: fmt.Sprintf("%x", hash.Sum(nil)[:8]),
+	}
+}
+
+// cpuModel returns the CPU's name if the system has /proc/cpuinfo and lists the name there.
+func cpuModel() string {
+	info, _ := os.ReadFile("/proc/cpuinfo")
+	for line := range strings.Lines(string(info)) {
+		key, value, _ := strings.Cut(line, ":")
+		if strings.TrimSpace(key) == "model name" {
+			return strings.TrimSpace(value)
+		}
+	}
+	return "unknown"
+}
+
+// benchmark returns the name of one of the subject's benchmarks in a saved run.
+func (s *subject) benchmark(kind string, processors int) string {
+	if s.name != "" {
+		kind += "/" + s.name
+	}
+	// The suffix is always present, because a name such as W3-100 would otherwise seem to end in one.
+	return fmt.Sprintf("%s-%d", kind, processors)
+}
+
+// formatRuns returns the text that --save writes.
+func formatRuns(setup map[string]string, subjects []*subject) string {
+	var b strings.Builder
+	for _, key := range slices.Concat(machineKeys, []string{workloadKey}) {
+		cli.Fprintf(&b, "%s: %s\n", key, setup[key])
+	}
+	for _, s := range subjects {
+		for _, series := range s.series {
+			for _, r := range series.runs {
+				cli.Fprintf(&b, "%s\t%d\t%.3f ns/op\t%.3f %s\t%g B/op\t%g allocs/op\t%g %s\n",
+					s.benchmark(decideBenchmark, series.processors), r.Decisions,
+					r.NS, r.CPU, unitCPU, r.Bytes, r.Allocations, r.Elsewhere, unitElsewhere)
+			}
+		}
+		for _, ns := range s.compileNS {
+			cli.Fprintf(&b, "%s\t1\t%.0f ns/op\n", s.benchmark("BenchmarkCompile", 1), ns)
+		}
+	}
+	return b.String()
+}
+
+// savedRuns is the content of a file that --save wrote.
+type savedRuns struct {
+	setup map[string]string
+	// series contains the runs of each benchmark of decisions, by its name. Only CPU and Elsewhere are set.
+	series map[string]*series
+}
+
+// parseRuns parses saved runs. The text may consist of several files with the same configuration.
+func parseRuns(text string) (*savedRuns, error) {
+	saved := &savedRuns{setup: map[string]string{}, series: map[string]*series{}}
+	for i, line := range strings.Split(text, "\n") {
+		key, value, _ := strings.Cut(line, ":")
+		value = strings.TrimSpace(value)
+		var err error
+		switch {
+		case strings.HasPrefix(line, decideBenchmark):
+			err = saved.add(strings.Fields(line))
+		case key != workloadKey && !slices.Contains(machineKeys, key):
+			// The format allows any other line.
+		case saved.setup[key] != "" && saved.setup[key] != value:
+			err = fmt.Errorf("the file mixes runs whose %s differs", key)
+		default:
+			saved.setup[key] = value
+		}
+		if err != nil {
+			return nil, fmt.Errorf("line %d: %w", i+1, err)
+		}
+	}
+	if len(saved.series) == 0 || saved.setup[workloadKey] == "" {
+		return nil, errors.New("contains no saved runs; write the file with policy bench --save")
+	}
+	return saved, nil
+}
+
+// add adds a run. fields are its name, its number of decisions, and pairs of a value and a unit.
+func (s *savedRuns) add(fields []string) error {
+	values := map[string]float64{}
+	for i := 2; i+1 < len(fields); i += 2 {
+		v, err := strconv.ParseFloat(fields[i], 64)
+		if err != nil || v < 0 || math.IsNaN(v) || math.IsInf(v, 0) {
+			return fmt.Errorf("%q is not a valid measurement", fields[i])
+		}
+		values[fields[i+1]] = v
+	}
+	elsewhere, ok := values[unitElsewhere]
+	if !ok || values[unitCPU] == 0 {
+		return fmt.Errorf("the run lacks %s or %s", unitCPU, unitElsewhere)
+	}
+	name := fields[0]
+	if s.series[name] == nil {
+		s.series[name] = &series{}
+	}
+	runs := &s.series[name].runs
+	if len(*runs) == maxRuns {
+		return fmt.Errorf("%s has more than %d runs", name, maxRuns)
+	}
+	*runs = append(*runs, benchRun{CPU: values[unitCPU], Elsewhere: elsewhere})
+	return nil
+}
+
+// loadBaseline reads the file of --baseline, or returns nil without that flag. It returns a usage error
+// unless the file has enough runs of exactly the benchmarks that are about to run.
+func (c *benchCmd) loadBaseline(g *cli.Globals, setup map[string]string, subjects []*subject) (*savedRuns, error) {
+	if c.Baseline == "" {
+		return nil, nil
+	}
+	text, err := readInput(g, c.Baseline)
+	if err != nil {
+		return nil, cli.Usagef("--baseline: %w", err)
+	}
+	saved, err := parseRuns(string(text))
+	if err == nil {
+		err = saved.match(setup, subjects)
+	}
+	if err != nil {
+		return nil, cli.Usagef("%s: %w", c.Baseline, err)
+	}
+	for _, key := range machineKeys {
+		if saved.setup[key] == setup[key] {
+			continue
+		}
+		differs := fmt.Sprintf("%s was measured with %s %q, but this machine has %q", c.Baseline, key, saved.setup[key], setup[key])
+		if c.MaxSlowdown != nil {
+			return nil, cli.Usagef("%s; save the baseline on this machine, or give --policy twice", differs)
+		}
+		cli.Fprintf(g.Stderr, "warning: %s\n", differs)
+	}
+	return saved, nil
+}
+
+// match returns an error unless the saved runs measured the same work as the subjects will.
+func (s *savedRuns) match(setup map[string]string, subjects []*subject) error {
+	unused := maps.Clone(s.series)
+	for _, subject := range subjects {
+		for _, series := range subject.series {
+			name := subject.benchmark(decideBenchmark, series.processors)
+			saved := s.series[name]
+			if saved == nil {
+				return fmt.Errorf("has no runs of %s; save the baseline with the same policy flags and --processors", name)
+			}
+			if len(saved.runs) < leastRuns {
+				return fmt.Errorf("has %s of %s, but a comparison needs at least %d; save the baseline with a higher --count",
+					cli.Counted(len(saved.runs), "run"), name, leastRuns)
+			}
+			delete(unused, name)
+		}
+	}
+	if len(unused) > 0 {
+		return fmt.Errorf("has runs of %s, which this command would not measure; use the same --processors",
+			slices.Min(slices.Collect(maps.Keys(unused))))
+	}
+	if s.setup[workloadKey] != setup[workloadKey] {
+		return errors.New("was measured with other requests, another --bind or other kinds of policies; " +
+			"generated requests change with the policy, so give both commands the same --requests")
+	}
+	return nil
+}

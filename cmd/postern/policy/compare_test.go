@@ -1,0 +1,97 @@
+package policy
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/posternhq/postern/cmd/postern/cli"
+)
+
+// seriesOf returns runs with these CPU times, during which other processes used a percentage of the CPU.
+func seriesOf(elsewhere float64, cpu ...float64) *series {
+	s := &series{processors: 1}
+	for _, ns := range cpu {
+		s.runs = append(s.runs, benchRun{CPU: ns, Elsewhere: elsewhere, Decisions: 1000})
+	}
+	return s
+}
+
+func TestLimits(t *testing.T) {
+	steady := seriesOf(0, 100, 101, 99, 100, 102, 98)
+	slower := seriesOf(0, 110, 111, 109, 110, 112, 108)
+	noisy := seriesOf(0, 60, 70, 100, 100, 150, 190)
+	busy := seriesOf(50, 200, 201, 199, 200, 202, 198)
+	for _, c := range []struct {
+		name     string
+		old, now *series
+		slowdown *percent
+		time     *time.Duration
+		want     error
+	}{
+		{name: "no limit", old: steady, now: busy},
+		{name: "below the limit", old: steady, now: slower, slowdown: new(percent(20))},
+		{name: "faster", old: slower, now: steady, slowdown: new(percent(0))},
+		{name: "above the limit", old: steady, now: slower, slowdown: new(percent(5)), want: cli.ExitCouldNot},
+		{name: "a limit of zero", old: steady, now: slower, slowdown: new(percent(0)), want: cli.ExitCouldNot},
+		{name: "at the limit", old: steady, now: slower, slowdown: new(percent(10)), want: cli.ExitUsage},
+		{name: "noisy new runs", old: steady, now: noisy, slowdown: new(percent(20)), want: cli.ExitUsage},
+		{name: "noisy old runs", old: noisy, now: steady, slowdown: new(percent(20)), want: cli.ExitUsage},
+		{name: "busy baseline", old: busy, now: slower, slowdown: new(percent(20)), want: cli.ExitUsage},
+		{name: "no CPU time", old: steady, now: seriesOf(0, 0, 0, 0, 0, 0, 0), time: new(time.Second), want: cli.ExitUsage},
+		{name: "fast enough", old: steady, now: slower, time: new(112 * time.Nanosecond)},
+		{name: "only the median is fast enough", old: steady, now: noisy, time: new(120 * time.Nanosecond), want: cli.ExitUsage},
+		{
+			name: "one of two limits is exceeded", old: steady, now: slower,
+			slowdown: new(percent(20)), time: new(100 * time.Nanosecond), want: cli.ExitCouldNot,
+		},
+	} {
+		// A second workload that is within every limit must not hide the verdict on the first.
+		subjects := []*subject{
+			{name: "first", series: []*series{c.now}},
+			{name: "second", series: []*series{seriesOf(0, 1, 1, 1, 1, 1, 1)}},
+		}
+		baseline := &savedRuns{series: map[string]*series{"BenchmarkDecide/first-1": c.old, "BenchmarkDecide/second-1": steady}}
+		cmd := benchCmd{Baseline: "old.txt", MaxSlowdown: c.slowdown, MaxTime: c.time}
+		var out strings.Builder
+		if got := cmd.compare(subjects, baseline).report(&cli.Globals{Stdout: &out}); !errors.Is(got, c.want) {
+			t.Errorf("%s: got %v, want %v:\n%s", c.name, got, c.want, &out)
+		}
+	}
+}
+
+func TestBaselineMustMatch(t *testing.T) {
+	six := seriesOf(0, 100, 100, 100, 100, 100, 100)
+	subjects := []*subject{{name: "W1", series: []*series{six}}, {name: "W2", series: []*series{six}}}
+	setup := map[string]string{"goos": "linux", "goarch": "amd64", "cpu": "fast", workloadKey: "abc"}
+	good := formatRuns(setup, subjects)
+	edit := func(old, new string) string { return strings.ReplaceAll(good, old, new) }
+	for _, c := range []struct{ name, text, want string }{
+		{"the same", good, ""},
+		{"two files", good + good, ""},
+		{"Windows line ends", edit("\n", "\r\n"), ""},
+		{"empty", "", "contains no saved runs"},
+		{"JSON", `{"statements":2}`, "contains no saved runs"},
+		{"a missing workload", formatRuns(setup, subjects[:1]), "has no runs of BenchmarkDecide/W2-1"},
+		{"an extra workload", good + edit("W2", "W9"), "has runs of BenchmarkDecide/W9-1"},
+		{"other cores", edit("-1\t", "-2\t"), "has no runs of BenchmarkDecide/W1-1"},
+		{"too few runs", good[:strings.LastIndex(good, "Benchmark")], "has 5 runs of BenchmarkDecide/W2-1"},
+		{"a cut line", good[:len(good)-8], "the run lacks"},
+		{"other requests", edit("abc", "def"), "other requests"},
+		{"mixed requests", edit("abc", "def") + good, "mixes runs whose workload differs"},
+		{"another machine", edit("fast", "slow"), `with cpu "slow"`},
+		{"infinite times", edit("100.000", "Inf"), "not a valid measurement"},
+		{"no times", edit("100.000", "0"), "the run lacks"},
+	} {
+		cmd := benchCmd{Baseline: "-", MaxSlowdown: new(percent(10))}
+		saved, err := cmd.loadBaseline(&cli.Globals{Stdin: strings.NewReader(c.text), Stderr: io.Discard}, setup, subjects)
+		switch {
+		case c.want == "" && err != nil, c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)):
+			t.Errorf("%s: got %v, want %q", c.name, err, c.want)
+		case err == nil && median(saved.series["BenchmarkDecide/W2-1"].each(cpuOf)) != 100:
+			t.Errorf("%s: read %+v", c.name, saved.series["BenchmarkDecide/W2-1"].runs)
+		}
+	}
+}
