@@ -7,7 +7,6 @@ import (
 	"runtime"
 	"slices"
 	"sync"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
@@ -169,7 +168,5 @@ func (b *bare) join(_ string, n int) (edges, error) {
 	return watch(n, []string{b.address}, b.tls, protocol{
 		method: bareMethod, first: []byte{0}, read: readNumbered,
 		answer: func(int) ([]byte, error) { return make([]byte, answerSize), nil },
-		// Delay responses as the edges of a three-node Postern cluster do.
-		answerAfter: time.Duration(n/3) * 60 * time.Microsecond,
 	}), nil
 }

@@ -47,8 +47,6 @@ type protocol struct {
 	// updates the edge's configuration. answer returns the edge's response to its nth message.
 	read   func(head []byte) (version uint64, updates bool, err error)
 	answer func(n int) ([]byte, error)
-	// answerAfter is how long an edge delays its responses.
-	answerAfter time.Duration
 }
 
 // headSize is the number of leading bytes that read needs.
@@ -135,13 +133,7 @@ func (w *watchers) follow(one *watcher, address string, config *tls.Config) erro
 		one.mu.Unlock()
 		if w.protocol.answer != nil {
 			answer, wrong := w.protocol.answer(messages)
-			err = errors.Join(err, wrong)
-			if after := w.protocol.answerAfter; after > 0 {
-				// Ignore a send error, because Receive reports a broken stream.
-				time.AfterFunc(after, func() { _ = s.Send(answer) })
-			} else {
-				err = errors.Join(err, s.Send(answer))
-			}
+			err = errors.Join(err, wrong, s.Send(answer))
 		}
 		failed = errors.Join(failed, err)
 	})

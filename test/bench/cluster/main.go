@@ -48,6 +48,7 @@ type options struct {
 	fronts  []string
 	apis    []int
 	edges   []int
+	fleets  []int
 	changes int
 	kills   int
 	joins   []joining
@@ -57,6 +58,8 @@ type options struct {
 	binary string
 	base   string
 	dir    string
+	// profile is the directory for CPU profiles, or "" to take none.
+	profile string
 }
 
 // allPeers lists the valid values of -peers.
@@ -71,6 +74,7 @@ type experiment struct {
 var experiments = []experiment{
 	{"writes", measureWrites},
 	{"policy", measurePolicy},
+	{"scale", measureScale},
 	{"join", measureJoin},
 	{"failover", measureFailover},
 	{"restart", measureRestart},
@@ -89,9 +93,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	flags.DurationVar(&o.turn, "turn", 3*time.Second, "how long a turn with writes is")
 	clients := flags.String("clients", "1,64,256", "writes: `numbers` of clients that write at the same time")
 	fronts := flags.String("fronts", "grpc,aws", "writes: `interfaces` of Postern that clients call")
-	apis := flags.String("apis", "100,1000,10000", "policy: `numbers` of APIs; restart uses the highest")
+	apis := flags.String("apis", "100,1000,10000", "policy: `numbers` of APIs; scale uses the lowest, and restart the highest")
 	edges := flags.String("edges", "200,1000", "policy: `numbers` of edges")
-	flags.IntVar(&o.changes, "changes", 5, "policy: how many changes a turn has")
+	fleets := flags.String("fleets", "100,1000,10000", "scale: `numbers` of edges")
+	flags.StringVar(&o.profile, "profile", "", "scale: existing `directory` for CPU profiles of Postern's idle nodes")
+	flags.IntVar(&o.changes, "changes", 5, "policy and scale: how many changes a turn has")
 	joins := flags.String("joins", "1000:1000,10000:200", "join: numbers of APIs and of edges, as `APIS:EDGES`")
 	flags.IntVar(&o.kills, "kills", 30, "failover: how many leaders are killed")
 	peers := flags.String("peers", strings.Join(allPeers, ","), "`peers` that take part, with commas between them; empty: none")
@@ -124,6 +130,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	}
 	if o.edges, err = numbers(*edges); err != nil {
 		return bad("-edges: %v", err)
+	}
+	if o.fleets, err = numbers(*fleets); err != nil {
+		return bad("-fleets: %v", err)
 	}
 	if o.joins, err = parseJoins(*joins); err != nil {
 		return bad("-joins: %v", err)

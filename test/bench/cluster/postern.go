@@ -29,10 +29,9 @@ type postern struct {
 	// deployed counts the APIs that have a deployment, and changes counts the changes of their policies.
 	deployed, changes int
 
-	mu sync.Mutex
 	ca *pki.CA
-	// identities contains the certificates of the edges, by edge ID.
-	identities map[string]*pki.Identity
+	// identities maps the ID of an edge to its *pki.Identity.
+	identities sync.Map
 }
 
 func startPostern(ctx context.Context, l *lab, who, binary string) (_ *postern, err error) {
@@ -50,6 +49,9 @@ func startPostern(ctx context.Context, l *lab, who, binary string) (_ *postern, 
 	defer cancel()
 	if err := clusters.StartAll(ctx, c.Nodes...); err != nil {
 		return nil, fmt.Errorf("%s: %w", who, err)
+	}
+	if p.ca, err = pki.LoadOrCreateCA(c.Dir); err != nil {
+		return nil, err
 	}
 	for _, node := range c.Nodes {
 		conn, err := node.Conn()

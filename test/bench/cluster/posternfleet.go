@@ -106,6 +106,9 @@ func inParallel(n int, do func(int) error, done func()) error {
 func (p *postern) next(ctx context.Context) (change func(context.Context) (uint64, error), err error) {
 	p.changes++
 	i := rand.IntN(p.deployed)
+	if err := p.setPolicy(ctx, i, p.changes); err != nil {
+		return nil, err
+	}
 	return func(ctx context.Context) (uint64, error) {
 		var header metadata.MD
 		_, err := apigatewayv1.NewApiGatewayClient(p.conns[i%len(p.conns)]).CreateDeployment(
@@ -117,10 +120,10 @@ func (p *postern) next(ctx context.Context) (change func(context.Context) (uint6
 			return 0, err
 		}
 		return strconv.ParseUint(strings.Join(header.Get("x-postern-version"), ","), 10, 64)
-	}, p.setPolicy(ctx, i, p.changes)
+	}, nil
 }
 
-// confirm returns when the cluster knows that all edges have a version.
+// confirm returns when the cluster knows that all edges have a version. Version 0 means the newest version.
 func (p *postern) confirm(ctx context.Context, version uint64) error {
 	progress, err := adminv1.NewAdminClient(p.conns[0]).Wait(ctx, &adminv1.WaitRequest{Index: version, Kinds: []string{"edges"}})
 	for err == nil {
@@ -132,35 +135,25 @@ func (p *postern) confirm(ctx context.Context, version uint64) error {
 	return err
 }
 
-// identity returns the certificate of an edge.
+// identity returns the certificate of an edge. Calls for different edges may run concurrently.
 func (p *postern) identity(id string) (*pki.Identity, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.ca == nil {
-		ca, err := pki.LoadOrCreateCA(p.c.Dir)
-		if err != nil {
-			return nil, err
-		}
-		p.ca, p.identities = ca, map[string]*pki.Identity{}
+	if identity, ok := p.identities.Load(id); ok {
+		return identity.(*pki.Identity), nil
 	}
-	if p.identities[id] == nil {
-		identity, err := p.ca.Export(filepath.Join(p.c.Dir, "fleet"), pki.RoleEdge, id)
-		if err != nil {
-			return nil, err
-		}
-		p.identities[id] = identity
+	identity, err := p.ca.Export(filepath.Join(p.c.Dir, "fleet"), pki.RoleEdge, id)
+	if err != nil {
+		return nil, err
 	}
-	return p.identities[id], nil
+	p.identities.Store(id, identity)
+	return identity, nil
 }
 
 // certify creates the certificates of edges that join later.
 func (p *postern) certify(ids []string) error {
-	for _, id := range ids {
-		if _, err := p.identity(id); err != nil {
-			return err
-		}
-	}
-	return nil
+	return inParallel(len(ids), func(i int) error {
+		_, err := p.identity(ids[i])
+		return err
+	}, func() {})
 }
 
 // posternEdges are the edges of a Postern cluster.

@@ -54,8 +54,6 @@ type Fleet struct {
 
 	mu    sync.Mutex
 	edges []*edge
-	// moved signals that an edge has received a new version. Its capacity is 1.
-	moved chan struct{}
 	// dialing limits the number of concurrent handshakes. The simulated edges share a CPU, so a thousand handshakes at
 	// once would all exceed the server's handshake timeout.
 	dialing chan struct{}
@@ -73,8 +71,6 @@ type edge struct {
 
 	mu     sync.Mutex
 	stream *Stream
-	// later is true while a delayed acknowledgment is pending.
-	later bool
 	// seen records when the latest versions arrived.
 	seen [16]arrival
 	at   int
@@ -90,7 +86,7 @@ func New(cfg Config) *Fleet {
 	if cfg.Heartbeat == 0 {
 		cfg.Heartbeat = time.Second
 	}
-	f := &Fleet{cfg: cfg, moved: make(chan struct{}, 1), dialing: make(chan struct{}, 32), ends: map[string]int{}}
+	f := &Fleet{cfg: cfg, dialing: make(chan struct{}, 32), ends: map[string]int{}}
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	f.running.Go(f.beat)
 	return f
@@ -145,34 +141,27 @@ func (c Counts) Sub(before Counts) Counts {
 // Await waits until every edge has a version, and returns the times at which the first and the last edge received it.
 func (f *Fleet) Await(ctx context.Context, index uint64) (first, last time.Time, err error) {
 	f.mu.Lock()
-	open := append([]*edge(nil), f.edges...)
+	edges := f.edges
 	f.mu.Unlock()
-	for {
-		left := open[:0]
-		for _, e := range open {
-			at, ok := e.had(index)
-			if !ok {
-				left = append(left, e)
-				continue
-			}
-			if first.IsZero() || at.Before(first) {
-				first = at
-			}
-			if at.After(last) {
-				last = at
+	for _, e := range edges {
+		at, ok := e.had(index)
+		// Poll one edge at a time, to leave the CPU to the edges.
+		for ; !ok; at, ok = e.had(index) {
+			select {
+			case <-time.After(time.Millisecond):
+			case <-ctx.Done():
+				return first, last, fmt.Errorf("edge %s does not have version %d: %w; streams ended because of %v",
+					e.id, index, ctx.Err(), f.Ends())
 			}
 		}
-		if open = left; len(open) == 0 {
-			return first, last, nil
+		if first.IsZero() || at.Before(first) {
+			first = at
 		}
-		select {
-		case <-f.moved:
-		case <-ctx.Done():
-			return first, last, fmt.Errorf("%d edges, such as %s, don't have version %d: %w; streams ended because of %v", len(open), open[0].id, index, ctx.Err(), f.Ends())
+		if at.After(last) {
+			last = at
 		}
-		// Sleep between checks, to leave the CPU to the edges.
-		time.Sleep(time.Millisecond)
 	}
+	return first, last, nil
 }
 
 // had returns the time at which the edge received a version, or the next later version if the edge skipped that
@@ -250,11 +239,7 @@ func (f *Fleet) run(e *edge) error {
 			}
 			f.snapshots.Add(1)
 			e.got(m.index)
-			failed = errors.Join(failed, e.answer(s, m.index, time.Duration(m.after)*time.Millisecond))
-			select {
-			case f.moved <- struct{}{}:
-			default:
-			}
+			failed = errors.Join(failed, s.Send(ack(e.id, m.index)))
 		case 2:
 			f.currents.Add(1)
 		case 3:
@@ -275,31 +260,6 @@ func (e *edge) got(index uint64) {
 	defer e.mu.Unlock()
 	e.at = (e.at + 1) % len(e.seen)
 	e.seen[e.at] = arrival{index, time.Now()}
-}
-
-// answer acknowledges a version. Like a real edge, it waits for the delay that the server asked for, and then
-// acknowledges only the newest version, which covers the earlier versions.
-func (e *edge) answer(s *Stream, index uint64, after time.Duration) error {
-	if after == 0 {
-		return s.Send(ack(e.id, index))
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.later {
-		return nil
-	}
-	e.later = true
-	time.AfterFunc(after, func() {
-		e.mu.Lock()
-		e.later = false
-		newest, current := e.seen[e.at].index, e.stream == s
-		e.mu.Unlock()
-		if current && s.Send(ack(e.id, newest)) != nil {
-			// Close the stream, so that Receive reports the error.
-			_ = s.Close()
-		}
-	})
-	return nil
 }
 
 var began = time.Now()

@@ -7,8 +7,6 @@ type scan struct {
 	kind  int
 	index uint64
 	more  bool
-	// after is how many milliseconds the acknowledgment may be delayed.
-	after uint64
 	// changes counts the resources and removals in the message.
 	changes int
 
@@ -62,8 +60,6 @@ func (s *scan) read(part []byte) {
 			switch {
 			case s.kind == 1 && s.field == 8:
 				s.more = value != 0
-			case s.kind == 1 && s.field == 10:
-				s.after = value
 			case s.field == 1:
 				// This field is the version in a Snapshot or Current message.
 				s.index = value
