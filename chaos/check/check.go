@@ -68,6 +68,7 @@ var Titles = [...]string{
 	12: "replicas with the same version have the same state",
 	13: "requests can't forge where they come from",
 	14: "repeated creates take effect once",
+	15: "no edge decides by an older version than a request demands",
 }
 
 // checker checks one guarantee.
@@ -121,6 +122,7 @@ func New(cfg Config) *Checkers {
 		&replicas{first: of(12), seen: map[uint64]history.Line{}},
 		&forgery{first: of(13)},
 		&repeats{first: of(14), ids: map[string]history.Line{}},
+		&demands{first: of(15)},
 	}}
 }
 

@@ -15,7 +15,7 @@ import (
 // decided reports whether a line is a response in which an edge allowed or denied a request, and reported
 // the version that it used.
 func decided(l history.Line) bool {
-	isRequest := l.Kind == history.Invoke || l.Kind == history.Enter
+	isRequest := l.Kind == history.Invoke || l.Kind == history.Enter || l.Kind == history.Insist
 	return isRequest && (l.Outcome == history.OK || l.Outcome == history.Refused) && l.Version > 0
 }
 

@@ -42,6 +42,7 @@ var exercises = [...]struct {
 	12: {nodes, "a fault of a node, and two nodes that are seen with the same version after it"},
 	13: {edges, "a fault of an edge, and forged calls after it"},
 	14: {nodes | clients, "a fault of a node or of its clients' connections, and a repeated create after it"},
+	15: {edges, "a fault that keeps a deployment from an edge for more than a second, and calls to that edge meanwhile"},
 }
 
 // matured reports whether the fault that started with the line began has lasted long enough to count, by the

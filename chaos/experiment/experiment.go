@@ -174,7 +174,7 @@ type Postern struct {
 var Operations = []string{"kill", "pause", "resume", "restart", "start"}
 
 // Guarantees is the number of guarantees that docs/guarantees.md lists.
-const Guarantees = 14
+const Guarantees = 15
 
 // Setting is a value of the configuration or a secret.
 type Setting struct {

@@ -38,6 +38,9 @@ const (
 	// Enter is a call, at an edge, of the API whose resource policy the test clients keep switching between
 	// allow and deny. Key identifies the API. Value is Allowed or Denied.
 	Enter Kind = "enter"
+	// Insist is like Invoke, but the request demands at least MinVersion. Value is Behind if the edge
+	// responded that it lacks that version.
+	Insist Kind = "insist"
 	// Resolve looks up the name Key. Value is the address, or empty if there is none.
 	Resolve Kind = "resolve"
 	// Wait waits until all edges and DNS servers serve the configuration Version. If Target is Edges, it
@@ -111,6 +114,9 @@ const (
 	Broken = "gateway error"
 )
 
+// Behind is the Value of an Insist that the edge turned away with 503 and Retry-After.
+const Behind = "behind"
+
 // Lost is the Value of a Download for which the node found no intact copy of the content.
 const Lost = "lost"
 
@@ -155,6 +161,8 @@ type Line struct {
 	Members []string `json:"members,omitempty"`
 	// Version is the version in the response.
 	Version uint64 `json:"version,omitempty"`
+	// MinVersion is the version that the request demanded in x-postern-min-index.
+	MinVersion uint64 `json:"min_version,omitempty"`
 	// Status is the HTTP status of the response to a Request, and Digest is a hash of its body.
 	Status int    `json:"status,omitempty"`
 	Digest string `json:"digest,omitempty"`
@@ -213,6 +221,9 @@ func (l Line) String() string {
 	}
 	if len(l.Values) > 0 {
 		text += fmt.Sprintf(" = %v", l.Values)
+	}
+	if l.MinVersion > 0 {
+		text += fmt.Sprintf(", demands version %d", l.MinVersion)
 	}
 	if l.Version > 0 {
 		text += fmt.Sprintf(", version %d", l.Version)

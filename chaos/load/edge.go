@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"github.com/posternhq/postern/chaos/history"
 )
@@ -22,6 +23,8 @@ type shop struct {
 	// turn serializes deployments, each of which consists of several writes.
 	turn   sync.Mutex
 	number int
+	// acknowledged is the version of the last acknowledged deployment.
+	acknowledged atomic.Uint64
 }
 
 func (s *shop) name() string { return host(s.id) }
@@ -142,6 +145,9 @@ func (l *Load) deploy(ctx context.Context, c *client, n int) {
 	})
 	version, err := l.publish(ctx, c.at, l.shop.id)
 	answered(func(line *history.Line) { ended(line, version, err) })
+	if err == nil {
+		l.shop.acknowledged.Store(version)
+	}
 }
 
 type dialer func(ctx context.Context, network, address string) (net.Conn, error)

@@ -183,6 +183,7 @@ func (l *Load) clients(m Member) []*client {
 		add("invoker", l.invoke)
 		add("guest", l.enter)
 		add("forger", l.forge)
+		add("insister", l.insist)
 		add("visitor", l.visit)
 	}
 	if m.DNS != "" {

@@ -31,7 +31,7 @@ func (l *cluster) startEdge(m *member) error {
 	e.edge, err = edge.New(edge.Config{
 		MaxStaleness: bound, Freshness: func() time.Duration { return e.receiver.Freshness() },
 		ID: m.name, Port: edgePort, Network: noNetwork{}, Now: p.wall, Logger: l.record.log(p), Registerer: prometheus.NewRegistry(),
-		Certificates: noCertificate, Headers: true, Denials: -1,
+		Certificates: noCertificate, Headers: true, Denials: -1, Sched: p,
 	})
 	if err != nil {
 		return err

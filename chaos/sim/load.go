@@ -130,6 +130,7 @@ func (l *load) run(ctx context.Context, seed uint64) *sched.Group {
 			add("invoker", l.invoke)
 			add("guest", l.enter)
 			add("forger", l.forge)
+			add("insister", l.insist)
 			add("visitor", l.visit)
 		default:
 			add("resolver", l.resolve)

@@ -26,6 +26,8 @@ type shop struct {
 	// turn is true while a deployment, which consists of several writes, is in progress.
 	turn   bool
 	number int
+	// acknowledged is the version of the last acknowledged deployment.
+	acknowledged uint64
 }
 
 // private is a PRIVATE API behind an endpoint, with a client in its VPC.
@@ -196,7 +198,10 @@ func (l *load) deploy(ctx context.Context, c *client, n int) {
 		Value:  strconv.Itoa(number),
 	})
 	header, err := l.publish(ctx, c.at, l.shop.id)
-	answered(func(line *history.Line) { ended(line, header, err) })
+	answered(func(line *history.Line) {
+		ended(line, header, err)
+		l.shop.acknowledged = max(l.shop.acknowledged, line.Version)
+	})
 	l.unpublish(ctx, c.at, l.shop.id)
 }
 

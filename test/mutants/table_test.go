@@ -69,6 +69,7 @@ var mutations = []mutation{
 	{"empty-without-stream", "forgets its snapshot when the control plane is gone", 7, allKilled, ""},
 	{"restart-without-cache", "has nothing to serve after a restart without a control plane", 7, outage, ""},
 	{"serve-beyond-staleness", "decides beyond its staleness bound", 8, boundedCut, ""},
+	{"ignore-min-index", "decides by its old version when the version that a request demands does not arrive", 15, edgeCut, ""},
 
 	{"invent-names", "answers for a name that was never there with another's address", 9, none, ""},
 	{"keep-removed-names", "goes on answering for removed names", 9, none, ""},
