@@ -27,6 +27,7 @@ import (
 	"github.com/posternhq/postern/chaos/load"
 	"github.com/posternhq/postern/chaos/report"
 	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/chaos/staleness"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/deploy/processes"
 )
@@ -66,10 +67,11 @@ type Config struct {
 
 // These are the names of the files in a run's results directory.
 const (
-	historyFile  = "history.jsonl"
-	journalFile  = "journal.json"
-	verdictsFile = "verdicts.json"
-	ReportFile   = "report.html"
+	historyFile   = "history.jsonl"
+	journalFile   = "journal.json"
+	verdictsFile  = "verdicts.json"
+	stalenessFile = "staleness.json"
+	ReportFile    = "report.html"
 )
 
 // Bounds are the time limits that the checkers apply (docs/chaos.md).
@@ -84,6 +86,8 @@ type Result struct {
 	Journal  *runner.Journal
 	Verdicts []check.Verdict
 	Outcome  verdict.Outcome
+	// Staleness does not affect Outcome, except through the experiment's probes.
+	Staleness staleness.Summary
 }
 
 // Judge computes the result of a finished run from its journal and the verdicts of the checkers.
@@ -165,6 +169,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		cfg.Judging()
 	}
 	result := Judge(cfg.Experiment, journal, judges, cfg.Judged)
+	result.Staleness = shown.staleness.Summary()
 	stop()
 	shown.end(ctx, result)
 	page := shown.input()
@@ -180,8 +185,10 @@ func run(ctx, asked context.Context, cfg Config, s system, shown *live) (*runner
 	defer stop()
 	go s.Follow(following)
 	var clients *load.Load
+	var tracker *staleness.Tracker
 	loaded := make(chan error, 1)
 	if cfg.Rate > 0 {
+		tracker = &shown.staleness
 		roots, err := s.Roots()
 		if err != nil {
 			return nil, err
@@ -216,6 +223,7 @@ func run(ctx, asked context.Context, cfg Config, s system, shown *live) (*runner
 		Experiment:  cfg.Experiment,
 		Variables:   cfg.Variables,
 		Cluster:     s,
+		Staleness:   tracker,
 		Watch:       cfg.Watch,
 		Changed:     shown.changed,
 		Inside:      s.Inside(cfg.Binary),
@@ -283,7 +291,7 @@ func (r *Result) Write(out string, page report.Input) error {
 		*runner.Journal
 		Outcome verdict.Outcome `json:"outcome"`
 	}{r.Journal, r.Outcome}
-	for name, value := range map[string]any{journalFile: journal, verdictsFile: r.Verdicts} {
+	for name, value := range map[string]any{journalFile: journal, verdictsFile: r.Verdicts, stalenessFile: r.Staleness} {
 		text, err := json.MarshalIndent(value, "", "  ")
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
@@ -299,6 +307,7 @@ func (r *Result) Write(out string, page report.Input) error {
 	page.Journal = r.Journal
 	page.Verdicts = r.Verdicts
 	page.Outcome = r.Outcome
+	page.Staleness = r.Staleness
 	page.Lines = func() iter.Seq2[history.Line, error] { return history.File(filepath.Join(out, historyFile)) }
 	return errors.Join(report.Write(file, page), file.Close())
 }
@@ -312,9 +321,9 @@ func DelaysNames(e *experiment.Experiment) bool {
 	})
 }
 
-// staleness is how long the second edge of a temporary cluster keeps serving without contact to the control
+// stalenessBound is how long the second edge of a temporary cluster keeps serving without contact to the control
 // plane, before it denies requests. The first edge has no such limit.
-const staleness = 2 * time.Second
+const stalenessBound = 2 * time.Second
 
 // Throwaway starts a temporary cluster in a directory that end removes. The cluster also stops when this
 // process exits or is killed. The function progress receives its startup messages.
@@ -322,8 +331,10 @@ func Throwaway(
 	ctx context.Context, binary, dir string, layout processes.Layout, progress func(processes.Progress),
 ) (end func() error, err error) {
 	layout.FreePorts = true
-	layout.MaxStaleness = []time.Duration{0, staleness}
-	layout.Settings = load.Settings()
+	layout.MaxStaleness = []time.Duration{0, stalenessBound}
+	if layout.Settings == nil {
+		layout.Settings = load.Settings()
+	}
 	supervisor, err := processes.NewSupervisor(processes.SupervisorConfig{Binary: binary, Dir: dir, Layout: layout})
 	if err != nil {
 		return nil, err

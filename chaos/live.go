@@ -14,6 +14,7 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/report"
 	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/chaos/staleness"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/deploy/processes"
 )
@@ -30,10 +31,11 @@ type Now struct {
 
 // live reports the progress of a run to the terminal and to the cluster's console.
 type live struct {
-	cfg     Config
-	record  *history.Recorder
-	cluster *processes.Client
-	calls   calls.Tally
+	cfg       Config
+	record    *history.Recorder
+	cluster   *processes.Client
+	calls     calls.Tally
+	staleness staleness.Tracker
 
 	mu      sync.Mutex
 	journal runner.Journal
@@ -55,6 +57,7 @@ const (
 // add is called with each new line of the history.
 func (l *live) add(line history.Line) {
 	l.calls.Add(line)
+	l.staleness.Add(line)
 	if line.Kind == history.Leader {
 		l.mu.Lock()
 		l.leader = line.Target
@@ -142,6 +145,7 @@ func (l *live) lasts() (all time.Duration) {
 func (l *live) page(j *runner.Journal, so verdict.Outcome) []byte {
 	in := l.input()
 	in.Journal, in.Outcome = j, so
+	in.Staleness = l.staleness.Summary()
 	return part(in)
 }
 
@@ -174,6 +178,7 @@ func (l *live) end(ctx context.Context, r *Result) {
 	in.Journal = r.Journal
 	in.Verdicts = r.Verdicts
 	in.Outcome = r.Outcome
+	in.Staleness = r.Staleness
 	l.tell(ctx, processes.Experiment{Page: part(in)})
 }
 

@@ -147,7 +147,7 @@ const (
 	// cutLasts is how long the fault edgesCut disconnects the edges from the nodes. An edge has time to
 	// exceed its limit for serving without the control plane, and then to receive some requests. The fault
 	// still ends before the next pair of faults begins.
-	cutLasts = 2*staleness + pairLasts/6
+	cutLasts = 2*stalenessBound + pairLasts/6
 )
 
 // edgesCut is the fault that disconnects the edges from the nodes. Among the faults in cheap, it is the

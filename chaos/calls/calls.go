@@ -3,6 +3,7 @@ package calls
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -94,6 +95,21 @@ func Role(process string) string {
 // All is the name that selects the requests to all processes.
 const All = "all"
 
+// groups returns the names under which a request is counted.
+func groups(l history.Line) []string {
+	names := []string{All, l.Target}
+	if role := Role(l.Target); role != l.Target {
+		names = append(names, role)
+	}
+	switch l.Kind {
+	case history.Write, history.Once:
+		names = append(names, "writes")
+	case history.Read, history.List:
+		names = append(names, "reads")
+	}
+	return names
+}
+
 // Tally counts the requests so far, by process and by role. It is safe for concurrent use.
 type Tally struct {
 	mu  sync.Mutex
@@ -107,11 +123,7 @@ func (t *Tally) Add(l history.Line) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	names := []string{All, l.Target}
-	if role := Role(l.Target); role != l.Target {
-		names = append(names, role)
-	}
-	for _, name := range names {
+	for _, name := range groups(l) {
 		if t.all == nil {
 			t.all = map[string]*Stats{}
 		}
@@ -130,8 +142,7 @@ func (t *Tally) Of(name string, waiting ...history.Line) (s Stats) {
 		s = *known
 	}
 	for _, l := range waiting {
-		asked := name == All || name == l.Target || name == Role(l.Target)
-		if asked && Counts(l) {
+		if Counts(l) && slices.Contains(groups(l), name) {
 			s.Waiting = max(s.Waiting, time.Duration(l.Return-l.Call)*time.Microsecond)
 		}
 	}

@@ -151,7 +151,8 @@ type HTTP struct {
 	VPC any
 }
 
-// Postern acts on a Postern cluster, or queries it. One of Fault, Operation, Guarantee and Calls is set.
+// Postern acts on a Postern cluster, or queries it. One of Fault, Operation, Guarantee, Calls and
+// Staleness is set.
 type Postern struct {
 	Fault fault.Fault
 	// For is the fault's duration. If it is 0, the fault lasts until the rollbacks have finished.
@@ -163,11 +164,12 @@ type Postern struct {
 	Program   string
 	Guarantee int
 	// Calls, if set, makes this activity a probe that measures the test clients' requests. Its value
-	// selects the requests by destination: a process name, "all", "nodes", "edges" or "dns". The probe
-	// returns their latency at Quantile in milliseconds. If Quantile is 0, it returns the percentage that
+	// selects the requests by destination: a process name, "all", "nodes", "edges" or "dns". "writes"
+	// and "reads" select those requests to the nodes. The probe returns their latency at Quantile in milliseconds. If Quantile is 0, it returns the percentage that
 	// failed.
-	Calls    string
-	Quantile float64
+	Calls     string
+	Quantile  float64
+	Staleness *Staleness
 }
 
 // Operations lists the operations that an action can apply to cluster processes and to programs.

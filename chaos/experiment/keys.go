@@ -61,7 +61,7 @@ var misplaced = []struct {
 	in, right string
 	keys      []string
 }{
-	{"an activity", "in its provider", []string{"fault", "for", "cluster", "program", "guarantee", "latency", "errors"}},
+	{"an activity", "in its provider", []string{"fault", "for", "cluster", "program", "guarantee", "latency", "errors", "staleness"}},
 	{"an activity", "in its provider", []string{"path", "arguments", "vpc", "url", "method", "headers", "verify_tls", "max_retries"}},
 	{"the provider", "beside the provider", besideProvider},
 	{"a provider of type postern", "beside the provider", besideProvider},

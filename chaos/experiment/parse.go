@@ -210,7 +210,7 @@ func (p *parser) judges(a *Activity, why string) {
 	switch {
 	case a.Action:
 		p.wrong(a.At, "%q is an action: %s", a.Name, why)
-	case a.Tolerance == nil && (a.Provider.Postern == nil || a.Provider.Postern.Calls != ""):
+	case a.Tolerance == nil && (a.Provider.Postern == nil || a.Provider.Postern.Measures()):
 		p.need(a.At, "tolerance", "the probe %q has no tolerance, so nothing says which result is well", a.Name)
 	}
 }

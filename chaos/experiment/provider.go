@@ -192,15 +192,16 @@ func (p *parser) postern(v *document.Value, a *Activity) *Postern {
 		}),
 		"latency": one("latency", func(v *document.Value) {
 			whose, percentile, _ := strings.Cut(strings.TrimSpace(v.Text), " ")
-			percent, err := strconv.ParseFloat(strings.TrimPrefix(percentile, "p"), 64)
-			if !called(whose) || !strings.HasPrefix(percentile, "p") || err != nil || !(percent > 0 && percent < 100) {
+			fraction, ok := quantile(percentile)
+			if !called(whose) || !ok {
 				p.wrong(v, "latency %q: must be whose, and a percentile, such as `edges p99`", v.Text)
 			}
-			out.Calls, out.Quantile = whose, percent/100
+			out.Calls, out.Quantile = whose, fraction
 		}),
+		"staleness": one("staleness", func(v *document.Value) { out.Staleness = p.staleness(v) }),
 		"errors": one("errors", func(v *document.Value) {
 			if out.Calls = strings.TrimSpace(v.Text); !called(out.Calls) {
-				p.wrong(v, "errors %q: must be whose, such as edges, nodes, dns, all or edge1", v.Text)
+				p.wrong(v, "errors %q: must be whose, such as edges, nodes, writes, reads, dns, all or edge1", v.Text)
 			}
 		}),
 	})
@@ -209,10 +210,10 @@ func (p *parser) postern(v *document.Value, a *Activity) *Postern {
 			p.wrong(v, "%q: members of a cluster are called n1, edge1 or dns1; roles are leader, followers, edges and others", target)
 		}
 	}
-	asks := out.Guarantee > 0 || out.Calls != ""
+	asks := out.Guarantee > 0 || out.Measures()
 	switch {
 	case len(fields) != 1:
-		p.wrong(v, "a provider of type postern must have one of fault, cluster, program, guarantee, latency and errors")
+		p.wrong(v, "a provider of type postern must have one of fault, cluster, program, guarantee, latency, errors and staleness")
 	case out.For != 0 && fields[0] != "fault":
 		p.wrong(v, "only a fault can have for")
 	case asks && textOf(a.At.Get("type")) == "action":
@@ -223,9 +224,11 @@ func (p *parser) postern(v *document.Value, a *Activity) *Postern {
 	return out
 }
 
-// called reports whether the load sends requests to the named process or role.
+// called reports whether the load sends requests to the named process or role. The names "writes" and
+// "reads" select those requests to the nodes.
 func called(whom string) bool {
-	return slices.Contains([]string{"all", "nodes", "edges", "dns"}, whom) || member(whom) && strings.TrimRight(whom, "0123456789") != whom
+	groups := []string{"all", "nodes", "edges", "dns", "writes", "reads"}
+	return slices.Contains(groups, whom) || member(whom) && strings.TrimRight(whom, "0123456789") != whom
 }
 
 // member reports whether a fault's target can refer to processes of a cluster: a role such as leader, or a

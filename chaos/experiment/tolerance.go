@@ -45,7 +45,7 @@ func (p *parser) tolerance(v *document.Value) *Tolerance {
 	t.Kind = p.oneOf(kind, "the type of a tolerance", "regex", "jsonpath", "range", "probe")
 	if t.Kind == "probe" {
 		t.Probe = p.activity(v, p.own, nil)
-		if asks := t.Probe.Provider.Postern; asks != nil && asks.Calls != "" {
+		if asks := t.Probe.Provider.Postern; asks != nil && asks.Measures() {
 			p.judges(t.Probe, "")
 		}
 		return t
@@ -122,7 +122,7 @@ func (p *parser) applies(v *document.Value, t *Tolerance, of Provider) {
 		if t.Kind == "jsonpath" {
 			result.(map[string]any)["body"] = map[string]any{}
 		}
-	case of.Postern != nil && of.Postern.Calls != "":
+	case of.Postern != nil && of.Postern.Measures():
 		result = 0.0
 	case of.Postern != nil && of.Postern.Guarantee > 0:
 		result = map[string]any{"guarantee": of.Postern.Guarantee, "holds": true, "evidence": ""}

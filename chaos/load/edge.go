@@ -66,7 +66,8 @@ func (l *Load) prepare(ctx context.Context) error {
 		}
 		l.aliases = append(l.aliases, alias{api: made.ID})
 	}
-	for _, one := range []struct{ name, kind string }{{"shop", "REGIONAL"}, {"gate", "REGIONAL"}, {"private", "PRIVATE"}} {
+	apis := []struct{ name, kind string }{{"shop", "REGIONAL"}, {"gate", "REGIONAL"}, {"other gate", "REGIONAL"}, {"private", "PRIVATE"}}
+	for _, one := range apis {
 		made, err := create(one.name, one.kind)
 		if err != nil {
 			return err
@@ -92,7 +93,9 @@ func (l *Load) prepare(ctx context.Context) error {
 			l.shop.id, l.shop.method = made.ID, method
 			l.deploy(ctx, &client{name: "deployer", at: nodes[0]}, 0)
 		case "gate":
-			l.gate.id = made.ID
+			l.gate.ids[0] = made.ID
+		case "other gate":
+			l.gate.ids[1] = made.ID
 			l.govern(ctx, &client{name: "governor", at: nodes[0]}, governed)
 		default:
 			l.private.api = made.ID

@@ -10,63 +10,81 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 )
 
-// gate is a REGIONAL test API whose resource policy changes with each deployment, to check that edges
-// enforce the policy of the version that they serve.
+// gate contains two REGIONAL test APIs whose resource policies keep changing, to check that edges apply the
+// right policy. The two APIs take turns at denying access. An edge that stops receiving changes is therefore
+// always left with one API that it wrongly allows.
 type gate struct {
-	id     string
-	turn   sync.Mutex
-	number int
+	ids  [2]string
+	turn sync.Mutex
+	// step is the index in Policies of the next deployment.
+	step int
 }
 
-// Policies lists the resource policies that the load deploys in turn to one of its APIs (see gate), each
-// with its expected effect on a request.
-var Policies = []struct{ Text, Effect string }{
-	{everyone, history.Allowed},
-	{`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/live/GET/elsewhere"}]}`, history.Denied},
-	{everyone, history.Allowed},
-	{`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*"},` +
+// Policy is a deployment of a resource policy to one of the two gate APIs.
+type Policy struct {
+	// Gate is 0 or 1.
+	Gate int
+	// Effect is the policy's expected effect on a request.
+	Text, Effect string
+}
+
+// Policies lists the deployments that the load makes, in a cycle. Each pair first allows access to one API,
+// and then revokes access to the other API.
+var Policies = []Policy{
+	{0, everyone, history.Allowed},
+	{1, `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/live/GET/elsewhere"}]}`, history.Denied},
+	{1, everyone, history.Allowed},
+	{0, `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*"},` +
 		`{"Effect":"Deny","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*"}]}`, history.Denied},
 }
 
 // governed is the position, in each cycle of 20 client operations, at which a client deploys the next
-// resource policy to the policy test API (gate). The other test API (shop) is deployed at position 0, so
-// the two deployments don't coincide.
+// resource policies to the gate APIs. The shop API is deployed at position 0, so the deployments
+// don't coincide.
 const governed = 10
 
-// govern deploys the next resource policy in Policies to the API that tests policy enforcement (see gate).
+// govern makes the next two deployments in Policies. After a failure, the next call repeats the deployment.
 func (l *Load) govern(ctx context.Context, c *client, n int) {
 	g := &l.gate
 	if n%20 != governed || !g.turn.TryLock() {
 		return
 	}
 	defer g.turn.Unlock()
-	g.number++
-	next := Policies[g.number%len(Policies)]
+	for range 2 {
+		if !l.deployPolicy(ctx, c, Policies[g.step]) {
+			return
+		}
+		g.step = (g.step + 1) % len(Policies)
+	}
+}
+
+// deployPolicy deploys a policy, and reports whether the deployment was acknowledged.
+func (l *Load) deployPolicy(ctx context.Context, c *client, next Policy) bool {
+	api := l.gate.ids[next.Gate]
 	// If this fails, the policy may still have been written. That is harmless, because the next deployment
 	// sets its own policy.
-	if _, err := l.aws(ctx, c.at, "PATCH", "/restapis/"+g.id, "", map[string]any{
+	if _, err := l.aws(ctx, c.at, "PATCH", "/restapis/"+api, "", map[string]any{
 		"patchOperations": []any{map[string]string{"op": "replace", "path": "/policy", "value": next.Text}},
 	}, nil); err != nil {
-		return
+		return false
 	}
 	answered := l.cfg.Record.Call(history.Line{
 		Kind:   history.Write,
 		Client: c.name,
 		Target: c.at.Name,
-		Key:    "policy/" + g.id,
+		Key:    "policy/" + api,
 		Value:  next.Effect,
 	})
-	version, err := l.publish(ctx, c.at, g.id)
+	version, err := l.publish(ctx, c.at, api)
 	answered(func(line *history.Line) { ended(line, version, err) })
+	return err == nil
 }
 
-// enter calls the gate API, whose policy keeps changing, and records whether the request was allowed.
+// enter calls the two gate APIs in turn, and records whether the request was allowed.
 func (l *Load) enter(ctx context.Context, c *client, n int) {
-	if n%2 != 0 {
-		return
-	}
-	answered := l.cfg.Record.Call(history.Line{Kind: history.Enter, Client: c.name, Target: c.at.Name, Key: "policy/" + l.gate.id})
-	resp, body, err := l.get(ctx, host(l.gate.id), at(c.at), nil)
+	api := l.gate.ids[n%2]
+	answered := l.cfg.Record.Call(history.Line{Kind: history.Enter, Client: c.name, Target: c.at.Name, Key: "policy/" + api})
+	resp, body, err := l.get(ctx, host(api), at(c.at), nil)
 	answered(func(line *history.Line) {
 		if err != nil {
 			line.Outcome, line.Error = history.Failed, err.Error()

@@ -13,6 +13,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -77,10 +78,11 @@ type Load struct {
 	private   private
 	lifetime  Lifetime
 	// turn allows only one client at a time to change an API's association with the VPC endpoint. It guards
-	// aliases and next.
+	// aliases.
 	turn    sync.Mutex
 	aliases []alias
-	next    int
+	// next is the index of the next alias to change. It is read without holding turn.
+	next atomic.Int64
 
 	mu sync.Mutex
 	// tokens contains the client tokens of all creates that were started.
@@ -188,6 +190,7 @@ func (l *Load) clients(m Member) []*client {
 	}
 	if m.DNS != "" {
 		add("resolver", l.resolve)
+		add("follower", l.followNames)
 	}
 	return out
 }

@@ -2,12 +2,13 @@ package load
 
 import (
 	"context"
-	"fmt"
+	"net"
+	"strconv"
 	"time"
 
-	"github.com/miekg/dns"
-
+	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/traffic"
 	"github.com/posternhq/postern/dnsprop/propagation"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -34,6 +35,8 @@ type Lifetime struct {
 	TTL uint32
 	// Removed is how long after its removal a name may still resolve, or 0 if that is unknown.
 	Removed time.Duration
+	// Speed is the speed of the DNS clock.
+	Speed float64
 }
 
 // unnoticed is the extra time, on top of the DNS propagation schedule, that name servers and clients get to
@@ -48,11 +51,19 @@ func LifetimeBy(s *adminv1.Settings) (Lifetime, error) {
 		return Lifetime{TTL: 1 << 31}, err
 	}
 	real := func(d time.Duration) time.Duration { return time.Duration(float64(d) / s.GetDnsSpeed()) }
-	out := Lifetime{TTL: uint32(real(profile.PositiveTTL) / time.Second)}
+	out := Lifetime{TTL: uint32(real(profile.PositiveTTL) / time.Second), Speed: s.GetDnsSpeed()}
 	if profile.Lost == 0 && !profile.Reorder {
 		out.Removed = real(profile.MaxDelay()+profile.Lag+profile.PositiveTTL) + unnoticed
 	}
 	return out, nil
+}
+
+// Slow reports whether DNS changes take so long, or may be lost, that a run cannot wait for them.
+func (t Lifetime) Slow() bool { return t.Removed == 0 || t.Removed > check.Quick }
+
+// Clock returns the history line that records the speed of the DNS clock.
+func (t Lifetime) Clock() history.Line {
+	return history.Line{Kind: history.DNSClock, Value: strconv.FormatFloat(t.Speed, 'g', -1, 64)}
 }
 
 // Added returns the history line for a name that was added.
@@ -82,8 +93,8 @@ func (l *Load) associate(ctx context.Context, c *client, n int) {
 		return
 	}
 	defer l.turn.Unlock()
-	a := &l.aliases[l.next]
-	l.next = (l.next + 1) % len(l.aliases)
+	a := &l.aliases[l.next.Load()]
+	l.next.Store((l.next.Load() + 1) % Names)
 	operation, said := "add", "added"
 	if a.associated {
 		operation, said = "remove", "removed"
@@ -125,26 +136,33 @@ func (l *Load) resolve(ctx context.Context, c *client, n int) {
 		// Query this name often enough that it stays cached.
 		name = l.aliasOf(alias{api: l.aliases[0].api})
 	}
+	l.lookUp(ctx, c, name)
+}
+
+// Followed returns the index of the name that a follower queries in its operation number n. Every other query
+// is for the name that changed last, which is the one before next. The rest cycle through all names.
+func Followed(n, next int) int {
+	if n%2 == 0 {
+		return (next + Names - 1) % Names
+	}
+	return n / 2 % Names
+}
+
+// followNames queries the names that the load adds and removes, to see when each change becomes visible.
+func (l *Load) followNames(ctx context.Context, c *client, n int) {
+	l.lookUp(ctx, c, l.aliasOf(alias{api: l.aliases[Followed(n, int(l.next.Load()))].api}))
+}
+
+// lookUp queries a DNS server for a name.
+func (l *Load) lookUp(ctx context.Context, c *client, name string) {
 	answered := l.cfg.Record.Call(history.Line{Kind: history.Resolve, Client: c.name, Target: c.at.Name, Key: name})
-	question := new(dns.Msg).SetQuestion(name+".", dns.TypeA)
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	answer, _, err := (&dns.Client{Timeout: 2 * time.Second}).ExchangeContext(ctx, question, c.at.DNS)
+	result := traffic.NameServer{Address: c.at.DNS, Dial: new(net.Dialer).DialContext}.Resolve(ctx, name)
 	answered(func(line *history.Line) {
-		switch {
-		case err != nil:
-			line.Outcome, line.Error = history.Failed, err.Error()
-			return
-		case answer.Rcode != dns.RcodeSuccess && answer.Rcode != dns.RcodeNameError:
-			line.Outcome, line.Error = history.Failed, fmt.Sprintf("the answer is %s", dns.RcodeToString[answer.Rcode])
+		if result.Outcome == history.OK && result.Code != "NOERROR" && result.Code != "NXDOMAIN" {
+			line.Outcome, line.Error = history.Failed, "the answer is "+result.Code
 			return
 		}
-		line.Outcome = history.OK
-		for _, record := range answer.Answer {
-			if a, ok := record.(*dns.A); ok {
-				line.Value, line.TTL = a.A.String(), a.Hdr.Ttl
-				break
-			}
-		}
+		line.Outcome, line.Error = result.Outcome, result.Error
+		line.Value, line.TTL = result.Value, result.TTL
 	})
 }

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/internal/channel"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -28,6 +27,7 @@ func (l *Load) observe(ctx context.Context) {
 	o := &observer{load: l, versions: map[string]uint64{}}
 	defer o.close()
 	l.cfg.Record.Event(l.lifetime.Added(l.shop.name()))
+	l.cfg.Record.Event(l.lifetime.Clock())
 	for _, m := range l.cfg.Members() {
 		if m.MaxStaleness > 0 {
 			l.cfg.Record.Event(history.Line{Kind: history.Bound, Target: m.Name, Within: m.MaxStaleness.Microseconds()})
@@ -213,7 +213,7 @@ func (l *Load) Settle(ctx context.Context, atMost time.Duration, edgesOnly bool)
 	ctx, cancel := context.WithTimeout(ctx, atMost)
 	defer cancel()
 	places, target := all, ""
-	if edgesOnly || l.lifetime.Removed == 0 || l.lifetime.Removed > check.Quick {
+	if edgesOnly || l.lifetime.Slow() {
 		// Wait only for the edges. With a slow or lossy DNS profile, or a fault that delays DNS changes,
 		// even the DNS servers of a healthy cluster would take too long.
 		places, target = edges, history.Edges

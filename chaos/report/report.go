@@ -24,6 +24,7 @@ import (
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/chaos/staleness"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/controlplane/console"
 	"github.com/posternhq/postern/deploy/processes"
@@ -40,8 +41,9 @@ type Input struct {
 	Lines    func() iter.Seq2[history.Line, error]
 	Verdicts []check.Verdict
 	// Journal may be nil.
-	Journal *runner.Journal
-	Outcome verdict.Outcome
+	Journal   *runner.Journal
+	Outcome   verdict.Outcome
+	Staleness staleness.Summary
 	// Logs contains the path of each process's log file, by process name.
 	Logs map[string]string
 }
@@ -85,6 +87,7 @@ type page struct {
 	Held, Untested []finding
 	Hypothesis     []*probe
 	Timeline       *timeline
+	Visibility     *visibility
 	Faults         []injected
 	Endpoints      []endpointRow
 	Activities     []*activity
@@ -135,6 +138,7 @@ func write(w io.Writer, part string, in Input) error {
 	draw(c, rows(p.Timeline, all), p.Timeline)
 	p.Activities, p.MoreActivities = shown(all)
 	p.findings(c)
+	p.Visibility = newVisibility(in.Staleness)
 	for _, f := range c.faults[:min(len(c.faults), many)] {
 		when := at(f.from) + " to " + at(f.to)
 		if f.to == c.length {

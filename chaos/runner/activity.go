@@ -168,6 +168,9 @@ func (r *run) postern(ctx context.Context, p *experiment.Postern, out *Run) (any
 		}
 		return map[string]any{"guarantee": p.Guarantee, "holds": holds, "evidence": evidence}, err
 	}
+	if p.Staleness != nil {
+		return r.staleness(ctx, *p.Staleness)
+	}
 	if p.Calls != "" {
 		return r.measure(ctx, p)
 	}

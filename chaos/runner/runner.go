@@ -19,6 +19,7 @@ import (
 
 	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/staleness"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
 )
@@ -45,6 +46,8 @@ type Config struct {
 	Variables map[string]any
 	// Cluster may be nil if no activity needs one.
 	Cluster Cluster
+	// Staleness answers the staleness probes. It is nil if there is no load.
+	Staleness *staleness.Tracker
 	// Environment is the environment of programs. If it is nil, they inherit this process's environment.
 	Environment []string
 	// Inside is used by activities that run in a VPC.

@@ -24,6 +24,7 @@ import (
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
@@ -47,8 +48,9 @@ const (
 // handlers directly instead of opening connections.
 type load struct {
 	*cluster
-	p    *process
-	rate float64
+	p        *process
+	rate     float64
+	settings *adminv1.Settings
 	// awake is the time until which the clients send requests. After that they go idle, so that the
 	// simulation can skip time.
 	awake   time.Duration
@@ -134,6 +136,7 @@ func (l *load) run(ctx context.Context, seed uint64) *sched.Group {
 			add("visitor", l.visit)
 		default:
 			add("resolver", l.resolve)
+			add("follower", l.followNames)
 		}
 	}
 	group.Go(func() { l.observe(ctx) })
@@ -335,11 +338,11 @@ func (l *load) invoke(ctx context.Context, c *client, _ int) {
 	})
 }
 
-// enter calls the gate API, whose resource policy keeps changing, and records whether the request was
-// allowed.
-func (l *load) enter(ctx context.Context, c *client, _ int) {
-	answered := l.record.Call(history.Line{Kind: history.Enter, Client: c.name, Target: c.at.name, Key: "policy/" + l.gate.id})
-	resp, err := l.get(ctx, c.at, internet, netip.Addr{}, l.gate.id+".execute-api."+region+".amazonaws.com", nil)
+// enter calls the two gate APIs in turn, and records whether the request was allowed.
+func (l *load) enter(ctx context.Context, c *client, n int) {
+	api := l.gate.ids[n%2]
+	answered := l.record.Call(history.Line{Kind: history.Enter, Client: c.name, Target: c.at.name, Key: "policy/" + api})
+	resp, err := l.get(ctx, c.at, internet, netip.Addr{}, api+".execute-api."+region+".amazonaws.com", nil)
 	answered(func(line *history.Line) {
 		if err != nil {
 			line.Outcome, line.Error = history.Failed, err.Error()
@@ -426,6 +429,16 @@ func (l *load) resolve(ctx context.Context, c *client, n int) {
 		// Query this name often enough that it stays cached.
 		name = l.aliasOf(l.aliases[0])
 	}
+	l.lookUp(ctx, c, name)
+}
+
+// followNames queries the names that the load adds and removes, to see when each change becomes visible.
+func (l *load) followNames(ctx context.Context, c *client, n int) {
+	l.lookUp(ctx, c, l.aliasOf(l.aliases[clients.Followed(n, l.next)]))
+}
+
+// lookUp queries a DNS server for a name.
+func (l *load) lookUp(ctx context.Context, c *client, name string) {
 	answered := l.record.Call(history.Line{Kind: history.Resolve, Client: c.name, Target: c.at.name, Key: name})
 	ctx, cancel := sched.WithTimeout(ctx, l.p, 2*time.Second, nil)
 	defer cancel()

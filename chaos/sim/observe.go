@@ -26,6 +26,7 @@ var (
 // and the state hash of each node.
 func (l *load) observe(ctx context.Context) {
 	l.record.event(l.lifetime.Added(l.shop.id + ".execute-api." + region + ".amazonaws.com"))
+	l.record.event(l.lifetime.Clock())
 	for _, m := range l.members {
 		if bound := boundOf(m.name); bound > 0 {
 			l.record.event(history.Line{Kind: history.Bound, Target: m.name, Within: bound.Microseconds()})

@@ -49,11 +49,12 @@ func (l *load) aliasOf(a alias) string {
 	return a.api + "-" + l.private.endpoint + ".execute-api." + region + ".amazonaws.com"
 }
 
-// gate is a REGIONAL API whose policy changes with each deployment.
+// gate contains two REGIONAL APIs that take turns at denying access, as in package chaos/load.
 type gate struct {
-	id     string
-	turn   bool
-	number int
+	ids  [2]string
+	turn bool
+	// step is the index in load.Policies of the next deployment.
+	step int
 }
 
 const everyone = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*"}]}`
@@ -62,7 +63,7 @@ const everyone = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Princi
 func (l *load) prepare(ctx context.Context) error {
 	node := l.byName[l.nodes[0]]
 	gateway := l.gateway(node)
-	committed, err := adminv1.NewAdminClient(l.conn(node)).UpdateSettings(ctx, &adminv1.UpdateSettingsRequest{Settings: clients.Settings()})
+	committed, err := adminv1.NewAdminClient(l.conn(node)).UpdateSettings(ctx, &adminv1.UpdateSettingsRequest{Settings: l.settings})
 	if err != nil {
 		return err
 	}
@@ -93,7 +94,8 @@ func (l *load) prepare(ctx context.Context) error {
 		}
 		l.aliases = append(l.aliases, alias{api: made.GetId()})
 	}
-	for _, one := range []struct{ name, kind string }{{"shop", "REGIONAL"}, {"gate", "REGIONAL"}, {"private", "PRIVATE"}} {
+	apis := []struct{ name, kind string }{{"shop", "REGIONAL"}, {"gate", "REGIONAL"}, {"other gate", "REGIONAL"}, {"private", "PRIVATE"}}
+	for _, one := range apis {
 		made, err := create(one.name, one.kind)
 		if err != nil {
 			return err
@@ -129,7 +131,9 @@ func (l *load) prepare(ctx context.Context) error {
 		case "shop":
 			l.shop.id, l.shop.root = api, root
 		case "gate":
-			l.gate.id = api
+			l.gate.ids[0] = api
+		case "other gate":
+			l.gate.ids[1] = api
 		default:
 			l.private.api = api
 			l.aliases = append(l.aliases, alias{api: api})
@@ -290,11 +294,11 @@ func (l *load) associate(ctx context.Context, c *client, n int) {
 }
 
 // governed is the position, in each cycle of 5 client operations, at which a client deploys the next
-// resource policy to the policy test API (gate). The other test API (shop) is deployed at position 0, so
-// the two deployments don't coincide.
+// resource policies to the gate APIs. The shop API is deployed at position 0, so the deployments
+// don't coincide.
 const governed = 3
 
-// govern deploys the next resource policy to the API that tests policy enforcement (see gate).
+// govern makes the next two deployments in Policies. After a failure, the next call repeats the deployment.
 func (l *load) govern(ctx context.Context, c *client, n int) {
 	g := &l.gate
 	if n%5 != governed || g.turn {
@@ -302,22 +306,32 @@ func (l *load) govern(ctx context.Context, c *client, n int) {
 	}
 	g.turn = true
 	defer func() { g.turn = false }()
-	g.number++
-	next := clients.Policies[g.number%len(clients.Policies)]
+	for range 2 {
+		if !l.deployPolicy(ctx, c, clients.Policies[g.step]) {
+			return
+		}
+		g.step = (g.step + 1) % len(clients.Policies)
+	}
+}
+
+// deployPolicy deploys a policy, and reports whether the deployment was acknowledged.
+func (l *load) deployPolicy(ctx context.Context, c *client, next clients.Policy) bool {
+	api := l.gate.ids[next.Gate]
 	// If this fails, the policy may still have been written. That is harmless, because the next deployment
 	// sets its own policy.
-	request := &apigatewayv1.UpdateRestApiRequest{RestApiId: g.id, PatchOperations: patch("replace", "/policy", next.Text)}
+	request := &apigatewayv1.UpdateRestApiRequest{RestApiId: api, PatchOperations: patch("replace", "/policy", next.Text)}
 	if _, err := l.gateway(c.at).UpdateRestApi(ctx, request); err != nil {
-		return
+		return false
 	}
 	answered := l.record.Call(history.Line{
 		Kind:   history.Write,
 		Client: c.name,
 		Target: c.at.name,
-		Key:    "policy/" + g.id,
+		Key:    "policy/" + api,
 		Value:  next.Effect,
 	})
-	header, err := l.publish(ctx, c.at, g.id)
+	header, err := l.publish(ctx, c.at, api)
 	answered(func(line *history.Line) { ended(line, header, err) })
-	l.unpublish(ctx, c.at, g.id)
+	l.unpublish(ctx, c.at, api)
+	return err == nil
 }

@@ -14,10 +14,13 @@ import (
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
+	realload "github.com/posternhq/postern/chaos/load"
 	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/chaos/staleness"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 // Config configures a run. Only the experiment is required.
@@ -28,6 +31,8 @@ type Config struct {
 	// Nodes, Edges and DNS are the numbers of processes. Zero values mean 3 nodes, 2 edges and 1 DNS
 	// server.
 	Nodes, Edges, DNS int
+	// Settings are the cluster's settings. If they are nil, those of a temporary cluster apply.
+	Settings *adminv1.Settings
 	// Rate is how many operations each client begins in a second; 0 is DefaultRate.
 	Rate float64
 	// History, if set, receives the lines of the history.
@@ -101,17 +106,26 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if cfg.Rate == 0 {
 		cfg.Rate = DefaultRate
 	}
+	if cfg.Settings == nil {
+		cfg.Settings = realload.Settings()
+	}
 	w := newWorld(cfg.Seed)
 	l := newCluster(w, cfg.Nodes, cfg.Edges, cfg.DNS)
 	defer l.end()
 	judges := check.New(chaos.Bounds)
 	l.record = &recorder{world: w, logs: cfg.Log}
 	var tally calls.Tally
-	l.record.Recorder = history.New(cfg.History, l.record.time, func(l history.Line) { judges.Add(l); tally.Add(l) })
+	tracker := &staleness.Tracker{}
+	l.record.Recorder = history.New(cfg.History, l.record.time, func(l history.Line) {
+		judges.Add(l)
+		tally.Add(l)
+		tracker.Add(l)
+	})
 	clients := &load{
 		cluster:  l,
 		p:        l.clients,
 		rate:     cfg.Rate,
+		settings: cfg.Settings,
 		resumed:  make(chan struct{}),
 		deployed: map[string][]string{},
 		hashed:   map[string]*hashed{},
@@ -137,7 +151,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	var failed error
 	over := false
 	l.clients.Go(func() {
-		journal, failed = run(cfg, b, clients)
+		journal, failed = run(cfg, b, clients, tracker)
 		over = true
 	})
 	for n := 0; !over; n++ {
@@ -151,7 +165,9 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if err := errors.Join(failed, l.record.Close()); err != nil {
 		return nil, err
 	}
-	return &Result{Result: *chaos.Judge(cfg.Experiment, journal, judges, cfg.Judged), Lasted: w.now(), Skipped: w.skipped}, nil
+	result := chaos.Judge(cfg.Experiment, journal, judges, cfg.Judged)
+	result.Staleness = tracker.Summary()
+	return &Result{Result: *result, Lasted: w.now(), Skipped: w.skipped}, nil
 }
 
 const (
@@ -163,7 +179,7 @@ const (
 
 // run starts the simulated cluster and its load, executes the experiment, and records the final state. It
 // follows the same steps as chaos.Run.
-func run(cfg Config, b *breaker, clients *load) (*runner.Journal, error) {
+func run(cfg Config, b *breaker, clients *load, tracker *staleness.Tracker) (*runner.Journal, error) {
 	for _, m := range b.members {
 		if err := b.start(m); err != nil {
 			return nil, err
@@ -188,6 +204,7 @@ func run(cfg Config, b *breaker, clients *load) (*runner.Journal, error) {
 		Experiment: cfg.Experiment,
 		Variables:  cfg.Variables,
 		Cluster:    b,
+		Staleness:  tracker,
 		Watch:      cfg.Watch,
 		Sched:      script{b.clients, clients},
 	})
@@ -198,7 +215,7 @@ func run(cfg Config, b *breaker, clients *load) (*runner.Journal, error) {
 		return nil, err
 	}
 	places := all
-	if chaos.DelaysNames(cfg.Experiment) {
+	if chaos.DelaysNames(cfg.Experiment) || clients.lifetime.Slow() {
 		places = edges
 	}
 	clients.settle(context.Background(), 2*chaos.Bounds.Converges, places)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/staleness"
 )
 
 // Search is a search for seeds that violate a guarantee.
@@ -35,6 +36,8 @@ type Found struct {
 	Skipped time.Duration
 	// Results counts the verdicts on each guarantee, by its number.
 	Results [experiment.Guarantees + 1]map[check.Result]int
+	// Staleness combines the observations of all runs.
+	Staleness staleness.Summary
 	// Failed is sorted by seed.
 	Failed []Failure
 }
@@ -103,6 +106,7 @@ func (f *Found) add(seed uint64, r *Result) {
 	f.Seeds++
 	f.Lasted += r.Lasted
 	f.Skipped += r.Skipped
+	f.Staleness.Merge(r.Staleness)
 	failure := Failure{Seed: seed, Deviated: r.Journal.Deviated, ExitCode: r.Outcome.ExitCode}
 	for _, v := range r.Verdicts {
 		f.Results[v.Guarantee][v.Result]++

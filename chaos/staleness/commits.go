@@ -21,10 +21,10 @@ type commitLog struct {
 	record *history.Recorder
 	// cursor is the id of the last audit event that was read.
 	cursor string
-	// versions contains the versions of the command's commits.
-	versions map[uint64]bool
-	// changedDNS is true if one of the commits started a change of DNS names.
-	changedDNS bool
+	// dnsChanges maps the id of each DNS change that the command started or resent to the commit's version.
+	dnsChanges map[string]uint64
+	// truncated contains the versions of the commits whose audit events do not list all changed records.
+	truncated map[uint64]bool
 }
 
 const (
@@ -38,7 +38,7 @@ const (
 
 // openLog checks that the caller may read the audit log.
 func (m *Measurement) openLog(ctx context.Context) (*commitLog, error) {
-	log := &commitLog{admin: m.Admin, record: m.Record, versions: map[uint64]bool{}}
+	log := &commitLog{admin: m.Admin, record: m.Record, dnsChanges: map[string]uint64{}, truncated: map[uint64]bool{}}
 	return log, log.skip(ctx)
 }
 
@@ -105,9 +105,11 @@ func (l *commitLog) follow(ctx context.Context, ended *atomic.Int64) error {
 
 func (l *commitLog) add(event *adminv1.AuditEvent, at int64) {
 	l.cursor = event.GetId()
-	l.versions[event.GetIndex()] = true
 	var types []string
 	for _, change := range event.GetChanges() {
+		if change.GetType() == "dns-change" {
+			l.dnsChanges[change.GetId()] = event.GetIndex()
+		}
 		if !slices.Contains(types, change.GetType()) {
 			types = append(types, change.GetType())
 		}
@@ -115,8 +117,8 @@ func (l *commitLog) add(event *adminv1.AuditEvent, at int64) {
 	if event.GetMoreChanges() > 0 || event.GetWipe() {
 		// The event lists only some of the changed records, so any type may be among the rest.
 		types = append(types, "others")
+		l.truncated[event.GetIndex()] = true
 	}
-	l.changedDNS = l.changedDNS || slices.Contains(types, "dns-change") || slices.Contains(types, "others")
 	l.record.Add(history.Line{
 		Kind:    history.Commit,
 		Key:     event.GetOperation(),

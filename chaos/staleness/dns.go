@@ -28,7 +28,7 @@ type dnsProgress struct {
 
 // update records the progress of each name's changes. It reports whether the changed names are known.
 func (d *dnsProgress) update(ctx context.Context) bool {
-	if !d.log.changedDNS {
+	if len(d.log.dnsChanges) == 0 && len(d.log.truncated) == 0 {
 		return true
 	}
 	if d.recorded == nil {
@@ -61,11 +61,16 @@ func (d *dnsProgress) progressOf(name string, response *adminv1.FollowDnsChanges
 	line := history.Line{Kind: history.Progress, Key: name}
 	ours := map[string]bool{}
 	for _, change := range response.GetChanges() {
-		if d.log.versions[change.GetIndex()] {
-			ours[change.GetId()] = true
-			if line.Version == 0 || change.GetIndex() < line.Version {
-				line.Version = change.GetIndex()
-			}
+		version := d.log.dnsChanges[change.GetId()]
+		if d.log.truncated[change.GetIndex()] {
+			version = change.GetIndex()
+		}
+		if version == 0 {
+			continue
+		}
+		ours[change.GetId()] = true
+		if line.Version == 0 || version < line.Version {
+			line.Version = version
 		}
 	}
 	for _, server := range d.Servers {

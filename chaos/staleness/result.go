@@ -26,6 +26,8 @@ func (d Duration) String() string {
 		unit = time.Second
 	case t >= time.Second:
 		unit = 10 * time.Millisecond
+	case t < time.Millisecond:
+		unit = time.Microsecond
 	}
 	return time.Duration(d).Round(unit).String()
 }

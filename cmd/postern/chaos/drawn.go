@@ -51,7 +51,8 @@ func (c *randomCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return c.simulate(ctx, g, c.simulated, drawn{
 			name: "random", text: func(seed uint64) []byte { return chaos.RandomApart(seed, c.For, c.Apart) },
 			again: func(seed uint64) string {
-				return fmt.Sprintf("postern chaos random%v --for %v%s --seed %d", c.flags(c.rate(sim.DefaultRate)), c.For, c.apart(), seed)
+				return fmt.Sprintf("postern chaos random%v --for %v%s --seed %d",
+					c.simulationFlags(c.rate(sim.DefaultRate)), c.For, c.apart(), seed)
 			},
 		})
 	}
@@ -122,7 +123,7 @@ func (c *onCluster) all(ctx context.Context, g *cli.Globals, name string, texts 
 			break
 		}
 		var code int
-		if code, err = c.one(ctx, g, dir, name, e, text, nil, again); err != nil {
+		if code, err = c.one(ctx, g, dir, name, e, text, nil, again+c.layoutFlags().String()); err != nil {
 			break
 		}
 		worst = worse(worst, code)

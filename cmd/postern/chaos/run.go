@@ -25,6 +25,7 @@ import (
 
 // onCluster contains the flags of commands that run experiments.
 type onCluster struct {
+	layout
 	Dir  string   `env:"POSTERN_CLUSTER_DIR" help:"Directory of a running cluster (see postern cluster up). By default the experiment runs on a new, temporary cluster." placeholder:"DIR" type:"path"`
 	Out  string   `help:"New directory for the results: the report, the journal, the history and the verdicts. By default chaos-NAME-N in the current directory." placeholder:"DIR" type:"path"`
 	Rate *float64 `help:"Operations per second that each load client starts. There are about ten clients per process. 0 disables the load and the verdicts. The default is 20, or 2 with --sim." placeholder:"N"`
@@ -41,6 +42,9 @@ type onCluster struct {
 func (c *onCluster) Validate() error {
 	if rate := c.rate(0); rate < 0 || rate > 1000 {
 		return fmt.Errorf("--rate %g: must be 0 to 1000", rate)
+	}
+	if err := c.checkLayout(); err != nil {
+		return err
 	}
 	// Check the output paths now, rather than after a run that takes minutes.
 	if c.Out != "" {
@@ -86,6 +90,9 @@ func (c *onCluster) cluster(ctx context.Context, g *cli.Globals) (dir string, en
 	// Catch SIGPIPE, so that the faults are still cleaned up if the reader of the output exits.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	if c.Dir != "" {
+		if given := c.layoutFlags(); len(given) > 0 {
+			return "", nil, fmt.Errorf("%s describes a temporary cluster, but the experiment runs on the cluster in %s", given[0], c.Dir)
+		}
 		return c.Dir, func() error { return nil }, nil
 	}
 	binary, err := os.Executable()
@@ -99,10 +106,11 @@ func (c *onCluster) cluster(ctx context.Context, g *cli.Globals) (dir string, en
 		return "", nil, err
 	}
 	dir = filepath.Join(own.Path, "cluster")
+	nodes, edges := c.size()
 	if g.Output != "json" {
-		cli.Fprintln(g.Stderr, "starting a cluster of 3 nodes, 2 edges and a DNS server")
+		cli.Fprintf(g.Stderr, "starting a cluster of %s, %s and a DNS server\n", cli.Counted(nodes, "node"), cli.Counted(edges, "edge"))
 	}
-	stop, err := chaos.Throwaway(ctx, binary, dir, processes.Layout{}, nil)
+	stop, err := chaos.Throwaway(ctx, binary, dir, processes.Layout{Nodes: nodes, Edges: edges, Settings: c.settings()}, nil)
 	if err != nil {
 		return "", nil, errors.Join(err, own.Remove())
 	}
@@ -184,7 +192,7 @@ func (c *runCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return c.simulate(ctx, g, c.simulated, drawn{
 			name: name, vars: variables, text: func(uint64) []byte { return text }, same: e,
 			again: func(seed uint64) string {
-				return fmt.Sprintf("%s%v --seed %d", command, c.flags(c.rate(sim.DefaultRate)), seed)
+				return fmt.Sprintf("%s%v --seed %d", command, c.simulationFlags(c.rate(sim.DefaultRate)), seed)
 			},
 		})
 	}
@@ -192,7 +200,7 @@ func (c *runCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return couldNot(g, err)
 	}
-	again := fmt.Sprintf("%s --seed %d --rate %g", command, c.Seed, c.rate(usualRate))
+	again := fmt.Sprintf("%s%v --seed %d --rate %g", command, c.layoutFlags(), c.Seed, c.rate(usualRate))
 	code, err := c.one(ctx, g, dir, name, e, text, variables, again)
 	if err := errors.Join(err, end()); err != nil {
 		return couldNot(g, errors.Join(err, c.begin()))
@@ -250,7 +258,8 @@ func (c *onCluster) one(
 	judging := func() { shown.say("checking the clients' responses against the guarantees") }
 	// Save the flags at the start, so that even a killed run can be repeated.
 	begun := func() error {
-		return append(c.again, "--seed", fmt.Sprint(c.Seed), "--rate", fmt.Sprint(c.rate(usualRate))).keep(out, text)
+		loadFlags := flags{"--seed", fmt.Sprint(c.Seed), "--rate", fmt.Sprint(c.rate(usualRate))}
+		return slices.Concat(c.again, c.layoutFlags(), loadFlags).keep(out, text)
 	}
 	result, err := chaos.Run(ctx, chaos.Config{
 		Experiment: e,
@@ -279,12 +288,13 @@ func (c *onCluster) tell(g *cli.Globals, e *experiment.Experiment, result *chaos
 	}
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, map[string]any{
-			"status":   result.Journal.Status,
-			"deviated": result.Journal.Deviated,
-			"outcome":  result.Outcome,
-			"verdicts": result.Verdicts,
-			"ignored":  notes("", e.Notes),
-			"report":   page,
+			"status":    result.Journal.Status,
+			"deviated":  result.Journal.Deviated,
+			"outcome":   result.Outcome,
+			"verdicts":  result.Verdicts,
+			"staleness": result.Staleness,
+			"ignored":   notes("", e.Notes),
+			"report":    page,
 		})
 		return nil
 	}
@@ -301,6 +311,7 @@ func (c *onCluster) tell(g *cli.Globals, e *experiment.Experiment, result *chaos
 			}
 		}
 	}
+	printStaleness(g.Stdout, result.Staleness)
 	cli.Fprintf(g.Stdout, "\n%s. %s\n", result.Outcome.Headline, result.Outcome.Sentence)
 	for _, warning := range result.Outcome.Warnings {
 		cli.Fprintln(g.Stdout, warning)

@@ -23,15 +23,13 @@ import (
 type simulated struct {
 	Sim   bool `help:"Simulate the cluster in this process, on virtual time, network and disks. The same seed gives the same history. See docs/chaos.md for what is simulated."`
 	Seeds int  `default:"1" help:"With --sim: number of seeds to try, starting at --seed. They run on all CPU cores." placeholder:"N"`
-	Nodes int  `default:"3" help:"With --sim: control-plane nodes of the cluster." placeholder:"N"`
-	Edges int  `default:"2" help:"With --sim: edges of the cluster." placeholder:"N"`
 }
 
 // check returns an error if the flags contradict each other.
 func (s *simulated) check(c *onCluster) error {
 	switch {
-	case !s.Sim && (s.Seeds != 1 || s.Nodes != 3 || s.Edges != 2):
-		return errors.New("--seeds, --nodes and --edges need --sim")
+	case !s.Sim && s.Seeds != 1:
+		return errors.New("--seeds needs --sim")
 	case s.Sim && c.Dir != "" && os.Getenv(processes.DirVariable) == "":
 		// Reject only an explicit --dir. A directory from POSTERN_CLUSTER_DIR is meant for other commands,
 		// and is ignored.
@@ -40,25 +38,15 @@ func (s *simulated) check(c *onCluster) error {
 		return fmt.Errorf("--seeds %d: must be 1 to 1000000", s.Seeds)
 	case s.Seeds > 1 && (c.Out != "" || c.JUnit != ""):
 		return errors.New("--seeds: --out and --junit require a single seed; use them when you repeat a failing seed")
-	case s.Nodes < 1 || s.Nodes > 7:
-		return fmt.Errorf("--nodes %d: must be 1 to 7", s.Nodes)
-	case s.Edges < 1 || s.Edges > 200:
-		return fmt.Errorf("--edges %d: must be 1 to 200", s.Edges)
 	case s.Sim && c.rate(sim.DefaultRate) == 0:
 		return errors.New("--rate 0: without load, a simulation proves nothing")
 	}
 	return nil
 }
 
-// flags returns the flags that repeat a simulation, except the seed.
-func (s *simulated) flags(rate float64) flags {
-	f := flags{"--sim"}
-	if s.Nodes != 3 {
-		f = append(f, "--nodes", fmt.Sprint(s.Nodes))
-	}
-	if s.Edges != 2 {
-		f = append(f, "--edges", fmt.Sprint(s.Edges))
-	}
+// simulationFlags returns the flags that repeat a simulation, except the seed.
+func (l *layout) simulationFlags(rate float64) flags {
+	f := append(flags{"--sim"}, l.layoutFlags()...)
 	if rate != sim.DefaultRate {
 		f = append(f, "--rate", fmt.Sprint(rate))
 	}
@@ -92,11 +80,13 @@ func (d drawn) parse(seed uint64) (*experiment.Experiment, error) {
 func (c *onCluster) simulate(ctx context.Context, g *cli.Globals, s simulated, d drawn) error {
 	// Simulations allocate much but retain little, so collect garbage less often.
 	debug.SetGCPercent(400)
+	nodes, edges := c.size()
 	cfg := sim.Config{
 		Variables: d.vars,
 		Judged:    verdict.Config{Drawn: c.drawn},
-		Nodes:     s.Nodes,
-		Edges:     s.Edges,
+		Nodes:     nodes,
+		Edges:     edges,
+		Settings:  c.settings(),
 		Rate:      c.rate(sim.DefaultRate),
 	}
 	if s.Seeds > 1 {
@@ -113,7 +103,7 @@ func (c *onCluster) simulate(ctx context.Context, g *cli.Globals, s simulated, d
 	cfg.Experiment, cfg.Seed = e, c.Seed
 	result, err := sim.RunInto(ctx, cfg, out, d.again(c.Seed))
 	if err == nil {
-		err = slices.Concat(c.again, s.flags(cfg.Rate), flags{"--seed", fmt.Sprint(c.Seed)}).keep(out, d.text(c.Seed))
+		err = slices.Concat(c.again, c.simulationFlags(cfg.Rate), flags{"--seed", fmt.Sprint(c.Seed)}).keep(out, d.text(c.Seed))
 	}
 	if err != nil {
 		return couldNot(g, err)
@@ -163,6 +153,7 @@ func search(ctx context.Context, g *cli.Globals, s sim.Search, again func(seed u
 		})
 	}
 	cli.Table(g.Stdout, rows)
+	printStaleness(g.Stdout, found.Staleness)
 	cli.Fprintf(g.Stdout, "\n%s, %s simulated in %s, %s of it quiet and skipped\n",
 		cli.Counted(found.Seeds, "seed"), found.Lasted.Round(time.Second), took.Round(100*time.Millisecond),
 		found.Skipped.Round(time.Second))
@@ -202,6 +193,7 @@ func searched(f sim.Found, took time.Duration, again func(seed uint64) string) m
 		"skipped_seconds":   f.Skipped.Seconds(),
 		"seconds":           took.Seconds(),
 		"results":           f.Results[1:],
+		"staleness":         f.Staleness,
 		"failed":            failed,
 	}
 }

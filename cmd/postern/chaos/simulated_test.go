@@ -4,7 +4,7 @@ import "testing"
 
 // The environment may name a cluster, as it does for the programs of an experiment.
 func TestSimulationBesideCluster(t *testing.T) {
-	s, c := simulated{Sim: true, Seeds: 1, Nodes: 3, Edges: 2}, onCluster{Dir: "/lab"}
+	s, c := simulated{Sim: true, Seeds: 1}, onCluster{Dir: "/lab"}
 	t.Setenv("POSTERN_CLUSTER_DIR", "")
 	if s.check(&c) == nil {
 		t.Error("--sim takes --dir")

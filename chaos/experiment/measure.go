@@ -1,0 +1,47 @@
+package experiment
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/posternhq/postern/internal/file/document"
+)
+
+// Staleness is a probe that measures how long old answers have outlived the load's writes so far.
+type Staleness struct {
+	// Of selects the places: "all", "edges", "dns" or the name of a process. The probe returns the Quantile
+	// of their commit-to-visible times. If Of is Revoked, the probe returns the longest time for which
+	// revoked access kept working.
+	Of       string
+	Quantile float64
+}
+
+// Revoked is the value of Staleness.Of that selects revocations of access.
+const Revoked = "revoked"
+
+// Measures reports whether the activity is a probe that returns a number.
+func (p *Postern) Measures() bool { return p.Calls != "" || p.Staleness != nil }
+
+// staleness parses the value of a staleness probe, such as "edges p99".
+func (p *parser) staleness(v *document.Value) *Staleness {
+	of, percentile, _ := strings.Cut(strings.TrimSpace(v.Text), " ")
+	if of == Revoked && (percentile == "" || percentile == "max") {
+		return &Staleness{Of: Revoked, Quantile: 1}
+	}
+	fraction, ok := quantile(percentile)
+	role := strings.TrimRight(of, "0123456789")
+	if isPlace := of == "all" || of == "edges" || role == "dns" || role == "edge" && of != role; !isPlace || !ok {
+		p.wrong(v, "staleness %q: must be `revoked`, or edges or DNS servers and a percentile, such as `edges p99` or `dns1 max`", v.Text)
+	}
+	return &Staleness{Of: of, Quantile: fraction}
+}
+
+// quantile converts a percentile, such as p99 or max, to a fraction.
+func quantile(percentile string) (fraction float64, ok bool) {
+	if percentile == "max" {
+		return 1, true
+	}
+	number, found := strings.CutPrefix(percentile, "p")
+	percent, err := strconv.ParseFloat(number, 64)
+	return percent / 100, found && err == nil && percent > 0 && percent < 100
+}

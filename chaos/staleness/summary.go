@@ -1,0 +1,169 @@
+package staleness
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/experiment"
+)
+
+// Summary is the staleness that the load observed in one or more runs of an experiment.
+type Summary struct {
+	// Places lists the edges, and then the DNS servers.
+	Places []*Place
+}
+
+// Place is the staleness of one edge or DNS server. The times of a DNS server are on the DNS clock.
+type Place struct {
+	Name string
+	DNS  bool
+	// Visible is the distribution of the time from a commit until the place first gave a fresh answer, and
+	// kept giving fresh answers. Each value can be too long by up to Interval, the time between two requests.
+	Visible  calls.Durations
+	Interval Duration
+	// Overwritten counts the changes of DNS names that the next change replaced before they became visible.
+	// Visible contains only a lower bound for each of them.
+	Overwritten int
+	// Revoked is the longest time for which an edge still allowed a request after one of the Revocations.
+	Revoked     Duration
+	Revocations int
+
+	curve curve
+}
+
+// place returns the place with a name, and adds it if it is new.
+func (s *Summary) place(name string, dns bool) *Place {
+	// Sorting by length first puts edge10 after edge9.
+	wanted := &Place{Name: name, DNS: dns}
+	i, found := slices.BinarySearchFunc(s.Places, wanted, func(a, b *Place) int {
+		if a.DNS != b.DNS {
+			if a.DNS {
+				return 1
+			}
+			return -1
+		}
+		return cmp.Or(cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name))
+	})
+	if !found {
+		s.Places = slices.Insert(s.Places, i, wanted)
+	}
+	return s.Places[i]
+}
+
+// Merge adds the observations of another run.
+func (s *Summary) Merge(other Summary) {
+	for _, p := range other.Places {
+		s.place(p.Name, p.DNS).merge(p)
+	}
+}
+
+func (p *Place) merge(other *Place) {
+	p.Visible.Merge(other.Visible)
+	p.Interval = max(p.Interval, other.Interval)
+	p.Overwritten += other.Overwritten
+	p.Revoked = max(p.Revoked, other.Revoked)
+	p.Revocations += other.Revocations
+	for i, count := range other.curve {
+		p.curve[i].fresh += count.fresh
+		p.curve[i].all += count.all
+	}
+}
+
+// Quantile returns the commit-to-visible time that the given fraction of the commits did not exceed.
+func (p *Place) Quantile(fraction float64) Duration { return Duration(p.Visible.Quantile(fraction)) }
+
+// Revoked returns the edge at which revoked access kept working for the longest time. It returns nil if no
+// access was revoked.
+func (s Summary) Revoked() (longest *Place) {
+	for _, p := range s.Places {
+		if p.Revocations > 0 && (longest == nil || p.Revoked > longest.Revoked) {
+			longest = p
+		}
+	}
+	return longest
+}
+
+// Sentence says how long revoked access kept working. It is empty if no access was revoked.
+func (s Summary) Sentence() string {
+	switch p := s.Revoked(); {
+	case p == nil:
+		return ""
+	case p.Revoked == 0:
+		return "No request that was sent after a revocation was allowed."
+	default:
+		return fmt.Sprintf("Revoked access kept working for up to %v, at %s.", p.Revoked, p.Name)
+	}
+}
+
+// ErrNoObservation means that the load has not yet observed a change at the places that a probe names.
+var ErrNoObservation = errors.New("the load has observed no change")
+
+// Probe returns the value of an experiment's staleness probe.
+func (s Summary) Probe(probe experiment.Staleness) (time.Duration, error) {
+	if probe.Of == experiment.Revoked {
+		if p := s.Revoked(); p != nil {
+			return time.Duration(p.Revoked), nil
+		}
+		return 0, fmt.Errorf("%w that revokes access", ErrNoObservation)
+	}
+	var all Place
+	for _, p := range s.Places {
+		if probe.Of == calls.All || probe.Of == p.Name || probe.Of == calls.Role(p.Name) {
+			all.merge(p)
+		}
+	}
+	switch count := all.Visible.Count(); {
+	case count == 0:
+		return 0, fmt.Errorf("%w at %s", ErrNoObservation, probe.Of)
+	case float64(all.Overwritten) > (1-probe.Quantile)*float64(count):
+		return 0, fmt.Errorf("the percentile is unknown, because %d of %d changes were replaced before they became visible; "+
+			"speed the DNS clock up with --dns-speed", all.Overwritten, count)
+	}
+	return all.Visible.Quantile(probe.Quantile), nil
+}
+
+// MarshalJSON implements json.Marshaler.
+func (s Summary) MarshalJSON() ([]byte, error) {
+	type place struct {
+		Name        string    `json:"place"`
+		Commits     int       `json:"commits"`
+		P50         Duration  `json:"p50_ms"`
+		P90         Duration  `json:"p90_ms"`
+		P99         Duration  `json:"p99_ms"`
+		Max         Duration  `json:"max_ms"`
+		Interval    Duration  `json:"resolution_ms"`
+		Overwritten int       `json:"overwritten,omitempty"`
+		Revoked     *Duration `json:"revoked_ms,omitempty"`
+		Curve       []Point   `json:"t_visibility"`
+	}
+	out := struct {
+		Revoked *Duration `json:"revoked_ms"`
+		Places  []place   `json:"places"`
+	}{Places: []place{}}
+	if p := s.Revoked(); p != nil {
+		out.Revoked = &p.Revoked
+	}
+	for _, p := range s.Places {
+		one := place{
+			Name:        p.Name,
+			Commits:     p.Visible.Count(),
+			P50:         p.Quantile(0.5),
+			P90:         p.Quantile(0.9),
+			P99:         p.Quantile(0.99),
+			Max:         p.Quantile(1),
+			Interval:    p.Interval,
+			Overwritten: p.Overwritten,
+			Curve:       p.Curve(),
+		}
+		if p.Revocations > 0 {
+			one.Revoked = &p.Revoked
+		}
+		out.Places = append(out.Places, one)
+	}
+	return json.Marshal(out)
+}

@@ -1,0 +1,172 @@
+package staleness
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/history"
+)
+
+// Tracker measures staleness from the history of an experiment's load. The zero value is ready for use, and
+// is safe for concurrent use.
+//
+// A write counts as committed when its client receives the acknowledgment. A response of an edge is fresh
+// if it comes from that write's version or a later one. A DNS answer is fresh if it agrees with the latest
+// write that added or removed the name.
+type Tracker struct {
+	mu sync.Mutex
+	// commits contains all acknowledged writes.
+	commits []commit
+	// revocations contains the deployments that deny access, by the Key of their API.
+	revocations map[string][]commit
+	// associations contains the writes that may have added or removed a DNS name, by the id of their API.
+	associations map[string][]history.Line
+	// responses contains the requests to each edge.
+	responses map[string][]observation
+	// entries contains the requests that a policy allowed, by edge and by the Key of their API.
+	entries map[subject][]observation
+	// answers contains the queries for the names of associations, by DNS server and by the id of the API.
+	// Their version is 1 if the name resolved.
+	answers map[subject][]observation
+	clock   dnsClock
+}
+
+// subject is one API at one edge or DNS server.
+type subject struct{ place, api string }
+
+type commit struct {
+	at      int64
+	version uint64
+}
+
+// observation is one request of the load.
+type observation struct {
+	sent, received int64
+	// answered is false if the request got no usable response.
+	answered bool
+	version  uint64
+}
+
+// Add adds the next line of the history.
+func (t *Tracker) Add(l history.Line) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	seen := observation{sent: l.Call, received: l.Return, answered: l.Version > 0, version: l.Version}
+	switch l.Kind {
+	case history.DNSClock:
+		t.clock.add(l)
+	case history.Write:
+		t.addWrite(l)
+	case history.Invoke, history.Enter:
+		if l.Target == history.Edges {
+			// The client does not know which edge responded.
+			return
+		}
+		appendTo(&t.responses, l.Target, seen)
+		if l.Kind == history.Enter && l.Value == history.Allowed && seen.answered {
+			appendTo(&t.entries, subject{l.Target, l.Key}, seen)
+		}
+	case history.Resolve:
+		// The name of an association begins with API-vpce-.
+		if api, _, found := strings.Cut(l.Key, "-vpce-"); found {
+			seen.answered = l.Outcome == history.OK
+			if l.Value != "" {
+				seen.version = 1
+			}
+			appendTo(&t.answers, subject{l.Target, api}, seen)
+		}
+	}
+}
+
+func (t *Tracker) addWrite(l history.Line) {
+	if api, found := strings.CutPrefix(l.Key, history.Association); found && l.Outcome != history.Refused {
+		appendTo(&t.associations, api, l)
+	}
+	if l.Outcome != history.OK || l.Version == 0 {
+		return
+	}
+	t.commits = append(t.commits, commit{l.Return, l.Version})
+	if l.Value == history.Denied {
+		appendTo(&t.revocations, l.Key, commit{l.Return, l.Version})
+	}
+}
+
+func appendTo[K comparable, V any](lists *map[K][]V, key K, value V) {
+	if *lists == nil {
+		*lists = map[K][]V{}
+	}
+	(*lists)[key] = append((*lists)[key], value)
+}
+
+// Summary returns the staleness of each edge and DNS server so far.
+func (t *Tracker) Summary() Summary {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var s Summary
+	commits := inOrder(t.commits)
+	for _, edge := range slices.Sorted(maps.Keys(t.responses)) {
+		seen := sortBySent(t.responses[edge])
+		p := s.place(edge, false)
+		p.Interval = usualInterval(seen)
+		p.observe(commits, seen, 1)
+	}
+	for key, allowed := range t.entries {
+		p := s.place(key.place, false)
+		p.Revoked = max(p.Revoked, longestAccess(inOrder(t.revocations[key.api]), allowed))
+	}
+	for _, p := range s.Places {
+		for _, list := range t.revocations {
+			p.Revocations += len(list)
+		}
+	}
+	speed := cmp.Or(t.clock.speed(), 1)
+	for key, answers := range t.answers {
+		seen := sortBySent(answers)
+		p := s.place(key.place, true)
+		p.Interval = max(p.Interval, Duration(float64(usualInterval(seen))*speed))
+		p.observeName(t.associations[key.api], seen, speed)
+	}
+	return s
+}
+
+// inOrder returns commits sorted by version. It moves each commit's time back to that of any later version
+// that was acknowledged earlier, so the result is sorted by time as well.
+func inOrder(commits []commit) []commit {
+	sorted := slices.Clone(commits)
+	slices.SortFunc(sorted, func(a, b commit) int { return cmp.Compare(a.version, b.version) })
+	for i := len(sorted) - 2; i >= 0; i-- {
+		sorted[i].at = min(sorted[i].at, sorted[i+1].at)
+	}
+	return sorted
+}
+
+func sortBySent(seen []observation) []observation {
+	slices.SortStableFunc(seen, func(a, b observation) int { return cmp.Compare(a.sent, b.sent) })
+	return seen
+}
+
+// usualInterval returns the time between two requests that nine in ten intervals do not exceed.
+func usualInterval(seen []observation) Duration {
+	var gaps calls.Durations
+	for i := 1; i < len(seen); i++ {
+		gaps.Add(micro(seen[i].sent - seen[i-1].sent))
+	}
+	return Duration(gaps.Quantile(0.9))
+}
+
+// longestAccess returns the longest time from a revocation to a request that an older version still allowed.
+func longestAccess(revocations []commit, allowed []observation) (longest Duration) {
+	for _, request := range allowed {
+		if i := countUpTo(revocations, request.version); i < len(revocations) {
+			longest = max(longest, Duration(micro(request.sent-revocations[i].at)))
+		}
+	}
+	return longest
+}
+
+func micro(us int64) time.Duration { return time.Duration(us) * time.Microsecond }

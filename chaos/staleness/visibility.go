@@ -1,0 +1,150 @@
+package staleness
+
+import (
+	"math"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/posternhq/postern/chaos/history"
+)
+
+// idle is the shortest pause between two requests after which the load counts as having rested. The
+// simulator rests its clients during quiet periods. Such a pause says nothing about the place.
+const idle = 3 * time.Second
+
+// observe adds the commit-to-visible time of each commit to the place, and adds the responses to the place's
+// curve. The commits are in order, and so are the requests in seen. All times are multiplied by speed.
+func (p *Place) observe(commits []commit, seen []observation, speed float64) {
+	if len(seen) == 0 {
+		return
+	}
+	add := func(us int64) { p.Visible.Add(time.Duration(float64(micro(us)) * speed)) }
+	pause := max(idle, time.Duration(4*float64(p.Interval)/speed)).Microseconds()
+	// oldest[i] is the oldest version in the responses from request i on. A commit counts as visible only
+	// once no later response lacks it.
+	oldest := make([]uint64, len(seen)+1)
+	oldest[len(seen)] = math.MaxUint64
+	for i, o := range slices.Backward(seen) {
+		oldest[i] = oldest[i+1]
+		if o.answered {
+			oldest[i] = min(oldest[i], o.version)
+		}
+	}
+	first := 0
+	for _, c := range commits {
+		for first < len(seen) && (!seen[first].answered || oldest[first] < c.version) {
+			first++
+		}
+		// waited is how long after the commit the last request was sent that did not show the commit.
+		waited := int64(-1)
+		if first > 0 {
+			waited = seen[first-1].sent - c.at
+		}
+		switch {
+		case first < len(seen) && seen[first].sent-c.at-max(waited, 0) <= pause:
+			add(seen[first].received - c.at)
+		case waited >= 0:
+			// The requests ended or rested before the commit was seen, so this is a lower bound.
+			add(waited)
+		}
+	}
+	for _, o := range seen {
+		if o.answered {
+			p.curve.add(commits, o, speed)
+		}
+	}
+}
+
+// observeName measures each write that added or removed one DNS name. The requests in seen have version 1
+// if the name resolved.
+func (p *Place) observeName(writes []history.Line, seen []observation, speed float64) {
+	for i, w := range writes {
+		if w.Outcome != history.OK {
+			continue
+		}
+		until := int64(never)
+		if i+1 < len(writes) {
+			until = writes[i+1].Call
+		}
+		// Give the fresh answers version 1, so that this write can be treated as the commit of version 1.
+		var period []observation
+		stale := false
+		from := sort.Search(len(seen), func(i int) bool { return seen[i].sent >= w.Return })
+		for _, o := range seen[from:] {
+			if o.sent >= until {
+				break
+			}
+			if o.received >= until {
+				continue
+			}
+			if w.Value != "added" {
+				o.version = 1 - o.version
+			}
+			stale = !o.answered || o.version == 0
+			period = append(period, o)
+		}
+		p.observe([]commit{{at: w.Return, version: 1}}, period, speed)
+		if stale && until != never {
+			p.Overwritten++
+		}
+	}
+}
+
+// countUpTo returns the number of commits that a version contains.
+func countUpTo(commits []commit, version uint64) int {
+	return sort.Search(len(commits), func(i int) bool { return commits[i].version > version })
+}
+
+// The curve divides the time since a commit into intervals. The first interval ends at one millisecond, and
+// each tenfold increase after that has perDecade intervals.
+const (
+	perDecade = 8
+	intervals = 8*perDecade + 1
+)
+
+// intervalEnd returns the time since a commit at which an interval of the curve ends.
+func intervalEnd(i int) time.Duration {
+	return time.Duration(float64(time.Millisecond) * math.Pow(10, float64(i)/perDecade))
+}
+
+// curve is the t-visibility of a place: the probability that a request gets a fresh answer, by the time since
+// the commit. See Bailis et al., "Probabilistically Bounded Staleness for Practical Partial Quorums" (2012).
+// Every response is counted once for each earlier commit.
+type curve [intervals]struct{ fresh, all int }
+
+func (c *curve) add(commits []commit, o observation, speed float64) {
+	contained := countUpTo(commits, o.version)
+	// olderThan returns the number of commits that happened at least this long before the request.
+	olderThan := func(age time.Duration) int {
+		limit := o.sent - int64(float64(age.Microseconds())/speed)
+		return sort.Search(len(commits), func(i int) bool { return commits[i].at > limit })
+	}
+	to := olderThan(0)
+	for i := 0; i < intervals && to > 0; i++ {
+		from := olderThan(intervalEnd(i))
+		c[i].all += to - from
+		c[i].fresh += max(min(to, contained)-from, 0)
+		to = from
+	}
+}
+
+// Point is a point of a place's t-visibility curve.
+type Point struct {
+	// After is the end of an interval of time since the commit. The previous interval ends a quarter earlier.
+	After Duration `json:"after_ms"`
+	// Fresh is the fraction of the responses in the interval that were fresh.
+	Fresh   float64 `json:"fresh"`
+	Samples int     `json:"samples"`
+}
+
+// Curve returns the probability of a fresh answer against the time since the commit.
+func (p *Place) Curve() []Point {
+	points := []Point{}
+	for i, count := range p.curve {
+		if count.all > 0 {
+			points = append(points, Point{Duration(intervalEnd(i)), float64(count.fresh) / float64(count.all), count.all})
+		}
+	}
+	return points
+}
