@@ -1,0 +1,207 @@
+package staleness
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/posternhq/postern/chaos/history"
+)
+
+// The histories in these tests last 10 seconds, with a sample every 100 ms. The command starts at 1 s.
+const (
+	testInterval = 100 * time.Millisecond
+	testLength   = 10_000
+)
+
+// behavior returns a place's response at a time in milliseconds. A line without an outcome is not recorded.
+type behavior func(ms int) history.Line
+
+func served(status int, version uint64, digest string) history.Line {
+	value := history.Allowed
+	if status == 403 {
+		value = history.Denied
+	}
+	return history.Line{Kind: history.Request, Key: "GET /", Outcome: history.OK, Status: status, Value: value, Version: version, Digest: digest}
+}
+
+func resolved(address string) history.Line {
+	l := history.Line{Kind: history.Resolve, Key: "api.example", Outcome: history.OK, Code: "NXDOMAIN"}
+	if address != "" {
+		l.Code, l.Values = "NOERROR", []string{address}
+	}
+	return l
+}
+
+// switching returns a place that gives one response before a time, and another one from then on.
+func switching(at int, before, after history.Line) behavior {
+	return func(ms int) history.Line {
+		if ms < at {
+			return before
+		}
+		return after
+	}
+}
+
+func event(ms int64, l history.Line) history.Line {
+	l.Call, l.Return = ms*1000, ms*1000
+	return l
+}
+
+func committed(ms int64, version uint64, record string) history.Line {
+	return event(ms, history.Line{Kind: history.Commit, Key: "write", Version: version, Values: []string{record}})
+}
+
+func play(places map[string]behavior, events ...history.Line) *Change {
+	var edges []string
+	for id := range places {
+		if strings.HasPrefix(id, "edge") {
+			edges = append(edges, id)
+		}
+	}
+	c := NewChange(testInterval, edges)
+	c.Add(event(1000, history.Line{Kind: history.Command}))
+	for _, l := range events {
+		c.Add(l)
+	}
+	for ms := 0; ms <= testLength; ms += int(testInterval.Milliseconds()) {
+		for id, place := range places {
+			if l := place(ms); l.Outcome != "" {
+				l.Target = id
+				c.Add(event(int64(ms), l))
+			}
+		}
+	}
+	return c
+}
+
+func TestChange(t *testing.T) {
+	open, closed := served(200, 1, "a"), served(403, 2, "b")
+	deployed := []history.Line{committed(2000, 2, "stage")}
+	prompt := switching(2000, open, closed)
+	harmless := switching(2000, open, served(200, 2, "a"))
+	pending := func(places ...string) history.Line {
+		return event(2000, history.Line{Kind: history.Progress, Key: "api.example", Version: 2, Members: places})
+	}
+	for name, test := range map[string]struct {
+		places map[string]behavior
+		events []history.Line
+		// longest and answers describe the longest window. code is the exit code for a bound of 4 s.
+		longest time.Duration
+		answers int
+		code    int
+		says    string
+	}{
+		"an edge is cut off": {
+			places: map[string]behavior{"edge1": switching(7000, open, closed), "edge2": prompt}, events: deployed,
+			longest: 4900 * time.Millisecond, answers: 50, code: 1, says: "4.9s, at edge1. That exceeds",
+		},
+		"within the bound": {
+			places: map[string]behavior{"edge1": switching(3000, open, closed), "edge2": prompt}, events: deployed,
+			longest: 900 * time.Millisecond, answers: 10, says: "within --max",
+		},
+		"all edges stay cut off": {
+			places: map[string]behavior{"edge1": switching(0, open, open)}, events: deployed,
+			longest: 8 * time.Second, answers: 81, code: 1, says: "at least 8s",
+		},
+		"no write": {places: map[string]behavior{"edge1": prompt}, code: 2, says: "wrote nothing"},
+		"a write without effect, although an edge is cut off": {
+			places: map[string]behavior{"edge1": switching(0, open, open), "edge2": harmless}, events: deployed,
+			code: 2, says: "every answer stayed the same",
+		},
+		"an edge that denies because it is stale is not a change": {
+			places: map[string]behavior{"edge1": switching(3000, open, served(403, 1, "c")), "edge2": harmless}, events: deployed,
+			code: 2, says: "every answer stayed the same",
+		},
+		"the time counts from the deployment, not from the saved policy": {
+			places:  map[string]behavior{"edge1": switching(6000, open, served(403, 3, "b"))},
+			events:  []history.Line{committed(2000, 2, "rest-api"), committed(5000, 3, "stage")},
+			longest: 900 * time.Millisecond, answers: 10,
+		},
+		"a cache outlives a later commit": {
+			places: map[string]behavior{"edge1": func(ms int) history.Line {
+				if ms < 5000 {
+					return harmless(ms)
+				}
+				return switching(7000, served(200, 3, "a"), served(403, 3, "b"))(ms)
+			}},
+			events:  []history.Line{committed(2000, 2, "stage"), committed(5000, 3, "stage")},
+			longest: 4900 * time.Millisecond, answers: 50, code: 1,
+		},
+		"a late report of the commit does not shorten the window": {
+			places:  map[string]behavior{"edge1": switching(7000, open, closed), "edge2": prompt},
+			events:  []history.Line{committed(6000, 2, "stage")},
+			longest: 4900 * time.Millisecond, answers: 50, code: 1,
+		},
+		"a varying body does not end revoked access": {
+			places: map[string]behavior{"edge2": prompt, "edge1": func(ms int) history.Line {
+				return switching(7000, served(200, 1, strconv.Itoa(ms/3000)), closed)(ms)
+			}},
+			events: deployed, longest: 4900 * time.Millisecond, answers: 50, code: 1,
+		},
+		"a varying body is not a change": {
+			places: map[string]behavior{"edge1": func(ms int) history.Line { return served(200, harmless(ms).Version, strconv.Itoa(ms)) }},
+			events: deployed, code: 2,
+		},
+		"only the body changes": {
+			places: map[string]behavior{"edge1": switching(2500, open, served(200, 2, "b"))}, events: deployed,
+			longest: 400 * time.Millisecond, answers: 5,
+		},
+		"an edge dies with the old answer": {
+			places: map[string]behavior{"edge1": switching(3000, open, history.Line{}), "edge2": prompt}, events: deployed,
+			longest: 900 * time.Millisecond, answers: 10, code: 2, says: "edge1 stopped responding",
+		},
+		"an edge never responds": {
+			places: map[string]behavior{"edge1": switching(0, open, history.Line{}), "edge2": prompt}, events: deployed,
+			code: 2, says: "not proven",
+		},
+		"a name appears, on a fast clock": {
+			places: map[string]behavior{
+				"edge1":    harmless,
+				"dns1-ns1": switching(3000, resolved(""), resolved("10.0.0.4")),
+				"dns1-vpc": switching(0, resolved(""), resolved("10.0.0.4")),
+			},
+			events:  []history.Line{deployed[0], pending(), event(0, history.Line{Kind: history.DNSClock, Value: "60"})},
+			longest: 54 * time.Second, answers: 10, code: 1,
+		},
+		"a frozen clock is advanced": {
+			places: map[string]behavior{"edge1": harmless, "dns1-ns1": switching(6000, resolved(""), resolved("10.0.0.4"))},
+			events: []history.Line{
+				deployed[0], pending(),
+				event(0, history.Line{Kind: history.DNSClock, Value: "0"}),
+				event(3000, history.Line{Kind: history.DNSClock, Value: "0", Within: time.Minute.Microseconds()}),
+			},
+			longest: time.Minute, answers: 40, code: 1,
+		},
+		"a change of a name is lost": {
+			places:  map[string]behavior{"edge1": harmless, "dns1-ns1": switching(0, resolved(""), resolved(""))},
+			events:  []history.Line{deployed[0], pending("dns1-ns1")},
+			longest: 8 * time.Second, answers: 81, code: 1,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := play(test.places, test.events...).Result()
+			if w := r.Longest(); time.Duration(w.Old) != test.longest || w.OldAnswers != test.answers {
+				t.Errorf("the longest window is %+v, want %v with %d old answers", w, test.longest, test.answers)
+			}
+			if v := r.Judge(new(4 * time.Second)); v.ExitCode != test.code || !strings.Contains(v.Summary, test.says) {
+				t.Errorf("the verdict is %+v, want exit code %d and %q", v, test.code, test.says)
+			}
+		})
+	}
+}
+
+func TestUnsteadyBaseline(t *testing.T) {
+	c := play(map[string]behavior{"edge1": switching(500, served(200, 1, ""), served(403, 1, ""))})
+	if why := c.Unsteady(); why != "edge1 responded with both 200 allowed and 403 denied" {
+		t.Errorf("Unsteady() = %q", why)
+	}
+}
+
+func TestChartEscapesText(t *testing.T) {
+	r := Result{Questions: []Question{{Text: "GET /<b>", Changed: true, Windows: []Window{{Place: "edge1", State: Changed, Old: 1e9, NewAfter: 2e9}}}}}
+	if svg := r.Chart(nil); strings.Contains(svg, "<b>") || !strings.Contains(svg, "GET /&lt;b&gt;") {
+		t.Errorf("the chart does not escape the request:\n%s", svg)
+	}
+}

@@ -1,0 +1,114 @@
+package staleness
+
+import (
+	"errors"
+	"math"
+	"testing"
+	"time"
+
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/history"
+)
+
+// delayed returns a tracker for 100 seconds with one revocation per second. Its only edge gets each
+// revocation after the delay, and is asked every 10 ms.
+func delayed(delay int64) *Tracker {
+	t := &Tracker{}
+	for ms := int64(1000); ms < 101_000; ms += 10 {
+		if ms%1000 == 0 {
+			t.Add(event(ms, history.Line{Kind: history.Write, Key: "policy", Outcome: history.OK, Value: history.Denied, Version: uint64(ms/1000 + 1)}))
+		}
+		version := uint64((ms-delay)/1000 + 1)
+		t.Add(event(ms, history.Line{Kind: history.Enter, Key: "policy", Target: "edge1", Outcome: history.OK, Value: history.Allowed, Version: version}))
+	}
+	return t
+}
+
+func near(got Duration, want time.Duration) bool { return (time.Duration(got) - want).Abs() <= want/100 }
+
+func TestKnownDelay(t *testing.T) {
+	p := delayed(300).Summary().Places[0]
+	if p.Visible.Count() != 100 || !near(p.Quantile(0.5), 300*time.Millisecond) || p.Quantile(1) != Duration(300*time.Millisecond) {
+		t.Errorf("%d commits, p50 %v, max %v; want 100 commits of 300ms", p.Visible.Count(), p.Quantile(0.5), p.Quantile(1))
+	}
+	if p.Revoked != Duration(290*time.Millisecond) || p.Interval != Duration(10*time.Millisecond) {
+		t.Errorf("revoked access worked for %v, sampled every %v; want 290ms and 10ms", p.Revoked, p.Interval)
+	}
+	for _, point := range p.Curve() {
+		switch after := time.Duration(point.After); {
+		case after <= 300*time.Millisecond && point.Fresh != 0, after > 400*time.Millisecond && point.Fresh != 1:
+			t.Errorf("after %v, the probability of a fresh answer is %v", after, point.Fresh)
+		}
+	}
+}
+
+func TestMerge(t *testing.T) {
+	var all Summary
+	all.Merge(delayed(100).Summary())
+	all.Merge(delayed(900).Summary())
+	for fraction, want := range map[float64]time.Duration{0.25: 100 * time.Millisecond, 0.99: 900 * time.Millisecond} {
+		if got, err := all.Probe(experiment.Staleness{Of: "edges", Quantile: fraction}); err != nil || !near(Duration(got), want) {
+			t.Errorf("quantile %v is %v, %v; want %v", fraction, got, err, want)
+		}
+	}
+	for _, point := range all.Places[0].Curve() {
+		if after := time.Duration(point.After); after > 200*time.Millisecond && after < 900*time.Millisecond && math.Abs(point.Fresh-0.5) > 1e-9 {
+			t.Errorf("after %v, the probability of a fresh answer is %v, want 0.5", after, point.Fresh)
+		}
+	}
+	if _, err := all.Probe(experiment.Staleness{Of: "edge7", Quantile: 1}); !errors.Is(err, ErrNoObservation) {
+		t.Errorf("a probe of an unknown edge gives %v", err)
+	}
+}
+
+func TestEdgeThatNeverCatchesUp(t *testing.T) {
+	var tracker Tracker
+	tracker.Add(event(1000, history.Line{Kind: history.Write, Outcome: history.OK, Version: 2}))
+	for ms := int64(0); ms <= 9000; ms += 100 {
+		tracker.Add(event(ms, history.Line{Kind: history.Invoke, Target: "edge1", Outcome: history.OK, Version: 1}))
+		tracker.Add(event(ms, history.Line{Kind: history.Invoke, Target: "edge2", Outcome: history.Failed}))
+	}
+	for _, p := range tracker.Summary().Places {
+		if p.Quantile(1) != Duration(8*time.Second) {
+			t.Errorf("%s: the longest time is %v, want 8s", p.Name, p.Quantile(1))
+		}
+	}
+}
+
+func TestRestingLoadIsNotStaleness(t *testing.T) {
+	var tracker Tracker
+	tracker.Add(event(1950, history.Line{Kind: history.Write, Outcome: history.OK, Version: 2}))
+	for ms := int64(0); ms < 2000; ms += 100 {
+		tracker.Add(event(ms, history.Line{Kind: history.Invoke, Target: "edge1", Outcome: history.OK, Version: 1}))
+		tracker.Add(event(ms+600_000, history.Line{Kind: history.Invoke, Target: "edge1", Outcome: history.OK, Version: 2}))
+	}
+	if p := tracker.Summary().Places[0]; p.Visible.Count() != 0 {
+		t.Errorf("a commit that nobody asked about took %v", p.Quantile(1))
+	}
+}
+
+func TestNames(t *testing.T) {
+	// The name is added at 1 s and removed at 5 s. It resolves from the given time until 7 s.
+	run := func(appears int64) Summary {
+		var tracker Tracker
+		tracker.Add(history.Line{Kind: history.DNSClock, Value: "10"})
+		for i, value := range []string{"added", "removed"} {
+			write := history.Line{Kind: history.Write, Key: history.Association + "api", Outcome: history.OK, Value: value, Version: uint64(i + 1)}
+			tracker.Add(event(1000+4000*int64(i), write))
+		}
+		for ms := int64(0); ms < 9000; ms += 100 {
+			l := history.Line{Kind: history.Resolve, Target: "dns1", Key: "api-vpce-1.example", Outcome: history.OK}
+			if ms >= appears && ms < 7000 {
+				l.Value = "10.0.0.4"
+			}
+			tracker.Add(event(ms, l))
+		}
+		return tracker.Summary()
+	}
+	if p := run(2000).Places[0]; !near(p.Quantile(0.5), 10*time.Second) || p.Quantile(1) != Duration(20*time.Second) {
+		t.Errorf("the changes took %v and %v on the DNS clock, want 10s and 20s", p.Quantile(0.5), p.Quantile(1))
+	}
+	if got, err := run(6000).Probe(experiment.Staleness{Of: "dns", Quantile: 0.99}); err == nil {
+		t.Errorf("the probe returns %v, although a change never became visible", got)
+	}
+}
