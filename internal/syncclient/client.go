@@ -281,6 +281,11 @@ func (c *Client) SetPlaces(places []Place) {
 // returned.
 func (c *Client) Discard() error { return dropCache(c.cfg.Files, c.cfg.Dir) }
 
+// unreachedBackoff is the longest pause after an attempt that found no connection to a node. Such an attempt
+// costs the node nothing, because gRPC limits how often it dials. A longer pause would only keep a stale
+// configuration in use after a partition has healed.
+const unreachedBackoff = 100 * time.Millisecond
+
 // Run installs the cached data and follows the control plane. It returns nil
 // when ctx ends, and ErrRemoved if the place was removed from the cluster.
 func (c *Client) Run(ctx context.Context) error {
@@ -292,6 +297,8 @@ func (c *Client) Run(ctx context.Context) error {
 	}
 	defer c.closeCache()
 	var pause time.Duration
+	// logged is when the end of a stream was last logged.
+	var logged time.Time
 	on := c.cfg.Sched
 	for at := int(on.Below(int64(len(c.cfg.Servers)))); ; at = (at + 1) % len(c.cfg.Servers) {
 		began := on.Now()
@@ -322,8 +329,16 @@ func (c *Client) Run(ctx context.Context) error {
 		if spoke && on.Now().Sub(began) > c.cfg.MaxBackoff {
 			pause = 0
 		}
-		c.cfg.Logger.Info("stream ended", "server", server, "version", c.Index(), "error", err)
-		pause = min(max(2*pause, 50*time.Millisecond), c.cfg.MaxBackoff)
+		limit := c.cfg.MaxBackoff
+		_, disconnected := errors.AsType[unreached](err)
+		if disconnected {
+			limit = min(limit, unreachedBackoff)
+		}
+		if !disconnected || on.Now().Sub(logged) > c.cfg.MaxBackoff {
+			logged = on.Now()
+			c.cfg.Logger.Info("stream ended", "server", server, "version", c.Index(), "error", err)
+		}
+		pause = min(max(2*pause, 50*time.Millisecond), limit)
 		if on.Wait(ctx, pause/2+time.Duration(on.Below(int64(pause/2+1)))) == sched.Ended {
 			return nil
 		}

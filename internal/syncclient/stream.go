@@ -76,6 +76,11 @@ type refusal struct {
 	sent   chan struct{}
 }
 
+// unreached is the error of a stream that could not be opened, because there is no connection to the node.
+type unreached struct{ error }
+
+func (u unreached) Unwrap() error { return u.error }
+
 // follow runs one stream until it ends. spoke reports whether the server sent a snapshot or confirmed that
 // the client is up to date.
 func (c *Client) follow(ctx context.Context, at int) (spoke bool, err error) {
@@ -102,7 +107,7 @@ func (c *Client) follow(ctx context.Context, at int) (spoke bool, err error) {
 		if cause := context.Cause(ctx); cause != nil {
 			err = cause
 		}
-		return false, fmt.Errorf("subscribe at %s: %w", server, err)
+		return false, unreached{fmt.Errorf("subscribe at %s: %w", server, err)}
 	}
 	s := &stream{
 		c:      c,
