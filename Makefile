@@ -71,6 +71,10 @@ race: ## the tests under the race detector, but for those that start processes o
 screenshots: ## the pictures in README, taken while a test uses the console; needs Chromium
 	$(GO) test -count=1 -run TestPrivateFlow ./test/console -screenshots $(CURDIR)/docs
 
+.PHONY: chart
+chart: ## the staleness chart in README, measured on a real cluster; needs the AWS CLI
+	$(GO) test -count=1 -run TestStalenessPage ./test/readme -chart $(CURDIR)/docs/staleness.svg
+
 .PHONY: conformance
 conformance: ## replay AWS's recorded answers through the Go SDK and print the score
 	$(GO) test -count=1 -v -timeout 15m -run TestRecorded ./test/conformance
