@@ -149,7 +149,7 @@ func awaitsEdges(t *testing.T, cluster string) {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	const lasts = 2 * staleness
+	const lasts = 2 * stalenessBound
 	cut, err := fault.Parse("links edge2 nodes cut")
 	if err != nil {
 		t.Fatal(err)
@@ -157,7 +157,7 @@ func awaitsEdges(t *testing.T, cluster string) {
 	if _, err := l.Break(t.Context(), cut, lasts); err != nil {
 		t.Fatal(err)
 	}
-	poll.Until(t, "edge2 denies", func() bool { return time.Since(began) > staleness })
+	poll.Until(t, "edge2 denies", func() bool { return time.Since(began) > stalenessBound })
 	if _, err := load.New(t.Context(), load.Config{Record: record, Members: l.Members, Roots: roots, EdgePort: l.EdgePort(), Rate: 1}); err != nil {
 		t.Fatal(err)
 	}
