@@ -31,6 +31,7 @@ func (r *run) activity(ctx context.Context, phase Phase, a *experiment.Activity)
 	now := r.cfg.Sched.Now()
 	out := &Run{name: a.Name, dry: a.Dry, Activity: a.At.Any(), instant: now, Start: Time(now), Status: succeeded}
 	out.postern = a.Provider.Postern
+	out.background = a.Background
 	if list, ok := out.Tolerance().([]any); ok {
 		for _, bound := range list {
 			filled := r.settings().Fill(bound)

@@ -88,6 +88,7 @@ type Run struct {
 
 	name               string
 	undone, broke, dry bool
+	background         bool
 	// unknown is true if the activity was interrupted, or had nothing to measure.
 	unknown bool
 	// postern is the activity's provider, if its type is "postern".
@@ -134,6 +135,9 @@ func (r *Run) Killed() bool {
 
 // Postern returns the activity's provider if its type is "postern", and nil otherwise.
 func (r *Run) Postern() *experiment.Postern { return r.postern }
+
+// Background reports whether the activity ran concurrently with the later steps.
+func (r *Run) Background() bool { return r.background }
 
 // Finished reports whether one of the experiment's programs has exited by itself with code 0.
 func (r *Run) Finished() bool { return r.finished }

@@ -138,6 +138,22 @@ func (d disruption) absentProgram(j *runner.Journal) string {
 	return ""
 }
 
+// earlyBackground returns a finding for each program or HTTP request that was meant to run in the background
+// of the faults, but ended before the first fault began.
+func earlyBackground(j *runner.Journal) (findings []Finding) {
+	all := disruptions(j)
+	for _, r := range j.Run {
+		if len(all) == 0 || !r.Background() || r.Postern() != nil || r.Dry() || r.Undone() {
+			continue
+		}
+		if !slices.ContainsFunc(all, func(d disruption) bool { return d.From.Before(time.Time(r.End)) }) {
+			why := fmt.Sprintf("it ended after %.1f s, before the first fault began; let it run longer, or start it later", r.Duration)
+			findings = append(findings, Finding{Kind: "step", Name: r.Name(), Result: NotTested, Why: why})
+		}
+	}
+	return findings
+}
+
 // blindProbe returns the name of a probe of the hypothesis that never ran during the disruption, or an empty
 // string if there is none. Probes of the provider "postern" are exempt, because they evaluate everything that
 // the load has recorded so far.
@@ -165,11 +181,35 @@ func (d disruption) hastyProbe(j *runner.Journal) string {
 		return ""
 	}
 	for _, probe := range checks[len(checks)-1].Probes {
-		if p := probe.Postern(); p != nil && p.Guarantee == 0 && time.Time(probe.Start).Sub(d.From) < Brief {
+		if measuresLoad(probe) && time.Time(probe.Start).Sub(d.From) < Brief {
 			return probe.Name()
 		}
 	}
 	return ""
+}
+
+// hastySteps returns a finding if the last step that measures the load ran in the first second of a fault.
+func hastySteps(j *runner.Journal) []Finding {
+	for _, r := range slices.Backward(j.Run) {
+		if !measuresLoad(r) || r.ToleranceMet == nil {
+			continue
+		}
+		for _, d := range disruptions(j) {
+			since := time.Time(r.Start).Sub(d.From)
+			if *r.ToleranceMet && since >= 0 && since < Brief && d.Postern().Operation != "restart" {
+				why := fmt.Sprintf("it measured the load right after the step %q; add pauses: {before: 5}", d.Name())
+				return []Finding{{Kind: "step", Name: r.Name(), Result: NotTested, Why: why}}
+			}
+		}
+		break
+	}
+	return nil
+}
+
+// measuresLoad reports whether a probe returns a number about the requests of the load, such as a latency.
+func measuresLoad(probe *runner.Run) bool {
+	p := probe.Postern()
+	return p != nil && p.Guarantee == 0 && p.Operation == "" && p.Fault.Kind == ""
 }
 
 // exposure judges whether the method has put a hypothesis to the test, given that all its checks succeeded.
@@ -195,6 +235,9 @@ func exposure(e *experiment.Experiment, j *runner.Journal) (result Result, why s
 			return NotTested, fmt.Sprintf("the probe %q measured the load right after the step %q; add pauses: {after: 5}", probe, d.Name())
 		}
 	}
+	if len(earlyBackground(j)) > 0 {
+		return NotExercised, "a background step ended too early"
+	}
 	if len(all) > 0 {
 		return Held, ""
 	}
@@ -213,6 +256,11 @@ func exposureToActions(e *experiment.Experiment, j *runner.Journal) (result Resu
 			return NotTested, why
 		}
 		return Held, ""
+	}
+	for _, r := range j.Rollbacks {
+		if impact, ok := j.Impact(r); ok && len(e.Method) > 0 && (disruption{r, impact}).ineffective(j) != "" {
+			return NotTested, fmt.Sprintf("the step %q broke nothing; move it from the rollbacks to the method", r.Name())
+		}
 	}
 	if !slices.ContainsFunc(e.Method, disrupts) && j.SteadyStates.Recovered != nil && slices.ContainsFunc(j.Rollbacks, (*runner.Run).Broke) {
 		return Held, ""
@@ -280,8 +328,7 @@ func conclusion(e *experiment.Experiment, j *runner.Journal, found []Finding) []
 // tolerance after the first disruption, and the programs.
 func survivors(j *runner.Journal, first disruption) (held []Finding) {
 	for _, r := range slices.Concat(j.Run, j.Rollbacks) {
-		measured := r.Postern() == nil || time.Time(r.Start).Sub(first.From) >= Brief
-		if r.ToleranceMet != nil && measured && time.Time(r.End).After(first.From) {
+		if r.ToleranceMet != nil && time.Time(r.End).After(first.From) {
 			held = append(held, Finding{Kind: "step", Name: r.Name(), Result: Held})
 		}
 	}

@@ -191,7 +191,7 @@ func faultSteps(j *runner.Journal, drawn bool) (findings []Finding, warnings []s
 			warnings = append(warnings, fmt.Sprintf("In the step %q, %s.", d.Name(), short))
 		}
 	}
-	return findings, warnings
+	return slices.Concat(findings, earlyBackground(j), hastySteps(j)), warnings
 }
 
 // blameStaleEdges names the edges that exceeded their staleness bound in the first finding that their denials

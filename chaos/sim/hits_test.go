@@ -1,0 +1,52 @@
+package sim
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/posternhq/postern/chaos/experiment"
+)
+
+// A simulated fault counts only if it hit something, and a deviation names the stale edge that may explain it.
+func TestHits(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it runs many simulations")
+	}
+	const missed, held = "hit nothing", `"edges answer" held`
+	for text, c := range map[string]struct {
+		code int
+		says string
+	}{
+		"links edge1 nodes delay 5ms":                      {0, held},
+		"links edge1 edge2 cut":                            {2, missed},
+		"links n1 n2 loss 0.00001%":                        {2, missed},
+		"disk edge1 full":                                  {0, held},
+		"disk follower lost 0.00001%":                      {2, missed},
+		"snapshots edge1 corrupt":                          {0, held},
+		"snapshots leader corrupt":                         {2, missed},
+		"certificate edge1 expired":                        {2, missed},
+		"clock n1 rate 1":                                  {2, missed},
+		"dns ns1 down":                                     {0, held},
+		"dns shop.exmaple.com down":                        {2, missed},
+		"dns *.execute-api.us-west-2.amazonaws.com lag 1s": {0, held},
+		"dns *.execute-api.eu-west-1.amazonaws.com lag 1s": {2, missed},
+		"links edges nodes cut":                            {1, "edge2 has a staleness bound of 2s"},
+	} {
+		e, mistakes := experiment.Parse([]byte(`
+title: t
+steady-state-hypothesis:
+  title: edges answer
+  probes: [{type: probe, name: errors, tolerance: [0, 1], provider: {type: postern, errors: edges}}]
+method: [{type: action, name: it, pauses: {after: 5}, provider: {type: postern, fault: "` + text + `"}}]`))
+		if len(mistakes) > 0 {
+			t.Fatal(mistakes[0])
+		}
+		r, err := Run(t.Context(), Config{Experiment: e, Seed: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r.Outcome.ExitCode != c.code || !strings.Contains(r.Outcome.Sentence, c.says) {
+			t.Errorf("%s: exit code %d: %s", text, r.Outcome.ExitCode, r.Outcome.Sentence)
+		}
+	}
+}
