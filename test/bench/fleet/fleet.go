@@ -25,6 +25,10 @@ import (
 
 const subscribe = "/postern.sync.v1.EdgeSync/Subscribe"
 
+// maxReasons limits how many different reasons for closed streams are recorded. Many reasons name an edge or a
+// port, so an overloaded server causes thousands of them.
+const maxReasons = 10
+
 // Config configures a Fleet.
 type Config struct {
 	// Servers are the gRPC addresses of nodes. Edges spread over them.
@@ -123,7 +127,7 @@ func (f *Fleet) Counts() Counts {
 	return Counts{f.messages.Load(), f.snapshots.Load(), f.currents.Load(), f.bytes.Load(), f.ended.Load()}
 }
 
-// Ends returns the number of closed streams by reason.
+// Ends returns the number of closed streams for each of the first few reasons.
 func (f *Fleet) Ends() map[string]int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -187,7 +191,9 @@ func (f *Fleet) follow(e *edge) {
 		}
 		f.ended.Add(1)
 		f.mu.Lock()
-		f.ends[fmt.Sprint(err)]++
+		if reason := fmt.Sprint(err); len(f.ends) < maxReasons || f.ends[reason] > 0 {
+			f.ends[reason]++
+		}
 		f.mu.Unlock()
 		select {
 		case <-f.ctx.Done():
