@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -88,13 +89,31 @@ func (w *response) WriteHeader(status int) {
 		w.text("Connection: close\r\n")
 	}
 	if _, ok := w.header["Date"]; !ok {
-		w.text("Date: " + time.Now().UTC().Format(http.TimeFormat) + "\r\n")
+		w.text(dateHeader(time.Now()))
 	}
 	_, typed := w.header["Content-Type"]
 	w.untyped = !typed && hasBody(status) && w.header.Get("Content-Encoding") == ""
 	if !hasBody(status) || w.length >= 0 && !w.untyped {
 		w.complete(nil, false)
 	}
+}
+
+// date is the Date header of one second.
+type date struct {
+	second int64
+	line   string
+}
+
+var lastDate atomic.Pointer[date]
+
+// dateHeader returns the Date header with its line break. Responses of the same second share the text.
+func dateHeader(now time.Time) string {
+	d := lastDate.Load()
+	if d == nil || d.second != now.Unix() {
+		d = &date{second: now.Unix(), line: "Date: " + now.UTC().Format(http.TimeFormat) + "\r\n"}
+		lastDate.Store(d)
+	}
+	return d.line
 }
 
 func (w *response) line(status int) {

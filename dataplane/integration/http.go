@@ -120,10 +120,11 @@ func outgoing(ctx *limited, c *Call) (*http.Request, Fault, error) {
 		// sent.
 		header["Idempotency-Key"] = nil
 	}
-	out := &http.Request{
+	// WithContext copies the request, so this original can stay on the stack.
+	out := (&http.Request{
 		Method: to.Method, URL: to.URL, Host: to.Host, Header: header, ContentLength: length,
 		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
-	}
+	}).WithContext(ctx)
 	switch {
 	case length == 0:
 		out.Body = http.NoBody
@@ -134,7 +135,7 @@ func outgoing(ctx *limited, c *Call) (*http.Request, Fault, error) {
 		c.upload = &upload{ReadCloser: in.Body, during: ctx, text: text, sized: length >= 0}
 		out.Body = c.upload
 	}
-	if out = out.WithContext(ctx); c.Integration.Link != "" {
+	if c.Integration.Link != "" {
 		out, err = toLink(out, c.Balancer, c.Servers)
 	} else {
 		out, err = toServer(out, c.Servers)

@@ -21,11 +21,16 @@ func watch(c net.Conn) func() bool {
 	if err != nil {
 		return nil
 	}
-	var first [1]byte
+	polled := []unix.PollFd{{Events: unix.POLLIN}}
 	open := true
 	look := func(fd uintptr) bool {
-		_, _, err := unix.Recvfrom(int(fd), first[:], unix.MSG_PEEK|unix.MSG_DONTWAIT)
-		open = errors.Is(err, unix.EAGAIN)
+		polled[0].Fd = int32(fd)
+		// Poll allocates nothing, unlike Recvfrom with MSG_PEEK. A signal can interrupt it even without a timeout.
+		n, err := unix.Poll(polled, 0)
+		for errors.Is(err, unix.EINTR) {
+			n, err = unix.Poll(polled, 0)
+		}
+		open = n == 0 && err == nil
 		return true
 	}
 	return func() bool { return raw.Read(look) == nil && open }
