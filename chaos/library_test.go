@@ -106,6 +106,24 @@ func claimed(t *testing.T, file string) []int {
 	return out
 }
 
+// unavailable returns why an experiment cannot run here, or "" if it can. In CI, a missing tool is an error.
+func unavailable(t *testing.T, file string) string {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if *seed != 0 && strings.Contains(string(text), "type: process") {
+		return "runs programs, which a simulation cannot"
+	}
+	for _, tool := range []string{"aws", "dig"} {
+		if _, err := exec.LookPath(tool); err != nil && os.Getenv("CI") == "" && strings.Contains(string(text), "path: "+tool) {
+			return "needs " + tool
+		}
+	}
+	return ""
+}
+
 // TestLibrary runs the experiments in this directory on real processes. All guarantees must hold, and each
 // run must exercise the guarantees that its experiment is about.
 func TestLibrary(t *testing.T) {
@@ -116,10 +134,13 @@ func TestLibrary(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no experiment has a name with %q: %v", *only, err)
 	}
-	if _, err := exec.LookPath("aws"); *seed != 0 || err != nil && os.Getenv("CI") == "" {
-		files = slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "own-client.yaml") })
-		fmt.Println("own-client needs real processes and the AWS CLI, and is left out")
-	}
+	files = slices.DeleteFunc(files, func(file string) bool {
+		why := unavailable(t, file)
+		if why != "" {
+			fmt.Printf("%s is left out, because it %s\n", filepath.Base(file), why)
+		}
+		return why != ""
+	})
 	results, err := os.MkdirTemp("", "postern-experiments-")
 	if err != nil {
 		t.Fatal(err)
