@@ -5,17 +5,16 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos/experiment"
-	"github.com/posternhq/postern/chaos/staleness"
 )
 
-// TestStalenessOfKnownFault delays everything that the nodes send to one edge. The reported window must be the
-// injected delay, to within the sampling interval.
+// TestStalenessOfKnownFault cuts one edge off for a known time. The reported window must be that time, to within
+// the sampling interval and the edge's pause before it reconnects.
 func TestStalenessOfKnownFault(t *testing.T) {
-	const delay = 1500 * time.Millisecond
+	const cut, reconnect = 4 * time.Second, 100 * time.Millisecond
 	e, mistakes := experiment.Parse([]byte(`
-title: A slow link
+title: An edge is cut off
 method:
-- {type: action, name: slow, pauses: {after: 6}, provider: {type: postern, fault: link nodes edge1 delay 1500ms}}
+- {type: action, name: cut, pauses: {after: 5}, provider: {type: postern, fault: links edge1 nodes cut, for: 4s}}
 - {type: probe, name: other edge, tolerance: [0, 500], provider: {type: postern, staleness: edge2 max}}
 - {type: probe, name: writes, tolerance: [0, 0], provider: {type: postern, errors: writes}}
 - {type: probe, name: revoked, tolerance: [0, 1000], provider: {type: postern, staleness: revoked}}
@@ -28,11 +27,13 @@ method:
 		t.Fatal(err)
 	}
 	edge := r.Staleness.Places[0]
-	for what, got := range map[string]staleness.Duration{"the longest time to visibility": edge.Quantile(1), "revoked access": edge.Revoked} {
-		t.Logf("%s lasts %v, sampled every %v", what, got, edge.Interval)
-		if time.Duration(got) < delay-2*time.Duration(edge.Interval) {
-			t.Errorf("%s lasts %v, but the link has a delay of %v", what, got, delay)
-		}
+	interval := time.Duration(edge.Interval)
+	if got := time.Duration(edge.Quantile(1)); got < cut-interval || got > cut+interval+reconnect {
+		t.Errorf("the window is %v with samples every %v, but the edge was cut off for %v", got, interval, cut)
+	}
+	// At this rate, the load revokes access to one of its two APIs every half second.
+	if got := time.Duration(edge.Revoked); got < cut-1200*time.Millisecond || got > cut+reconnect {
+		t.Errorf("revoked access worked for %v, but the edge was cut off for %v", got, cut)
 	}
 	var failed []string
 	for _, f := range r.Outcome.Findings {

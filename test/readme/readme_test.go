@@ -65,7 +65,9 @@ func script(t *testing.T, dir, text string) string {
 	defer cancel()
 	// Releases before 1.29 and 2.13 do not read AWS_ENDPOINT_URL, so "aws" is a
 	// wrapper that passes it as an option.
-	older := fmt.Sprintf("#!/bin/sh\nexec %q ${AWS_ENDPOINT_URL:+--endpoint-url \"$AWS_ENDPOINT_URL\"} \"$@\"\n", optional.Tool(t, "aws"))
+	// It restores PATH, because the installed aws may itself be a wrapper that searches PATH.
+	older := fmt.Sprintf("#!/bin/sh\nPATH=%q exec %q ${AWS_ENDPOINT_URL:+--endpoint-url \"$AWS_ENDPOINT_URL\"} \"$@\"\n",
+		os.Getenv("PATH"), optional.Tool(t, "aws"))
 	if err := os.WriteFile(filepath.Join(dir, "bin", "aws"), []byte(older), 0o755); err != nil {
 		t.Fatal(err)
 	}
