@@ -296,12 +296,15 @@ func (s *Supervisor) deregister(ctx context.Context, m *member, force bool) erro
 		}
 		return err
 	})
-	// NotFound means that the member never registered, or that an earlier attempt succeeded. For example, a
-	// leader that removes itself may not learn whether it succeeded.
-	if err != nil && status.Code(err) != codes.NotFound {
-		return fmt.Errorf("remove %s: %w", m.ID, err)
+	switch status.Code(err) {
+	case codes.OK, codes.NotFound:
+		// NotFound means that the member never registered, or that an earlier attempt succeeded. For
+		// example, a leader that removes itself may not learn whether it succeeded.
+		return nil
+	case codes.Unavailable:
+		return fmt.Errorf("remove %s: the control plane is unavailable (%s)", m.ID, status.Convert(err).Message())
 	}
-	return nil
+	return fmt.Errorf("remove %s: %w", m.ID, err)
 }
 
 // keep undoes the unfinished removal of a member that has become ready again.

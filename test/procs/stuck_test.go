@@ -1,6 +1,7 @@
 package procs_test
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -11,16 +12,14 @@ import (
 // When a version does not reach every place, wait, status and doctor all name the cause and the fix.
 func TestStuckVersionIsExplained(t *testing.T) {
 	c := up(t, t.TempDir(), "--nodes", "1", "--edges", "1", "--dns-profile", "fast")
-	call := func(path string, in any) (id string) {
+	// A new REGIONAL API gets a DNS name.
+	addName := func() {
 		t.Helper()
-		var made struct{ ID string }
-		if _, err := tenant.AWS(within(t, patience), http.DefaultClient, c.addresses.API, "POST", path, in, &made); err != nil {
+		api := map[string]any{"name": "a", "endpointConfiguration": map[string]any{"types": []string{"REGIONAL"}}}
+		if _, err := tenant.AWS(within(t, patience), http.DefaultClient, c.addresses.API, "POST", "/restapis", api, nil); err != nil {
 			t.Fatal(err)
 		}
-		return made.ID
 	}
-	// A new REGIONAL API gets a DNS name.
-	addName := func() { call("/restapis", map[string]any{"name": "a", "endpointConfiguration": map[string]any{"types": []string{"REGIONAL"}}}) }
 	must := func(args ...string) {
 		t.Helper()
 		if r := c.postern(t, args...); r.Exit != 0 {
@@ -30,15 +29,13 @@ func TestStuckVersionIsExplained(t *testing.T) {
 	explained := func(reason, fix string) {
 		t.Helper()
 		for _, command := range [][]string{{"wait", "--latest", "--timeout", "100ms"}, {"status"}, {"doctor"}} {
-			var text string
 			eventually(t, command[0]+" names the cause", func() error {
-				text = c.postern(t, command...).Stdout
+				text := c.postern(t, command...).Stdout
 				if !strings.Contains(text, reason) || !strings.Contains(text, fix) {
-					return &tenant.Error{Body: "want " + reason + " and " + fix + " in:\n" + text}
+					return fmt.Errorf("want %q and %q in:\n%s", reason, fix, text)
 				}
 				return nil
 			})
-			t.Log(text)
 		}
 	}
 

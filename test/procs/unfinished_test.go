@@ -101,5 +101,12 @@ func TestClusterUnfinishedChanges(t *testing.T) {
 	if r := c.try(t, "remove", "edge3", "edge4"); r.Stdout != "removed edge4\n" && !strings.Contains(r.Stderr, "removed already") {
 		t.Errorf("the repeated removal: %+v", r)
 	}
+
+	// A removal that the leader refuses is not left unfinished.
+	c.run(t, "kill", "n2")
+	if r := c.try(t, "remove", "n3"); r.Exit == 0 || !strings.Contains(r.Stderr, "--force") {
+		t.Errorf("a removal that would cost the majority: %+v", r)
+	}
+	c.run(t, "restart", "n2")
 	c.wantSettled(t, "n1", "n2", "n3", "edge1", "dns1")
 }
