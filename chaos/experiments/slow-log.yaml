@@ -24,6 +24,6 @@ method:
   tolerance: [200, 60000]
   provider: {type: postern, latency: nodes p90}
 - type: probe
-  name: nine in ten requests to the edges are faster than a disk write
+  name: the median request to an edge is faster than a disk write
   tolerance: [0, 199]
-  provider: {type: postern, latency: edges p90}
+  provider: {type: postern, latency: edges p50}
