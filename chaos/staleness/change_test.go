@@ -152,6 +152,15 @@ func TestChange(t *testing.T) {
 			places: map[string]behavior{"edge1": switching(3000, open, history.Line{}), "edge2": prompt}, events: deployed,
 			longest: 900 * time.Millisecond, answers: 10, code: 2, says: "edge1 stopped responding",
 		},
+		"an edge is silent while the bound passes": {
+			places: map[string]behavior{"edge2": prompt, "edge1": func(ms int) history.Line {
+				if ms < 3000 {
+					return open
+				}
+				return switching(9000, history.Line{}, closed)(ms)
+			}},
+			events: deployed, longest: 900 * time.Millisecond, answers: 10, code: 2, says: "between 900ms and 7s",
+		},
 		"an edge never responds": {
 			places: map[string]behavior{"edge1": switching(0, open, history.Line{}), "edge2": prompt}, events: deployed,
 			code: 2, says: "not proven",

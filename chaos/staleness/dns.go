@@ -2,6 +2,7 @@ package staleness
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,10 +27,11 @@ type dnsProgress struct {
 	informed bool
 }
 
-// update records the progress of each name's changes. It reports whether the changed names are known.
-func (d *dnsProgress) update(ctx context.Context) bool {
+// update records the progress of each name's changes. It returns an error as long as the control plane has
+// never said which names changed.
+func (d *dnsProgress) update(ctx context.Context) error {
 	if len(d.log.dnsChanges) == 0 && len(d.log.truncated) == 0 {
-		return true
+		return nil
 	}
 	if d.recorded == nil {
 		d.recorded = map[string]history.Line{}
@@ -42,9 +44,12 @@ func (d *dnsProgress) update(ctx context.Context) bool {
 			continue
 		}
 		response, err := d.Admin.FollowDnsChanges(ctx, &adminv1.FollowDnsChangesRequest{Subject: name})
-		if err != nil {
+		if err != nil && d.informed {
 			// The cluster may have no leader now. The next update tries again.
-			return d.informed
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("find out which DNS names the command changed: %w", err)
 		}
 		line := d.progressOf(name, response)
 		if line.Version != 0 && (!changed || !slices.Equal(line.Members, before.Members)) {
@@ -53,7 +58,7 @@ func (d *dnsProgress) update(ctx context.Context) bool {
 		}
 	}
 	d.informed = true
-	return true
+	return nil
 }
 
 // progressOf returns the Progress line for a name. Its Version is 0 if the command did not change the name.

@@ -2,9 +2,13 @@ package staleness
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/pace"
@@ -67,7 +71,7 @@ func (m *Measurement) Run(ctx context.Context) (Result, error) {
 	if err := log.during(ctx, m.Command); err != nil {
 		return Result{}, err
 	}
-	return m.settle(ctx, log), m.Record.Err()
+	return m.settle(ctx, log)
 }
 
 // sample starts a client for each edge, and one for each name at each DNS server.
@@ -96,25 +100,28 @@ func (m *Measurement) sample(ctx context.Context, running *sync.WaitGroup) {
 }
 
 // settle waits until no place has given an old answer for a while.
-func (m *Measurement) settle(ctx context.Context, log *commitLog) Result {
+func (m *Measurement) settle(ctx context.Context, log *commitLog) (Result, error) {
 	began := time.Now()
 	quiet := began
 	dns := &dnsProgress{Measurement: m, log: log}
 	for {
-		informed := dns.update(ctx)
+		err := dns.update(ctx)
+		if status.Code(err) == codes.PermissionDenied {
+			return Result{}, err
+		}
 		r := m.Change.Result()
-		if len(r.Waiting()) > 0 || !informed {
+		if len(r.Waiting()) > 0 || err != nil {
 			quiet = time.Now()
 		}
 		elapsed := time.Since(began)
 		settled := time.Since(quiet) > settling+3*m.Change.interval && elapsed >= m.AtLeast
 		if settled || r.Commits == 0 || elapsed >= max(m.Timeout, m.AtLeast) || m.Record.Err() != nil {
-			return r
+			return r, errors.Join(err, m.Record.Err())
 		}
 		m.Progress(r, elapsed)
 		// Evaluating a long history takes longer, so do it less often.
 		if !sched.Sleep(ctx, min(max(checkEvery, elapsed/100), 2*time.Second)) {
-			return r
+			return r, err
 		}
 	}
 }

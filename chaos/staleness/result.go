@@ -167,6 +167,12 @@ func (r Result) Judge(bound *time.Duration) Verdict {
 			return Verdict{2, fmt.Sprintf("The bound is not proven, because the samples were %v apart, which is more than --max %v. "+
 				"Lower --interval.", q.Resolution, *bound)}
 		}
+		for _, w := range q.Windows {
+			if time.Duration(w.NewAfter-q.Resolution) > *bound {
+				return Verdict{2, fmt.Sprintf("The bound is not proven, because there is no response from %s between %v and %v after the commit.",
+					w.Place, w.Old, w.NewAfter)}
+			}
+		}
 	}
 	return Verdict{0, fmt.Sprintf("%s That is within --max %v.", lasted, *bound)}
 }
