@@ -64,7 +64,8 @@ func (s rolledStage) setPolicy(t *testing.T, statements ...string) {
 	t.Helper()
 	policy := `{"Version":"2012-10-17","Statement":[` + strings.Join(statements, ",") + `]}`
 	operations := []types.PatchOperation{{Op: types.OpReplace, Path: new("/policy"), Value: &policy}}
-	if _, err := s.gateway.UpdateRestApi(t.Context(), &apigateway.UpdateRestApiInput{RestApiId: &s.api, PatchOperations: operations}); err != nil {
+	in := &apigateway.UpdateRestApiInput{RestApiId: &s.api, PatchOperations: operations}
+	if _, err := s.gateway.UpdateRestApi(t.Context(), in); err != nil {
 		t.Fatal(err)
 	}
 }

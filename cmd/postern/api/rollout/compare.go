@@ -142,8 +142,8 @@ func (l Limits) judge(before, after sample) verdict {
 
 	switch {
 	case after.succeeded() < l.MinRequests:
-		return verdict{undecided: fmt.Sprintf("too little traffic: the new deployment has served %d of the %d successful requests that a step needs",
-			after.succeeded(), l.MinRequests)}
+		const format = "too little traffic: the new deployment has served %d of the %d successful requests that a step needs"
+		return verdict{undecided: fmt.Sprintf(format, after.succeeded(), l.MinRequests)}
 	case before.Requests == 0:
 		return verdict{undecided: "too little traffic: the old deployment has served no request to compare with"}
 	}
