@@ -59,7 +59,9 @@ func (c *consensus) replicate(id string) {
 	}
 	c.sending[id] = true
 	term, before := c.term, c.next[id]-1
+	resent := false
 	resend := c.p.world.after(300*time.Millisecond, c.p, func() {
+		resent = true
 		if c.term == term {
 			c.sending[id] = false
 			c.replicate(id)
@@ -70,7 +72,11 @@ func (c *consensus) replicate(id string) {
 			return
 		}
 		resend.do = nil
-		c.sending[id] = false
+		if !resent {
+			// After a resend, a newer message is in flight. If a late reply started another message, the
+			// number of messages would keep doubling while the peer is slow.
+			c.sending[id] = false
+		}
 		c.answered(id)
 		if ok {
 			c.match[id] = max(c.match[id], have)
