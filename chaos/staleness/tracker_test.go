@@ -24,7 +24,9 @@ func delayed(delay int64) *Tracker {
 	return t
 }
 
-func near(got Duration, want time.Duration) bool { return (time.Duration(got) - want).Abs() <= want/100 }
+func near(got Duration, want time.Duration) bool {
+	return (time.Duration(got) - want).Abs() <= want/100
+}
 
 func TestKnownDelay(t *testing.T) {
 	p := delayed(300).Summary().Places[0]
