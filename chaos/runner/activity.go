@@ -146,6 +146,8 @@ func (r *run) provide(ctx context.Context, a *experiment.Activity, out *Run) (an
 		return r.process(ctx, p.Process)
 	case p.HTTP != nil:
 		return r.http(ctx, p.HTTP)
+	case p.Postern.Staleness != nil:
+		return r.staleness(ctx, *p.Postern.Staleness, a.Tolerance)
 	default:
 		return r.postern(ctx, p.Postern, out)
 	}
@@ -168,9 +170,6 @@ func (r *run) postern(ctx context.Context, p *experiment.Postern, out *Run) (any
 			err = fmt.Errorf("guarantee %d is violated", p.Guarantee)
 		}
 		return map[string]any{"guarantee": p.Guarantee, "holds": holds, "evidence": evidence}, err
-	}
-	if p.Staleness != nil {
-		return r.staleness(ctx, *p.Staleness)
 	}
 	if p.Calls != "" {
 		return r.measure(ctx, p)

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -43,5 +44,35 @@ method:
 	}
 	if len(failed) != 1 || failed[0] != "revoked" || r.Outcome.ExitCode != 1 {
 		t.Errorf("the failed steps are %v, want only the probe of revoked access: %s", failed, r.Outcome.Sentence)
+	}
+}
+
+// TestStalenessProbeDuringFault runs probes while earlier writes are still invisible. None may pass.
+func TestStalenessProbeDuringFault(t *testing.T) {
+	for _, test := range []struct {
+		fault, probe string
+		limit, code  int
+	}{
+		{"process edge1 pause", "edges p99", 1000, 1},
+		{"process edge1 pause", "revoked", 1000, 2},
+		{"dns all lag 5m", "dns max", 60_000, 2},
+		{"links n1 n2 delay 5ms", "all max", 10_000, 0},
+	} {
+		e, mistakes := experiment.Parse(fmt.Appendf(nil, `
+title: A probe during a fault
+method:
+- {type: action, name: break, pauses: {after: 3}, provider: {type: postern, fault: %s}}
+- {type: probe, name: measure, tolerance: [0, %d], provider: {type: postern, staleness: %s}}
+`, test.fault, test.limit, test.probe))
+		if len(mistakes) > 0 {
+			t.Fatal(mistakes[0])
+		}
+		r, err := Run(t.Context(), Config{Experiment: e, Seed: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r.Outcome.ExitCode != test.code {
+			t.Errorf("%+v: exit code %d: %s", test, r.Outcome.ExitCode, r.Outcome.Sentence)
+		}
 	}
 }

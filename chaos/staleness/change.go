@@ -3,6 +3,7 @@ package staleness
 import (
 	"maps"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"sync"
@@ -173,28 +174,41 @@ func (c *Change) atEdges() Question {
 	newest := c.commits[len(c.commits)-1].Version
 	// Compare bodies only if the status did not change and the body is otherwise constant. A body that
 	// contains a timestamp would else look like a new answer while revoked access still works.
-	same := func(a, b answer) bool { return a.text == b.text }
-	fresh, changed, known := c.newAnswer(old, newest, same)
+	compared := func(a answer) answer { return answer{text: a.text} }
+	fresh, changed, known := c.newAnswer(old, newest, compared)
 	if !changed && c.steadyBodies() {
-		same = func(a, b answer) bool { return a == b }
-		fresh, changed, known = c.newAnswer(old, newest, same)
+		compared = func(a answer) answer { return a }
+		fresh, changed, known = c.newAnswer(old, newest, compared)
 	}
 	q := Question{Text: c.request, Changed: changed || !known, Resolution: Duration(c.interval)}
+	ids := slices.Sorted(maps.Keys(c.edges))
+	if len(ids) == 0 {
+		return q
+	}
+	q.Before = old[ids[0]].text
 	if !q.Changed {
 		return q
 	}
-	commit := c.edgeCommit(old, same)
-	at := c.commitTime(commit)
-	q.Version, q.Operation = commit.Version, commit.Key
-	elapsed := func(t int64) Duration { return Duration(time.Duration(t-at) * time.Microsecond) }
-	for _, id := range slices.Sorted(maps.Keys(c.edges)) {
-		isOld := func(a answer) bool { return same(a, old[id]) }
-		w := c.window(id, *c.edges[id], old[id], at, isOld, elapsed)
-		if changed && w.State == StillOld && same(old[id], fresh) {
+	causes := c.causes(compared)
+	first := causes(old[ids[0]])
+	q.Version, q.Operation = first.Version, first.Key
+	for _, id := range ids {
+		// A command with several commits can produce intermediate answers. An edge that is stuck at such an
+		// answer is as stale as one that is stuck at the original answer.
+		replaced := func(s sample) (at int64, isOld bool) {
+			a := compared(s.answer)
+			if changed && a == fresh || a != compared(old[id]) && s.version >= newest {
+				return 0, false
+			}
+			return causes(s.answer).Return, true
+		}
+		w := c.window(id, *c.edges[id], old[id], first.Return, replaced, micro)
+		switch {
+		case w.State != Changed:
+		case compared(old[id]) == fresh && w.OldAnswers == 0:
 			// This edge gave the new answer even before the command.
 			w = Window{Place: id, State: Unchanged, Before: w.Before, After: w.After}
-		}
-		if w.State == Changed && w.Before == w.After {
+		case w.Before == w.After:
 			w.After += ", new body"
 		}
 		q.Windows = append(q.Windows, w)
@@ -223,16 +237,16 @@ func (c *Change) oldAnswers(places map[string]*series) map[string]answer {
 
 // newAnswer looks at the edges that have responded from the command's newest version. It returns the answer
 // of such an edge that differs from the edge's old answer. The result known is false if no edge has the
-// newest version yet.
-func (c *Change) newAnswer(old map[string]answer, newest uint64, same func(a, b answer) bool) (fresh answer, changed, known bool) {
+// newest version yet. The function compared returns the part of an answer that counts.
+func (c *Change) newAnswer(old map[string]answer, newest uint64, compared func(answer) answer) (fresh answer, changed, known bool) {
 	for _, id := range slices.Sorted(maps.Keys(c.edges)) {
 		s := *c.edges[id]
 		if len(s) == 0 || s.last().version < newest {
 			continue
 		}
 		known = true
-		if !same(s.last().answer, old[id]) {
-			return s.last().answer, true, true
+		if a := compared(s.last().answer); a != compared(old[id]) {
+			return a, true, true
 		}
 	}
 	return answer{}, false, known
@@ -257,31 +271,41 @@ var drafts = []string{
 	"stack", "stack-resource", "stack-event", "stack-undo", "change-set", "bucket", "object", "upload",
 }
 
-// edgeCommit returns the commit that changed the edges' answer. A command such as `terraform apply` makes
-// many commits. The responses narrow the cause down to the versions after the newest one with the old
-// answer. Among these, edgeCommit takes the earliest that can affect an edge, so that the window is never
-// too short.
-func (c *Change) edgeCommit(old map[string]answer, same func(a, b answer) bool) history.Line {
-	var stillOld uint64
-	for id, s := range c.edges {
-		if len(*s) == 0 || same(s.last().answer, old[id]) && s.last().version >= c.commits[len(c.commits)-1].Version {
-			continue
-		}
+// causes returns a function that finds the commit which replaced an answer of the edges. The commit's Return
+// is the earliest time at which the commit is known to have happened.
+//
+// A command such as `terraform apply` makes many commits. The responses narrow the cause down to the versions
+// after the newest one with that answer. Among these, the function takes the earliest that can affect an edge,
+// so that the window is never too short.
+func (c *Change) causes(compared func(answer) answer) func(answer) history.Line {
+	lastVersion := map[answer]uint64{}
+	for _, s := range c.edges {
 		for _, one := range *s {
-			if same(one.answer, old[id]) {
-				stillOld = max(stillOld, one.version)
-			}
+			a := compared(one.answer)
+			lastVersion[a] = max(lastVersion[a], one.version)
 		}
 	}
-	affects := func(l history.Line) bool {
-		return slices.ContainsFunc(l.Values, func(record string) bool { return !slices.Contains(drafts, record) })
+	affecting := slices.DeleteFunc(slices.Clone(c.commits), func(l history.Line) bool {
+		return !slices.ContainsFunc(l.Values, func(record string) bool { return !slices.Contains(drafts, record) })
+	})
+	if len(affecting) == 0 {
+		affecting = slices.Clone(c.commits[:1])
 	}
-	if i := slices.IndexFunc(c.commits, func(l history.Line) bool { return l.Version > stillOld && affects(l) }); i >= 0 {
-		return c.commits[i]
+	timed := map[int]bool{}
+	return func(a answer) history.Line {
+		last := lastVersion[compared(a)]
+		i := sort.Search(len(affecting), func(i int) bool { return affecting[i].Version > last })
+		if i == len(affecting) {
+			// An edge gave this answer although it had all commits, so a cache held the answer. Any commit
+			// may be the cause.
+			i = 0
+		}
+		if !timed[i] {
+			timed[i] = true
+			affecting[i].Return = c.commitTime(affecting[i])
+		}
+		return affecting[i]
 	}
-	// An edge gave the old answer although it had all commits, so a cache held the answer. Any commit may be
-	// the cause.
-	return c.commits[max(slices.IndexFunc(c.commits, affects), 0)]
 }
 
 // commitTime returns the earliest time at which a commit is known to have happened. An edge's response can
@@ -309,15 +333,17 @@ func (c *Change) ofName(name string) Question {
 	}
 	q := Question{Text: name, DNS: true, DNSSpeed: c.clock.speed()}
 	q.Resolution = Duration(float64(c.interval) * q.DNSSpeed)
+	ids := slices.Sorted(maps.Keys(places))
+	q.Before = old[ids[0]].text
 	if !changed {
 		return q
 	}
 	commit := c.commits[max(slices.IndexFunc(c.commits, func(l history.Line) bool { return l.Version == progress.Version }), 0)]
 	at := c.commitTime(commit)
 	q.Version, q.Operation = commit.Version, commit.Key
-	elapsed := func(t int64) Duration { return Duration(c.clock.at(t) - c.clock.at(at)) }
-	for _, id := range slices.Sorted(maps.Keys(places)) {
-		w := c.window(id, *places[id], old[id], at, func(a answer) bool { return a == old[id] }, elapsed)
+	for _, id := range ids {
+		replaced := func(s sample) (int64, bool) { return at, s.answer == old[id] }
+		w := c.window(id, *places[id], old[id], at, replaced, c.clock.at)
 		if w.State == StillOld && !slices.Contains(progress.Members, id) {
 			// The change does not affect this place. For example, a VPC with private DNS resolves every
 			// API's name, whether or not the name exists.
@@ -336,10 +362,11 @@ func (c *Change) ofName(name string) Question {
 // sampling intervals.
 const silence = 2 * time.Second
 
-// window measures how long one place kept giving its old answer after the commit at the time committed.
-// The function elapsed converts a time to the duration since the commit.
+// window measures how long one place kept giving old answers after the commit at the time committed. The
+// function replaced reports whether a sample has an old answer, and when a commit replaced that answer. The
+// function clock converts a time of the history to the clock on which the window is measured.
 func (c *Change) window(
-	place string, samples series, old answer, committed int64, isOld func(answer) bool, elapsed func(int64) Duration,
+	place string, samples series, old answer, committed int64, replaced func(sample) (at int64, isOld bool), clock func(int64) time.Duration,
 ) Window {
 	w := Window{Place: place, Before: old.text, State: NoResponse}
 	if len(samples) == 0 {
@@ -348,15 +375,15 @@ func (c *Change) window(
 	}
 	firstNew := int64(never)
 	for _, s := range samples {
-		switch {
-		case !isOld(s.answer):
-			firstNew = min(firstNew, s.sent)
-		case s.sent >= committed:
+		at, isOld := replaced(s)
+		if !isOld {
+			firstNew = min(firstNew, s.received)
+			continue
+		}
+		firstNew, committed = never, at
+		if s.sent >= at {
 			w.OldAnswers++
-			w.Old = elapsed(s.sent)
-			fallthrough
-		default:
-			firstNew = never
+			w.Old = max(w.Old, Duration(clock(s.sent)-clock(at)))
 		}
 	}
 	last := samples.last()
@@ -364,7 +391,7 @@ func (c *Change) window(
 	case firstNew != never:
 		w.State = Changed
 		w.After = last.text
-		w.NewAfter = max(elapsed(firstNew), 0)
+		w.NewAfter = max(Duration(clock(firstNew)-clock(committed)), w.Old)
 	case c.now-last.received < (silence + 4*c.interval).Microseconds():
 		w.State = StillOld
 		w.After = last.text

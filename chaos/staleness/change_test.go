@@ -161,6 +161,25 @@ func TestChange(t *testing.T) {
 			}},
 			events: deployed, longest: 900 * time.Millisecond, answers: 10, code: 2, says: "between 900ms and 7s",
 		},
+		"an edge is stuck at an intermediate answer": {
+			places: map[string]behavior{
+				"edge1": func(ms int) history.Line {
+					return switching(4000, switching(2000, open, served(201, 2, ""))(ms), served(403, 3, ""))(ms)
+				},
+				"edge2": switching(2000, open, served(201, 2, "")),
+			},
+			events:  []history.Line{deployed[0], committed(4000, 3, "stage")},
+			longest: 6 * time.Second, answers: 61, code: 1, says: "at least 6s, at edge2",
+		},
+		"an intermediate answer is not stale before its own replacement": {
+			places: map[string]behavior{
+				"edge1": func(ms int) history.Line {
+					return switching(8200, switching(2000, open, served(201, 2, ""))(ms), served(403, 3, ""))(ms)
+				},
+			},
+			events:  []history.Line{deployed[0], committed(8000, 3, "stage")},
+			longest: 100 * time.Millisecond, answers: 2,
+		},
 		"an edge never responds": {
 			places: map[string]behavior{"edge1": switching(0, open, history.Line{}), "edge2": prompt}, events: deployed,
 			code: 2, says: "not proven",

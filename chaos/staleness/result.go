@@ -46,6 +46,8 @@ type Question struct {
 	// DNS is true for a name. Its times are on the DNS clock, which runs DNSSpeed times as fast as real time.
 	DNS      bool    `json:"dns"`
 	DNSSpeed float64 `json:"dns_speed,omitempty"`
+	// Before is the first place's answer before the command.
+	Before string `json:"before"`
 	// Changed is true if the command changed the answer, or if that cannot be ruled out yet.
 	Changed bool `json:"changed"`
 	// Version and Operation identify the commit from which the times are counted.
@@ -67,8 +69,8 @@ type Window struct {
 	Old Duration `json:"stale_ms"`
 	// OldAnswers counts the requests that were sent after the commit and got the old answer.
 	OldAnswers int `json:"stale_answers"`
-	// NewAfter is the time from the commit until the next request, which got another answer. It is set only
-	// if State is Changed.
+	// NewAfter is the time from the commit until the first new answer arrived. It is set only if State is
+	// Changed.
 	NewAfter Duration `json:"fresh_ms"`
 }
 

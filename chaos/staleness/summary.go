@@ -29,11 +29,16 @@ type Place struct {
 	// Overwritten counts the changes of DNS names that the next change replaced before they became visible.
 	// Visible contains only a lower bound for each of them.
 	Overwritten int
+	// Pending counts the commits that the place has not shown yet. Visible contains at most a lower bound
+	// for each of them.
+	Pending int
 	// Revoked is the longest time for which an edge still allowed a request after one of the Revocations.
 	Revoked     Duration
 	Revocations int
 
-	curve curve
+	// longestOpen is the largest value in Visible that is only a lower bound.
+	longestOpen time.Duration
+	curve       curve
 }
 
 // place returns the place with a name, and adds it if it is new.
@@ -66,6 +71,8 @@ func (p *Place) merge(other *Place) {
 	p.Visible.Merge(other.Visible)
 	p.Interval = max(p.Interval, other.Interval)
 	p.Overwritten += other.Overwritten
+	p.Pending += other.Pending
+	p.longestOpen = max(p.longestOpen, other.longestOpen)
 	p.Revoked = max(p.Revoked, other.Revoked)
 	p.Revocations += other.Revocations
 	for i, count := range other.curve {
@@ -76,6 +83,12 @@ func (p *Place) merge(other *Place) {
 
 // Quantile returns the commit-to-visible time that the given fraction of the commits did not exceed.
 func (p *Place) Quantile(fraction float64) Duration { return Duration(p.Visible.Quantile(fraction)) }
+
+// LowerBound reports whether the place's true times are longer than those in Visible, because the load stopped
+// asking before a slow change had become visible.
+func (p *Place) LowerBound() bool {
+	return p.Overwritten > 0 || p.longestOpen > 0 && p.longestOpen == p.Visible.Quantile(1)
+}
 
 // Revoked returns the edge at which revoked access kept working for the longest time. It returns nil if no
 // access was revoked.
@@ -103,28 +116,25 @@ func (s Summary) Sentence() string {
 // ErrNoObservation means that the load has not yet observed a change at the places that a probe names.
 var ErrNoObservation = errors.New("the load has observed no change")
 
-// Probe returns the value of an experiment's staleness probe.
-func (s Summary) Probe(probe experiment.Staleness) (time.Duration, error) {
-	if probe.Of == experiment.Revoked {
-		if p := s.Revoked(); p != nil {
-			return time.Duration(p.Revoked), nil
-		}
-		return 0, fmt.Errorf("%w that revokes access", ErrNoObservation)
-	}
+// Probe returns the value of an experiment's staleness probe. If unseen is not 0, the value is only a lower
+// bound, because that many commits have not become visible.
+func (s Summary) Probe(probe experiment.Staleness) (value time.Duration, unseen int, err error) {
 	var all Place
 	for _, p := range s.Places {
-		if probe.Of == calls.All || probe.Of == p.Name || probe.Of == calls.Role(p.Name) {
+		if probe.Of == calls.All || probe.Of == p.Name || probe.Of == calls.Role(p.Name) || probe.Of == experiment.Revoked && !p.DNS {
 			all.merge(p)
 		}
 	}
+	unseen = all.Pending + all.Overwritten
 	switch count := all.Visible.Count(); {
+	case probe.Of == experiment.Revoked && all.Revocations == 0:
+		return 0, 0, fmt.Errorf("%w that revokes access", ErrNoObservation)
+	case probe.Of == experiment.Revoked:
+		return time.Duration(all.Revoked), unseen, nil
 	case count == 0:
-		return 0, fmt.Errorf("%w at %s", ErrNoObservation, probe.Of)
-	case float64(all.Overwritten) > (1-probe.Quantile)*float64(count):
-		return 0, fmt.Errorf("the percentile is unknown, because %d of %d changes were replaced before they became visible; "+
-			"speed the DNS clock up with --dns-speed", all.Overwritten, count)
+		return 0, 0, fmt.Errorf("%w at %s", ErrNoObservation, probe.Of)
 	}
-	return all.Visible.Quantile(probe.Quantile), nil
+	return all.Visible.Quantile(probe.Quantile), unseen, nil
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -138,6 +148,7 @@ func (s Summary) MarshalJSON() ([]byte, error) {
 		Max         Duration  `json:"max_ms"`
 		Interval    Duration  `json:"resolution_ms"`
 		Overwritten int       `json:"overwritten,omitempty"`
+		LowerBound  bool      `json:"lower_bound"`
 		Revoked     *Duration `json:"revoked_ms,omitempty"`
 		Curve       []Point   `json:"t_visibility"`
 	}
@@ -158,6 +169,7 @@ func (s Summary) MarshalJSON() ([]byte, error) {
 			Max:         p.Quantile(1),
 			Interval:    p.Interval,
 			Overwritten: p.Overwritten,
+			LowerBound:  p.LowerBound(),
 			Curve:       p.Curve(),
 		}
 		if p.Revocations > 0 {

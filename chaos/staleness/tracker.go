@@ -34,6 +34,8 @@ type Tracker struct {
 	// Their version is 1 if the name resolved.
 	answers map[subject][]observation
 	clock   dnsClock
+	// now is the time of the latest line.
+	now int64
 }
 
 // subject is one API at one edge or DNS server.
@@ -56,6 +58,7 @@ type observation struct {
 func (t *Tracker) Add(l history.Line) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.now = max(t.now, l.Return)
 	seen := observation{sent: l.Call, received: l.Return, answered: l.Version > 0, version: l.Version}
 	switch l.Kind {
 	case history.DNSClock:
@@ -103,17 +106,27 @@ func appendTo[K comparable, V any](lists *map[K][]V, key K, value V) {
 	(*lists)[key] = append((*lists)[key], value)
 }
 
+// Now returns the time of the latest line, for Until.
+func (t *Tracker) Now() int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.now
+}
+
 // Summary returns the staleness of each edge and DNS server so far.
-func (t *Tracker) Summary() Summary {
+func (t *Tracker) Summary() Summary { return t.Until(never) }
+
+// Until is like Summary, but measures only the writes that were acknowledged until the given time.
+func (t *Tracker) Until(last int64) Summary {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var s Summary
-	commits := inOrder(t.commits)
+	commits := slices.DeleteFunc(inOrder(t.commits), func(c commit) bool { return c.at > last })
 	for _, edge := range slices.Sorted(maps.Keys(t.responses)) {
 		seen := sortBySent(t.responses[edge])
 		p := s.place(edge, false)
 		p.Interval = usualInterval(seen)
-		p.observe(commits, seen, 1)
+		p.Pending += p.observe(commits, seen, 1)
 	}
 	for key, allowed := range t.entries {
 		p := s.place(key.place, false)
@@ -129,7 +142,7 @@ func (t *Tracker) Summary() Summary {
 		seen := sortBySent(answers)
 		p := s.place(key.place, true)
 		p.Interval = max(p.Interval, Duration(float64(usualInterval(seen))*speed))
-		p.observeName(t.associations[key.api], seen, speed)
+		p.observeName(t.associations[key.api], seen, speed, last)
 	}
 	return s
 }

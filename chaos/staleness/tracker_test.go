@@ -49,7 +49,7 @@ func TestMerge(t *testing.T) {
 	all.Merge(delayed(100).Summary())
 	all.Merge(delayed(900).Summary())
 	for fraction, want := range map[float64]time.Duration{0.25: 100 * time.Millisecond, 0.99: 900 * time.Millisecond} {
-		if got, err := all.Probe(experiment.Staleness{Of: "edges", Quantile: fraction}); err != nil || !near(Duration(got), want) {
+		if got, _, err := all.Probe(experiment.Staleness{Of: "edges", Quantile: fraction}); err != nil || !near(Duration(got), want) {
 			t.Errorf("quantile %v is %v, %v; want %v", fraction, got, err, want)
 		}
 	}
@@ -58,7 +58,7 @@ func TestMerge(t *testing.T) {
 			t.Errorf("after %v, the probability of a fresh answer is %v, want 0.5", after, point.Fresh)
 		}
 	}
-	if _, err := all.Probe(experiment.Staleness{Of: "edge7", Quantile: 1}); !errors.Is(err, ErrNoObservation) {
+	if _, _, err := all.Probe(experiment.Staleness{Of: "edge7", Quantile: 1}); !errors.Is(err, ErrNoObservation) {
 		t.Errorf("a probe of an unknown edge gives %v", err)
 	}
 }
@@ -71,8 +71,8 @@ func TestEdgeThatNeverCatchesUp(t *testing.T) {
 		tracker.Add(event(ms, history.Line{Kind: history.Invoke, Target: "edge2", Outcome: history.Failed}))
 	}
 	for _, p := range tracker.Summary().Places {
-		if p.Quantile(1) != Duration(8*time.Second) {
-			t.Errorf("%s: the longest time is %v, want 8s", p.Name, p.Quantile(1))
+		if p.Quantile(1) != Duration(8*time.Second) || !p.LowerBound() {
+			t.Errorf("%s: the longest time is %v, want a lower bound of 8s", p.Name, p.Quantile(1))
 		}
 	}
 }
@@ -110,7 +110,7 @@ func TestNames(t *testing.T) {
 	if p := run(2000).Places[0]; !near(p.Quantile(0.5), 10*time.Second) || p.Quantile(1) != Duration(20*time.Second) {
 		t.Errorf("the changes took %v and %v on the DNS clock, want 10s and 20s", p.Quantile(0.5), p.Quantile(1))
 	}
-	if got, err := run(6000).Probe(experiment.Staleness{Of: "dns", Quantile: 0.99}); err == nil {
-		t.Errorf("the probe returns %v, although a change never became visible", got)
+	if got, unseen, _ := run(6000).Probe(experiment.Staleness{Of: "dns", Quantile: 0.99}); unseen != 1 {
+		t.Errorf("the probe returns %v with %d unseen commits, but one change never became visible", got, unseen)
 	}
 }

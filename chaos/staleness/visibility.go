@@ -15,11 +15,9 @@ const idle = 3 * time.Second
 
 // observe adds the commit-to-visible time of each commit to the place, and adds the responses to the place's
 // curve. The commits are in order, and so are the requests in seen. All times are multiplied by speed.
-func (p *Place) observe(commits []commit, seen []observation, speed float64) {
-	if len(seen) == 0 {
-		return
-	}
-	add := func(us int64) { p.Visible.Add(time.Duration(float64(micro(us)) * speed)) }
+// It returns the number of commits that no response has shown yet.
+func (p *Place) observe(commits []commit, seen []observation, speed float64) (unseen int) {
+	scaled := func(us int64) time.Duration { return time.Duration(float64(micro(us)) * speed) }
 	pause := max(idle, time.Duration(4*float64(p.Interval)/speed)).Microseconds()
 	// oldest[i] is the oldest version in the responses from request i on. A commit counts as visible only
 	// once no later response lacks it.
@@ -43,10 +41,14 @@ func (p *Place) observe(commits []commit, seen []observation, speed float64) {
 		}
 		switch {
 		case first < len(seen) && seen[first].sent-c.at-max(waited, 0) <= pause:
-			add(seen[first].received - c.at)
+			p.Visible.Add(scaled(seen[first].received - c.at))
 		case waited >= 0:
 			// The requests ended or rested before the commit was seen, so this is a lower bound.
-			add(waited)
+			p.Visible.Add(scaled(waited))
+			p.longestOpen = max(p.longestOpen, scaled(waited))
+		}
+		if first == len(seen) {
+			unseen++
 		}
 	}
 	for _, o := range seen {
@@ -54,13 +56,14 @@ func (p *Place) observe(commits []commit, seen []observation, speed float64) {
 			p.curve.add(commits, o, speed)
 		}
 	}
+	return unseen
 }
 
 // observeName measures each write that added or removed one DNS name. The requests in seen have version 1
-// if the name resolved.
-func (p *Place) observeName(writes []history.Line, seen []observation, speed float64) {
+// if the name resolved. Writes after the time last are skipped.
+func (p *Place) observeName(writes []history.Line, seen []observation, speed float64, last int64) {
 	for i, w := range writes {
-		if w.Outcome != history.OK {
+		if w.Outcome != history.OK || w.Return > last {
 			continue
 		}
 		until := int64(never)
@@ -69,7 +72,6 @@ func (p *Place) observeName(writes []history.Line, seen []observation, speed flo
 		}
 		// Give the fresh answers version 1, so that this write can be treated as the commit of version 1.
 		var period []observation
-		stale := false
 		from := sort.Search(len(seen), func(i int) bool { return seen[i].sent >= w.Return })
 		for _, o := range seen[from:] {
 			if o.sent >= until {
@@ -81,12 +83,14 @@ func (p *Place) observeName(writes []history.Line, seen []observation, speed flo
 			if w.Value != "added" {
 				o.version = 1 - o.version
 			}
-			stale = !o.answered || o.version == 0
 			period = append(period, o)
 		}
-		p.observe([]commit{{at: w.Return, version: 1}}, period, speed)
-		if stale && until != never {
-			p.Overwritten++
+		unseen := p.observe([]commit{{at: w.Return, version: 1}}, period, speed)
+		switch {
+		case until == never:
+			p.Pending += unseen
+		case len(period) > 0:
+			p.Overwritten += unseen
 		}
 	}
 }

@@ -23,12 +23,12 @@ import (
 
 type benchCmd struct {
 	callerFlags
-	Rate        *float64      `help:"Requests per second. Without this flag, the command finds the highest rate that the edges sustain." placeholder:"N"`
-	For         time.Duration `default:"10s" help:"How long to send requests." placeholder:"DURATION"`
-	Connections int           `default:"32" help:"Largest number of requests in flight. Each has its own connection." placeholder:"N"`
-	MaxP99      time.Duration `name:"max-p99" help:"Exit with code 1 if the 99th percentile of the latency is longer than this." placeholder:"DURATION"`
-	MaxErrors   *float64      `help:"Exit with code 1 if a larger percentage of the requests gets no response, or a status of 400 or above." placeholder:"PERCENT"`
-	History     string        `help:"Write every request to this new file, in the format of an experiment's history.jsonl." placeholder:"FILE" type:"path"`
+	Rate        *float64       `help:"Requests per second. Without this flag, the command finds the highest rate that the edges sustain." placeholder:"N"`
+	For         time.Duration  `default:"10s" help:"How long to send requests." placeholder:"DURATION"`
+	Connections int            `default:"32" help:"Largest number of requests in flight. Each has its own connection." placeholder:"N"`
+	MaxP99      *time.Duration `name:"max-p99" help:"Exit with code 1 if the 99th percentile of the latency is longer than this." placeholder:"DURATION"`
+	MaxErrors   *float64       `help:"Exit with code 1 if a larger percentage of the requests gets no response, or a status of 400 or above." placeholder:"PERCENT"`
+	History     string         `help:"Write every request to this new file, in the format of an experiment's history.jsonl." placeholder:"FILE" type:"path"`
 }
 
 // Help is shown by `postern api bench --help`.
@@ -42,8 +42,8 @@ cannot hide its delay by slowing the load down (coordinated omission).
 Without --rate, the first half of the run sends requests as fast as the edges respond, which gives the throughput. The
 second half measures the latency on a fixed schedule, at 80% of that throughput.
 
-Exit codes: 0 if the run completed within its limits; 1 if a limit was exceeded, if no request got a response, or if the
-run was interrupted.
+Exit codes: 0 if the run completed within its limits; 1 if a limit was exceeded or could not be checked at every edge, if
+no request got a response, or if the run was interrupted.
 
 Examples:
   postern api bench petstore/test
@@ -60,8 +60,8 @@ func (c *benchCmd) Validate() error {
 		return fmt.Errorf("--for %v: must be 100ms to 24h", c.For)
 	case c.Connections < 1 || c.Connections > 4096:
 		return fmt.Errorf("--connections %d: must be 1 to 4096", c.Connections)
-	case c.MaxP99 < 0:
-		return fmt.Errorf("--max-p99 %v: must be positive", c.MaxP99)
+	case c.MaxP99 != nil && *c.MaxP99 <= 0:
+		return fmt.Errorf("--max-p99 %v: must be positive", *c.MaxP99)
 	case c.MaxErrors != nil && !(*c.MaxErrors >= 0 && *c.MaxErrors <= 100):
 		return fmt.Errorf("--max-errors %g: must be 0 to 100", *c.MaxErrors)
 	}
@@ -164,8 +164,14 @@ func (c *benchCmd) problems(ctx context.Context, r *benchReport) []string {
 	if len(r.Edges) == 0 {
 		problems = append(problems, "No request got a response.")
 	}
-	if c.MaxP99 > 0 && r.Latency.P99 > calls.Milliseconds(c.MaxP99) {
-		problems = append(problems, fmt.Sprintf("The 99th percentile of the latency is %g ms, which exceeds --max-p99 %v.", r.Latency.P99, c.MaxP99))
+	if len(r.Missing) > 0 && (c.MaxP99 != nil || c.MaxErrors != nil) {
+		problems = append(problems, "The limits are not proven for the edges that never responded.")
+	}
+	if c.MaxP99 != nil && r.Latency.P99 > calls.Milliseconds(*c.MaxP99) {
+		problems = append(problems, fmt.Sprintf("The p99 latency is %g ms, which exceeds --max-p99 %v.", r.Latency.P99, *c.MaxP99))
+	}
+	if c.MaxP99 != nil && c.MaxErrors == nil && r.ErrorPercent == 100 {
+		problems = append(problems, "Every request failed, so the latency says nothing about the API. To accept that, pass --max-errors 100.")
 	}
 	if c.MaxErrors != nil && r.ErrorPercent > *c.MaxErrors {
 		problems = append(problems, fmt.Sprintf("%.3g%% of the requests failed, which exceeds --max-errors %g.", r.ErrorPercent, *c.MaxErrors))

@@ -147,6 +147,7 @@ func (c *importCmd) deploy(ctx context.Context, g *cli.Globals, config aws.Confi
 		}
 		out.API, out.Name = id, aws.ToString(put.Name)
 		out.Warnings = slices.Concat(out.Warnings, put.Warnings, remarks(put.ResultMetadata))
+		out.Warnings = append(out.Warnings, lostEndpoints(before.endpoints, put.EndpointConfiguration)...)
 		if err := before.compare(text); err != nil {
 			out.Warnings = append(out.Warnings, "what has changed is unknown: "+err.Error())
 		} else {
@@ -172,6 +173,17 @@ func (c *importCmd) deploy(ctx context.Context, g *cli.Globals, config aws.Confi
 	out.URL = "https://" + out.API + "." + partition.APIDomain(client.Options().Region) + "/" + c.Stage
 	out.print(g)
 	return nil
+}
+
+// lostEndpoints returns a warning for each VPC endpoint whose association an import has removed.
+func lostEndpoints(before []string, after *types.EndpointConfiguration) (warnings []string) {
+	for _, id := range before {
+		if after == nil || !slices.Contains(after.VpcEndpointIds, id) {
+			warnings = append(warnings, "the API is no longer associated with "+id+", so its DNS name for that endpoint disappears; "+
+				"to keep the association, list the endpoint in the file's x-amazon-apigateway-endpoint-configuration")
+		}
+	}
+	return warnings
 }
 
 // replace records the deployment that --watch has just made, and deletes the previous one. Each deployment

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/aws/aws-sdk-go-v2/service/apigateway/types"
+
 	"github.com/posternhq/postern/cmd/postern/cli"
 )
 
@@ -91,4 +93,11 @@ func definition(t *testing.T) (file string) {
 		t.Fatal(err)
 	}
 	return file
+}
+
+func TestLostEndpoints(t *testing.T) {
+	got := lostEndpoints([]string{"vpce-1", "vpce-2"}, &types.EndpointConfiguration{VpcEndpointIds: []string{"vpce-1"}})
+	if len(got) != 1 || !strings.Contains(got[0], "no longer associated with vpce-2") {
+		t.Errorf("the warnings are %q", got)
+	}
 }

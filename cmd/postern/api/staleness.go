@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,7 +49,7 @@ Exit codes: 0 if every old answer ended, within --max if that is given; 1 if an 
 than --max; 2 if nothing changed, if the command failed, or if the measurement is incomplete.
 
 Examples:
-  postern staleness petstore/test --max 2s -- postern api import stricter.yaml --stage test
+  postern staleness petstore/test --max 2s -- aws apigateway create-deployment --rest-api-id API --stage-name test
   postern staleness shop/prod --from vpc-0123456789abcdef0 --path /orders --svg window.svg -- terraform apply -auto-approve`
 }
 
@@ -250,7 +251,7 @@ func printWindows(g *cli.Globals, r staleness.Result) {
 	var unchanged []string
 	for _, q := range r.Questions {
 		if !q.Changed {
-			unchanged = append(unchanged, q.Text)
+			unchanged = append(unchanged, fmt.Sprintf("%s (%s)", q.Text, cmp.Or(q.Before, "no response")))
 			continue
 		}
 		cli.Fprintf(g.Stdout, "%s\n%s\n", q.Text, q.Cause())

@@ -24,6 +24,8 @@ type target struct {
 	id, stage       string
 	account, region string
 	private         bool
+	// endpoints lists the VPC endpoints that are associated with the API.
+	endpoints []string
 	// served is the stage's current deployment, or nil if the stage does not exist.
 	served *statev1.Deployment
 	// warnings contains the warnings about the definition. It is set by compare.
@@ -45,6 +47,7 @@ func targetOf(ctx context.Context, config aws.Config, id, stage string) (*target
 	}
 	if c := api.EndpointConfiguration; c != nil {
 		t.private = len(c.Types) == 1 && c.Types[0] == types.EndpointTypePrivate
+		t.endpoints = c.VpcEndpointIds
 	}
 	export, err := t.client.GetExport(ctx, &apigateway.GetExportInput{
 		RestApiId:  &id,

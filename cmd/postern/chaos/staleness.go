@@ -3,6 +3,7 @@ package chaos
 import (
 	"io"
 	"strconv"
+	"strings"
 
 	"github.com/posternhq/postern/chaos/staleness"
 	"github.com/posternhq/postern/cmd/postern/cli"
@@ -15,19 +16,21 @@ func printStaleness(w io.Writer, s staleness.Summary) {
 		return
 	}
 	rows := [][]string{{"COMMIT TO VISIBLE", "COMMITS", "P50", "P99", "MAX", "SAMPLED EVERY"}}
-	overwritten := 0
+	var open []string
 	for _, p := range s.Places {
 		row := []string{p.Name, strconv.Itoa(p.Visible.Count()), "-", "-", "-", p.Interval.String()}
 		if p.Visible.Count() > 0 {
 			copy(row[2:], []string{p.Quantile(0.5).String(), p.Quantile(0.99).String(), p.Quantile(1).String()})
 		}
 		rows = append(rows, row)
-		overwritten += p.Overwritten
+		if p.LowerBound() {
+			open = append(open, p.Name)
+		}
 	}
 	cli.Fprintln(w)
 	cli.Table(w, rows)
-	if overwritten > 0 {
-		cli.Fprintf(w, "The DNS times are lower bounds: the load replaced %s before they became visible.\n", cli.Counted(overwritten, "change"))
+	if len(open) > 0 {
+		cli.Fprintf(w, "The times of %s are lower bounds, because some changes never became visible during the run.\n", strings.Join(open, ", "))
 	}
 	if sentence := s.Sentence(); sentence != "" {
 		cli.Fprintln(w, sentence)
