@@ -1,7 +1,6 @@
 package chaos
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -11,28 +10,21 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// layout contains the flags that describe a temporary or simulated cluster. A flag that is not given
-// has its zero value.
+// layout contains the flags that describe a temporary or simulated cluster.
 type layout struct {
-	Nodes      *int     `help:"Control-plane nodes of the temporary or simulated cluster. The default is 3." placeholder:"N"`
-	Edges      *int     `help:"Edges of that cluster. The default is 2." placeholder:"N"`
+	Nodes      int      `default:"3" help:"Control-plane nodes of the temporary or simulated cluster." placeholder:"N"`
+	Edges      int      `default:"2" help:"Edges of that cluster." placeholder:"N"`
 	DNSProfile string   `name:"dns-profile" help:"How fast DNS changes propagate in that cluster: instant, fast, aws or hostile. By default they take 100 ms, and answers have a TTL of 2 s." placeholder:"NAME"`
 	DNSSpeed   *float64 `name:"dns-speed" help:"Speed of that cluster's DNS clock: 60 runs a minute in a second. The default is 1." placeholder:"N"`
 }
 
-// size returns the numbers of nodes and edges.
-func (l *layout) size() (nodes, edges int) {
-	return *cmp.Or(l.Nodes, new(3)), *cmp.Or(l.Edges, new(2))
-}
-
 // checkLayout returns an error if a flag is out of range.
 func (l *layout) checkLayout() error {
-	nodes, edges := l.size()
 	switch {
-	case nodes < 1 || nodes > 7:
-		return fmt.Errorf("--nodes %d: must be 1 to 7", nodes)
-	case edges < 1 || edges > 200:
-		return fmt.Errorf("--edges %d: must be 1 to 200", edges)
+	case l.Nodes < 1 || l.Nodes > 7:
+		return fmt.Errorf("--nodes %d: must be 1 to 7", l.Nodes)
+	case l.Edges < 1 || l.Edges > 200:
+		return fmt.Errorf("--edges %d: must be 1 to 200", l.Edges)
 	case l.DNSSpeed != nil && !(*l.DNSSpeed >= 1 && *l.DNSSpeed <= 3600):
 		return fmt.Errorf("--dns-speed %g: must be 1 to 3600", *l.DNSSpeed)
 	}
@@ -56,12 +48,11 @@ func (l *layout) settings() *adminv1.Settings {
 
 // layoutFlags returns the flags that differ from the defaults.
 func (l *layout) layoutFlags() (f flags) {
-	nodes, edges := l.size()
-	if nodes != 3 {
-		f = append(f, "--nodes", strconv.Itoa(nodes))
+	if l.Nodes != 3 {
+		f = append(f, "--nodes", strconv.Itoa(l.Nodes))
 	}
-	if edges != 2 {
-		f = append(f, "--edges", strconv.Itoa(edges))
+	if l.Edges != 2 {
+		f = append(f, "--edges", strconv.Itoa(l.Edges))
 	}
 	if l.DNSProfile != "" {
 		f = append(f, "--dns-profile", l.DNSProfile)

@@ -78,7 +78,7 @@ func olderFlags(results string) (flags, error) {
 	if err != nil {
 		return nil, fmt.Errorf("settings of the simulation: %w", err)
 	}
-	return append((&layout{Nodes: &s.Nodes, Edges: &s.Edges}).simulationFlags(s.Rate), "--seed", fmt.Sprint(s.Seed)), nil
+	return append((&layout{Nodes: s.Nodes, Edges: s.Edges}).simulationFlags(s.Rate), "--seed", fmt.Sprint(s.Seed)), nil
 }
 
 // ending is how long an interrupted run may take to shut down its cluster.

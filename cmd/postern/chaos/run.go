@@ -106,11 +106,10 @@ func (c *onCluster) cluster(ctx context.Context, g *cli.Globals) (dir string, en
 		return "", nil, err
 	}
 	dir = filepath.Join(own.Path, "cluster")
-	nodes, edges := c.size()
 	if g.Output != "json" {
-		cli.Fprintf(g.Stderr, "starting a cluster of %s, %s and a DNS server\n", cli.Counted(nodes, "node"), cli.Counted(edges, "edge"))
+		cli.Fprintf(g.Stderr, "starting a cluster of %s, %s and a DNS server\n", cli.Counted(c.Nodes, "node"), cli.Counted(c.Edges, "edge"))
 	}
-	stop, err := chaos.Throwaway(ctx, binary, dir, processes.Layout{Nodes: nodes, Edges: edges, Settings: c.settings()}, nil)
+	stop, err := chaos.Throwaway(ctx, binary, dir, processes.Layout{Nodes: c.Nodes, Edges: c.Edges, Settings: c.settings()}, nil)
 	if err != nil {
 		return "", nil, errors.Join(err, own.Remove())
 	}

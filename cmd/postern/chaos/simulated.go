@@ -80,12 +80,11 @@ func (d drawn) parse(seed uint64) (*experiment.Experiment, error) {
 func (c *onCluster) simulate(ctx context.Context, g *cli.Globals, s simulated, d drawn) error {
 	// Simulations allocate much but retain little, so collect garbage less often.
 	debug.SetGCPercent(400)
-	nodes, edges := c.size()
 	cfg := sim.Config{
 		Variables: d.vars,
 		Judged:    verdict.Config{Drawn: c.drawn},
-		Nodes:     nodes,
-		Edges:     edges,
+		Nodes:     c.Nodes,
+		Edges:     c.Edges,
 		Settings:  c.settings(),
 		Rate:      c.rate(sim.DefaultRate),
 	}
