@@ -45,8 +45,8 @@ var exercises = [...]struct {
 	15: {edges, "a fault that keeps a deployment from an edge for more than a second, and calls to that edge meanwhile"},
 }
 
-// matured reports whether the fault that started with the line began has lasted long enough to count, by the
-// time of the line now. Most faults must last for the duration brief.
+// matured reports whether a fault has lasted long enough to count. The argument began is the history line that
+// started the fault, and now is the current line. For most faults, brief is the minimum duration.
 func matured(began, now history.Line, brief time.Duration) bool {
 	lasted := time.Duration(now.Call-began.Call) * time.Microsecond
 	switch f, err := fault.Parse(began.Value); {
@@ -98,7 +98,7 @@ func (e *effective) add(l history.Line) {
 	})
 }
 
-// disturbed returns the parts of the cluster that the faults which count have disturbed.
+// disturbed returns the parts of the cluster that were disturbed by faults that count as tests.
 func (e *effective) disturbed() parts {
 	all := e.past
 	for _, f := range e.mature {

@@ -22,7 +22,7 @@ func (s *staleEdges) add(l history.Line, known map[string]time.Duration) {
 	case l.Kind == history.Stale:
 		bound = time.Duration(l.Within) * time.Microsecond
 	case l.Kind == history.Invoke && l.Outcome == history.Refused:
-		// The API of an Invoke allows every caller, so only a stale edge refuses the request.
+		// Invoke requests go to an API that allows every caller, so only a stale edge refuses them.
 		bound = known[l.Target]
 	}
 	if bound == 0 {

@@ -165,8 +165,8 @@ type Postern struct {
 	Guarantee int
 	// Calls, if set, makes this activity a probe that measures the test clients' requests. Its value
 	// selects the requests by destination: a process name, "all", "nodes", "edges" or "dns". "writes"
-	// and "reads" select those requests to the nodes. The probe returns their latency at Quantile in milliseconds. If Quantile is 0, it returns the percentage that
-	// failed.
+	// and "reads" select the write requests and the read requests to the nodes. The probe returns the latency of
+	// the selected requests at Quantile, in milliseconds. If Quantile is 0, it returns the percentage that failed.
 	Calls     string
 	Quantile  float64
 	Staleness *Staleness

@@ -225,7 +225,7 @@ func (p *parser) postern(v *document.Value, a *Activity) *Postern {
 }
 
 // called reports whether the load sends requests to the named process or role. The names "writes" and
-// "reads" select those requests to the nodes.
+// "reads" select the write requests and the read requests to the nodes.
 func called(whom string) bool {
 	groups := []string{"all", "nodes", "edges", "dns", "writes", "reads"}
 	return slices.Contains(groups, whom) || member(whom) && strings.TrimRight(whom, "0123456789") != whom

@@ -177,7 +177,8 @@ func (l *Lab) powerOn(ctx context.Context, h *held) (failures int64, err error) 
 	l.mu.Lock()
 	for _, m := range status.Members {
 		for _, crash := range m.Crashes {
-			if slices.Contains(h.injection.Fault.On, m.Name) && crash.Time.After(h.began) && strings.HasPrefix(crash.Why, "signal: killed") {
+			if slices.Contains(h.injection.Fault.On, m.Name) && crash.Time.After(h.began) &&
+				strings.HasPrefix(crash.Why, "signal: killed") {
 				failures++
 				if l.meant[crash.Time.UnixNano()] = true; m.State == processes.Ended && !slices.Contains(off, m.Name) {
 					off = append(off, m.Name)

@@ -139,8 +139,9 @@ func (l *Load) resolve(ctx context.Context, c *client, n int) {
 	l.lookUp(ctx, c, name)
 }
 
-// Followed returns the index of the name that a follower queries in its operation number n. Every other query
-// is for the name that changed last, which is the one before next. The rest cycle through all names.
+// Followed returns the index of the name that followNames queries in its operation number n. The argument next
+// is the index of the next name to change. Every second query is for the name that changed last, and the
+// remaining queries cycle through all names.
 func Followed(n, next int) int {
 	if n%2 == 0 {
 		return (next + Names - 1) % Names

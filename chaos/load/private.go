@@ -79,7 +79,8 @@ func (p *private) connect(ctx context.Context, node Member, members []Member, po
 		return err
 	}
 	served = slices.IndexFunc(described.GetNetworkInterfaces(), func(eni *ec2v1.NetworkInterface) bool {
-		return slices.Contains(endpoint.GetNetworkInterfaceIds(), eni.GetNetworkInterfaceId()) && HasEdge(members, eni.GetAvailabilityZone())
+		return slices.Contains(endpoint.GetNetworkInterfaceIds(), eni.GetNetworkInterfaceId()) &&
+			HasEdge(members, eni.GetAvailabilityZone())
 	})
 	if served < 0 {
 		return nil

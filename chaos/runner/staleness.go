@@ -54,6 +54,7 @@ func (r *run) lowerBound(ms float64, unseen int, tolerance *experiment.Tolerance
 			return ms, nil
 		}
 	}
-	return nil, unknown{fmt.Errorf("the staleness is at least %g ms, but its true value is unknown, because %d commits did not become visible; "+
-		"end the fault before the probe, or speed a slow DNS profile up with --dns-speed", ms, unseen)}
+	return nil, unknown{fmt.Errorf(
+		"the staleness is at least %g ms, but its true value is unknown, because %d commits did not become visible; "+
+			"end the fault before the probe, or speed a slow DNS profile up with --dns-speed", ms, unseen)}
 }

@@ -26,8 +26,8 @@ func (l *cluster) hitRecorded(record *statev1.DnsFault) {
 	l.hit(func(f fault.Fault) bool { return f.StoredAs(record) })
 }
 
-// hitDiskOf returns the function that counts an operation on a member's disk which a fault with a given effect
-// has affected.
+// hitDiskOf returns a function that counts one hit for each disk fault of the named member that has the given
+// effect.
 func (l *cluster) hitDiskOf(name string) func(fault.Effect) {
 	return func(effect fault.Effect) {
 		l.hit(func(f fault.Fault) bool {

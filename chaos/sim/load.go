@@ -434,7 +434,8 @@ func (l *load) resolve(ctx context.Context, c *client, n int) {
 
 // followNames queries the names that the load adds and removes, to see when each change becomes visible.
 func (l *load) followNames(ctx context.Context, c *client, n int) {
-	// A simulated client runs far fewer operations per second than a real one, so each makes several queries.
+	// A simulated client runs far fewer operations per second than a real one, so each operation makes several
+	// queries.
 	const queries = 8
 	for i := range queries {
 		if i == 0 || i%2 == 1 {

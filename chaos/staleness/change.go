@@ -366,7 +366,8 @@ const silence = 2 * time.Second
 // function replaced reports whether a sample has an old answer, and when a commit replaced that answer. The
 // function clock converts a time of the history to the clock on which the window is measured.
 func (c *Change) window(
-	place string, samples series, old answer, committed int64, replaced func(sample) (at int64, isOld bool), clock func(int64) time.Duration,
+	place string, samples series, old answer, committed int64,
+	replaced func(sample) (at int64, isOld bool), clock func(int64) time.Duration,
 ) Window {
 	w := Window{Place: place, Before: old.text, State: NoResponse}
 	if len(samples) == 0 {

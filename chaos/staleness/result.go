@@ -171,7 +171,8 @@ func (r Result) Judge(bound *time.Duration) Verdict {
 		}
 		for _, w := range q.Windows {
 			if time.Duration(w.NewAfter-q.Resolution) > *bound {
-				return Verdict{2, fmt.Sprintf("The bound is not proven, because there is no response from %s between %v and %v after the commit.",
+				return Verdict{2, fmt.Sprintf(
+					"The bound is not proven, because there is no response from %s between %v and %v after the commit.",
 					w.Place, w.Old, w.NewAfter)}
 			}
 		}

@@ -163,7 +163,7 @@ func sortBySent(seen []observation) []observation {
 	return seen
 }
 
-// usualInterval returns the time between two requests that nine in ten intervals do not exceed.
+// usualInterval returns the 90th percentile of the time between consecutive requests.
 func usualInterval(seen []observation) Duration {
 	var gaps calls.Durations
 	for i := 1; i < len(seen); i++ {

@@ -34,7 +34,7 @@ func (p *Place) observe(commits []commit, seen []observation, speed float64) (un
 		for first < len(seen) && (!seen[first].answered || oldest[first] < c.version) {
 			first++
 		}
-		// waited is how long after the commit the last request was sent that did not show the commit.
+		// waited is the time from the commit to the sending of the last request that did not show the commit.
 		waited := int64(-1)
 		if first > 0 {
 			waited = seen[first-1].sent - c.at
@@ -135,7 +135,7 @@ func (c *curve) add(commits []commit, o observation, speed float64) {
 
 // Point is a point of a place's t-visibility curve.
 type Point struct {
-	// After is the end of an interval of time since the commit. The previous interval ends a quarter earlier.
+	// After is the end of an interval of time since the commit. The previous interval ends at about 75% of After.
 	After Duration `json:"after_ms"`
 	// Fresh is the fraction of the responses in the interval that were fresh.
 	Fresh   float64 `json:"fresh"`

@@ -61,7 +61,7 @@ func (b Bench) Run(ctx context.Context, c *Client) *Totals {
 	if b.Rate > 0 {
 		schedule.Every = pace.Every(b.Rate)
 		schedule.Count = max(int(b.For/schedule.Every), 1)
-		// If the edges cannot keep up, give the queue as long as a request gets, and then stop.
+		// If the edges cannot keep up, keep sending queued requests for one more request timeout, and then stop.
 		limit = max(b.For, schedule.Every) + c.cfg.Timeout
 	}
 	sending, stop := context.WithTimeout(ctx, limit)

@@ -131,7 +131,8 @@ func (d disruption) absentProgram(j *runner.Journal) string {
 			return other.Name() == program.Name() && start.After(time.Time(program.Start)) && !start.After(d.To)
 		}
 		if !slices.ContainsFunc(j.Programs, startedAgain) {
-			return fmt.Sprintf("the program %q exited after %.1f s, before the step %q had its effect; keep it running until the experiment ends",
+			return fmt.Sprintf(
+				"the program %q exited after %.1f s, before the step %q had its effect; keep it running until the experiment ends",
 				program.Name(), program.Duration, d.Name())
 		}
 	}
@@ -262,7 +263,8 @@ func exposureToActions(e *experiment.Experiment, j *runner.Journal) (result Resu
 			return NotTested, fmt.Sprintf("the step %q broke nothing; move it from the rollbacks to the method", r.Name())
 		}
 	}
-	if !slices.ContainsFunc(e.Method, disrupts) && j.SteadyStates.Recovered != nil && slices.ContainsFunc(j.Rollbacks, (*runner.Run).Broke) {
+	if !slices.ContainsFunc(e.Method, disrupts) && j.SteadyStates.Recovered != nil &&
+		slices.ContainsFunc(j.Rollbacks, (*runner.Run).Broke) {
 		return Held, ""
 	}
 	return NotExercised, "nothing was broken"

@@ -194,8 +194,9 @@ func faultSteps(j *runner.Journal, drawn bool) (findings []Finding, warnings []s
 	return slices.Concat(findings, earlyBackground(j), hastySteps(j)), warnings
 }
 
-// blameStaleEdges names the edges that exceeded their staleness bound in the first finding that their denials
-// can explain. Users do not expect these denials, because the built-in cluster gives an edge the bound.
+// blameStaleEdges adds a possible cause to the first deviated or failed finding: the edges that exceeded their
+// staleness bound. Users do not expect these edges to deny requests, because the built-in cluster sets the
+// bound by itself.
 func blameStaleEdges(findings []Finding, edges []string) {
 	i := slices.IndexFunc(findings, func(f Finding) bool { return f.Result == Deviated || f.Result == Failed })
 	if i >= 0 && len(edges) > 0 {

@@ -41,8 +41,8 @@ func (c *CA) Spoil(dir string, role Role, id string, flaw Flaw) error {
 // flawed certificate. It must be called before Run.
 func (i *Identity) Volatile() { i.volatile = true }
 
-// OnFlaw makes the identity call presented for each TLS handshake with another process of the cluster in
-// which its certificate has one of the flaws.
+// OnFlaw registers a callback. The identity calls it whenever it presents a flawed certificate in a TLS
+// handshake with another process of the cluster.
 func (i *Identity) OnFlaw(presented func()) { i.onFlaw.Store(&presented) }
 
 // present returns the certificate in m for a TLS handshake with another process of the cluster.

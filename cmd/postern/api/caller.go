@@ -157,7 +157,8 @@ func (f *callerFlags) route(ctx context.Context, client *apigateway.Client, id s
 		}
 	}
 	if path == "" {
-		return "", false, cli.Usagef("the API has no %s method on a path without parameters: choose the request with --path and --method", method)
+		return "", false, cli.Usagef(
+			"the API has no %s method on a path without parameters: choose the request with --path and --method", method)
 	}
 	return path, signed[path], nil
 }

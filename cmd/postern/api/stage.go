@@ -17,7 +17,8 @@ type stageName struct {
 func parseStageName(text string) (stageName, error) {
 	slash := strings.LastIndexByte(text, '/')
 	if slash <= 0 || slash == len(text)-1 {
-		return stageName{}, cli.Usagef("%q must be API/STAGE, such as petstore/test; `postern api list` lists the APIs and their stages", text)
+		return stageName{}, cli.Usagef(
+			"%q must be API/STAGE, such as petstore/test; `postern api list` lists the APIs and their stages", text)
 	}
 	return stageName{API: text[:slash], Stage: text[slash+1:]}, nil
 }

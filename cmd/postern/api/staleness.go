@@ -128,7 +128,8 @@ func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result stalene
 	}
 	defer r.edges.Close()
 	if r.edges.Anonymous() {
-		return result, errors.New("an edge does not send the header x-postern-edge: upgrade the edges, and run them with --postern-headers=on")
+		return result, errors.New(
+			"an edge does not send the header x-postern-edge: upgrade the edges, and run them with --postern-headers=on")
 	}
 	change := staleness.NewChange(c.Interval, r.edges.Edges())
 	var record *history.Recorder

@@ -30,7 +30,8 @@ func printStaleness(w io.Writer, s staleness.Summary) {
 	cli.Fprintln(w)
 	cli.Table(w, rows)
 	if len(open) > 0 {
-		cli.Fprintf(w, "The times of %s are lower bounds, because some changes never became visible during the run.\n", strings.Join(open, ", "))
+		cli.Fprintf(w, "The times of %s are lower bounds, because some changes never became visible during the run.\n",
+			strings.Join(open, ", "))
 	}
 	if sentence := s.Sentence(); sentence != "" {
 		cli.Fprintln(w, sentence)

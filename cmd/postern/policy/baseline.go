@@ -71,7 +71,7 @@ func (s *subject) benchmark(kind string, processors int) string {
 	if s.name != "" {
 		kind += "/" + s.name
 	}
-	// The suffix is always present, because a name such as W3-100 would otherwise seem to end in one.
+	// Always append the number of cores. Otherwise, the 100 in a name such as W3-100 would be read as that number.
 	return fmt.Sprintf("%s-%d", kind, processors)
 }
 

@@ -52,9 +52,9 @@ func (i interval) against(limit float64) verdict {
 	return inconclusive
 }
 
-// muchBusier is by how many percentage points more of the CPU other processes may have used during the old
-// runs than during the new runs. Other processes also inflate CPU time, through shared caches and cores, so
-// busier old runs could hide a slowdown.
+// muchBusier limits how much busier the machine may have been during the old runs than during the new runs, in
+// percentage points of CPU used by other processes. Other processes also inflate CPU time, through shared
+// caches and cores, so busier old runs could hide a slowdown.
 const muchBusier = 10
 
 // comparison compares the CPU time of a decision with older runs, with limits, or with both.

@@ -77,7 +77,8 @@ func (l Limits) margin() float64 {
 type comparison struct {
 	what          string
 	before, after rate
-	// among is the number of similar comparisons, among which the thresholds are divided.
+	// among is the number of similar comparisons. The probability thresholds are divided by this number
+	// (Bonferroni correction).
 	among int
 }
 
