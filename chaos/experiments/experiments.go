@@ -6,6 +6,7 @@ package experiments
 import (
 	"embed"
 	"io/fs"
+	"slices"
 	"strings"
 )
 
@@ -21,6 +22,7 @@ func Names() []string {
 	for i, name := range names {
 		names[i] = strings.TrimSuffix(name, extension)
 	}
+	slices.Sort(names)
 	return names
 }
 

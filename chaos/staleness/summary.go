@@ -113,9 +113,6 @@ func (s Summary) Sentence() string {
 	}
 }
 
-// ErrNoObservation means that the load has not yet observed a change at the places that a probe names.
-var ErrNoObservation = errors.New("the load has observed no change")
-
 // Probe returns the value of an experiment's staleness probe. If unseen is not 0, the value is only a lower
 // bound, because that many commits have not become visible.
 func (s Summary) Probe(probe experiment.Staleness) (value time.Duration, unseen int, err error) {
@@ -128,11 +125,11 @@ func (s Summary) Probe(probe experiment.Staleness) (value time.Duration, unseen 
 	unseen = all.Pending + all.Overwritten
 	switch count := all.Visible.Count(); {
 	case probe.Of == experiment.Revoked && all.Revocations == 0:
-		return 0, 0, fmt.Errorf("%w that revokes access", ErrNoObservation)
+		return 0, 0, errors.New("the load has not revoked any access")
 	case probe.Of == experiment.Revoked:
 		return time.Duration(all.Revoked), unseen, nil
 	case count == 0:
-		return 0, 0, fmt.Errorf("%w at %s", ErrNoObservation, probe.Of)
+		return 0, 0, fmt.Errorf("the load has observed no change at %s", probe.Of)
 	}
 	return all.Visible.Quantile(probe.Quantile), unseen, nil
 }

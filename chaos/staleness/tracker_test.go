@@ -1,7 +1,6 @@
 package staleness
 
 import (
-	"errors"
 	"math"
 	"testing"
 	"time"
@@ -58,8 +57,8 @@ func TestMerge(t *testing.T) {
 			t.Errorf("after %v, the probability of a fresh answer is %v, want 0.5", after, point.Fresh)
 		}
 	}
-	if _, _, err := all.Probe(experiment.Staleness{Of: "edge7", Quantile: 1}); !errors.Is(err, ErrNoObservation) {
-		t.Errorf("a probe of an unknown edge gives %v", err)
+	if _, _, err := all.Probe(experiment.Staleness{Of: "edge7", Quantile: 1}); err == nil {
+		t.Error("a probe of an unknown edge returns a value")
 	}
 }
 

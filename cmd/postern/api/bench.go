@@ -1,14 +1,8 @@
 package api
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"maps"
-	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -121,7 +115,7 @@ func newHistory(name string, also func(history.Line)) (*history.Recorder, error)
 	}
 	record, err := history.Create(name, also)
 	if err != nil {
-		return nil, errors.New("--history: " + err.Error())
+		return nil, fmt.Errorf("--history: %w", err)
 	}
 	return record, nil
 }
@@ -177,121 +171,4 @@ func (c *benchCmd) problems(ctx context.Context, r *benchReport) []string {
 		problems = append(problems, fmt.Sprintf("%.3g%% of the requests failed, which exceeds --max-errors %g.", r.ErrorPercent, *c.MaxErrors))
 	}
 	return problems
-}
-
-// benchReport is the result of `postern api bench`.
-type benchReport struct {
-	Request string `json:"request"`
-	// Saturated is true if Throughput is the highest that the edges sustained.
-	Saturated  bool    `json:"saturated"`
-	Throughput float64 `json:"responses_per_second"`
-	// Rate is the number of requests per second at which Latency was measured.
-	Rate     float64 `json:"rate"`
-	Requests int     `json:"requests"`
-	// Unsent counts the requests that were due, but never got a free connection.
-	Unsent       int            `json:"unsent"`
-	ErrorPercent float64        `json:"error_percent"`
-	Latency      latencies      `json:"latency_ms"`
-	Results      []benchResult  `json:"results"`
-	Edges        map[string]int `json:"responses_by_edge"`
-	// Missing lists the edges that never responded.
-	Missing  []string `json:"missing_edges,omitempty"`
-	Failure  string   `json:"first_failure,omitempty"`
-	Problems []string `json:"problems"`
-}
-
-type latencies struct {
-	P50  float64 `json:"p50"`
-	P90  float64 `json:"p90"`
-	P99  float64 `json:"p99"`
-	P999 float64 `json:"p99.9"`
-	Max  float64 `json:"max"`
-}
-
-type benchResult struct {
-	Decision string `json:"decision"`
-	Status   int    `json:"status,omitempty"`
-	Requests int    `json:"requests"`
-}
-
-// newBenchReport combines the phases of a run. The throughput is that of the first phase, and the latency is
-// that of the last phase, which ran at the given rate.
-func newBenchReport(rate float64, phases ...*traffic.Totals) *benchReport {
-	latency := phases[len(phases)-1].Latency
-	at := func(fraction float64) float64 { return calls.Milliseconds(latency.Quantile(fraction)) }
-	r := &benchReport{
-		Throughput: phases[0].Throughput(),
-		Rate:       rate,
-		Latency:    latencies{P50: at(0.5), P90: at(0.9), P99: at(0.99), P999: at(0.999), Max: at(1)},
-		Results:    []benchResult{},
-		Edges:      map[string]int{},
-	}
-	results := map[traffic.Result]int{}
-	for _, phase := range phases {
-		r.Requests += phase.Requests
-		r.Unsent += phase.Unsent
-		r.Failure = cmp.Or(r.Failure, phase.Failure)
-		for result, n := range phase.Results {
-			results[result] += n
-		}
-		for edge, n := range phase.Edges {
-			r.Edges[edge] += n
-		}
-	}
-	failed := r.Unsent
-	for result, n := range results {
-		r.Results = append(r.Results, benchResult{Decision: result.Decision, Status: result.Status, Requests: n})
-		if result.Status == 0 || result.Status >= 400 {
-			failed += n
-		}
-	}
-	slices.SortFunc(r.Results, func(a, b benchResult) int {
-		return cmp.Or(cmp.Compare(a.Decision, b.Decision), cmp.Compare(a.Status, b.Status))
-	})
-	r.ErrorPercent = 100 * float64(failed) / float64(max(r.Requests+r.Unsent, 1))
-	return r
-}
-
-func (r *benchReport) print(g *cli.Globals) {
-	how := "responses per second"
-	if r.Saturated {
-		how += " at saturation"
-	}
-	cli.Fprintf(g.Stdout, "%s: %s %s\n\n", r.Request, cli.Thousands(r.Throughput), how)
-	row := []string{cli.Thousands(r.Rate) + " requests/s"}
-	for _, ms := range []float64{r.Latency.P50, r.Latency.P90, r.Latency.P99, r.Latency.P999, r.Latency.Max} {
-		row = append(row, fmt.Sprintf("%.2f ms", ms))
-	}
-	cli.Table(g.Stdout, [][]string{{"LATENCY AT", "P50", "P90", "P99", "P99.9", "MAX"}, row})
-	rows := [][]string{{"DECISION", "STATUS", "REQUESTS", "SHARE"}}
-	for _, result := range r.Results {
-		status := "-"
-		if result.Status != 0 {
-			status = strconv.Itoa(result.Status)
-		}
-		share := fmt.Sprintf("%.1f%%", 100*float64(result.Requests)/float64(r.Requests))
-		rows = append(rows, []string{result.Decision, status, cli.Thousands(float64(result.Requests)), share})
-	}
-	cli.Fprintln(g.Stdout)
-	cli.Table(g.Stdout, rows)
-	var edges []string
-	for _, edge := range slices.Sorted(maps.Keys(r.Edges)) {
-		edges = append(edges, edge+" "+cli.Thousands(float64(r.Edges[edge])))
-	}
-	if len(edges) > 0 {
-		cli.Fprintf(g.Stdout, "\nResponses by edge: %s.\n", strings.Join(edges, ", "))
-	}
-	if len(r.Missing) > 0 {
-		cli.Fprintf(g.Stdout, "These edges never responded: %s.\n", strings.Join(r.Missing, ", "))
-	}
-	if r.Failure != "" {
-		cli.Fprintf(g.Stdout, "The first request without a response failed with: %s\n", r.Failure)
-	}
-	if r.Unsent > 0 {
-		cli.Fprintf(g.Stdout, "The edges did not keep up, so %s requests were never sent. Lower --rate, or raise --connections.\n",
-			cli.Thousands(float64(r.Unsent)))
-	}
-	for _, problem := range r.Problems {
-		cli.Fprintln(g.Stdout, problem)
-	}
 }
