@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/iam"
+
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/test/clusters"
 	"github.com/posternhq/postern/test/optional"
@@ -176,6 +178,54 @@ func TestStaleness(t *testing.T) {
 			t.Errorf("the report has no curve for edge1: %v", err)
 		}
 	})
+}
+
+// TestStalenessAsUser measures a change on three nodes with authentication, as a user who has only the actions
+// that the manual lists.
+func TestStalenessAsUser(t *testing.T) {
+	c, err := clusters.New(clusters.Config{Binary: binary, Dir: t.TempDir(), Nodes: 3, Edges: 1, Auth: "sigv4"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := c.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	ctx := within(t, 3*patience)
+	if err := clusters.StartAll(ctx, c.All()...); err != nil {
+		t.Fatal(err)
+	}
+	root := printedKey(t, c)
+	node := follower(t, c, root)
+	_, api := privateAPI(t, ctx, root.config(node))
+	users := iam.NewFromConfig(root.config(node))
+	if _, err := users.CreateUser(ctx, &iam.CreateUserInput{UserName: new("ci")}); err != nil {
+		t.Fatal(err)
+	}
+	key, err := users.CreateAccessKey(ctx, &iam.CreateAccessKeyInput{UserName: new("ci")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	policy := `{"Version": "2012-10-17", "Statement": {"Effect": "Allow", "Resource": "*", "Action": [
+		"postern:Status", "postern:ListAuditEvents", "postern:FollowDnsChanges", "postern:GetSettings", "postern:EnsureClient",
+		"postern:Wait", "apigateway:GET", "apigateway:DELETE", "ec2:DescribeVpcEndpoints", "ec2:DescribeNetworkInterfaces"]}}`
+	grant := &iam.PutUserPolicyInput{UserName: new("ci"), PolicyName: new("staleness"), PolicyDocument: &policy}
+	if _, err := users.PutUserPolicy(ctx, grant); err != nil {
+		t.Fatal(err)
+	}
+	if r := root.as(t, node, "wait", "--latest"); r.Exit != 0 {
+		t.Fatalf("%+v", r)
+	}
+	t.Setenv("POSTERN_API", "http://"+node.API)
+	t.Setenv("AWS_REGION", "us-west-2")
+	t.Setenv("AWS_ACCESS_KEY_ID", *key.AccessKey.AccessKeyId)
+	t.Setenv("AWS_SECRET_ACCESS_KEY", *key.AccessKey.SecretAccessKey)
+	r, err := clusters.Run(ctx, binary, "staleness", api+"/test", "--", optional.Tool(t, "aws"), "--endpoint-url", "http://"+node.API,
+		"--region", "us-west-2", "apigateway", "delete-stage", "--rest-api-id", api, "--stage-name", "test")
+	if err != nil || r.Exit != 0 || !strings.Contains(r.Stdout, "200 allowed  403 denied") {
+		t.Errorf("%+v, %v", r, err)
+	}
 }
 
 // firstTime returns the time at which the first matching line of an experiment's history ended.

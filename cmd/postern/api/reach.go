@@ -16,6 +16,7 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/traffic"
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -145,7 +146,7 @@ func (f *callerFlags) throughEndpoint(
 	for _, eni := range interfaces.GetNetworkInterfaces() {
 		served := len(edges) == 0
 		for _, edge := range edges {
-			if servesZone(edge, eni.GetAvailabilityZone()) {
+			if partition.Covers(zonesOf(edge), eni.GetAvailabilityZone()) {
 				served = true
 				config.Edges = append(config.Edges, edge.GetId())
 			}
@@ -182,12 +183,9 @@ func (f *callerFlags) chooseEndpoint(r *reach, api *calledAPI) *ec2v1.VpcEndpoin
 	return chosen
 }
 
-// servesZone reports whether an edge listens in an availability zone. An edge without zones listens in all
-// of them. An edge's zone may be given as a single letter, which stands for that zone in every region.
-func servesZone(edge *adminv1.Place, zone string) bool {
-	return edge.GetAz() == "" || slices.ContainsFunc(strings.Split(edge.GetAz(), ","), func(own string) bool {
-		return own == zone || len(own) == 1 && strings.HasSuffix(zone, own)
-	})
+// zonesOf returns the availability zones in which an edge listens. The list is empty if it listens in all.
+func zonesOf(edge *adminv1.Place) []string {
+	return strings.FieldsFunc(edge.GetAz(), func(r rune) bool { return r == ',' })
 }
 
 // fromInternet sets the edges that serve public APIs, and their addresses, in config.
