@@ -256,6 +256,8 @@ func TestCommandShapes(t *testing.T) {
 	c := start(t, clusters.Config{Nodes: 3, Edges: 1})
 	w := settle(t, c)
 	const place = `{"id":"string","kind":"string","az":"string","address":"string","version":"float64","state":"string","reason":"string","last_contact":"string"}`
+	// A place that blocks the wait also says how to fix that.
+	blocker := `{"fix":"string",` + place[1:]
 	const node = `{"id":"string","address":"string","role":"string","applied":"float64","reachable":"bool"}`
 	for _, test := range []struct {
 		args []string
@@ -265,7 +267,7 @@ func TestCommandShapes(t *testing.T) {
 		{[]string{"status"}, 0, `{"index":"float64","leader":"string","nodes":[` + node + `],"places":[` + place + `],"dns":{"profile":"string","speed":"float64","now":"string","frozen":"bool","faults":[]},"vpc_addresses":"string"}`},
 		{[]string{"wait", "--latest", "--timeout", "50s"}, 0, `{"index":"float64","reached":"bool","waited_ms":"float64","blocking":[]}`},
 		{[]string{"wait", "--index", fmt.Sprint(w.Version), "--for", "edges"}, 0, `{"index":"float64","reached":"bool","waited_ms":"float64","blocking":[]}`},
-		{[]string{"wait", "--index", "1000000", "--timeout", "100ms"}, 1, `{"index":"float64","reached":"bool","waited_ms":"float64","blocking":[` + place + `]}`},
+		{[]string{"wait", "--index", "1000000", "--timeout", "100ms"}, 1, `{"index":"float64","reached":"bool","waited_ms":"float64","blocking":[` + blocker + `]}`},
 		{[]string{"admin", "peers", "list"}, 0, `{"nodes":[` + node + `]}`},
 		{[]string{"admin", "places", "list"}, 0, `{"places":[` + place + `]}`},
 	} {

@@ -2,6 +2,7 @@ package procs_test
 
 import (
 	"context"
+	"errors"
 	"os/exec"
 	"slices"
 	"strings"
@@ -42,11 +43,16 @@ func (c supervised) postern(t *testing.T, args ...string) clusters.Result {
 	return r
 }
 
+// clearFaults ends all faults. It retries, because a process that is just stopping cannot confirm.
 func (c supervised) clearFaults(t *testing.T) {
 	t.Helper()
-	if r, err := clusters.Run(within(t, patience), binary, "fault", "clear", "--dir", c.dir); err != nil || r.Exit != 0 {
-		t.Fatalf("fault clear: %v, %+v", err, r)
-	}
+	eventually(t, "fault clear", func() error {
+		r, err := clusters.Run(within(t, patience), binary, "fault", "clear", "--dir", c.dir)
+		if err == nil && r.Exit != 0 {
+			err = errors.New(r.Stderr)
+		}
+		return err
+	})
 }
 
 // wantSettled fails the test unless exactly the given members exist, all are ready, and no change is unfinished.
