@@ -69,7 +69,7 @@ func (r *Resolver) Explain(q message.Query, i Inquiry) Inquired {
 		case p == nil:
 			return r.consider(caches.public, "", q, i, &out)
 		case p.Hosted == "":
-			return r.considerEndpoint(p, q, i), ""
+			return r.considerEndpoint(p, q, i, &out), ""
 		}
 		return r.consider(caches.hosted[p.Hosted], p.Hosted, q, i, &out)
 	})
@@ -77,7 +77,7 @@ func (r *Resolver) Explain(q message.Query, i Inquiry) Inquired {
 }
 
 // considerEndpoint answers one name of an Explain query from the private zone of a VPC endpoint.
-func (r *Resolver) considerEndpoint(p *PrivateZone, q message.Query, i Inquiry) message.Reply {
+func (r *Resolver) considerEndpoint(p *PrivateZone, q message.Query, i Inquiry, out *Inquired) message.Reply {
 	link := &dnsv1.Link{Name: q.Key, Source: dnsv1.Source_SOURCE_ENDPOINT, Zone: p.Name, Private: true}
 	defer i.tell(link)
 	for a := range r.cfg.Authorities {
@@ -85,6 +85,10 @@ func (r *Resolver) considerEndpoint(p *PrivateZone, q message.Query, i Inquiry) 
 	}
 	if r.outage(i.Set, q.Key, i.At) != nil {
 		link.Source = dnsv1.Source_SOURCE_NONE
+		// The name may resolve again as soon as one of the faults ends.
+		for _, f := range link.Faults {
+			out.until(f.GetEndsAt(), i.At)
+		}
 		return message.Reply{Rcode: dns.RcodeServerFailure}
 	}
 	return p.facts(i.Set).Reply(q, asRecorded)

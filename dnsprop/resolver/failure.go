@@ -71,8 +71,8 @@ func unanswered(reached bool) []message.ExtendedError {
 
 // countHits is called for a query that needs the name servers. It counts one hit for each fault that keeps a
 // name server from answering the query. The count does not depend on which name server the resolver happens to
-// try first. That choice is
-// random and does not change the client's result, so it must not decide the outcome of an experiment.
+// try first. That choice is random and does not change the client's result, so it must not decide the outcome
+// of an experiment.
 func (r *Resolver) countHits(set *zone.Set, name string, at int64) {
 	for _, a := range r.cfg.Authorities {
 		a.CountHits(set, name, at)

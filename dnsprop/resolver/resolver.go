@@ -314,9 +314,8 @@ func (r *Resolver) fetch(first int, set *zone.Set, private string, q message.Que
 
 // answering returns the name server that answers a query, and the zone from which it answers. The argument
 // first is the number of the server to try first. Servers that are down, fail, or lack the zone are
-// skipped. If none answers,
-// it returns a nil zone and the reason. Skipping a server takes no time, because a real timeout would run
-// on the wall clock, not on the simulated DNS clock.
+// skipped. If none answers, it returns a nil zone and the reason. Skipping a server takes no time, because a
+// real timeout would run on the wall clock, not on the simulated DNS clock.
 func (r *Resolver) answering(
 	first int, set *zone.Set, private, name string, at int64,
 ) (from int, z *zone.Zone, why []message.ExtendedError) {
