@@ -30,8 +30,10 @@ const (
 // Stage identifies the response cache of an API stage and holds its settings. When a field changes, the
 // cache is emptied.
 type Stage struct {
-	Key   string // api/stage
-	Limit int64  // in bytes
+	// Key names the stage as API/STAGE.
+	Key string
+	// Limit is the largest size of the cache, in bytes.
+	Limit int64
 	// Flushes counts how many times the stage's cache has been flushed.
 	Flushes uint64
 }

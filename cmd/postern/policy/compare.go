@@ -178,7 +178,9 @@ func (all comparisons) print(g *cli.Globals) {
 	}
 	withSpread := func(i interval) string { return fmt.Sprintf("%s ±%.1f%%", short(i.Center), i.spread()) }
 	for _, c := range all.Comparisons {
-		old, change, ends := "-", "-", "-"
+		old := "-"
+		change := "-"
+		ends := "-"
 		if c.Change != nil {
 			old = withSpread(*c.Old)
 			change = fmt.Sprintf("%+.1f%%", c.Change.Center)

@@ -109,7 +109,9 @@ func TestZoneWithoutEdgeWarns(t *testing.T) {
 	}
 	vpc := l.VPCWithDNS("10.1.0.0/16")
 	subnet := func(n, zone string) string { return l.Subnet(vpc, "10.1."+n+".0/24", zone).GetSubnetId() }
-	a, b, c := subnet("1", "us-west-2a"), subnet("2", "us-west-2b"), subnet("3", "us-west-2c")
+	a := subnet("1", "us-west-2a")
+	b := subnet("2", "us-west-2b")
+	c := subnet("3", "us-west-2c")
 	var id string
 	create := func(subnet string) []string {
 		t.Helper()
