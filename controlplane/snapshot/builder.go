@@ -180,5 +180,6 @@ func (b *Builder) settings(v *state.View) {
 		TlsMax: s.GetTlsMax(), DenyDetail: s.GetDenyDetail(), SourceIpOnPrivate: s.GetSourceIpOnPrivate(),
 		Functions: state.Functions(s), Issuers: s.GetIssuers(), AccountLimit: accountLimit(s),
 		LoadBalancers: s.GetLoadBalancers(), AssignedAddresses: state.AssignedAddresses(v),
+		Strict: s.GetStrict(),
 	})
 }

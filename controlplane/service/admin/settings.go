@@ -129,6 +129,9 @@ func (a *server) UpdateSettings(ctx context.Context, req *adminv1.UpdateSettings
 		if given.SkipUnknown != nil {
 			after.SkipUnknown = given.GetSkipUnknown()
 		}
+		if given.Strict != nil {
+			after.Strict = given.GetStrict()
+		}
 		if err := setEntries(after, given); err != nil {
 			return nil, err
 		}
@@ -255,6 +258,7 @@ func settingsAnswer(s *statev1.Settings) *adminv1.Settings {
 		ResourcesPerApi:    &s.ResourcesPerApi,
 		DeployedFunctions:  new(withoutPath(s.GetDeployedFunctions())),
 		SkipUnknown:        &s.SkipUnknown,
+		Strict:             &s.Strict,
 	}
 }
 

@@ -50,6 +50,7 @@ const (
 	Admin_ReadLogs_FullMethodName              = "/postern.admin.v1.Admin/ReadLogs"
 	Admin_ExplainName_FullMethodName           = "/postern.admin.v1.Admin/ExplainName"
 	Admin_ExplainConnection_FullMethodName     = "/postern.admin.v1.Admin/ExplainConnection"
+	Admin_ListWarnings_FullMethodName          = "/postern.admin.v1.Admin/ListWarnings"
 	Admin_FollowDnsChanges_FullMethodName      = "/postern.admin.v1.Admin/FollowDnsChanges"
 	Admin_ListAuditEvents_FullMethodName       = "/postern.admin.v1.Admin/ListAuditEvents"
 	Admin_CreateAccount_FullMethodName         = "/postern.admin.v1.Admin/CreateAccount"
@@ -127,6 +128,8 @@ type AdminClient interface {
 	// stops it: routes, peering or security groups.
 	ExplainConnection(ctx context.Context, in *ExplainConnectionRequest, opts ...grpc.CallOption) (*ExplainConnectionResponse, error)
 	// FollowDnsChanges is ListDnsChanges with the state of the DNS servers' caches.
+	// ListWarnings lists the parts of the configuration that would fail on AWS.
+	ListWarnings(ctx context.Context, in *ListWarningsRequest, opts ...grpc.CallOption) (*ListWarningsResponse, error)
 	FollowDnsChanges(ctx context.Context, in *FollowDnsChangesRequest, opts ...grpc.CallOption) (*FollowDnsChangesResponse, error)
 	// ListAuditEvents lists the writes and their authors. It returns at once if
 	// there are events after the cursor, else at the next event or after wait_ms.
@@ -458,6 +461,16 @@ func (c *adminClient) ExplainConnection(ctx context.Context, in *ExplainConnecti
 	return out, nil
 }
 
+func (c *adminClient) ListWarnings(ctx context.Context, in *ListWarningsRequest, opts ...grpc.CallOption) (*ListWarningsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListWarningsResponse)
+	err := c.cc.Invoke(ctx, Admin_ListWarnings_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *adminClient) FollowDnsChanges(ctx context.Context, in *FollowDnsChangesRequest, opts ...grpc.CallOption) (*FollowDnsChangesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(FollowDnsChangesResponse)
@@ -623,6 +636,8 @@ type AdminServer interface {
 	// stops it: routes, peering or security groups.
 	ExplainConnection(context.Context, *ExplainConnectionRequest) (*ExplainConnectionResponse, error)
 	// FollowDnsChanges is ListDnsChanges with the state of the DNS servers' caches.
+	// ListWarnings lists the parts of the configuration that would fail on AWS.
+	ListWarnings(context.Context, *ListWarningsRequest) (*ListWarningsResponse, error)
 	FollowDnsChanges(context.Context, *FollowDnsChangesRequest) (*FollowDnsChangesResponse, error)
 	// ListAuditEvents lists the writes and their authors. It returns at once if
 	// there are events after the cursor, else at the next event or after wait_ms.
@@ -741,6 +756,9 @@ func (UnimplementedAdminServer) ExplainName(context.Context, *ExplainNameRequest
 }
 func (UnimplementedAdminServer) ExplainConnection(context.Context, *ExplainConnectionRequest) (*ExplainConnectionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ExplainConnection not implemented")
+}
+func (UnimplementedAdminServer) ListWarnings(context.Context, *ListWarningsRequest) (*ListWarningsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListWarnings not implemented")
 }
 func (UnimplementedAdminServer) FollowDnsChanges(context.Context, *FollowDnsChangesRequest) (*FollowDnsChangesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FollowDnsChanges not implemented")
@@ -1305,6 +1323,24 @@ func _Admin_ExplainConnection_Handler(srv interface{}, ctx context.Context, dec 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Admin_ListWarnings_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListWarningsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServer).ListWarnings(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Admin_ListWarnings_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServer).ListWarnings(ctx, req.(*ListWarningsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Admin_FollowDnsChanges_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(FollowDnsChangesRequest)
 	if err := dec(in); err != nil {
@@ -1578,6 +1614,10 @@ var Admin_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ExplainConnection",
 			Handler:    _Admin_ExplainConnection_Handler,
+		},
+		{
+			MethodName: "ListWarnings",
+			Handler:    _Admin_ListWarnings_Handler,
 		},
 		{
 			MethodName: "FollowDnsChanges",

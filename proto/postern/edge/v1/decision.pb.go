@@ -59,7 +59,9 @@ type Decision struct {
 	// The id of the access key that the request was signed with, or claims to be signed with.
 	AccessKey string `protobuf:"bytes,21,opt,name=access_key,json=accessKey,proto3" json:"access_key,omitempty"`
 	// Advice for a refusal that no policy explains. It is empty for other refusals.
-	Advice        string `protobuf:"bytes,22,opt,name=advice,proto3" json:"advice,omitempty"`
+	Advice string `protobuf:"bytes,22,opt,name=advice,proto3" json:"advice,omitempty"`
+	// Causes of the refusal that the control plane has found in the configuration, each with its fix.
+	Causes        []string `protobuf:"bytes,100,rep,name=causes,proto3" json:"causes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -246,6 +248,13 @@ func (x *Decision) GetAdvice() string {
 		return x.Advice
 	}
 	return ""
+}
+
+func (x *Decision) GetCauses() []string {
+	if x != nil {
+		return x.Causes
+	}
+	return nil
 }
 
 // PolicyEvidence is the result of one policy for a request.
@@ -824,7 +833,7 @@ var File_postern_edge_v1_decision_proto protoreflect.FileDescriptor
 
 const file_postern_edge_v1_decision_proto_rawDesc = "" +
 	"\n" +
-	"\x1epostern/edge/v1/decision.proto\x12\x0fpostern.edge.v1\"\xea\x04\n" +
+	"\x1epostern/edge/v1/decision.proto\x12\x0fpostern.edge.v1\"\x82\x05\n" +
 	"\bDecision\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04edge\x18\x02 \x01(\tR\x04edge\x12$\n" +
@@ -850,7 +859,8 @@ const file_postern_edge_v1_decision_proto_rawDesc = "" +
 	"\bpolicies\x18\x14 \x03(\v2\x1f.postern.edge.v1.PolicyEvidenceR\bpolicies\x12\x1d\n" +
 	"\n" +
 	"access_key\x18\x15 \x01(\tR\taccessKey\x12\x16\n" +
-	"\x06advice\x18\x16 \x01(\tR\x06advice\"\x8e\x02\n" +
+	"\x06advice\x18\x16 \x01(\tR\x06advice\x12\x16\n" +
+	"\x06causes\x18d \x03(\tR\x06causes\"\x8e\x02\n" +
 	"\x0ePolicyEvidence\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\t \x01(\tR\x04name\x12\x18\n" +

@@ -34,9 +34,12 @@ type Api struct {
 	Account string                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`
 	Region  string                 `protobuf:"bytes,3,opt,name=region,proto3" json:"region,omitempty"`
 	// PRIVATE, REGIONAL or EDGE. It determines which listeners serve the API.
-	EndpointType  string `protobuf:"bytes,4,opt,name=endpoint_type,json=endpointType,proto3" json:"endpoint_type,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	EndpointType string `protobuf:"bytes,4,opt,name=endpoint_type,json=endpointType,proto3" json:"endpoint_type,omitempty"`
+	// The TLS security policy, if it is not TLS_1_2, and whether endpointAccessMode is STRICT.
+	SecurityPolicy string `protobuf:"bytes,100,opt,name=security_policy,json=securityPolicy,proto3" json:"security_policy,omitempty"`
+	StrictAccess   bool   `protobuf:"varint,101,opt,name=strict_access,json=strictAccess,proto3" json:"strict_access,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Api) Reset() {
@@ -95,6 +98,20 @@ func (x *Api) GetEndpointType() string {
 		return x.EndpointType
 	}
 	return ""
+}
+
+func (x *Api) GetSecurityPolicy() string {
+	if x != nil {
+		return x.SecurityPolicy
+	}
+	return ""
+}
+
+func (x *Api) GetStrictAccess() bool {
+	if x != nil {
+		return x.StrictAccess
+	}
+	return false
 }
 
 // Stage (api/{id}/stage/{name}) is a deployment as one stage serves it.
@@ -1163,8 +1180,10 @@ type Settings struct {
 	LoadBalancers map[string]string `protobuf:"bytes,7,rep,name=load_balancers,json=loadBalancers,proto3" json:"load_balancers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The addresses that the cluster has assigned. Edges never connect to them on a real network.
 	AssignedAddresses []string `protobuf:"bytes,8,rep,name=assigned_addresses,json=assignedAddresses,proto3" json:"assigned_addresses,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Whether the documented leniencies are turned into AWS's behaviour.
+	Strict        bool `protobuf:"varint,100,opt,name=strict,proto3" json:"strict,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Settings) Reset() {
@@ -1251,6 +1270,13 @@ func (x *Settings) GetAssignedAddresses() []string {
 		return x.AssignedAddresses
 	}
 	return nil
+}
+
+func (x *Settings) GetStrict() bool {
+	if x != nil {
+		return x.Strict
+	}
+	return false
 }
 
 // AccessKey (key/{id}) is a valid access key with its owner. It contains
@@ -1973,10 +1999,12 @@ type Domain struct {
 	VpcEndpointIds []string `protobuf:"bytes,8,rep,name=vpc_endpoint_ids,json=vpcEndpointIds,proto3" json:"vpc_endpoint_ids,omitempty"`
 	// An imported certificate, DER, leaf first, and its key in PEM. Without it, edges get
 	// one from the cluster's CA.
-	Certificate   [][]byte `protobuf:"bytes,9,rep,name=certificate,proto3" json:"certificate,omitempty"`
-	PrivateKey    string   `protobuf:"bytes,10,opt,name=private_key,json=privateKey,proto3" json:"private_key,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Certificate [][]byte `protobuf:"bytes,9,rep,name=certificate,proto3" json:"certificate,omitempty"`
+	PrivateKey  string   `protobuf:"bytes,10,opt,name=private_key,json=privateKey,proto3" json:"private_key,omitempty"`
+	// The TLS security policy, if it is not TLS_1_2.
+	SecurityPolicy string `protobuf:"bytes,100,opt,name=security_policy,json=securityPolicy,proto3" json:"security_policy,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Domain) Reset() {
@@ -2079,16 +2107,25 @@ func (x *Domain) GetPrivateKey() string {
 	return ""
 }
 
+func (x *Domain) GetSecurityPolicy() string {
+	if x != nil {
+		return x.SecurityPolicy
+	}
+	return ""
+}
+
 var File_postern_edge_v1_edge_proto protoreflect.FileDescriptor
 
 const file_postern_edge_v1_edge_proto_rawDesc = "" +
 	"\n" +
-	"\x1apostern/edge/v1/edge.proto\x12\x0fpostern.edge.v1\x1a&postern/apigateway/v1/domainname.proto\x1a!postern/apigateway/v1/types.proto\x1a\x1bpostern/aws/v1/shapes.proto\"l\n" +
+	"\x1apostern/edge/v1/edge.proto\x12\x0fpostern.edge.v1\x1a&postern/apigateway/v1/domainname.proto\x1a!postern/apigateway/v1/types.proto\x1a\x1bpostern/aws/v1/shapes.proto\"\xba\x01\n" +
 	"\x03Api\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x16\n" +
 	"\x06region\x18\x03 \x01(\tR\x06region\x12#\n" +
-	"\rendpoint_type\x18\x04 \x01(\tR\fendpointType\"\xcf\n" +
+	"\rendpoint_type\x18\x04 \x01(\tR\fendpointType\x12'\n" +
+	"\x0fsecurity_policy\x18d \x01(\tR\x0esecurityPolicy\x12#\n" +
+	"\rstrict_access\x18e \x01(\bR\fstrictAccess\"\xcf\n" +
 	"\n" +
 	"\x05Stage\x12\x15\n" +
 	"\x06api_id\x18\x01 \x01(\tR\x05apiId\x12\x18\n" +
@@ -2181,7 +2218,7 @@ const file_postern_edge_v1_edge_proto_rawDesc = "" +
 	"\rSecurityGroup\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x15\n" +
 	"\x06vpc_id\x18\x02 \x01(\tR\x05vpcId\x12)\n" +
-	"\x10member_addresses\x18\x03 \x03(\tR\x0fmemberAddresses\"\xe4\x04\n" +
+	"\x10member_addresses\x18\x03 \x03(\tR\x0fmemberAddresses\"\xfc\x04\n" +
 	"\bSettings\x12\x17\n" +
 	"\atls_max\x18\x01 \x01(\tR\x06tlsMax\x12\x1f\n" +
 	"\vdeny_detail\x18\x02 \x01(\tR\n" +
@@ -2191,7 +2228,8 @@ const file_postern_edge_v1_edge_proto_rawDesc = "" +
 	"\aissuers\x18\x05 \x03(\v2&.postern.edge.v1.Settings.IssuersEntryR\aissuers\x12#\n" +
 	"\raccount_limit\x18\x06 \x01(\tR\faccountLimit\x12S\n" +
 	"\x0eload_balancers\x18\a \x03(\v2,.postern.edge.v1.Settings.LoadBalancersEntryR\rloadBalancers\x12-\n" +
-	"\x12assigned_addresses\x18\b \x03(\tR\x11assignedAddresses\x1a<\n" +
+	"\x12assigned_addresses\x18\b \x03(\tR\x11assignedAddresses\x12\x16\n" +
+	"\x06strict\x18d \x01(\bR\x06strict\x1a<\n" +
 	"\x0eFunctionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -2262,7 +2300,7 @@ const file_postern_edge_v1_edge_proto_rawDesc = "" +
 	"\bQuotaUse\x12\x1b\n" +
 	"\tfirst_day\x18\x01 \x01(\x05R\bfirstDay\x12\x18\n" +
 	"\aallowed\x18\x02 \x01(\x03R\aallowed\x12\x12\n" +
-	"\x04used\x18\x03 \x01(\x03R\x04used\"\xcc\x02\n" +
+	"\x04used\x18\x03 \x01(\x03R\x04used\"\xf5\x02\n" +
 	"\x06Domain\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -2275,7 +2313,8 @@ const file_postern_edge_v1_edge_proto_rawDesc = "" +
 	"\vcertificate\x18\t \x03(\fR\vcertificate\x12\x1f\n" +
 	"\vprivate_key\x18\n" +
 	" \x01(\tR\n" +
-	"privateKeyB;Z9github.com/posternhq/postern/proto/postern/edge/v1;edgev1b\x06proto3"
+	"privateKey\x12'\n" +
+	"\x0fsecurity_policy\x18d \x01(\tR\x0esecurityPolicyB;Z9github.com/posternhq/postern/proto/postern/edge/v1;edgev1b\x06proto3"
 
 var (
 	file_postern_edge_v1_edge_proto_rawDescOnce sync.Once

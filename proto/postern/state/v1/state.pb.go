@@ -4177,6 +4177,8 @@ type Settings struct {
 	// The URL at which deployed functions are invoked, unless the field functions has an entry for them.
 	DeployedFunctions string `protobuf:"bytes,50,opt,name=deployed_functions,json=deployedFunctions,proto3" json:"deployed_functions,omitempty"`
 	SkipUnknown       bool   `protobuf:"varint,51,opt,name=skip_unknown,json=skipUnknown,proto3" json:"skip_unknown,omitempty"`
+	// Whether the documented leniencies are turned into AWS's behaviour.
+	Strict bool `protobuf:"varint,100,opt,name=strict,proto3" json:"strict,omitempty"`
 	// Maps the ROLE/ID of an edge or DNS server to the Unix time at which its certificates were revoked.
 	// Certificates issued later are valid.
 	Revoked       map[string]int64 `protobuf:"bytes,52,rep,name=revoked,proto3" json:"revoked,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
@@ -4329,6 +4331,13 @@ func (x *Settings) GetDeployedFunctions() string {
 func (x *Settings) GetSkipUnknown() bool {
 	if x != nil {
 		return x.SkipUnknown
+	}
+	return false
+}
+
+func (x *Settings) GetStrict() bool {
+	if x != nil {
+		return x.Strict
 	}
 	return false
 }
@@ -6186,7 +6195,7 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\bDnsClock\x12\x19\n" +
 	"\bdns_time\x18\x01 \x01(\x03R\adnsTime\x12\x1b\n" +
 	"\twall_time\x18\x02 \x01(\x03R\bwallTime\x12\x14\n" +
-	"\x05speed\x18\x03 \x01(\x01R\x05speed\"\xf3\b\n" +
+	"\x05speed\x18\x03 \x01(\x01R\x05speed\"\x8b\t\n" +
 	"\bSettings\x12\x1f\n" +
 	"\vdns_profile\x18\x01 \x01(\tR\n" +
 	"dnsProfile\x12\x19\n" +
@@ -6207,7 +6216,8 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x14private_domain_names\x180 \x01(\tR\x12privateDomainNames\x12*\n" +
 	"\x11resources_per_api\x181 \x01(\rR\x0fresourcesPerApi\x12-\n" +
 	"\x12deployed_functions\x182 \x01(\tR\x11deployedFunctions\x12!\n" +
-	"\fskip_unknown\x183 \x01(\bR\vskipUnknown\x12A\n" +
+	"\fskip_unknown\x183 \x01(\bR\vskipUnknown\x12\x16\n" +
+	"\x06strict\x18d \x01(\bR\x06strict\x12A\n" +
 	"\arevoked\x184 \x03(\v2'.postern.state.v1.Settings.RevokedEntryR\arevoked\x1a<\n" +
 	"\x0eFunctionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
