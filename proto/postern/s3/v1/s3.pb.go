@@ -241,6 +241,61 @@ func (x *Object) GetVersionId() string {
 	return ""
 }
 
+// Precondition makes a write depend on the object that the key currently has.
+type Precondition struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The object must exist and have this ETag, written without quotation marks. "*" matches any ETag.
+	Etag string `protobuf:"bytes,1,opt,name=etag,proto3" json:"etag,omitempty"`
+	// The object must not exist.
+	Absent        bool `protobuf:"varint,2,opt,name=absent,proto3" json:"absent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Precondition) Reset() {
+	*x = Precondition{}
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Precondition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Precondition) ProtoMessage() {}
+
+func (x *Precondition) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Precondition.ProtoReflect.Descriptor instead.
+func (*Precondition) Descriptor() ([]byte, []int) {
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Precondition) GetEtag() string {
+	if x != nil {
+		return x.Etag
+	}
+	return ""
+}
+
+func (x *Precondition) GetAbsent() bool {
+	if x != nil {
+		return x.Absent
+	}
+	return false
+}
+
 type Part struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Number        int32                  `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
@@ -251,7 +306,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[3]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -263,7 +318,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[3]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -276,7 +331,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{3}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Part) GetNumber() int32 {
@@ -305,7 +360,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[4]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -317,7 +372,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[4]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -330,7 +385,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{4}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Upload) GetKey() string {
@@ -362,7 +417,7 @@ type ListBucketsRequest struct {
 
 func (x *ListBucketsRequest) Reset() {
 	*x = ListBucketsRequest{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[5]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -374,7 +429,7 @@ func (x *ListBucketsRequest) String() string {
 func (*ListBucketsRequest) ProtoMessage() {}
 
 func (x *ListBucketsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[5]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -387,7 +442,7 @@ func (x *ListBucketsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBucketsRequest.ProtoReflect.Descriptor instead.
 func (*ListBucketsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{5}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{6}
 }
 
 type ListBucketsResponse struct {
@@ -399,7 +454,7 @@ type ListBucketsResponse struct {
 
 func (x *ListBucketsResponse) Reset() {
 	*x = ListBucketsResponse{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[6]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -411,7 +466,7 @@ func (x *ListBucketsResponse) String() string {
 func (*ListBucketsResponse) ProtoMessage() {}
 
 func (x *ListBucketsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[6]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -424,7 +479,7 @@ func (x *ListBucketsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBucketsResponse.ProtoReflect.Descriptor instead.
 func (*ListBucketsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{6}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListBucketsResponse) GetBuckets() []*Bucket {
@@ -443,7 +498,7 @@ type CreateBucketRequest struct {
 
 func (x *CreateBucketRequest) Reset() {
 	*x = CreateBucketRequest{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[7]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -455,7 +510,7 @@ func (x *CreateBucketRequest) String() string {
 func (*CreateBucketRequest) ProtoMessage() {}
 
 func (x *CreateBucketRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[7]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -468,7 +523,7 @@ func (x *CreateBucketRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBucketRequest.ProtoReflect.Descriptor instead.
 func (*CreateBucketRequest) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{7}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CreateBucketRequest) GetBucket() string {
@@ -486,7 +541,7 @@ type CreateBucketResponse struct {
 
 func (x *CreateBucketResponse) Reset() {
 	*x = CreateBucketResponse{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[8]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -498,7 +553,7 @@ func (x *CreateBucketResponse) String() string {
 func (*CreateBucketResponse) ProtoMessage() {}
 
 func (x *CreateBucketResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[8]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -511,7 +566,7 @@ func (x *CreateBucketResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBucketResponse.ProtoReflect.Descriptor instead.
 func (*CreateBucketResponse) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{8}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{9}
 }
 
 type HeadBucketRequest struct {
@@ -523,7 +578,7 @@ type HeadBucketRequest struct {
 
 func (x *HeadBucketRequest) Reset() {
 	*x = HeadBucketRequest{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[9]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -535,7 +590,7 @@ func (x *HeadBucketRequest) String() string {
 func (*HeadBucketRequest) ProtoMessage() {}
 
 func (x *HeadBucketRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[9]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -548,7 +603,7 @@ func (x *HeadBucketRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadBucketRequest.ProtoReflect.Descriptor instead.
 func (*HeadBucketRequest) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{9}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *HeadBucketRequest) GetBucket() string {
@@ -567,7 +622,7 @@ type HeadBucketResponse struct {
 
 func (x *HeadBucketResponse) Reset() {
 	*x = HeadBucketResponse{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[10]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -579,7 +634,7 @@ func (x *HeadBucketResponse) String() string {
 func (*HeadBucketResponse) ProtoMessage() {}
 
 func (x *HeadBucketResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[10]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -592,7 +647,7 @@ func (x *HeadBucketResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadBucketResponse.ProtoReflect.Descriptor instead.
 func (*HeadBucketResponse) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{10}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *HeadBucketResponse) GetRegion() string {
@@ -611,7 +666,7 @@ type DeleteBucketRequest struct {
 
 func (x *DeleteBucketRequest) Reset() {
 	*x = DeleteBucketRequest{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[11]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -623,7 +678,7 @@ func (x *DeleteBucketRequest) String() string {
 func (*DeleteBucketRequest) ProtoMessage() {}
 
 func (x *DeleteBucketRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[11]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -636,7 +691,7 @@ func (x *DeleteBucketRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBucketRequest.ProtoReflect.Descriptor instead.
 func (*DeleteBucketRequest) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{11}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DeleteBucketRequest) GetBucket() string {
@@ -654,7 +709,7 @@ type DeleteBucketResponse struct {
 
 func (x *DeleteBucketResponse) Reset() {
 	*x = DeleteBucketResponse{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[12]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -666,7 +721,7 @@ func (x *DeleteBucketResponse) String() string {
 func (*DeleteBucketResponse) ProtoMessage() {}
 
 func (x *DeleteBucketResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[12]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -679,7 +734,7 @@ func (x *DeleteBucketResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBucketResponse.ProtoReflect.Descriptor instead.
 func (*DeleteBucketResponse) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{12}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{13}
 }
 
 type GetBucketSettingRequest struct {
@@ -692,7 +747,7 @@ type GetBucketSettingRequest struct {
 
 func (x *GetBucketSettingRequest) Reset() {
 	*x = GetBucketSettingRequest{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[13]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -704,7 +759,7 @@ func (x *GetBucketSettingRequest) String() string {
 func (*GetBucketSettingRequest) ProtoMessage() {}
 
 func (x *GetBucketSettingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[13]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -717,7 +772,7 @@ func (x *GetBucketSettingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBucketSettingRequest.ProtoReflect.Descriptor instead.
 func (*GetBucketSettingRequest) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{13}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GetBucketSettingRequest) GetBucket() string {
@@ -745,7 +800,7 @@ type GetBucketSettingResponse struct {
 
 func (x *GetBucketSettingResponse) Reset() {
 	*x = GetBucketSettingResponse{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[14]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -757,7 +812,7 @@ func (x *GetBucketSettingResponse) String() string {
 func (*GetBucketSettingResponse) ProtoMessage() {}
 
 func (x *GetBucketSettingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[14]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -770,7 +825,7 @@ func (x *GetBucketSettingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBucketSettingResponse.ProtoReflect.Descriptor instead.
 func (*GetBucketSettingResponse) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{14}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *GetBucketSettingResponse) GetDocument() string {
@@ -798,7 +853,7 @@ type PutBucketSettingRequest struct {
 
 func (x *PutBucketSettingRequest) Reset() {
 	*x = PutBucketSettingRequest{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[15]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -810,7 +865,7 @@ func (x *PutBucketSettingRequest) String() string {
 func (*PutBucketSettingRequest) ProtoMessage() {}
 
 func (x *PutBucketSettingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[15]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -823,7 +878,7 @@ func (x *PutBucketSettingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBucketSettingRequest.ProtoReflect.Descriptor instead.
 func (*PutBucketSettingRequest) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{15}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PutBucketSettingRequest) GetBucket() string {
@@ -855,7 +910,7 @@ type PutBucketSettingResponse struct {
 
 func (x *PutBucketSettingResponse) Reset() {
 	*x = PutBucketSettingResponse{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[16]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -867,7 +922,7 @@ func (x *PutBucketSettingResponse) String() string {
 func (*PutBucketSettingResponse) ProtoMessage() {}
 
 func (x *PutBucketSettingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[16]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -880,7 +935,7 @@ func (x *PutBucketSettingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBucketSettingResponse.ProtoReflect.Descriptor instead.
 func (*PutBucketSettingResponse) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{16}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{17}
 }
 
 type ListObjectsRequest struct {
@@ -896,7 +951,7 @@ type ListObjectsRequest struct {
 
 func (x *ListObjectsRequest) Reset() {
 	*x = ListObjectsRequest{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[17]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -908,7 +963,7 @@ func (x *ListObjectsRequest) String() string {
 func (*ListObjectsRequest) ProtoMessage() {}
 
 func (x *ListObjectsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[17]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -921,7 +976,7 @@ func (x *ListObjectsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListObjectsRequest.ProtoReflect.Descriptor instead.
 func (*ListObjectsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{17}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListObjectsRequest) GetBucket() string {
@@ -970,7 +1025,7 @@ type ListObjectsResponse struct {
 
 func (x *ListObjectsResponse) Reset() {
 	*x = ListObjectsResponse{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[18]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -982,7 +1037,7 @@ func (x *ListObjectsResponse) String() string {
 func (*ListObjectsResponse) ProtoMessage() {}
 
 func (x *ListObjectsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[18]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -995,7 +1050,7 @@ func (x *ListObjectsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListObjectsResponse.ProtoReflect.Descriptor instead.
 func (*ListObjectsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{18}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListObjectsResponse) GetEntries() []*Entry {
@@ -1022,7 +1077,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[19]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1034,7 +1089,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[19]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1047,7 +1102,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{19}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Entry) GetName() string {
@@ -1075,7 +1130,7 @@ type GetObjectRequest struct {
 
 func (x *GetObjectRequest) Reset() {
 	*x = GetObjectRequest{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[20]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1087,7 +1142,7 @@ func (x *GetObjectRequest) String() string {
 func (*GetObjectRequest) ProtoMessage() {}
 
 func (x *GetObjectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[20]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1100,7 +1155,7 @@ func (x *GetObjectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetObjectRequest.ProtoReflect.Descriptor instead.
 func (*GetObjectRequest) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{20}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GetObjectRequest) GetBucket() string {
@@ -1133,7 +1188,7 @@ type GetObjectResponse struct {
 
 func (x *GetObjectResponse) Reset() {
 	*x = GetObjectResponse{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[21]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1145,7 +1200,7 @@ func (x *GetObjectResponse) String() string {
 func (*GetObjectResponse) ProtoMessage() {}
 
 func (x *GetObjectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[21]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1158,7 +1213,7 @@ func (x *GetObjectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetObjectResponse.ProtoReflect.Descriptor instead.
 func (*GetObjectResponse) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{21}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GetObjectResponse) GetObject() *Object {
@@ -1174,13 +1229,14 @@ type PutObjectRequest struct {
 	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	Object        *Object                `protobuf:"bytes,3,opt,name=object,proto3" json:"object,omitempty"`   // not set: only ask whether it could be written
 	Tags          *string                `protobuf:"bytes,4,opt,name=tags,proto3,oneof" json:"tags,omitempty"` // instead of an object: X-Amz-Tagging of the one that is there
+	Precondition  *Precondition          `protobuf:"bytes,160,opt,name=precondition,proto3" json:"precondition,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PutObjectRequest) Reset() {
 	*x = PutObjectRequest{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[22]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1192,7 +1248,7 @@ func (x *PutObjectRequest) String() string {
 func (*PutObjectRequest) ProtoMessage() {}
 
 func (x *PutObjectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[22]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1205,7 +1261,7 @@ func (x *PutObjectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObjectRequest.ProtoReflect.Descriptor instead.
 func (*PutObjectRequest) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{22}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PutObjectRequest) GetBucket() string {
@@ -1236,6 +1292,13 @@ func (x *PutObjectRequest) GetTags() string {
 	return ""
 }
 
+func (x *PutObjectRequest) GetPrecondition() *Precondition {
+	if x != nil {
+		return x.Precondition
+	}
+	return nil
+}
+
 type PutObjectResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Object        *Object                `protobuf:"bytes,1,opt,name=object,proto3" json:"object,omitempty"`
@@ -1245,7 +1308,7 @@ type PutObjectResponse struct {
 
 func (x *PutObjectResponse) Reset() {
 	*x = PutObjectResponse{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[23]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1257,7 +1320,7 @@ func (x *PutObjectResponse) String() string {
 func (*PutObjectResponse) ProtoMessage() {}
 
 func (x *PutObjectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[23]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1270,7 +1333,7 @@ func (x *PutObjectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObjectResponse.ProtoReflect.Descriptor instead.
 func (*PutObjectResponse) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{23}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PutObjectResponse) GetObject() *Object {
@@ -1281,17 +1344,19 @@ func (x *PutObjectResponse) GetObject() *Object {
 }
 
 type DeleteObjectsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	Keys          []string               `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
-	VersionIds    []string               `protobuf:"bytes,3,rep,name=version_ids,json=versionIds,proto3" json:"version_ids,omitempty"` // for each key; "" is any
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Bucket     string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Keys       []string               `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
+	VersionIds []string               `protobuf:"bytes,3,rep,name=version_ids,json=versionIds,proto3" json:"version_ids,omitempty"` // for each key; "" is any
+	// The precondition for each key. The list may be shorter than keys.
+	Preconditions []*Precondition `protobuf:"bytes,160,rep,name=preconditions,proto3" json:"preconditions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteObjectsRequest) Reset() {
 	*x = DeleteObjectsRequest{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[24]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1303,7 +1368,7 @@ func (x *DeleteObjectsRequest) String() string {
 func (*DeleteObjectsRequest) ProtoMessage() {}
 
 func (x *DeleteObjectsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[24]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1316,7 +1381,7 @@ func (x *DeleteObjectsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObjectsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteObjectsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{24}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *DeleteObjectsRequest) GetBucket() string {
@@ -1340,15 +1405,24 @@ func (x *DeleteObjectsRequest) GetVersionIds() []string {
 	return nil
 }
 
+func (x *DeleteObjectsRequest) GetPreconditions() []*Precondition {
+	if x != nil {
+		return x.Preconditions
+	}
+	return nil
+}
+
 type DeleteObjectsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The keys that were not deleted because their precondition failed.
+	Refused       []*RefusedKey `protobuf:"bytes,160,rep,name=refused,proto3" json:"refused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteObjectsResponse) Reset() {
 	*x = DeleteObjectsResponse{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[25]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1360,7 +1434,7 @@ func (x *DeleteObjectsResponse) String() string {
 func (*DeleteObjectsResponse) ProtoMessage() {}
 
 func (x *DeleteObjectsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[25]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1373,7 +1447,76 @@ func (x *DeleteObjectsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObjectsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteObjectsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{25}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *DeleteObjectsResponse) GetRefused() []*RefusedKey {
+	if x != nil {
+		return x.Refused
+	}
+	return nil
+}
+
+// RefusedKey is the error for one key of a DeleteObjectsRequest.
+type RefusedKey struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The position of the key in the request.
+	Index         int32  `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	Code          string `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`
+	Message       string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RefusedKey) Reset() {
+	*x = RefusedKey{}
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RefusedKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RefusedKey) ProtoMessage() {}
+
+func (x *RefusedKey) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RefusedKey.ProtoReflect.Descriptor instead.
+func (*RefusedKey) Descriptor() ([]byte, []int) {
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *RefusedKey) GetIndex() int32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *RefusedKey) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *RefusedKey) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
 }
 
 type CreateMultipartUploadRequest struct {
@@ -1387,7 +1530,7 @@ type CreateMultipartUploadRequest struct {
 
 func (x *CreateMultipartUploadRequest) Reset() {
 	*x = CreateMultipartUploadRequest{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[26]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1399,7 +1542,7 @@ func (x *CreateMultipartUploadRequest) String() string {
 func (*CreateMultipartUploadRequest) ProtoMessage() {}
 
 func (x *CreateMultipartUploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[26]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1412,7 +1555,7 @@ func (x *CreateMultipartUploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMultipartUploadRequest.ProtoReflect.Descriptor instead.
 func (*CreateMultipartUploadRequest) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{26}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CreateMultipartUploadRequest) GetBucket() string {
@@ -1445,7 +1588,7 @@ type CreateMultipartUploadResponse struct {
 
 func (x *CreateMultipartUploadResponse) Reset() {
 	*x = CreateMultipartUploadResponse{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[27]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1457,7 +1600,7 @@ func (x *CreateMultipartUploadResponse) String() string {
 func (*CreateMultipartUploadResponse) ProtoMessage() {}
 
 func (x *CreateMultipartUploadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[27]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1470,7 +1613,7 @@ func (x *CreateMultipartUploadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMultipartUploadResponse.ProtoReflect.Descriptor instead.
 func (*CreateMultipartUploadResponse) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{27}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CreateMultipartUploadResponse) GetUploadId() string {
@@ -1492,7 +1635,7 @@ type UploadPartRequest struct {
 
 func (x *UploadPartRequest) Reset() {
 	*x = UploadPartRequest{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[28]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1504,7 +1647,7 @@ func (x *UploadPartRequest) String() string {
 func (*UploadPartRequest) ProtoMessage() {}
 
 func (x *UploadPartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[28]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1517,7 +1660,7 @@ func (x *UploadPartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPartRequest.ProtoReflect.Descriptor instead.
 func (*UploadPartRequest) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{28}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *UploadPartRequest) GetBucket() string {
@@ -1556,7 +1699,7 @@ type UploadPartResponse struct {
 
 func (x *UploadPartResponse) Reset() {
 	*x = UploadPartResponse{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[29]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1568,7 +1711,7 @@ func (x *UploadPartResponse) String() string {
 func (*UploadPartResponse) ProtoMessage() {}
 
 func (x *UploadPartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[29]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1581,7 +1724,7 @@ func (x *UploadPartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPartResponse.ProtoReflect.Descriptor instead.
 func (*UploadPartResponse) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{29}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{31}
 }
 
 type ListPartsRequest struct {
@@ -1595,7 +1738,7 @@ type ListPartsRequest struct {
 
 func (x *ListPartsRequest) Reset() {
 	*x = ListPartsRequest{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[30]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1607,7 +1750,7 @@ func (x *ListPartsRequest) String() string {
 func (*ListPartsRequest) ProtoMessage() {}
 
 func (x *ListPartsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[30]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1620,7 +1763,7 @@ func (x *ListPartsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPartsRequest.ProtoReflect.Descriptor instead.
 func (*ListPartsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{30}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListPartsRequest) GetBucket() string {
@@ -1653,7 +1796,7 @@ type ListPartsResponse struct {
 
 func (x *ListPartsResponse) Reset() {
 	*x = ListPartsResponse{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[31]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1665,7 +1808,7 @@ func (x *ListPartsResponse) String() string {
 func (*ListPartsResponse) ProtoMessage() {}
 
 func (x *ListPartsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[31]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1678,7 +1821,7 @@ func (x *ListPartsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPartsResponse.ProtoReflect.Descriptor instead.
 func (*ListPartsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{31}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListPartsResponse) GetParts() []*Part {
@@ -1694,13 +1837,14 @@ type CompleteMultipartUploadRequest struct {
 	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	UploadId      string                 `protobuf:"bytes,3,opt,name=upload_id,json=uploadId,proto3" json:"upload_id,omitempty"`
 	Parts         []*ChosenPart          `protobuf:"bytes,4,rep,name=parts,proto3" json:"parts,omitempty"`
+	Precondition  *Precondition          `protobuf:"bytes,160,opt,name=precondition,proto3" json:"precondition,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CompleteMultipartUploadRequest) Reset() {
 	*x = CompleteMultipartUploadRequest{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[32]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1712,7 +1856,7 @@ func (x *CompleteMultipartUploadRequest) String() string {
 func (*CompleteMultipartUploadRequest) ProtoMessage() {}
 
 func (x *CompleteMultipartUploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[32]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1725,7 +1869,7 @@ func (x *CompleteMultipartUploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteMultipartUploadRequest.ProtoReflect.Descriptor instead.
 func (*CompleteMultipartUploadRequest) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{32}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CompleteMultipartUploadRequest) GetBucket() string {
@@ -1756,6 +1900,13 @@ func (x *CompleteMultipartUploadRequest) GetParts() []*ChosenPart {
 	return nil
 }
 
+func (x *CompleteMultipartUploadRequest) GetPrecondition() *Precondition {
+	if x != nil {
+		return x.Precondition
+	}
+	return nil
+}
+
 type ChosenPart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Number        int32                  `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
@@ -1766,7 +1917,7 @@ type ChosenPart struct {
 
 func (x *ChosenPart) Reset() {
 	*x = ChosenPart{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[33]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1778,7 +1929,7 @@ func (x *ChosenPart) String() string {
 func (*ChosenPart) ProtoMessage() {}
 
 func (x *ChosenPart) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[33]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1791,7 +1942,7 @@ func (x *ChosenPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChosenPart.ProtoReflect.Descriptor instead.
 func (*ChosenPart) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{33}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ChosenPart) GetNumber() int32 {
@@ -1817,7 +1968,7 @@ type CompleteMultipartUploadResponse struct {
 
 func (x *CompleteMultipartUploadResponse) Reset() {
 	*x = CompleteMultipartUploadResponse{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[34]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1829,7 +1980,7 @@ func (x *CompleteMultipartUploadResponse) String() string {
 func (*CompleteMultipartUploadResponse) ProtoMessage() {}
 
 func (x *CompleteMultipartUploadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[34]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1842,7 +1993,7 @@ func (x *CompleteMultipartUploadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteMultipartUploadResponse.ProtoReflect.Descriptor instead.
 func (*CompleteMultipartUploadResponse) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{34}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CompleteMultipartUploadResponse) GetObject() *Object {
@@ -1863,7 +2014,7 @@ type AbortMultipartUploadRequest struct {
 
 func (x *AbortMultipartUploadRequest) Reset() {
 	*x = AbortMultipartUploadRequest{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[35]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1875,7 +2026,7 @@ func (x *AbortMultipartUploadRequest) String() string {
 func (*AbortMultipartUploadRequest) ProtoMessage() {}
 
 func (x *AbortMultipartUploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[35]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1888,7 +2039,7 @@ func (x *AbortMultipartUploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortMultipartUploadRequest.ProtoReflect.Descriptor instead.
 func (*AbortMultipartUploadRequest) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{35}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *AbortMultipartUploadRequest) GetBucket() string {
@@ -1920,7 +2071,7 @@ type AbortMultipartUploadResponse struct {
 
 func (x *AbortMultipartUploadResponse) Reset() {
 	*x = AbortMultipartUploadResponse{}
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[36]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1932,7 +2083,7 @@ func (x *AbortMultipartUploadResponse) String() string {
 func (*AbortMultipartUploadResponse) ProtoMessage() {}
 
 func (x *AbortMultipartUploadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_s3_v1_s3_proto_msgTypes[36]
+	mi := &file_postern_s3_v1_s3_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1945,7 +2096,7 @@ func (x *AbortMultipartUploadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortMultipartUploadResponse.ProtoReflect.Descriptor instead.
 func (*AbortMultipartUploadResponse) Descriptor() ([]byte, []int) {
-	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{36}
+	return file_postern_s3_v1_s3_proto_rawDescGZIP(), []int{38}
 }
 
 var File_postern_s3_v1_s3_proto protoreflect.FileDescriptor
@@ -1977,7 +2128,10 @@ const file_postern_s3_v1_s3_proto_rawDesc = "" +
 	"version_id\x18\x06 \x01(\tR\tversionId\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"M\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\":\n" +
+	"\fPrecondition\x12\x12\n" +
+	"\x04etag\x18\x01 \x01(\tR\x04etag\x12\x16\n" +
+	"\x06absent\x18\x02 \x01(\bR\x06absent\"M\n" +
 	"\x04Part\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x05R\x06number\x12-\n" +
 	"\x06object\x18\x02 \x01(\v2\x15.postern.s3.v1.ObjectR\x06object\"\xbf\x01\n" +
@@ -2031,21 +2185,29 @@ const file_postern_s3_v1_s3_proto_rawDesc = "" +
 	"\n" +
 	"version_id\x18\x03 \x01(\tR\tversionId\"B\n" +
 	"\x11GetObjectResponse\x12-\n" +
-	"\x06object\x18\x01 \x01(\v2\x15.postern.s3.v1.ObjectR\x06object\"\x8d\x01\n" +
+	"\x06object\x18\x01 \x01(\v2\x15.postern.s3.v1.ObjectR\x06object\"\xcf\x01\n" +
 	"\x10PutObjectRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12-\n" +
 	"\x06object\x18\x03 \x01(\v2\x15.postern.s3.v1.ObjectR\x06object\x12\x17\n" +
-	"\x04tags\x18\x04 \x01(\tH\x00R\x04tags\x88\x01\x01B\a\n" +
+	"\x04tags\x18\x04 \x01(\tH\x00R\x04tags\x88\x01\x01\x12@\n" +
+	"\fprecondition\x18\xa0\x01 \x01(\v2\x1b.postern.s3.v1.PreconditionR\fpreconditionB\a\n" +
 	"\x05_tags\"B\n" +
 	"\x11PutObjectResponse\x12-\n" +
-	"\x06object\x18\x01 \x01(\v2\x15.postern.s3.v1.ObjectR\x06object\"c\n" +
+	"\x06object\x18\x01 \x01(\v2\x15.postern.s3.v1.ObjectR\x06object\"\xa7\x01\n" +
 	"\x14DeleteObjectsRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\tR\x04keys\x12\x1f\n" +
 	"\vversion_ids\x18\x03 \x03(\tR\n" +
-	"versionIds\"\x17\n" +
-	"\x15DeleteObjectsResponse\"\xd8\x01\n" +
+	"versionIds\x12B\n" +
+	"\rpreconditions\x18\xa0\x01 \x03(\v2\x1b.postern.s3.v1.PreconditionR\rpreconditions\"M\n" +
+	"\x15DeleteObjectsResponse\x124\n" +
+	"\arefused\x18\xa0\x01 \x03(\v2\x19.postern.s3.v1.RefusedKeyR\arefused\"P\n" +
+	"\n" +
+	"RefusedKey\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x05R\x05index\x12\x12\n" +
+	"\x04code\x18\x02 \x01(\tR\x04code\x12\x18\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\"\xd8\x01\n" +
 	"\x1cCreateMultipartUploadRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12R\n" +
@@ -2066,12 +2228,13 @@ const file_postern_s3_v1_s3_proto_rawDesc = "" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1b\n" +
 	"\tupload_id\x18\x03 \x01(\tR\buploadId\">\n" +
 	"\x11ListPartsResponse\x12)\n" +
-	"\x05parts\x18\x01 \x03(\v2\x13.postern.s3.v1.PartR\x05parts\"\x98\x01\n" +
+	"\x05parts\x18\x01 \x03(\v2\x13.postern.s3.v1.PartR\x05parts\"\xda\x01\n" +
 	"\x1eCompleteMultipartUploadRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1b\n" +
 	"\tupload_id\x18\x03 \x01(\tR\buploadId\x12/\n" +
-	"\x05parts\x18\x04 \x03(\v2\x19.postern.s3.v1.ChosenPartR\x05parts\"8\n" +
+	"\x05parts\x18\x04 \x03(\v2\x19.postern.s3.v1.ChosenPartR\x05parts\x12@\n" +
+	"\fprecondition\x18\xa0\x01 \x01(\v2\x1b.postern.s3.v1.PreconditionR\fprecondition\"8\n" +
 	"\n" +
 	"ChosenPart\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x05R\x06number\x12\x12\n" +
@@ -2115,103 +2278,109 @@ func file_postern_s3_v1_s3_proto_rawDescGZIP() []byte {
 	return file_postern_s3_v1_s3_proto_rawDescData
 }
 
-var file_postern_s3_v1_s3_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_postern_s3_v1_s3_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_postern_s3_v1_s3_proto_goTypes = []any{
 	(*Bucket)(nil),                          // 0: postern.s3.v1.Bucket
 	(*Content)(nil),                         // 1: postern.s3.v1.Content
 	(*Object)(nil),                          // 2: postern.s3.v1.Object
-	(*Part)(nil),                            // 3: postern.s3.v1.Part
-	(*Upload)(nil),                          // 4: postern.s3.v1.Upload
-	(*ListBucketsRequest)(nil),              // 5: postern.s3.v1.ListBucketsRequest
-	(*ListBucketsResponse)(nil),             // 6: postern.s3.v1.ListBucketsResponse
-	(*CreateBucketRequest)(nil),             // 7: postern.s3.v1.CreateBucketRequest
-	(*CreateBucketResponse)(nil),            // 8: postern.s3.v1.CreateBucketResponse
-	(*HeadBucketRequest)(nil),               // 9: postern.s3.v1.HeadBucketRequest
-	(*HeadBucketResponse)(nil),              // 10: postern.s3.v1.HeadBucketResponse
-	(*DeleteBucketRequest)(nil),             // 11: postern.s3.v1.DeleteBucketRequest
-	(*DeleteBucketResponse)(nil),            // 12: postern.s3.v1.DeleteBucketResponse
-	(*GetBucketSettingRequest)(nil),         // 13: postern.s3.v1.GetBucketSettingRequest
-	(*GetBucketSettingResponse)(nil),        // 14: postern.s3.v1.GetBucketSettingResponse
-	(*PutBucketSettingRequest)(nil),         // 15: postern.s3.v1.PutBucketSettingRequest
-	(*PutBucketSettingResponse)(nil),        // 16: postern.s3.v1.PutBucketSettingResponse
-	(*ListObjectsRequest)(nil),              // 17: postern.s3.v1.ListObjectsRequest
-	(*ListObjectsResponse)(nil),             // 18: postern.s3.v1.ListObjectsResponse
-	(*Entry)(nil),                           // 19: postern.s3.v1.Entry
-	(*GetObjectRequest)(nil),                // 20: postern.s3.v1.GetObjectRequest
-	(*GetObjectResponse)(nil),               // 21: postern.s3.v1.GetObjectResponse
-	(*PutObjectRequest)(nil),                // 22: postern.s3.v1.PutObjectRequest
-	(*PutObjectResponse)(nil),               // 23: postern.s3.v1.PutObjectResponse
-	(*DeleteObjectsRequest)(nil),            // 24: postern.s3.v1.DeleteObjectsRequest
-	(*DeleteObjectsResponse)(nil),           // 25: postern.s3.v1.DeleteObjectsResponse
-	(*CreateMultipartUploadRequest)(nil),    // 26: postern.s3.v1.CreateMultipartUploadRequest
-	(*CreateMultipartUploadResponse)(nil),   // 27: postern.s3.v1.CreateMultipartUploadResponse
-	(*UploadPartRequest)(nil),               // 28: postern.s3.v1.UploadPartRequest
-	(*UploadPartResponse)(nil),              // 29: postern.s3.v1.UploadPartResponse
-	(*ListPartsRequest)(nil),                // 30: postern.s3.v1.ListPartsRequest
-	(*ListPartsResponse)(nil),               // 31: postern.s3.v1.ListPartsResponse
-	(*CompleteMultipartUploadRequest)(nil),  // 32: postern.s3.v1.CompleteMultipartUploadRequest
-	(*ChosenPart)(nil),                      // 33: postern.s3.v1.ChosenPart
-	(*CompleteMultipartUploadResponse)(nil), // 34: postern.s3.v1.CompleteMultipartUploadResponse
-	(*AbortMultipartUploadRequest)(nil),     // 35: postern.s3.v1.AbortMultipartUploadRequest
-	(*AbortMultipartUploadResponse)(nil),    // 36: postern.s3.v1.AbortMultipartUploadResponse
-	nil,                                     // 37: postern.s3.v1.Bucket.SettingsEntry
-	nil,                                     // 38: postern.s3.v1.Object.HeadersEntry
-	nil,                                     // 39: postern.s3.v1.Upload.HeadersEntry
-	nil,                                     // 40: postern.s3.v1.CreateMultipartUploadRequest.HeadersEntry
+	(*Precondition)(nil),                    // 3: postern.s3.v1.Precondition
+	(*Part)(nil),                            // 4: postern.s3.v1.Part
+	(*Upload)(nil),                          // 5: postern.s3.v1.Upload
+	(*ListBucketsRequest)(nil),              // 6: postern.s3.v1.ListBucketsRequest
+	(*ListBucketsResponse)(nil),             // 7: postern.s3.v1.ListBucketsResponse
+	(*CreateBucketRequest)(nil),             // 8: postern.s3.v1.CreateBucketRequest
+	(*CreateBucketResponse)(nil),            // 9: postern.s3.v1.CreateBucketResponse
+	(*HeadBucketRequest)(nil),               // 10: postern.s3.v1.HeadBucketRequest
+	(*HeadBucketResponse)(nil),              // 11: postern.s3.v1.HeadBucketResponse
+	(*DeleteBucketRequest)(nil),             // 12: postern.s3.v1.DeleteBucketRequest
+	(*DeleteBucketResponse)(nil),            // 13: postern.s3.v1.DeleteBucketResponse
+	(*GetBucketSettingRequest)(nil),         // 14: postern.s3.v1.GetBucketSettingRequest
+	(*GetBucketSettingResponse)(nil),        // 15: postern.s3.v1.GetBucketSettingResponse
+	(*PutBucketSettingRequest)(nil),         // 16: postern.s3.v1.PutBucketSettingRequest
+	(*PutBucketSettingResponse)(nil),        // 17: postern.s3.v1.PutBucketSettingResponse
+	(*ListObjectsRequest)(nil),              // 18: postern.s3.v1.ListObjectsRequest
+	(*ListObjectsResponse)(nil),             // 19: postern.s3.v1.ListObjectsResponse
+	(*Entry)(nil),                           // 20: postern.s3.v1.Entry
+	(*GetObjectRequest)(nil),                // 21: postern.s3.v1.GetObjectRequest
+	(*GetObjectResponse)(nil),               // 22: postern.s3.v1.GetObjectResponse
+	(*PutObjectRequest)(nil),                // 23: postern.s3.v1.PutObjectRequest
+	(*PutObjectResponse)(nil),               // 24: postern.s3.v1.PutObjectResponse
+	(*DeleteObjectsRequest)(nil),            // 25: postern.s3.v1.DeleteObjectsRequest
+	(*DeleteObjectsResponse)(nil),           // 26: postern.s3.v1.DeleteObjectsResponse
+	(*RefusedKey)(nil),                      // 27: postern.s3.v1.RefusedKey
+	(*CreateMultipartUploadRequest)(nil),    // 28: postern.s3.v1.CreateMultipartUploadRequest
+	(*CreateMultipartUploadResponse)(nil),   // 29: postern.s3.v1.CreateMultipartUploadResponse
+	(*UploadPartRequest)(nil),               // 30: postern.s3.v1.UploadPartRequest
+	(*UploadPartResponse)(nil),              // 31: postern.s3.v1.UploadPartResponse
+	(*ListPartsRequest)(nil),                // 32: postern.s3.v1.ListPartsRequest
+	(*ListPartsResponse)(nil),               // 33: postern.s3.v1.ListPartsResponse
+	(*CompleteMultipartUploadRequest)(nil),  // 34: postern.s3.v1.CompleteMultipartUploadRequest
+	(*ChosenPart)(nil),                      // 35: postern.s3.v1.ChosenPart
+	(*CompleteMultipartUploadResponse)(nil), // 36: postern.s3.v1.CompleteMultipartUploadResponse
+	(*AbortMultipartUploadRequest)(nil),     // 37: postern.s3.v1.AbortMultipartUploadRequest
+	(*AbortMultipartUploadResponse)(nil),    // 38: postern.s3.v1.AbortMultipartUploadResponse
+	nil,                                     // 39: postern.s3.v1.Bucket.SettingsEntry
+	nil,                                     // 40: postern.s3.v1.Object.HeadersEntry
+	nil,                                     // 41: postern.s3.v1.Upload.HeadersEntry
+	nil,                                     // 42: postern.s3.v1.CreateMultipartUploadRequest.HeadersEntry
 }
 var file_postern_s3_v1_s3_proto_depIdxs = []int32{
-	37, // 0: postern.s3.v1.Bucket.settings:type_name -> postern.s3.v1.Bucket.SettingsEntry
+	39, // 0: postern.s3.v1.Bucket.settings:type_name -> postern.s3.v1.Bucket.SettingsEntry
 	1,  // 1: postern.s3.v1.Object.contents:type_name -> postern.s3.v1.Content
-	38, // 2: postern.s3.v1.Object.headers:type_name -> postern.s3.v1.Object.HeadersEntry
+	40, // 2: postern.s3.v1.Object.headers:type_name -> postern.s3.v1.Object.HeadersEntry
 	2,  // 3: postern.s3.v1.Part.object:type_name -> postern.s3.v1.Object
-	39, // 4: postern.s3.v1.Upload.headers:type_name -> postern.s3.v1.Upload.HeadersEntry
-	3,  // 5: postern.s3.v1.Upload.parts:type_name -> postern.s3.v1.Part
+	41, // 4: postern.s3.v1.Upload.headers:type_name -> postern.s3.v1.Upload.HeadersEntry
+	4,  // 5: postern.s3.v1.Upload.parts:type_name -> postern.s3.v1.Part
 	0,  // 6: postern.s3.v1.ListBucketsResponse.buckets:type_name -> postern.s3.v1.Bucket
-	19, // 7: postern.s3.v1.ListObjectsResponse.entries:type_name -> postern.s3.v1.Entry
+	20, // 7: postern.s3.v1.ListObjectsResponse.entries:type_name -> postern.s3.v1.Entry
 	2,  // 8: postern.s3.v1.Entry.object:type_name -> postern.s3.v1.Object
 	2,  // 9: postern.s3.v1.GetObjectResponse.object:type_name -> postern.s3.v1.Object
 	2,  // 10: postern.s3.v1.PutObjectRequest.object:type_name -> postern.s3.v1.Object
-	2,  // 11: postern.s3.v1.PutObjectResponse.object:type_name -> postern.s3.v1.Object
-	40, // 12: postern.s3.v1.CreateMultipartUploadRequest.headers:type_name -> postern.s3.v1.CreateMultipartUploadRequest.HeadersEntry
-	3,  // 13: postern.s3.v1.UploadPartRequest.part:type_name -> postern.s3.v1.Part
-	3,  // 14: postern.s3.v1.ListPartsResponse.parts:type_name -> postern.s3.v1.Part
-	33, // 15: postern.s3.v1.CompleteMultipartUploadRequest.parts:type_name -> postern.s3.v1.ChosenPart
-	2,  // 16: postern.s3.v1.CompleteMultipartUploadResponse.object:type_name -> postern.s3.v1.Object
-	5,  // 17: postern.s3.v1.S3.ListBuckets:input_type -> postern.s3.v1.ListBucketsRequest
-	7,  // 18: postern.s3.v1.S3.CreateBucket:input_type -> postern.s3.v1.CreateBucketRequest
-	9,  // 19: postern.s3.v1.S3.HeadBucket:input_type -> postern.s3.v1.HeadBucketRequest
-	11, // 20: postern.s3.v1.S3.DeleteBucket:input_type -> postern.s3.v1.DeleteBucketRequest
-	13, // 21: postern.s3.v1.S3.GetBucketSetting:input_type -> postern.s3.v1.GetBucketSettingRequest
-	15, // 22: postern.s3.v1.S3.PutBucketSetting:input_type -> postern.s3.v1.PutBucketSettingRequest
-	17, // 23: postern.s3.v1.S3.ListObjects:input_type -> postern.s3.v1.ListObjectsRequest
-	20, // 24: postern.s3.v1.S3.GetObject:input_type -> postern.s3.v1.GetObjectRequest
-	22, // 25: postern.s3.v1.S3.PutObject:input_type -> postern.s3.v1.PutObjectRequest
-	24, // 26: postern.s3.v1.S3.DeleteObjects:input_type -> postern.s3.v1.DeleteObjectsRequest
-	26, // 27: postern.s3.v1.S3.CreateMultipartUpload:input_type -> postern.s3.v1.CreateMultipartUploadRequest
-	28, // 28: postern.s3.v1.S3.UploadPart:input_type -> postern.s3.v1.UploadPartRequest
-	30, // 29: postern.s3.v1.S3.ListParts:input_type -> postern.s3.v1.ListPartsRequest
-	32, // 30: postern.s3.v1.S3.CompleteMultipartUpload:input_type -> postern.s3.v1.CompleteMultipartUploadRequest
-	35, // 31: postern.s3.v1.S3.AbortMultipartUpload:input_type -> postern.s3.v1.AbortMultipartUploadRequest
-	6,  // 32: postern.s3.v1.S3.ListBuckets:output_type -> postern.s3.v1.ListBucketsResponse
-	8,  // 33: postern.s3.v1.S3.CreateBucket:output_type -> postern.s3.v1.CreateBucketResponse
-	10, // 34: postern.s3.v1.S3.HeadBucket:output_type -> postern.s3.v1.HeadBucketResponse
-	12, // 35: postern.s3.v1.S3.DeleteBucket:output_type -> postern.s3.v1.DeleteBucketResponse
-	14, // 36: postern.s3.v1.S3.GetBucketSetting:output_type -> postern.s3.v1.GetBucketSettingResponse
-	16, // 37: postern.s3.v1.S3.PutBucketSetting:output_type -> postern.s3.v1.PutBucketSettingResponse
-	18, // 38: postern.s3.v1.S3.ListObjects:output_type -> postern.s3.v1.ListObjectsResponse
-	21, // 39: postern.s3.v1.S3.GetObject:output_type -> postern.s3.v1.GetObjectResponse
-	23, // 40: postern.s3.v1.S3.PutObject:output_type -> postern.s3.v1.PutObjectResponse
-	25, // 41: postern.s3.v1.S3.DeleteObjects:output_type -> postern.s3.v1.DeleteObjectsResponse
-	27, // 42: postern.s3.v1.S3.CreateMultipartUpload:output_type -> postern.s3.v1.CreateMultipartUploadResponse
-	29, // 43: postern.s3.v1.S3.UploadPart:output_type -> postern.s3.v1.UploadPartResponse
-	31, // 44: postern.s3.v1.S3.ListParts:output_type -> postern.s3.v1.ListPartsResponse
-	34, // 45: postern.s3.v1.S3.CompleteMultipartUpload:output_type -> postern.s3.v1.CompleteMultipartUploadResponse
-	36, // 46: postern.s3.v1.S3.AbortMultipartUpload:output_type -> postern.s3.v1.AbortMultipartUploadResponse
-	32, // [32:47] is the sub-list for method output_type
-	17, // [17:32] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	3,  // 11: postern.s3.v1.PutObjectRequest.precondition:type_name -> postern.s3.v1.Precondition
+	2,  // 12: postern.s3.v1.PutObjectResponse.object:type_name -> postern.s3.v1.Object
+	3,  // 13: postern.s3.v1.DeleteObjectsRequest.preconditions:type_name -> postern.s3.v1.Precondition
+	27, // 14: postern.s3.v1.DeleteObjectsResponse.refused:type_name -> postern.s3.v1.RefusedKey
+	42, // 15: postern.s3.v1.CreateMultipartUploadRequest.headers:type_name -> postern.s3.v1.CreateMultipartUploadRequest.HeadersEntry
+	4,  // 16: postern.s3.v1.UploadPartRequest.part:type_name -> postern.s3.v1.Part
+	4,  // 17: postern.s3.v1.ListPartsResponse.parts:type_name -> postern.s3.v1.Part
+	35, // 18: postern.s3.v1.CompleteMultipartUploadRequest.parts:type_name -> postern.s3.v1.ChosenPart
+	3,  // 19: postern.s3.v1.CompleteMultipartUploadRequest.precondition:type_name -> postern.s3.v1.Precondition
+	2,  // 20: postern.s3.v1.CompleteMultipartUploadResponse.object:type_name -> postern.s3.v1.Object
+	6,  // 21: postern.s3.v1.S3.ListBuckets:input_type -> postern.s3.v1.ListBucketsRequest
+	8,  // 22: postern.s3.v1.S3.CreateBucket:input_type -> postern.s3.v1.CreateBucketRequest
+	10, // 23: postern.s3.v1.S3.HeadBucket:input_type -> postern.s3.v1.HeadBucketRequest
+	12, // 24: postern.s3.v1.S3.DeleteBucket:input_type -> postern.s3.v1.DeleteBucketRequest
+	14, // 25: postern.s3.v1.S3.GetBucketSetting:input_type -> postern.s3.v1.GetBucketSettingRequest
+	16, // 26: postern.s3.v1.S3.PutBucketSetting:input_type -> postern.s3.v1.PutBucketSettingRequest
+	18, // 27: postern.s3.v1.S3.ListObjects:input_type -> postern.s3.v1.ListObjectsRequest
+	21, // 28: postern.s3.v1.S3.GetObject:input_type -> postern.s3.v1.GetObjectRequest
+	23, // 29: postern.s3.v1.S3.PutObject:input_type -> postern.s3.v1.PutObjectRequest
+	25, // 30: postern.s3.v1.S3.DeleteObjects:input_type -> postern.s3.v1.DeleteObjectsRequest
+	28, // 31: postern.s3.v1.S3.CreateMultipartUpload:input_type -> postern.s3.v1.CreateMultipartUploadRequest
+	30, // 32: postern.s3.v1.S3.UploadPart:input_type -> postern.s3.v1.UploadPartRequest
+	32, // 33: postern.s3.v1.S3.ListParts:input_type -> postern.s3.v1.ListPartsRequest
+	34, // 34: postern.s3.v1.S3.CompleteMultipartUpload:input_type -> postern.s3.v1.CompleteMultipartUploadRequest
+	37, // 35: postern.s3.v1.S3.AbortMultipartUpload:input_type -> postern.s3.v1.AbortMultipartUploadRequest
+	7,  // 36: postern.s3.v1.S3.ListBuckets:output_type -> postern.s3.v1.ListBucketsResponse
+	9,  // 37: postern.s3.v1.S3.CreateBucket:output_type -> postern.s3.v1.CreateBucketResponse
+	11, // 38: postern.s3.v1.S3.HeadBucket:output_type -> postern.s3.v1.HeadBucketResponse
+	13, // 39: postern.s3.v1.S3.DeleteBucket:output_type -> postern.s3.v1.DeleteBucketResponse
+	15, // 40: postern.s3.v1.S3.GetBucketSetting:output_type -> postern.s3.v1.GetBucketSettingResponse
+	17, // 41: postern.s3.v1.S3.PutBucketSetting:output_type -> postern.s3.v1.PutBucketSettingResponse
+	19, // 42: postern.s3.v1.S3.ListObjects:output_type -> postern.s3.v1.ListObjectsResponse
+	22, // 43: postern.s3.v1.S3.GetObject:output_type -> postern.s3.v1.GetObjectResponse
+	24, // 44: postern.s3.v1.S3.PutObject:output_type -> postern.s3.v1.PutObjectResponse
+	26, // 45: postern.s3.v1.S3.DeleteObjects:output_type -> postern.s3.v1.DeleteObjectsResponse
+	29, // 46: postern.s3.v1.S3.CreateMultipartUpload:output_type -> postern.s3.v1.CreateMultipartUploadResponse
+	31, // 47: postern.s3.v1.S3.UploadPart:output_type -> postern.s3.v1.UploadPartResponse
+	33, // 48: postern.s3.v1.S3.ListParts:output_type -> postern.s3.v1.ListPartsResponse
+	36, // 49: postern.s3.v1.S3.CompleteMultipartUpload:output_type -> postern.s3.v1.CompleteMultipartUploadResponse
+	38, // 50: postern.s3.v1.S3.AbortMultipartUpload:output_type -> postern.s3.v1.AbortMultipartUploadResponse
+	36, // [36:51] is the sub-list for method output_type
+	21, // [21:36] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_postern_s3_v1_s3_proto_init() }
@@ -2219,15 +2388,15 @@ func file_postern_s3_v1_s3_proto_init() {
 	if File_postern_s3_v1_s3_proto != nil {
 		return
 	}
-	file_postern_s3_v1_s3_proto_msgTypes[14].OneofWrappers = []any{}
-	file_postern_s3_v1_s3_proto_msgTypes[22].OneofWrappers = []any{}
+	file_postern_s3_v1_s3_proto_msgTypes[15].OneofWrappers = []any{}
+	file_postern_s3_v1_s3_proto_msgTypes[23].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_s3_v1_s3_proto_rawDesc), len(file_postern_s3_v1_s3_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   41,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
