@@ -2815,7 +2815,10 @@ type EnsureClientRequest struct {
 	Subnet         string   `protobuf:"bytes,4,opt,name=subnet,proto3" json:"subnet,omitempty"`
 	SecurityGroups []string `protobuf:"bytes,5,rep,name=security_groups,json=securityGroups,proto3" json:"security_groups,omitempty"`
 	// With "onprem", the VPCs that the client has a route to.
-	Routes        []string `protobuf:"bytes,6,rep,name=routes,proto3" json:"routes,omitempty"`
+	Routes []string `protobuf:"bytes,6,rep,name=routes,proto3" json:"routes,omitempty"`
+	// The client is a Lambda function, so it uses Lambda's interface with this subnet and these security
+	// groups, if that interface exists.
+	Lambda        bool `protobuf:"varint,150,opt,name=lambda,proto3" json:"lambda,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2890,6 +2893,13 @@ func (x *EnsureClientRequest) GetRoutes() []string {
 		return x.Routes
 	}
 	return nil
+}
+
+func (x *EnsureClientRequest) GetLambda() bool {
+	if x != nil {
+		return x.Lambda
+	}
+	return false
 }
 
 type EnsureClientResponse struct {
@@ -6332,14 +6342,15 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x03all\x18\x02 \x01(\bR\x03all\"d\n" +
 	"\x16ClearDnsFaultsResponse\x124\n" +
 	"\acleared\x18\x01 \x03(\v2\x1a.postern.admin.v1.DnsFaultR\acleared\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\xb2\x01\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\xcb\x01\n" +
 	"\x13EnsureClientRequest\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x10\n" +
 	"\x03vpc\x18\x03 \x01(\tR\x03vpc\x12\x16\n" +
 	"\x06subnet\x18\x04 \x01(\tR\x06subnet\x12'\n" +
 	"\x0fsecurity_groups\x18\x05 \x03(\tR\x0esecurityGroups\x12\x16\n" +
-	"\x06routes\x18\x06 \x03(\tR\x06routes\"\xd5\x03\n" +
+	"\x06routes\x18\x06 \x03(\tR\x06routes\x12\x17\n" +
+	"\x06lambda\x18\x96\x01 \x01(\bR\x06lambda\"\xd5\x03\n" +
 	"\x14EnsureClientResponse\x120\n" +
 	"\x14network_interface_id\x18\x01 \x01(\tR\x12networkInterfaceId\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +

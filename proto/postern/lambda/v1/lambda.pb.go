@@ -958,8 +958,10 @@ type FunctionConfiguration struct {
 	SnapStart            *SnapStart             `protobuf:"bytes,27,opt,name=snap_start,json=snapStart,proto3" json:"snap_start,omitempty"`
 	LoggingConfig        *LoggingConfig         `protobuf:"bytes,28,opt,name=logging_config,json=loggingConfig,proto3" json:"logging_config,omitempty"`
 	RuntimeVersionConfig *RuntimeVersionConfig  `protobuf:"bytes,29,opt,name=runtime_version_config,json=runtimeVersionConfig,proto3" json:"runtime_version_config,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// Only GetFunctionConfiguration sets this member, for the program that runs the function.
+	Execution     *Execution `protobuf:"bytes,150,opt,name=execution,proto3" json:"execution,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FunctionConfiguration) Reset() {
@@ -1191,6 +1193,13 @@ func (x *FunctionConfiguration) GetLoggingConfig() *LoggingConfig {
 func (x *FunctionConfiguration) GetRuntimeVersionConfig() *RuntimeVersionConfig {
 	if x != nil {
 		return x.RuntimeVersionConfig
+	}
+	return nil
+}
+
+func (x *FunctionConfiguration) GetExecution() *Execution {
+	if x != nil {
+		return x.Execution
 	}
 	return nil
 }
@@ -1463,6 +1472,79 @@ func (x *GetFunctionResponse) GetConcurrency() *Concurrency {
 	return nil
 }
 
+// Execution holds the facts that affect how a function runs, and that can change without a new revision
+// of the function.
+type Execution struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The cluster's setting strict.
+	Strict              bool   `protobuf:"varint,1,opt,name=strict,proto3" json:"strict,omitempty"`
+	ReservedConcurrency *int32 `protobuf:"varint,2,opt,name=reserved_concurrency,json=reservedConcurrency,proto3,oneof" json:"reserved_concurrency,omitempty"`
+	// Why AWS would not let the function connect to addresses outside its VPC. It is empty if AWS would.
+	Isolation string `protobuf:"bytes,3,opt,name=isolation,proto3" json:"isolation,omitempty"`
+	// Why Lambda can't assume the function's role. It is empty if Lambda can.
+	RoleError     string `protobuf:"bytes,4,opt,name=role_error,json=roleError,proto3" json:"role_error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Execution) Reset() {
+	*x = Execution{}
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Execution) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Execution) ProtoMessage() {}
+
+func (x *Execution) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Execution.ProtoReflect.Descriptor instead.
+func (*Execution) Descriptor() ([]byte, []int) {
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *Execution) GetStrict() bool {
+	if x != nil {
+		return x.Strict
+	}
+	return false
+}
+
+func (x *Execution) GetReservedConcurrency() int32 {
+	if x != nil && x.ReservedConcurrency != nil {
+		return *x.ReservedConcurrency
+	}
+	return 0
+}
+
+func (x *Execution) GetIsolation() string {
+	if x != nil {
+		return x.Isolation
+	}
+	return ""
+}
+
+func (x *Execution) GetRoleError() string {
+	if x != nil {
+		return x.RoleError
+	}
+	return ""
+}
+
 type FunctionCodeLocation struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	RepositoryType *string                `protobuf:"bytes,1,opt,name=repository_type,json=repositoryType,proto3,oneof" json:"repository_type,omitempty"`
@@ -1477,7 +1559,7 @@ type FunctionCodeLocation struct {
 
 func (x *FunctionCodeLocation) Reset() {
 	*x = FunctionCodeLocation{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[19]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1489,7 +1571,7 @@ func (x *FunctionCodeLocation) String() string {
 func (*FunctionCodeLocation) ProtoMessage() {}
 
 func (x *FunctionCodeLocation) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[19]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1502,7 +1584,7 @@ func (x *FunctionCodeLocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FunctionCodeLocation.ProtoReflect.Descriptor instead.
 func (*FunctionCodeLocation) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{19}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *FunctionCodeLocation) GetRepositoryType() string {
@@ -1549,7 +1631,7 @@ type Concurrency struct {
 
 func (x *Concurrency) Reset() {
 	*x = Concurrency{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[20]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1561,7 +1643,7 @@ func (x *Concurrency) String() string {
 func (*Concurrency) ProtoMessage() {}
 
 func (x *Concurrency) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[20]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1574,7 +1656,7 @@ func (x *Concurrency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concurrency.ProtoReflect.Descriptor instead.
 func (*Concurrency) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{20}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Concurrency) GetReservedConcurrentExecutions() int32 {
@@ -1594,7 +1676,7 @@ type GetFunctionConfigurationRequest struct {
 
 func (x *GetFunctionConfigurationRequest) Reset() {
 	*x = GetFunctionConfigurationRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[21]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1606,7 +1688,7 @@ func (x *GetFunctionConfigurationRequest) String() string {
 func (*GetFunctionConfigurationRequest) ProtoMessage() {}
 
 func (x *GetFunctionConfigurationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[21]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1619,7 +1701,7 @@ func (x *GetFunctionConfigurationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFunctionConfigurationRequest.ProtoReflect.Descriptor instead.
 func (*GetFunctionConfigurationRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{21}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GetFunctionConfigurationRequest) GetFunctionName() string {
@@ -1648,7 +1730,7 @@ type ListFunctionsRequest struct {
 
 func (x *ListFunctionsRequest) Reset() {
 	*x = ListFunctionsRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[22]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1660,7 +1742,7 @@ func (x *ListFunctionsRequest) String() string {
 func (*ListFunctionsRequest) ProtoMessage() {}
 
 func (x *ListFunctionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[22]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1673,7 +1755,7 @@ func (x *ListFunctionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFunctionsRequest.ProtoReflect.Descriptor instead.
 func (*ListFunctionsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{22}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListFunctionsRequest) GetMasterRegion() string {
@@ -1714,7 +1796,7 @@ type ListFunctionsResponse struct {
 
 func (x *ListFunctionsResponse) Reset() {
 	*x = ListFunctionsResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[23]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1726,7 +1808,7 @@ func (x *ListFunctionsResponse) String() string {
 func (*ListFunctionsResponse) ProtoMessage() {}
 
 func (x *ListFunctionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[23]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1739,7 +1821,7 @@ func (x *ListFunctionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFunctionsResponse.ProtoReflect.Descriptor instead.
 func (*ListFunctionsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{23}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListFunctionsResponse) GetNextMarker() string {
@@ -1776,7 +1858,7 @@ type UpdateFunctionCodeRequest struct {
 
 func (x *UpdateFunctionCodeRequest) Reset() {
 	*x = UpdateFunctionCodeRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[24]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1788,7 +1870,7 @@ func (x *UpdateFunctionCodeRequest) String() string {
 func (*UpdateFunctionCodeRequest) ProtoMessage() {}
 
 func (x *UpdateFunctionCodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[24]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1801,7 +1883,7 @@ func (x *UpdateFunctionCodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFunctionCodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateFunctionCodeRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{24}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *UpdateFunctionCodeRequest) GetFunctionName() string {
@@ -1917,7 +1999,7 @@ type UpdateFunctionConfigurationRequest struct {
 
 func (x *UpdateFunctionConfigurationRequest) Reset() {
 	*x = UpdateFunctionConfigurationRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[25]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1929,7 +2011,7 @@ func (x *UpdateFunctionConfigurationRequest) String() string {
 func (*UpdateFunctionConfigurationRequest) ProtoMessage() {}
 
 func (x *UpdateFunctionConfigurationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[25]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1942,7 +2024,7 @@ func (x *UpdateFunctionConfigurationRequest) ProtoReflect() protoreflect.Message
 
 // Deprecated: Use UpdateFunctionConfigurationRequest.ProtoReflect.Descriptor instead.
 func (*UpdateFunctionConfigurationRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{25}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *UpdateFunctionConfigurationRequest) GetFunctionName() string {
@@ -2102,7 +2184,7 @@ type DeleteFunctionRequest struct {
 
 func (x *DeleteFunctionRequest) Reset() {
 	*x = DeleteFunctionRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[26]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2114,7 +2196,7 @@ func (x *DeleteFunctionRequest) String() string {
 func (*DeleteFunctionRequest) ProtoMessage() {}
 
 func (x *DeleteFunctionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[26]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2127,7 +2209,7 @@ func (x *DeleteFunctionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteFunctionRequest.ProtoReflect.Descriptor instead.
 func (*DeleteFunctionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{26}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DeleteFunctionRequest) GetFunctionName() string {
@@ -2160,7 +2242,7 @@ type InvokeRequest struct {
 
 func (x *InvokeRequest) Reset() {
 	*x = InvokeRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[27]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2172,7 +2254,7 @@ func (x *InvokeRequest) String() string {
 func (*InvokeRequest) ProtoMessage() {}
 
 func (x *InvokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[27]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2185,7 +2267,7 @@ func (x *InvokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvokeRequest.ProtoReflect.Descriptor instead.
 func (*InvokeRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{27}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *InvokeRequest) GetFunctionName() string {
@@ -2257,7 +2339,7 @@ type InvokeResponse struct {
 
 func (x *InvokeResponse) Reset() {
 	*x = InvokeResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[28]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2269,7 +2351,7 @@ func (x *InvokeResponse) String() string {
 func (*InvokeResponse) ProtoMessage() {}
 
 func (x *InvokeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[28]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2282,7 +2364,7 @@ func (x *InvokeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvokeResponse.ProtoReflect.Descriptor instead.
 func (*InvokeResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{28}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *InvokeResponse) GetStatusCode() int32 {
@@ -2333,7 +2415,7 @@ type PublishVersionRequest struct {
 
 func (x *PublishVersionRequest) Reset() {
 	*x = PublishVersionRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[29]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2345,7 +2427,7 @@ func (x *PublishVersionRequest) String() string {
 func (*PublishVersionRequest) ProtoMessage() {}
 
 func (x *PublishVersionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[29]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2358,7 +2440,7 @@ func (x *PublishVersionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishVersionRequest.ProtoReflect.Descriptor instead.
 func (*PublishVersionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{29}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PublishVersionRequest) GetFunctionName() string {
@@ -2407,7 +2489,7 @@ type ListVersionsByFunctionRequest struct {
 
 func (x *ListVersionsByFunctionRequest) Reset() {
 	*x = ListVersionsByFunctionRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[30]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2419,7 +2501,7 @@ func (x *ListVersionsByFunctionRequest) String() string {
 func (*ListVersionsByFunctionRequest) ProtoMessage() {}
 
 func (x *ListVersionsByFunctionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[30]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2432,7 +2514,7 @@ func (x *ListVersionsByFunctionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersionsByFunctionRequest.ProtoReflect.Descriptor instead.
 func (*ListVersionsByFunctionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{30}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListVersionsByFunctionRequest) GetFunctionName() string {
@@ -2466,7 +2548,7 @@ type ListVersionsByFunctionResponse struct {
 
 func (x *ListVersionsByFunctionResponse) Reset() {
 	*x = ListVersionsByFunctionResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[31]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2478,7 +2560,7 @@ func (x *ListVersionsByFunctionResponse) String() string {
 func (*ListVersionsByFunctionResponse) ProtoMessage() {}
 
 func (x *ListVersionsByFunctionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[31]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2491,7 +2573,7 @@ func (x *ListVersionsByFunctionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersionsByFunctionResponse.ProtoReflect.Descriptor instead.
 func (*ListVersionsByFunctionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{31}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListVersionsByFunctionResponse) GetNextMarker() string {
@@ -2521,7 +2603,7 @@ type CreateAliasRequest struct {
 
 func (x *CreateAliasRequest) Reset() {
 	*x = CreateAliasRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[32]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2533,7 +2615,7 @@ func (x *CreateAliasRequest) String() string {
 func (*CreateAliasRequest) ProtoMessage() {}
 
 func (x *CreateAliasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[32]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2546,7 +2628,7 @@ func (x *CreateAliasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAliasRequest.ProtoReflect.Descriptor instead.
 func (*CreateAliasRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{32}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CreateAliasRequest) GetFunctionName() string {
@@ -2593,7 +2675,7 @@ type AliasRoutingConfiguration struct {
 
 func (x *AliasRoutingConfiguration) Reset() {
 	*x = AliasRoutingConfiguration{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[33]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2605,7 +2687,7 @@ func (x *AliasRoutingConfiguration) String() string {
 func (*AliasRoutingConfiguration) ProtoMessage() {}
 
 func (x *AliasRoutingConfiguration) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[33]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2618,7 +2700,7 @@ func (x *AliasRoutingConfiguration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AliasRoutingConfiguration.ProtoReflect.Descriptor instead.
 func (*AliasRoutingConfiguration) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{33}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AliasRoutingConfiguration) GetAdditionalVersionWeights() map[string]float64 {
@@ -2642,7 +2724,7 @@ type AliasConfiguration struct {
 
 func (x *AliasConfiguration) Reset() {
 	*x = AliasConfiguration{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[34]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2654,7 +2736,7 @@ func (x *AliasConfiguration) String() string {
 func (*AliasConfiguration) ProtoMessage() {}
 
 func (x *AliasConfiguration) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[34]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2667,7 +2749,7 @@ func (x *AliasConfiguration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AliasConfiguration.ProtoReflect.Descriptor instead.
 func (*AliasConfiguration) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{34}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AliasConfiguration) GetAliasArn() string {
@@ -2722,7 +2804,7 @@ type GetAliasRequest struct {
 
 func (x *GetAliasRequest) Reset() {
 	*x = GetAliasRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[35]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2734,7 +2816,7 @@ func (x *GetAliasRequest) String() string {
 func (*GetAliasRequest) ProtoMessage() {}
 
 func (x *GetAliasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[35]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2747,7 +2829,7 @@ func (x *GetAliasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAliasRequest.ProtoReflect.Descriptor instead.
 func (*GetAliasRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{35}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *GetAliasRequest) GetFunctionName() string {
@@ -2778,7 +2860,7 @@ type UpdateAliasRequest struct {
 
 func (x *UpdateAliasRequest) Reset() {
 	*x = UpdateAliasRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[36]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2790,7 +2872,7 @@ func (x *UpdateAliasRequest) String() string {
 func (*UpdateAliasRequest) ProtoMessage() {}
 
 func (x *UpdateAliasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[36]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2803,7 +2885,7 @@ func (x *UpdateAliasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateAliasRequest.ProtoReflect.Descriptor instead.
 func (*UpdateAliasRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{36}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *UpdateAliasRequest) GetFunctionName() string {
@@ -2858,7 +2940,7 @@ type DeleteAliasRequest struct {
 
 func (x *DeleteAliasRequest) Reset() {
 	*x = DeleteAliasRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[37]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2870,7 +2952,7 @@ func (x *DeleteAliasRequest) String() string {
 func (*DeleteAliasRequest) ProtoMessage() {}
 
 func (x *DeleteAliasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[37]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2883,7 +2965,7 @@ func (x *DeleteAliasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAliasRequest.ProtoReflect.Descriptor instead.
 func (*DeleteAliasRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{37}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DeleteAliasRequest) GetFunctionName() string {
@@ -2912,7 +2994,7 @@ type ListAliasesRequest struct {
 
 func (x *ListAliasesRequest) Reset() {
 	*x = ListAliasesRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[38]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2924,7 +3006,7 @@ func (x *ListAliasesRequest) String() string {
 func (*ListAliasesRequest) ProtoMessage() {}
 
 func (x *ListAliasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[38]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2937,7 +3019,7 @@ func (x *ListAliasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAliasesRequest.ProtoReflect.Descriptor instead.
 func (*ListAliasesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{38}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ListAliasesRequest) GetFunctionName() string {
@@ -2978,7 +3060,7 @@ type ListAliasesResponse struct {
 
 func (x *ListAliasesResponse) Reset() {
 	*x = ListAliasesResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[39]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2990,7 +3072,7 @@ func (x *ListAliasesResponse) String() string {
 func (*ListAliasesResponse) ProtoMessage() {}
 
 func (x *ListAliasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[39]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3003,7 +3085,7 @@ func (x *ListAliasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAliasesResponse.ProtoReflect.Descriptor instead.
 func (*ListAliasesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{39}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListAliasesResponse) GetNextMarker() string {
@@ -3040,7 +3122,7 @@ type AddPermissionRequest struct {
 
 func (x *AddPermissionRequest) Reset() {
 	*x = AddPermissionRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[40]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3052,7 +3134,7 @@ func (x *AddPermissionRequest) String() string {
 func (*AddPermissionRequest) ProtoMessage() {}
 
 func (x *AddPermissionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[40]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3065,7 +3147,7 @@ func (x *AddPermissionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddPermissionRequest.ProtoReflect.Descriptor instead.
 func (*AddPermissionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{40}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *AddPermissionRequest) GetFunctionName() string {
@@ -3161,7 +3243,7 @@ type AddPermissionResponse struct {
 
 func (x *AddPermissionResponse) Reset() {
 	*x = AddPermissionResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[41]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3173,7 +3255,7 @@ func (x *AddPermissionResponse) String() string {
 func (*AddPermissionResponse) ProtoMessage() {}
 
 func (x *AddPermissionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[41]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3186,7 +3268,7 @@ func (x *AddPermissionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddPermissionResponse.ProtoReflect.Descriptor instead.
 func (*AddPermissionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{41}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *AddPermissionResponse) GetStatement() string {
@@ -3206,7 +3288,7 @@ type GetPolicyRequest struct {
 
 func (x *GetPolicyRequest) Reset() {
 	*x = GetPolicyRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[42]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3218,7 +3300,7 @@ func (x *GetPolicyRequest) String() string {
 func (*GetPolicyRequest) ProtoMessage() {}
 
 func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[42]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3231,7 +3313,7 @@ func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicyRequest.ProtoReflect.Descriptor instead.
 func (*GetPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{42}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GetPolicyRequest) GetFunctionName() string {
@@ -3258,7 +3340,7 @@ type GetPolicyResponse struct {
 
 func (x *GetPolicyResponse) Reset() {
 	*x = GetPolicyResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[43]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3270,7 +3352,7 @@ func (x *GetPolicyResponse) String() string {
 func (*GetPolicyResponse) ProtoMessage() {}
 
 func (x *GetPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[43]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3283,7 +3365,7 @@ func (x *GetPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicyResponse.ProtoReflect.Descriptor instead.
 func (*GetPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{43}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *GetPolicyResponse) GetPolicy() string {
@@ -3312,7 +3394,7 @@ type RemovePermissionRequest struct {
 
 func (x *RemovePermissionRequest) Reset() {
 	*x = RemovePermissionRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[44]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3324,7 +3406,7 @@ func (x *RemovePermissionRequest) String() string {
 func (*RemovePermissionRequest) ProtoMessage() {}
 
 func (x *RemovePermissionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[44]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3337,7 +3419,7 @@ func (x *RemovePermissionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovePermissionRequest.ProtoReflect.Descriptor instead.
 func (*RemovePermissionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{44}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RemovePermissionRequest) GetFunctionName() string {
@@ -3378,7 +3460,7 @@ type TagResourceRequest struct {
 
 func (x *TagResourceRequest) Reset() {
 	*x = TagResourceRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[45]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3390,7 +3472,7 @@ func (x *TagResourceRequest) String() string {
 func (*TagResourceRequest) ProtoMessage() {}
 
 func (x *TagResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[45]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3403,7 +3485,7 @@ func (x *TagResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TagResourceRequest.ProtoReflect.Descriptor instead.
 func (*TagResourceRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{45}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TagResourceRequest) GetResource() string {
@@ -3430,7 +3512,7 @@ type UntagResourceRequest struct {
 
 func (x *UntagResourceRequest) Reset() {
 	*x = UntagResourceRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[46]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3442,7 +3524,7 @@ func (x *UntagResourceRequest) String() string {
 func (*UntagResourceRequest) ProtoMessage() {}
 
 func (x *UntagResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[46]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3455,7 +3537,7 @@ func (x *UntagResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UntagResourceRequest.ProtoReflect.Descriptor instead.
 func (*UntagResourceRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{46}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *UntagResourceRequest) GetResource() string {
@@ -3481,7 +3563,7 @@ type ListTagsRequest struct {
 
 func (x *ListTagsRequest) Reset() {
 	*x = ListTagsRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[47]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3493,7 +3575,7 @@ func (x *ListTagsRequest) String() string {
 func (*ListTagsRequest) ProtoMessage() {}
 
 func (x *ListTagsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[47]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3506,7 +3588,7 @@ func (x *ListTagsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTagsRequest.ProtoReflect.Descriptor instead.
 func (*ListTagsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{47}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListTagsRequest) GetResource() string {
@@ -3525,7 +3607,7 @@ type ListTagsResponse struct {
 
 func (x *ListTagsResponse) Reset() {
 	*x = ListTagsResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[48]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3537,7 +3619,7 @@ func (x *ListTagsResponse) String() string {
 func (*ListTagsResponse) ProtoMessage() {}
 
 func (x *ListTagsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[48]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3550,7 +3632,7 @@ func (x *ListTagsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTagsResponse.ProtoReflect.Descriptor instead.
 func (*ListTagsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{48}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ListTagsResponse) GetTags() map[string]string {
@@ -3569,7 +3651,7 @@ type GetFunctionCodeSigningConfigRequest struct {
 
 func (x *GetFunctionCodeSigningConfigRequest) Reset() {
 	*x = GetFunctionCodeSigningConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[49]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3581,7 +3663,7 @@ func (x *GetFunctionCodeSigningConfigRequest) String() string {
 func (*GetFunctionCodeSigningConfigRequest) ProtoMessage() {}
 
 func (x *GetFunctionCodeSigningConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[49]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3594,7 +3676,7 @@ func (x *GetFunctionCodeSigningConfigRequest) ProtoReflect() protoreflect.Messag
 
 // Deprecated: Use GetFunctionCodeSigningConfigRequest.ProtoReflect.Descriptor instead.
 func (*GetFunctionCodeSigningConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{49}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *GetFunctionCodeSigningConfigRequest) GetFunctionName() string {
@@ -3613,7 +3695,7 @@ type GetFunctionCodeSigningConfigResponse struct {
 
 func (x *GetFunctionCodeSigningConfigResponse) Reset() {
 	*x = GetFunctionCodeSigningConfigResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[50]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3625,7 +3707,7 @@ func (x *GetFunctionCodeSigningConfigResponse) String() string {
 func (*GetFunctionCodeSigningConfigResponse) ProtoMessage() {}
 
 func (x *GetFunctionCodeSigningConfigResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[50]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3638,7 +3720,7 @@ func (x *GetFunctionCodeSigningConfigResponse) ProtoReflect() protoreflect.Messa
 
 // Deprecated: Use GetFunctionCodeSigningConfigResponse.ProtoReflect.Descriptor instead.
 func (*GetFunctionCodeSigningConfigResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{50}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *GetFunctionCodeSigningConfigResponse) GetFunctionName() string {
@@ -3658,7 +3740,7 @@ type PutFunctionConcurrencyRequest struct {
 
 func (x *PutFunctionConcurrencyRequest) Reset() {
 	*x = PutFunctionConcurrencyRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[51]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3670,7 +3752,7 @@ func (x *PutFunctionConcurrencyRequest) String() string {
 func (*PutFunctionConcurrencyRequest) ProtoMessage() {}
 
 func (x *PutFunctionConcurrencyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[51]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3683,7 +3765,7 @@ func (x *PutFunctionConcurrencyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFunctionConcurrencyRequest.ProtoReflect.Descriptor instead.
 func (*PutFunctionConcurrencyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{51}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *PutFunctionConcurrencyRequest) GetFunctionName() string {
@@ -3709,7 +3791,7 @@ type GetFunctionConcurrencyRequest struct {
 
 func (x *GetFunctionConcurrencyRequest) Reset() {
 	*x = GetFunctionConcurrencyRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[52]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3721,7 +3803,7 @@ func (x *GetFunctionConcurrencyRequest) String() string {
 func (*GetFunctionConcurrencyRequest) ProtoMessage() {}
 
 func (x *GetFunctionConcurrencyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[52]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3734,7 +3816,7 @@ func (x *GetFunctionConcurrencyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFunctionConcurrencyRequest.ProtoReflect.Descriptor instead.
 func (*GetFunctionConcurrencyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{52}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *GetFunctionConcurrencyRequest) GetFunctionName() string {
@@ -3753,7 +3835,7 @@ type DeleteFunctionConcurrencyRequest struct {
 
 func (x *DeleteFunctionConcurrencyRequest) Reset() {
 	*x = DeleteFunctionConcurrencyRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[53]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3765,7 +3847,7 @@ func (x *DeleteFunctionConcurrencyRequest) String() string {
 func (*DeleteFunctionConcurrencyRequest) ProtoMessage() {}
 
 func (x *DeleteFunctionConcurrencyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[53]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3778,7 +3860,7 @@ func (x *DeleteFunctionConcurrencyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteFunctionConcurrencyRequest.ProtoReflect.Descriptor instead.
 func (*DeleteFunctionConcurrencyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{53}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DeleteFunctionConcurrencyRequest) GetFunctionName() string {
@@ -3802,7 +3884,7 @@ type Cors struct {
 
 func (x *Cors) Reset() {
 	*x = Cors{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[54]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3814,7 +3896,7 @@ func (x *Cors) String() string {
 func (*Cors) ProtoMessage() {}
 
 func (x *Cors) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[54]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3827,7 +3909,7 @@ func (x *Cors) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cors.ProtoReflect.Descriptor instead.
 func (*Cors) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{54}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Cors) GetAllowCredentials() bool {
@@ -3885,7 +3967,7 @@ type CreateFunctionUrlConfigRequest struct {
 
 func (x *CreateFunctionUrlConfigRequest) Reset() {
 	*x = CreateFunctionUrlConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[55]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3897,7 +3979,7 @@ func (x *CreateFunctionUrlConfigRequest) String() string {
 func (*CreateFunctionUrlConfigRequest) ProtoMessage() {}
 
 func (x *CreateFunctionUrlConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[55]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3910,7 +3992,7 @@ func (x *CreateFunctionUrlConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateFunctionUrlConfigRequest.ProtoReflect.Descriptor instead.
 func (*CreateFunctionUrlConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{55}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CreateFunctionUrlConfigRequest) GetFunctionName() string {
@@ -3963,7 +4045,7 @@ type FunctionUrlConfig struct {
 
 func (x *FunctionUrlConfig) Reset() {
 	*x = FunctionUrlConfig{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[56]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3975,7 +4057,7 @@ func (x *FunctionUrlConfig) String() string {
 func (*FunctionUrlConfig) ProtoMessage() {}
 
 func (x *FunctionUrlConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[56]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3988,7 +4070,7 @@ func (x *FunctionUrlConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FunctionUrlConfig.ProtoReflect.Descriptor instead.
 func (*FunctionUrlConfig) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{56}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *FunctionUrlConfig) GetFunctionUrl() string {
@@ -4050,7 +4132,7 @@ type GetFunctionUrlConfigRequest struct {
 
 func (x *GetFunctionUrlConfigRequest) Reset() {
 	*x = GetFunctionUrlConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[57]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4062,7 +4144,7 @@ func (x *GetFunctionUrlConfigRequest) String() string {
 func (*GetFunctionUrlConfigRequest) ProtoMessage() {}
 
 func (x *GetFunctionUrlConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[57]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4075,7 +4157,7 @@ func (x *GetFunctionUrlConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFunctionUrlConfigRequest.ProtoReflect.Descriptor instead.
 func (*GetFunctionUrlConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{57}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *GetFunctionUrlConfigRequest) GetFunctionName() string {
@@ -4105,7 +4187,7 @@ type UpdateFunctionUrlConfigRequest struct {
 
 func (x *UpdateFunctionUrlConfigRequest) Reset() {
 	*x = UpdateFunctionUrlConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[58]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4117,7 +4199,7 @@ func (x *UpdateFunctionUrlConfigRequest) String() string {
 func (*UpdateFunctionUrlConfigRequest) ProtoMessage() {}
 
 func (x *UpdateFunctionUrlConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[58]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4130,7 +4212,7 @@ func (x *UpdateFunctionUrlConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFunctionUrlConfigRequest.ProtoReflect.Descriptor instead.
 func (*UpdateFunctionUrlConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{58}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *UpdateFunctionUrlConfigRequest) GetFunctionName() string {
@@ -4178,7 +4260,7 @@ type DeleteFunctionUrlConfigRequest struct {
 
 func (x *DeleteFunctionUrlConfigRequest) Reset() {
 	*x = DeleteFunctionUrlConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[59]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4190,7 +4272,7 @@ func (x *DeleteFunctionUrlConfigRequest) String() string {
 func (*DeleteFunctionUrlConfigRequest) ProtoMessage() {}
 
 func (x *DeleteFunctionUrlConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[59]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4203,7 +4285,7 @@ func (x *DeleteFunctionUrlConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteFunctionUrlConfigRequest.ProtoReflect.Descriptor instead.
 func (*DeleteFunctionUrlConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{59}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *DeleteFunctionUrlConfigRequest) GetFunctionName() string {
@@ -4231,7 +4313,7 @@ type ListFunctionUrlConfigsRequest struct {
 
 func (x *ListFunctionUrlConfigsRequest) Reset() {
 	*x = ListFunctionUrlConfigsRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[60]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4243,7 +4325,7 @@ func (x *ListFunctionUrlConfigsRequest) String() string {
 func (*ListFunctionUrlConfigsRequest) ProtoMessage() {}
 
 func (x *ListFunctionUrlConfigsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[60]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4256,7 +4338,7 @@ func (x *ListFunctionUrlConfigsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFunctionUrlConfigsRequest.ProtoReflect.Descriptor instead.
 func (*ListFunctionUrlConfigsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{60}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ListFunctionUrlConfigsRequest) GetFunctionName() string {
@@ -4290,7 +4372,7 @@ type ListFunctionUrlConfigsResponse struct {
 
 func (x *ListFunctionUrlConfigsResponse) Reset() {
 	*x = ListFunctionUrlConfigsResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[61]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4302,7 +4384,7 @@ func (x *ListFunctionUrlConfigsResponse) String() string {
 func (*ListFunctionUrlConfigsResponse) ProtoMessage() {}
 
 func (x *ListFunctionUrlConfigsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[61]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4315,7 +4397,7 @@ func (x *ListFunctionUrlConfigsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFunctionUrlConfigsResponse.ProtoReflect.Descriptor instead.
 func (*ListFunctionUrlConfigsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{61}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ListFunctionUrlConfigsResponse) GetFunctionUrlConfigs() []*FunctionUrlConfig {
@@ -4342,7 +4424,7 @@ type DestinationConfig struct {
 
 func (x *DestinationConfig) Reset() {
 	*x = DestinationConfig{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[62]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4354,7 +4436,7 @@ func (x *DestinationConfig) String() string {
 func (*DestinationConfig) ProtoMessage() {}
 
 func (x *DestinationConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[62]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4367,7 +4449,7 @@ func (x *DestinationConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestinationConfig.ProtoReflect.Descriptor instead.
 func (*DestinationConfig) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{62}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *DestinationConfig) GetOnSuccess() *Destination {
@@ -4393,7 +4475,7 @@ type Destination struct {
 
 func (x *Destination) Reset() {
 	*x = Destination{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[63]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4405,7 +4487,7 @@ func (x *Destination) String() string {
 func (*Destination) ProtoMessage() {}
 
 func (x *Destination) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[63]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4418,7 +4500,7 @@ func (x *Destination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destination.ProtoReflect.Descriptor instead.
 func (*Destination) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{63}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Destination) GetDestination() string {
@@ -4441,7 +4523,7 @@ type PutFunctionEventInvokeConfigRequest struct {
 
 func (x *PutFunctionEventInvokeConfigRequest) Reset() {
 	*x = PutFunctionEventInvokeConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[64]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4453,7 +4535,7 @@ func (x *PutFunctionEventInvokeConfigRequest) String() string {
 func (*PutFunctionEventInvokeConfigRequest) ProtoMessage() {}
 
 func (x *PutFunctionEventInvokeConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[64]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4466,7 +4548,7 @@ func (x *PutFunctionEventInvokeConfigRequest) ProtoReflect() protoreflect.Messag
 
 // Deprecated: Use PutFunctionEventInvokeConfigRequest.ProtoReflect.Descriptor instead.
 func (*PutFunctionEventInvokeConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{64}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *PutFunctionEventInvokeConfigRequest) GetFunctionName() string {
@@ -4517,7 +4599,7 @@ type UpdateFunctionEventInvokeConfigRequest struct {
 
 func (x *UpdateFunctionEventInvokeConfigRequest) Reset() {
 	*x = UpdateFunctionEventInvokeConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[65]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4529,7 +4611,7 @@ func (x *UpdateFunctionEventInvokeConfigRequest) String() string {
 func (*UpdateFunctionEventInvokeConfigRequest) ProtoMessage() {}
 
 func (x *UpdateFunctionEventInvokeConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[65]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4542,7 +4624,7 @@ func (x *UpdateFunctionEventInvokeConfigRequest) ProtoReflect() protoreflect.Mes
 
 // Deprecated: Use UpdateFunctionEventInvokeConfigRequest.ProtoReflect.Descriptor instead.
 func (*UpdateFunctionEventInvokeConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{65}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *UpdateFunctionEventInvokeConfigRequest) GetFunctionName() string {
@@ -4593,7 +4675,7 @@ type FunctionEventInvokeConfig struct {
 
 func (x *FunctionEventInvokeConfig) Reset() {
 	*x = FunctionEventInvokeConfig{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[66]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4605,7 +4687,7 @@ func (x *FunctionEventInvokeConfig) String() string {
 func (*FunctionEventInvokeConfig) ProtoMessage() {}
 
 func (x *FunctionEventInvokeConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[66]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4618,7 +4700,7 @@ func (x *FunctionEventInvokeConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FunctionEventInvokeConfig.ProtoReflect.Descriptor instead.
 func (*FunctionEventInvokeConfig) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{66}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *FunctionEventInvokeConfig) GetLastModified() int64 {
@@ -4666,7 +4748,7 @@ type GetFunctionEventInvokeConfigRequest struct {
 
 func (x *GetFunctionEventInvokeConfigRequest) Reset() {
 	*x = GetFunctionEventInvokeConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[67]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4678,7 +4760,7 @@ func (x *GetFunctionEventInvokeConfigRequest) String() string {
 func (*GetFunctionEventInvokeConfigRequest) ProtoMessage() {}
 
 func (x *GetFunctionEventInvokeConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[67]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4691,7 +4773,7 @@ func (x *GetFunctionEventInvokeConfigRequest) ProtoReflect() protoreflect.Messag
 
 // Deprecated: Use GetFunctionEventInvokeConfigRequest.ProtoReflect.Descriptor instead.
 func (*GetFunctionEventInvokeConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{67}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *GetFunctionEventInvokeConfigRequest) GetFunctionName() string {
@@ -4718,7 +4800,7 @@ type DeleteFunctionEventInvokeConfigRequest struct {
 
 func (x *DeleteFunctionEventInvokeConfigRequest) Reset() {
 	*x = DeleteFunctionEventInvokeConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[68]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4730,7 +4812,7 @@ func (x *DeleteFunctionEventInvokeConfigRequest) String() string {
 func (*DeleteFunctionEventInvokeConfigRequest) ProtoMessage() {}
 
 func (x *DeleteFunctionEventInvokeConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[68]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4743,7 +4825,7 @@ func (x *DeleteFunctionEventInvokeConfigRequest) ProtoReflect() protoreflect.Mes
 
 // Deprecated: Use DeleteFunctionEventInvokeConfigRequest.ProtoReflect.Descriptor instead.
 func (*DeleteFunctionEventInvokeConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{68}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *DeleteFunctionEventInvokeConfigRequest) GetFunctionName() string {
@@ -4771,7 +4853,7 @@ type ListFunctionEventInvokeConfigsRequest struct {
 
 func (x *ListFunctionEventInvokeConfigsRequest) Reset() {
 	*x = ListFunctionEventInvokeConfigsRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[69]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4783,7 +4865,7 @@ func (x *ListFunctionEventInvokeConfigsRequest) String() string {
 func (*ListFunctionEventInvokeConfigsRequest) ProtoMessage() {}
 
 func (x *ListFunctionEventInvokeConfigsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[69]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4796,7 +4878,7 @@ func (x *ListFunctionEventInvokeConfigsRequest) ProtoReflect() protoreflect.Mess
 
 // Deprecated: Use ListFunctionEventInvokeConfigsRequest.ProtoReflect.Descriptor instead.
 func (*ListFunctionEventInvokeConfigsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{69}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ListFunctionEventInvokeConfigsRequest) GetFunctionName() string {
@@ -4830,7 +4912,7 @@ type ListFunctionEventInvokeConfigsResponse struct {
 
 func (x *ListFunctionEventInvokeConfigsResponse) Reset() {
 	*x = ListFunctionEventInvokeConfigsResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[70]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4842,7 +4924,7 @@ func (x *ListFunctionEventInvokeConfigsResponse) String() string {
 func (*ListFunctionEventInvokeConfigsResponse) ProtoMessage() {}
 
 func (x *ListFunctionEventInvokeConfigsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[70]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4855,7 +4937,7 @@ func (x *ListFunctionEventInvokeConfigsResponse) ProtoReflect() protoreflect.Mes
 
 // Deprecated: Use ListFunctionEventInvokeConfigsResponse.ProtoReflect.Descriptor instead.
 func (*ListFunctionEventInvokeConfigsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{70}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ListFunctionEventInvokeConfigsResponse) GetFunctionEventInvokeConfigs() []*FunctionEventInvokeConfig {
@@ -4883,7 +4965,7 @@ type PutProvisionedConcurrencyConfigRequest struct {
 
 func (x *PutProvisionedConcurrencyConfigRequest) Reset() {
 	*x = PutProvisionedConcurrencyConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[71]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4895,7 +4977,7 @@ func (x *PutProvisionedConcurrencyConfigRequest) String() string {
 func (*PutProvisionedConcurrencyConfigRequest) ProtoMessage() {}
 
 func (x *PutProvisionedConcurrencyConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[71]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4908,7 +4990,7 @@ func (x *PutProvisionedConcurrencyConfigRequest) ProtoReflect() protoreflect.Mes
 
 // Deprecated: Use PutProvisionedConcurrencyConfigRequest.ProtoReflect.Descriptor instead.
 func (*PutProvisionedConcurrencyConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{71}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *PutProvisionedConcurrencyConfigRequest) GetFunctionName() string {
@@ -4945,7 +5027,7 @@ type ProvisionedConcurrencyConfig struct {
 
 func (x *ProvisionedConcurrencyConfig) Reset() {
 	*x = ProvisionedConcurrencyConfig{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[72]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4957,7 +5039,7 @@ func (x *ProvisionedConcurrencyConfig) String() string {
 func (*ProvisionedConcurrencyConfig) ProtoMessage() {}
 
 func (x *ProvisionedConcurrencyConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[72]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4970,7 +5052,7 @@ func (x *ProvisionedConcurrencyConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvisionedConcurrencyConfig.ProtoReflect.Descriptor instead.
 func (*ProvisionedConcurrencyConfig) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{72}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ProvisionedConcurrencyConfig) GetRequestedProvisionedConcurrentExecutions() int32 {
@@ -5018,7 +5100,7 @@ type GetProvisionedConcurrencyConfigRequest struct {
 
 func (x *GetProvisionedConcurrencyConfigRequest) Reset() {
 	*x = GetProvisionedConcurrencyConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[73]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5030,7 +5112,7 @@ func (x *GetProvisionedConcurrencyConfigRequest) String() string {
 func (*GetProvisionedConcurrencyConfigRequest) ProtoMessage() {}
 
 func (x *GetProvisionedConcurrencyConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[73]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5043,7 +5125,7 @@ func (x *GetProvisionedConcurrencyConfigRequest) ProtoReflect() protoreflect.Mes
 
 // Deprecated: Use GetProvisionedConcurrencyConfigRequest.ProtoReflect.Descriptor instead.
 func (*GetProvisionedConcurrencyConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{73}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *GetProvisionedConcurrencyConfigRequest) GetFunctionName() string {
@@ -5070,7 +5152,7 @@ type DeleteProvisionedConcurrencyConfigRequest struct {
 
 func (x *DeleteProvisionedConcurrencyConfigRequest) Reset() {
 	*x = DeleteProvisionedConcurrencyConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[74]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5082,7 +5164,7 @@ func (x *DeleteProvisionedConcurrencyConfigRequest) String() string {
 func (*DeleteProvisionedConcurrencyConfigRequest) ProtoMessage() {}
 
 func (x *DeleteProvisionedConcurrencyConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[74]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5095,7 +5177,7 @@ func (x *DeleteProvisionedConcurrencyConfigRequest) ProtoReflect() protoreflect.
 
 // Deprecated: Use DeleteProvisionedConcurrencyConfigRequest.ProtoReflect.Descriptor instead.
 func (*DeleteProvisionedConcurrencyConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{74}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *DeleteProvisionedConcurrencyConfigRequest) GetFunctionName() string {
@@ -5126,7 +5208,7 @@ type PublishLayerVersionRequest struct {
 
 func (x *PublishLayerVersionRequest) Reset() {
 	*x = PublishLayerVersionRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[75]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5138,7 +5220,7 @@ func (x *PublishLayerVersionRequest) String() string {
 func (*PublishLayerVersionRequest) ProtoMessage() {}
 
 func (x *PublishLayerVersionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[75]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5151,7 +5233,7 @@ func (x *PublishLayerVersionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishLayerVersionRequest.ProtoReflect.Descriptor instead.
 func (*PublishLayerVersionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{75}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *PublishLayerVersionRequest) GetLayerName() string {
@@ -5208,7 +5290,7 @@ type LayerVersionContentInput struct {
 
 func (x *LayerVersionContentInput) Reset() {
 	*x = LayerVersionContentInput{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[76]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5220,7 +5302,7 @@ func (x *LayerVersionContentInput) String() string {
 func (*LayerVersionContentInput) ProtoMessage() {}
 
 func (x *LayerVersionContentInput) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[76]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5233,7 +5315,7 @@ func (x *LayerVersionContentInput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayerVersionContentInput.ProtoReflect.Descriptor instead.
 func (*LayerVersionContentInput) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{76}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *LayerVersionContentInput) GetS3Bucket() string {
@@ -5281,7 +5363,7 @@ type LayerVersion struct {
 
 func (x *LayerVersion) Reset() {
 	*x = LayerVersion{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[77]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5293,7 +5375,7 @@ func (x *LayerVersion) String() string {
 func (*LayerVersion) ProtoMessage() {}
 
 func (x *LayerVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[77]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5306,7 +5388,7 @@ func (x *LayerVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayerVersion.ProtoReflect.Descriptor instead.
 func (*LayerVersion) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{77}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *LayerVersion) GetContent() *LayerVersionContentOutput {
@@ -5376,13 +5458,14 @@ type LayerVersionContentOutput struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	CodeSha256    *string                `protobuf:"bytes,1,opt,name=code_sha256,json=codeSha256,proto3,oneof" json:"code_sha256,omitempty"`
 	CodeSize      *int64                 `protobuf:"varint,2,opt,name=code_size,json=codeSize,proto3,oneof" json:"code_size,omitempty"`
+	UnzippedSize  *int64                 `protobuf:"varint,150,opt,name=unzipped_size,json=unzippedSize,proto3,oneof" json:"unzipped_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LayerVersionContentOutput) Reset() {
 	*x = LayerVersionContentOutput{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[78]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5394,7 +5477,7 @@ func (x *LayerVersionContentOutput) String() string {
 func (*LayerVersionContentOutput) ProtoMessage() {}
 
 func (x *LayerVersionContentOutput) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[78]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5407,7 +5490,7 @@ func (x *LayerVersionContentOutput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayerVersionContentOutput.ProtoReflect.Descriptor instead.
 func (*LayerVersionContentOutput) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{78}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *LayerVersionContentOutput) GetCodeSha256() string {
@@ -5424,6 +5507,13 @@ func (x *LayerVersionContentOutput) GetCodeSize() int64 {
 	return 0
 }
 
+func (x *LayerVersionContentOutput) GetUnzippedSize() int64 {
+	if x != nil && x.UnzippedSize != nil {
+		return *x.UnzippedSize
+	}
+	return 0
+}
+
 type GetLayerVersionRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	LayerName     *string                `protobuf:"bytes,1,opt,name=layer_name,json=layerName,proto3,oneof" json:"layer_name,omitempty"`
@@ -5434,7 +5524,7 @@ type GetLayerVersionRequest struct {
 
 func (x *GetLayerVersionRequest) Reset() {
 	*x = GetLayerVersionRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[79]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5446,7 +5536,7 @@ func (x *GetLayerVersionRequest) String() string {
 func (*GetLayerVersionRequest) ProtoMessage() {}
 
 func (x *GetLayerVersionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[79]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5459,7 +5549,7 @@ func (x *GetLayerVersionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLayerVersionRequest.ProtoReflect.Descriptor instead.
 func (*GetLayerVersionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{79}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *GetLayerVersionRequest) GetLayerName() string {
@@ -5486,7 +5576,7 @@ type DeleteLayerVersionRequest struct {
 
 func (x *DeleteLayerVersionRequest) Reset() {
 	*x = DeleteLayerVersionRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[80]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5498,7 +5588,7 @@ func (x *DeleteLayerVersionRequest) String() string {
 func (*DeleteLayerVersionRequest) ProtoMessage() {}
 
 func (x *DeleteLayerVersionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[80]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5511,7 +5601,7 @@ func (x *DeleteLayerVersionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLayerVersionRequest.ProtoReflect.Descriptor instead.
 func (*DeleteLayerVersionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{80}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *DeleteLayerVersionRequest) GetLayerName() string {
@@ -5540,7 +5630,7 @@ type ListLayersRequest struct {
 
 func (x *ListLayersRequest) Reset() {
 	*x = ListLayersRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[81]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5552,7 +5642,7 @@ func (x *ListLayersRequest) String() string {
 func (*ListLayersRequest) ProtoMessage() {}
 
 func (x *ListLayersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[81]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5565,7 +5655,7 @@ func (x *ListLayersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLayersRequest.ProtoReflect.Descriptor instead.
 func (*ListLayersRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{81}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ListLayersRequest) GetCompatibleRuntime() string {
@@ -5607,7 +5697,7 @@ type LayersListItem struct {
 
 func (x *LayersListItem) Reset() {
 	*x = LayersListItem{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[82]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5619,7 +5709,7 @@ func (x *LayersListItem) String() string {
 func (*LayersListItem) ProtoMessage() {}
 
 func (x *LayersListItem) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[82]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5632,7 +5722,7 @@ func (x *LayersListItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayersListItem.ProtoReflect.Descriptor instead.
 func (*LayersListItem) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{82}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *LayersListItem) GetLayerName() string {
@@ -5666,7 +5756,7 @@ type ListLayersResponse struct {
 
 func (x *ListLayersResponse) Reset() {
 	*x = ListLayersResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[83]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5678,7 +5768,7 @@ func (x *ListLayersResponse) String() string {
 func (*ListLayersResponse) ProtoMessage() {}
 
 func (x *ListLayersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[83]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5691,7 +5781,7 @@ func (x *ListLayersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLayersResponse.ProtoReflect.Descriptor instead.
 func (*ListLayersResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{83}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ListLayersResponse) GetNextMarker() string {
@@ -5721,7 +5811,7 @@ type ListLayerVersionsRequest struct {
 
 func (x *ListLayerVersionsRequest) Reset() {
 	*x = ListLayerVersionsRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[84]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5733,7 +5823,7 @@ func (x *ListLayerVersionsRequest) String() string {
 func (*ListLayerVersionsRequest) ProtoMessage() {}
 
 func (x *ListLayerVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[84]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5746,7 +5836,7 @@ func (x *ListLayerVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLayerVersionsRequest.ProtoReflect.Descriptor instead.
 func (*ListLayerVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{84}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ListLayerVersionsRequest) GetCompatibleRuntime() string {
@@ -5794,7 +5884,7 @@ type ListLayerVersionsResponse struct {
 
 func (x *ListLayerVersionsResponse) Reset() {
 	*x = ListLayerVersionsResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[85]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5806,7 +5896,7 @@ func (x *ListLayerVersionsResponse) String() string {
 func (*ListLayerVersionsResponse) ProtoMessage() {}
 
 func (x *ListLayerVersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[85]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5819,7 +5909,7 @@ func (x *ListLayerVersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLayerVersionsResponse.ProtoReflect.Descriptor instead.
 func (*ListLayerVersionsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{85}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ListLayerVersionsResponse) GetNextMarker() string {
@@ -5962,7 +6052,7 @@ const file_postern_lambda_v1_lambda_proto_rawDesc = "" +
 	"\x16_application_log_levelB\x13\n" +
 	"\x11_system_log_levelB\f\n" +
 	"\n" +
-	"_log_group\"\xd7\r\n" +
+	"_log_group\"\x9c\x0e\n" +
 	"\x15FunctionConfiguration\x12(\n" +
 	"\rfunction_name\x18\x01 \x01(\tH\x00R\ffunctionName\x88\x01\x01\x12&\n" +
 	"\ffunction_arn\x18\x02 \x01(\tH\x01R\vfunctionArn\x88\x01\x01\x12\x1d\n" +
@@ -5999,7 +6089,8 @@ const file_postern_lambda_v1_lambda_proto_rawDesc = "" +
 	"\n" +
 	"snap_start\x18\x1b \x01(\v2\x1c.postern.lambda.v1.SnapStartR\tsnapStart\x12G\n" +
 	"\x0elogging_config\x18\x1c \x01(\v2 .postern.lambda.v1.LoggingConfigR\rloggingConfig\x12]\n" +
-	"\x16runtime_version_config\x18\x1d \x01(\v2'.postern.lambda.v1.RuntimeVersionConfigR\x14runtimeVersionConfigB\x10\n" +
+	"\x16runtime_version_config\x18\x1d \x01(\v2'.postern.lambda.v1.RuntimeVersionConfigR\x14runtimeVersionConfig\x12C\n" +
+	"\texecution\x18\x96\x01 \x01(\v2\x1c.postern.lambda.v1.ExecutionB\x06\xaa\xbb\x18\x02@\x01R\texecutionB\x10\n" +
 	"\x0e_function_nameB\x0f\n" +
 	"\r_function_arnB\n" +
 	"\n" +
@@ -6047,7 +6138,14 @@ const file_postern_lambda_v1_lambda_proto_rawDesc = "" +
 	"\vconcurrency\x18\x04 \x01(\v2\x1e.postern.lambda.v1.ConcurrencyR\vconcurrency\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8b\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb1\x01\n" +
+	"\tExecution\x12\x16\n" +
+	"\x06strict\x18\x01 \x01(\bR\x06strict\x126\n" +
+	"\x14reserved_concurrency\x18\x02 \x01(\x05H\x00R\x13reservedConcurrency\x88\x01\x01\x12\x1c\n" +
+	"\tisolation\x18\x03 \x01(\tR\tisolation\x12\x1d\n" +
+	"\n" +
+	"role_error\x18\x04 \x01(\tR\troleErrorB\x17\n" +
+	"\x15_reserved_concurrency\"\x8b\x02\n" +
 	"\x14FunctionCodeLocation\x12,\n" +
 	"\x0frepository_type\x18\x01 \x01(\tH\x00R\x0erepositoryType\x88\x01\x01\x12 \n" +
 	"\timage_uri\x18\x02 \x01(\tH\x01R\bimageUri\x88\x01\x01\x12&\n" +
@@ -6597,14 +6695,16 @@ const file_postern_lambda_v1_lambda_proto_rawDesc = "" +
 	"\r_created_dateB\n" +
 	"\n" +
 	"\b_versionB\x0f\n" +
-	"\r_license_info\"\x81\x01\n" +
+	"\r_license_info\"\xc6\x01\n" +
 	"\x19LayerVersionContentOutput\x12$\n" +
 	"\vcode_sha256\x18\x01 \x01(\tH\x00R\n" +
 	"codeSha256\x88\x01\x01\x12 \n" +
-	"\tcode_size\x18\x02 \x01(\x03H\x01R\bcodeSize\x88\x01\x01B\x0e\n" +
+	"\tcode_size\x18\x02 \x01(\x03H\x01R\bcodeSize\x88\x01\x01\x121\n" +
+	"\runzipped_size\x18\x96\x01 \x01(\x03B\x06\xaa\xbb\x18\x02@\x01H\x02R\funzippedSize\x88\x01\x01B\x0e\n" +
 	"\f_code_sha256B\f\n" +
 	"\n" +
-	"_code_size\"\x8a\x01\n" +
+	"_code_sizeB\x10\n" +
+	"\x0e_unzipped_size\"\x8a\x01\n" +
 	"\x16GetLayerVersionRequest\x12\"\n" +
 	"\n" +
 	"layer_name\x18\x01 \x01(\tH\x00R\tlayerName\x88\x01\x01\x12*\n" +
@@ -6717,7 +6817,7 @@ func file_postern_lambda_v1_lambda_proto_rawDescGZIP() []byte {
 	return file_postern_lambda_v1_lambda_proto_rawDescData
 }
 
-var file_postern_lambda_v1_lambda_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
+var file_postern_lambda_v1_lambda_proto_msgTypes = make([]protoimpl.MessageInfo, 91)
 var file_postern_lambda_v1_lambda_proto_goTypes = []any{
 	(*Empty)(nil),                                     // 0: postern.lambda.v1.Empty
 	(*CreateFunctionRequest)(nil),                     // 1: postern.lambda.v1.CreateFunctionRequest
@@ -6738,79 +6838,80 @@ var file_postern_lambda_v1_lambda_proto_goTypes = []any{
 	(*ImageConfigResponse)(nil),                       // 16: postern.lambda.v1.ImageConfigResponse
 	(*GetFunctionRequest)(nil),                        // 17: postern.lambda.v1.GetFunctionRequest
 	(*GetFunctionResponse)(nil),                       // 18: postern.lambda.v1.GetFunctionResponse
-	(*FunctionCodeLocation)(nil),                      // 19: postern.lambda.v1.FunctionCodeLocation
-	(*Concurrency)(nil),                               // 20: postern.lambda.v1.Concurrency
-	(*GetFunctionConfigurationRequest)(nil),           // 21: postern.lambda.v1.GetFunctionConfigurationRequest
-	(*ListFunctionsRequest)(nil),                      // 22: postern.lambda.v1.ListFunctionsRequest
-	(*ListFunctionsResponse)(nil),                     // 23: postern.lambda.v1.ListFunctionsResponse
-	(*UpdateFunctionCodeRequest)(nil),                 // 24: postern.lambda.v1.UpdateFunctionCodeRequest
-	(*UpdateFunctionConfigurationRequest)(nil),        // 25: postern.lambda.v1.UpdateFunctionConfigurationRequest
-	(*DeleteFunctionRequest)(nil),                     // 26: postern.lambda.v1.DeleteFunctionRequest
-	(*InvokeRequest)(nil),                             // 27: postern.lambda.v1.InvokeRequest
-	(*InvokeResponse)(nil),                            // 28: postern.lambda.v1.InvokeResponse
-	(*PublishVersionRequest)(nil),                     // 29: postern.lambda.v1.PublishVersionRequest
-	(*ListVersionsByFunctionRequest)(nil),             // 30: postern.lambda.v1.ListVersionsByFunctionRequest
-	(*ListVersionsByFunctionResponse)(nil),            // 31: postern.lambda.v1.ListVersionsByFunctionResponse
-	(*CreateAliasRequest)(nil),                        // 32: postern.lambda.v1.CreateAliasRequest
-	(*AliasRoutingConfiguration)(nil),                 // 33: postern.lambda.v1.AliasRoutingConfiguration
-	(*AliasConfiguration)(nil),                        // 34: postern.lambda.v1.AliasConfiguration
-	(*GetAliasRequest)(nil),                           // 35: postern.lambda.v1.GetAliasRequest
-	(*UpdateAliasRequest)(nil),                        // 36: postern.lambda.v1.UpdateAliasRequest
-	(*DeleteAliasRequest)(nil),                        // 37: postern.lambda.v1.DeleteAliasRequest
-	(*ListAliasesRequest)(nil),                        // 38: postern.lambda.v1.ListAliasesRequest
-	(*ListAliasesResponse)(nil),                       // 39: postern.lambda.v1.ListAliasesResponse
-	(*AddPermissionRequest)(nil),                      // 40: postern.lambda.v1.AddPermissionRequest
-	(*AddPermissionResponse)(nil),                     // 41: postern.lambda.v1.AddPermissionResponse
-	(*GetPolicyRequest)(nil),                          // 42: postern.lambda.v1.GetPolicyRequest
-	(*GetPolicyResponse)(nil),                         // 43: postern.lambda.v1.GetPolicyResponse
-	(*RemovePermissionRequest)(nil),                   // 44: postern.lambda.v1.RemovePermissionRequest
-	(*TagResourceRequest)(nil),                        // 45: postern.lambda.v1.TagResourceRequest
-	(*UntagResourceRequest)(nil),                      // 46: postern.lambda.v1.UntagResourceRequest
-	(*ListTagsRequest)(nil),                           // 47: postern.lambda.v1.ListTagsRequest
-	(*ListTagsResponse)(nil),                          // 48: postern.lambda.v1.ListTagsResponse
-	(*GetFunctionCodeSigningConfigRequest)(nil),       // 49: postern.lambda.v1.GetFunctionCodeSigningConfigRequest
-	(*GetFunctionCodeSigningConfigResponse)(nil),      // 50: postern.lambda.v1.GetFunctionCodeSigningConfigResponse
-	(*PutFunctionConcurrencyRequest)(nil),             // 51: postern.lambda.v1.PutFunctionConcurrencyRequest
-	(*GetFunctionConcurrencyRequest)(nil),             // 52: postern.lambda.v1.GetFunctionConcurrencyRequest
-	(*DeleteFunctionConcurrencyRequest)(nil),          // 53: postern.lambda.v1.DeleteFunctionConcurrencyRequest
-	(*Cors)(nil),                                      // 54: postern.lambda.v1.Cors
-	(*CreateFunctionUrlConfigRequest)(nil),            // 55: postern.lambda.v1.CreateFunctionUrlConfigRequest
-	(*FunctionUrlConfig)(nil),                         // 56: postern.lambda.v1.FunctionUrlConfig
-	(*GetFunctionUrlConfigRequest)(nil),               // 57: postern.lambda.v1.GetFunctionUrlConfigRequest
-	(*UpdateFunctionUrlConfigRequest)(nil),            // 58: postern.lambda.v1.UpdateFunctionUrlConfigRequest
-	(*DeleteFunctionUrlConfigRequest)(nil),            // 59: postern.lambda.v1.DeleteFunctionUrlConfigRequest
-	(*ListFunctionUrlConfigsRequest)(nil),             // 60: postern.lambda.v1.ListFunctionUrlConfigsRequest
-	(*ListFunctionUrlConfigsResponse)(nil),            // 61: postern.lambda.v1.ListFunctionUrlConfigsResponse
-	(*DestinationConfig)(nil),                         // 62: postern.lambda.v1.DestinationConfig
-	(*Destination)(nil),                               // 63: postern.lambda.v1.Destination
-	(*PutFunctionEventInvokeConfigRequest)(nil),       // 64: postern.lambda.v1.PutFunctionEventInvokeConfigRequest
-	(*UpdateFunctionEventInvokeConfigRequest)(nil),    // 65: postern.lambda.v1.UpdateFunctionEventInvokeConfigRequest
-	(*FunctionEventInvokeConfig)(nil),                 // 66: postern.lambda.v1.FunctionEventInvokeConfig
-	(*GetFunctionEventInvokeConfigRequest)(nil),       // 67: postern.lambda.v1.GetFunctionEventInvokeConfigRequest
-	(*DeleteFunctionEventInvokeConfigRequest)(nil),    // 68: postern.lambda.v1.DeleteFunctionEventInvokeConfigRequest
-	(*ListFunctionEventInvokeConfigsRequest)(nil),     // 69: postern.lambda.v1.ListFunctionEventInvokeConfigsRequest
-	(*ListFunctionEventInvokeConfigsResponse)(nil),    // 70: postern.lambda.v1.ListFunctionEventInvokeConfigsResponse
-	(*PutProvisionedConcurrencyConfigRequest)(nil),    // 71: postern.lambda.v1.PutProvisionedConcurrencyConfigRequest
-	(*ProvisionedConcurrencyConfig)(nil),              // 72: postern.lambda.v1.ProvisionedConcurrencyConfig
-	(*GetProvisionedConcurrencyConfigRequest)(nil),    // 73: postern.lambda.v1.GetProvisionedConcurrencyConfigRequest
-	(*DeleteProvisionedConcurrencyConfigRequest)(nil), // 74: postern.lambda.v1.DeleteProvisionedConcurrencyConfigRequest
-	(*PublishLayerVersionRequest)(nil),                // 75: postern.lambda.v1.PublishLayerVersionRequest
-	(*LayerVersionContentInput)(nil),                  // 76: postern.lambda.v1.LayerVersionContentInput
-	(*LayerVersion)(nil),                              // 77: postern.lambda.v1.LayerVersion
-	(*LayerVersionContentOutput)(nil),                 // 78: postern.lambda.v1.LayerVersionContentOutput
-	(*GetLayerVersionRequest)(nil),                    // 79: postern.lambda.v1.GetLayerVersionRequest
-	(*DeleteLayerVersionRequest)(nil),                 // 80: postern.lambda.v1.DeleteLayerVersionRequest
-	(*ListLayersRequest)(nil),                         // 81: postern.lambda.v1.ListLayersRequest
-	(*LayersListItem)(nil),                            // 82: postern.lambda.v1.LayersListItem
-	(*ListLayersResponse)(nil),                        // 83: postern.lambda.v1.ListLayersResponse
-	(*ListLayerVersionsRequest)(nil),                  // 84: postern.lambda.v1.ListLayerVersionsRequest
-	(*ListLayerVersionsResponse)(nil),                 // 85: postern.lambda.v1.ListLayerVersionsResponse
-	nil,                                               // 86: postern.lambda.v1.Environment.VariablesEntry
-	nil,                                               // 87: postern.lambda.v1.GetFunctionResponse.TagsEntry
-	nil,                                               // 88: postern.lambda.v1.AliasRoutingConfiguration.AdditionalVersionWeightsEntry
-	nil,                                               // 89: postern.lambda.v1.ListTagsResponse.TagsEntry
-	(*v1.StringMap)(nil),                              // 90: postern.aws.v1.StringMap
-	(*v1.StringList)(nil),                             // 91: postern.aws.v1.StringList
+	(*Execution)(nil),                                 // 19: postern.lambda.v1.Execution
+	(*FunctionCodeLocation)(nil),                      // 20: postern.lambda.v1.FunctionCodeLocation
+	(*Concurrency)(nil),                               // 21: postern.lambda.v1.Concurrency
+	(*GetFunctionConfigurationRequest)(nil),           // 22: postern.lambda.v1.GetFunctionConfigurationRequest
+	(*ListFunctionsRequest)(nil),                      // 23: postern.lambda.v1.ListFunctionsRequest
+	(*ListFunctionsResponse)(nil),                     // 24: postern.lambda.v1.ListFunctionsResponse
+	(*UpdateFunctionCodeRequest)(nil),                 // 25: postern.lambda.v1.UpdateFunctionCodeRequest
+	(*UpdateFunctionConfigurationRequest)(nil),        // 26: postern.lambda.v1.UpdateFunctionConfigurationRequest
+	(*DeleteFunctionRequest)(nil),                     // 27: postern.lambda.v1.DeleteFunctionRequest
+	(*InvokeRequest)(nil),                             // 28: postern.lambda.v1.InvokeRequest
+	(*InvokeResponse)(nil),                            // 29: postern.lambda.v1.InvokeResponse
+	(*PublishVersionRequest)(nil),                     // 30: postern.lambda.v1.PublishVersionRequest
+	(*ListVersionsByFunctionRequest)(nil),             // 31: postern.lambda.v1.ListVersionsByFunctionRequest
+	(*ListVersionsByFunctionResponse)(nil),            // 32: postern.lambda.v1.ListVersionsByFunctionResponse
+	(*CreateAliasRequest)(nil),                        // 33: postern.lambda.v1.CreateAliasRequest
+	(*AliasRoutingConfiguration)(nil),                 // 34: postern.lambda.v1.AliasRoutingConfiguration
+	(*AliasConfiguration)(nil),                        // 35: postern.lambda.v1.AliasConfiguration
+	(*GetAliasRequest)(nil),                           // 36: postern.lambda.v1.GetAliasRequest
+	(*UpdateAliasRequest)(nil),                        // 37: postern.lambda.v1.UpdateAliasRequest
+	(*DeleteAliasRequest)(nil),                        // 38: postern.lambda.v1.DeleteAliasRequest
+	(*ListAliasesRequest)(nil),                        // 39: postern.lambda.v1.ListAliasesRequest
+	(*ListAliasesResponse)(nil),                       // 40: postern.lambda.v1.ListAliasesResponse
+	(*AddPermissionRequest)(nil),                      // 41: postern.lambda.v1.AddPermissionRequest
+	(*AddPermissionResponse)(nil),                     // 42: postern.lambda.v1.AddPermissionResponse
+	(*GetPolicyRequest)(nil),                          // 43: postern.lambda.v1.GetPolicyRequest
+	(*GetPolicyResponse)(nil),                         // 44: postern.lambda.v1.GetPolicyResponse
+	(*RemovePermissionRequest)(nil),                   // 45: postern.lambda.v1.RemovePermissionRequest
+	(*TagResourceRequest)(nil),                        // 46: postern.lambda.v1.TagResourceRequest
+	(*UntagResourceRequest)(nil),                      // 47: postern.lambda.v1.UntagResourceRequest
+	(*ListTagsRequest)(nil),                           // 48: postern.lambda.v1.ListTagsRequest
+	(*ListTagsResponse)(nil),                          // 49: postern.lambda.v1.ListTagsResponse
+	(*GetFunctionCodeSigningConfigRequest)(nil),       // 50: postern.lambda.v1.GetFunctionCodeSigningConfigRequest
+	(*GetFunctionCodeSigningConfigResponse)(nil),      // 51: postern.lambda.v1.GetFunctionCodeSigningConfigResponse
+	(*PutFunctionConcurrencyRequest)(nil),             // 52: postern.lambda.v1.PutFunctionConcurrencyRequest
+	(*GetFunctionConcurrencyRequest)(nil),             // 53: postern.lambda.v1.GetFunctionConcurrencyRequest
+	(*DeleteFunctionConcurrencyRequest)(nil),          // 54: postern.lambda.v1.DeleteFunctionConcurrencyRequest
+	(*Cors)(nil),                                      // 55: postern.lambda.v1.Cors
+	(*CreateFunctionUrlConfigRequest)(nil),            // 56: postern.lambda.v1.CreateFunctionUrlConfigRequest
+	(*FunctionUrlConfig)(nil),                         // 57: postern.lambda.v1.FunctionUrlConfig
+	(*GetFunctionUrlConfigRequest)(nil),               // 58: postern.lambda.v1.GetFunctionUrlConfigRequest
+	(*UpdateFunctionUrlConfigRequest)(nil),            // 59: postern.lambda.v1.UpdateFunctionUrlConfigRequest
+	(*DeleteFunctionUrlConfigRequest)(nil),            // 60: postern.lambda.v1.DeleteFunctionUrlConfigRequest
+	(*ListFunctionUrlConfigsRequest)(nil),             // 61: postern.lambda.v1.ListFunctionUrlConfigsRequest
+	(*ListFunctionUrlConfigsResponse)(nil),            // 62: postern.lambda.v1.ListFunctionUrlConfigsResponse
+	(*DestinationConfig)(nil),                         // 63: postern.lambda.v1.DestinationConfig
+	(*Destination)(nil),                               // 64: postern.lambda.v1.Destination
+	(*PutFunctionEventInvokeConfigRequest)(nil),       // 65: postern.lambda.v1.PutFunctionEventInvokeConfigRequest
+	(*UpdateFunctionEventInvokeConfigRequest)(nil),    // 66: postern.lambda.v1.UpdateFunctionEventInvokeConfigRequest
+	(*FunctionEventInvokeConfig)(nil),                 // 67: postern.lambda.v1.FunctionEventInvokeConfig
+	(*GetFunctionEventInvokeConfigRequest)(nil),       // 68: postern.lambda.v1.GetFunctionEventInvokeConfigRequest
+	(*DeleteFunctionEventInvokeConfigRequest)(nil),    // 69: postern.lambda.v1.DeleteFunctionEventInvokeConfigRequest
+	(*ListFunctionEventInvokeConfigsRequest)(nil),     // 70: postern.lambda.v1.ListFunctionEventInvokeConfigsRequest
+	(*ListFunctionEventInvokeConfigsResponse)(nil),    // 71: postern.lambda.v1.ListFunctionEventInvokeConfigsResponse
+	(*PutProvisionedConcurrencyConfigRequest)(nil),    // 72: postern.lambda.v1.PutProvisionedConcurrencyConfigRequest
+	(*ProvisionedConcurrencyConfig)(nil),              // 73: postern.lambda.v1.ProvisionedConcurrencyConfig
+	(*GetProvisionedConcurrencyConfigRequest)(nil),    // 74: postern.lambda.v1.GetProvisionedConcurrencyConfigRequest
+	(*DeleteProvisionedConcurrencyConfigRequest)(nil), // 75: postern.lambda.v1.DeleteProvisionedConcurrencyConfigRequest
+	(*PublishLayerVersionRequest)(nil),                // 76: postern.lambda.v1.PublishLayerVersionRequest
+	(*LayerVersionContentInput)(nil),                  // 77: postern.lambda.v1.LayerVersionContentInput
+	(*LayerVersion)(nil),                              // 78: postern.lambda.v1.LayerVersion
+	(*LayerVersionContentOutput)(nil),                 // 79: postern.lambda.v1.LayerVersionContentOutput
+	(*GetLayerVersionRequest)(nil),                    // 80: postern.lambda.v1.GetLayerVersionRequest
+	(*DeleteLayerVersionRequest)(nil),                 // 81: postern.lambda.v1.DeleteLayerVersionRequest
+	(*ListLayersRequest)(nil),                         // 82: postern.lambda.v1.ListLayersRequest
+	(*LayersListItem)(nil),                            // 83: postern.lambda.v1.LayersListItem
+	(*ListLayersResponse)(nil),                        // 84: postern.lambda.v1.ListLayersResponse
+	(*ListLayerVersionsRequest)(nil),                  // 85: postern.lambda.v1.ListLayerVersionsRequest
+	(*ListLayerVersionsResponse)(nil),                 // 86: postern.lambda.v1.ListLayerVersionsResponse
+	nil,                                               // 87: postern.lambda.v1.Environment.VariablesEntry
+	nil,                                               // 88: postern.lambda.v1.GetFunctionResponse.TagsEntry
+	nil,                                               // 89: postern.lambda.v1.AliasRoutingConfiguration.AdditionalVersionWeightsEntry
+	nil,                                               // 90: postern.lambda.v1.ListTagsResponse.TagsEntry
+	(*v1.StringMap)(nil),                              // 91: postern.aws.v1.StringMap
+	(*v1.StringList)(nil),                             // 92: postern.aws.v1.StringList
 }
 var file_postern_lambda_v1_lambda_proto_depIdxs = []int32{
 	2,   // 0: postern.lambda.v1.CreateFunctionRequest.code:type_name -> postern.lambda.v1.FunctionCode
@@ -6818,13 +6919,13 @@ var file_postern_lambda_v1_lambda_proto_depIdxs = []int32{
 	4,   // 2: postern.lambda.v1.CreateFunctionRequest.dead_letter_config:type_name -> postern.lambda.v1.DeadLetterConfig
 	5,   // 3: postern.lambda.v1.CreateFunctionRequest.environment:type_name -> postern.lambda.v1.Environment
 	6,   // 4: postern.lambda.v1.CreateFunctionRequest.tracing_config:type_name -> postern.lambda.v1.TracingConfig
-	90,  // 5: postern.lambda.v1.CreateFunctionRequest.tags:type_name -> postern.aws.v1.StringMap
+	91,  // 5: postern.lambda.v1.CreateFunctionRequest.tags:type_name -> postern.aws.v1.StringMap
 	7,   // 6: postern.lambda.v1.CreateFunctionRequest.file_system_configs:type_name -> postern.lambda.v1.FileSystemConfig
 	9,   // 7: postern.lambda.v1.CreateFunctionRequest.image_config:type_name -> postern.lambda.v1.ImageConfig
 	10,  // 8: postern.lambda.v1.CreateFunctionRequest.ephemeral_storage:type_name -> postern.lambda.v1.EphemeralStorage
 	11,  // 9: postern.lambda.v1.CreateFunctionRequest.snap_start:type_name -> postern.lambda.v1.SnapStart
 	12,  // 10: postern.lambda.v1.CreateFunctionRequest.logging_config:type_name -> postern.lambda.v1.LoggingConfig
-	86,  // 11: postern.lambda.v1.Environment.variables:type_name -> postern.lambda.v1.Environment.VariablesEntry
+	87,  // 11: postern.lambda.v1.Environment.variables:type_name -> postern.lambda.v1.Environment.VariablesEntry
 	7,   // 12: postern.lambda.v1.FileSystemConfigs.values:type_name -> postern.lambda.v1.FileSystemConfig
 	3,   // 13: postern.lambda.v1.FunctionConfiguration.vpc_config:type_name -> postern.lambda.v1.VpcConfig
 	4,   // 14: postern.lambda.v1.FunctionConfiguration.dead_letter_config:type_name -> postern.lambda.v1.DeadLetterConfig
@@ -6837,136 +6938,137 @@ var file_postern_lambda_v1_lambda_proto_depIdxs = []int32{
 	11,  // 21: postern.lambda.v1.FunctionConfiguration.snap_start:type_name -> postern.lambda.v1.SnapStart
 	12,  // 22: postern.lambda.v1.FunctionConfiguration.logging_config:type_name -> postern.lambda.v1.LoggingConfig
 	14,  // 23: postern.lambda.v1.FunctionConfiguration.runtime_version_config:type_name -> postern.lambda.v1.RuntimeVersionConfig
-	9,   // 24: postern.lambda.v1.ImageConfigResponse.image_config:type_name -> postern.lambda.v1.ImageConfig
-	13,  // 25: postern.lambda.v1.GetFunctionResponse.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
-	19,  // 26: postern.lambda.v1.GetFunctionResponse.code:type_name -> postern.lambda.v1.FunctionCodeLocation
-	87,  // 27: postern.lambda.v1.GetFunctionResponse.tags:type_name -> postern.lambda.v1.GetFunctionResponse.TagsEntry
-	20,  // 28: postern.lambda.v1.GetFunctionResponse.concurrency:type_name -> postern.lambda.v1.Concurrency
-	13,  // 29: postern.lambda.v1.ListFunctionsResponse.functions:type_name -> postern.lambda.v1.FunctionConfiguration
-	3,   // 30: postern.lambda.v1.UpdateFunctionConfigurationRequest.vpc_config:type_name -> postern.lambda.v1.VpcConfig
-	5,   // 31: postern.lambda.v1.UpdateFunctionConfigurationRequest.environment:type_name -> postern.lambda.v1.Environment
-	4,   // 32: postern.lambda.v1.UpdateFunctionConfigurationRequest.dead_letter_config:type_name -> postern.lambda.v1.DeadLetterConfig
-	6,   // 33: postern.lambda.v1.UpdateFunctionConfigurationRequest.tracing_config:type_name -> postern.lambda.v1.TracingConfig
-	91,  // 34: postern.lambda.v1.UpdateFunctionConfigurationRequest.layers:type_name -> postern.aws.v1.StringList
-	8,   // 35: postern.lambda.v1.UpdateFunctionConfigurationRequest.file_system_configs:type_name -> postern.lambda.v1.FileSystemConfigs
-	9,   // 36: postern.lambda.v1.UpdateFunctionConfigurationRequest.image_config:type_name -> postern.lambda.v1.ImageConfig
-	10,  // 37: postern.lambda.v1.UpdateFunctionConfigurationRequest.ephemeral_storage:type_name -> postern.lambda.v1.EphemeralStorage
-	11,  // 38: postern.lambda.v1.UpdateFunctionConfigurationRequest.snap_start:type_name -> postern.lambda.v1.SnapStart
-	12,  // 39: postern.lambda.v1.UpdateFunctionConfigurationRequest.logging_config:type_name -> postern.lambda.v1.LoggingConfig
-	13,  // 40: postern.lambda.v1.ListVersionsByFunctionResponse.versions:type_name -> postern.lambda.v1.FunctionConfiguration
-	33,  // 41: postern.lambda.v1.CreateAliasRequest.routing_config:type_name -> postern.lambda.v1.AliasRoutingConfiguration
-	88,  // 42: postern.lambda.v1.AliasRoutingConfiguration.additional_version_weights:type_name -> postern.lambda.v1.AliasRoutingConfiguration.AdditionalVersionWeightsEntry
-	33,  // 43: postern.lambda.v1.AliasConfiguration.routing_config:type_name -> postern.lambda.v1.AliasRoutingConfiguration
-	33,  // 44: postern.lambda.v1.UpdateAliasRequest.routing_config:type_name -> postern.lambda.v1.AliasRoutingConfiguration
-	34,  // 45: postern.lambda.v1.ListAliasesResponse.aliases:type_name -> postern.lambda.v1.AliasConfiguration
-	90,  // 46: postern.lambda.v1.TagResourceRequest.tags:type_name -> postern.aws.v1.StringMap
-	89,  // 47: postern.lambda.v1.ListTagsResponse.tags:type_name -> postern.lambda.v1.ListTagsResponse.TagsEntry
-	54,  // 48: postern.lambda.v1.CreateFunctionUrlConfigRequest.cors:type_name -> postern.lambda.v1.Cors
-	54,  // 49: postern.lambda.v1.FunctionUrlConfig.cors:type_name -> postern.lambda.v1.Cors
-	54,  // 50: postern.lambda.v1.UpdateFunctionUrlConfigRequest.cors:type_name -> postern.lambda.v1.Cors
-	56,  // 51: postern.lambda.v1.ListFunctionUrlConfigsResponse.function_url_configs:type_name -> postern.lambda.v1.FunctionUrlConfig
-	63,  // 52: postern.lambda.v1.DestinationConfig.on_success:type_name -> postern.lambda.v1.Destination
-	63,  // 53: postern.lambda.v1.DestinationConfig.on_failure:type_name -> postern.lambda.v1.Destination
-	62,  // 54: postern.lambda.v1.PutFunctionEventInvokeConfigRequest.destination_config:type_name -> postern.lambda.v1.DestinationConfig
-	62,  // 55: postern.lambda.v1.UpdateFunctionEventInvokeConfigRequest.destination_config:type_name -> postern.lambda.v1.DestinationConfig
-	62,  // 56: postern.lambda.v1.FunctionEventInvokeConfig.destination_config:type_name -> postern.lambda.v1.DestinationConfig
-	66,  // 57: postern.lambda.v1.ListFunctionEventInvokeConfigsResponse.function_event_invoke_configs:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
-	76,  // 58: postern.lambda.v1.PublishLayerVersionRequest.content:type_name -> postern.lambda.v1.LayerVersionContentInput
-	78,  // 59: postern.lambda.v1.LayerVersion.content:type_name -> postern.lambda.v1.LayerVersionContentOutput
-	77,  // 60: postern.lambda.v1.LayersListItem.latest_matching_version:type_name -> postern.lambda.v1.LayerVersion
-	82,  // 61: postern.lambda.v1.ListLayersResponse.layers:type_name -> postern.lambda.v1.LayersListItem
-	77,  // 62: postern.lambda.v1.ListLayerVersionsResponse.layer_versions:type_name -> postern.lambda.v1.LayerVersion
-	1,   // 63: postern.lambda.v1.Lambda.CreateFunction:input_type -> postern.lambda.v1.CreateFunctionRequest
-	17,  // 64: postern.lambda.v1.Lambda.GetFunction:input_type -> postern.lambda.v1.GetFunctionRequest
-	21,  // 65: postern.lambda.v1.Lambda.GetFunctionConfiguration:input_type -> postern.lambda.v1.GetFunctionConfigurationRequest
-	22,  // 66: postern.lambda.v1.Lambda.ListFunctions:input_type -> postern.lambda.v1.ListFunctionsRequest
-	24,  // 67: postern.lambda.v1.Lambda.UpdateFunctionCode:input_type -> postern.lambda.v1.UpdateFunctionCodeRequest
-	25,  // 68: postern.lambda.v1.Lambda.UpdateFunctionConfiguration:input_type -> postern.lambda.v1.UpdateFunctionConfigurationRequest
-	26,  // 69: postern.lambda.v1.Lambda.DeleteFunction:input_type -> postern.lambda.v1.DeleteFunctionRequest
-	27,  // 70: postern.lambda.v1.Lambda.Invoke:input_type -> postern.lambda.v1.InvokeRequest
-	29,  // 71: postern.lambda.v1.Lambda.PublishVersion:input_type -> postern.lambda.v1.PublishVersionRequest
-	30,  // 72: postern.lambda.v1.Lambda.ListVersionsByFunction:input_type -> postern.lambda.v1.ListVersionsByFunctionRequest
-	32,  // 73: postern.lambda.v1.Lambda.CreateAlias:input_type -> postern.lambda.v1.CreateAliasRequest
-	35,  // 74: postern.lambda.v1.Lambda.GetAlias:input_type -> postern.lambda.v1.GetAliasRequest
-	36,  // 75: postern.lambda.v1.Lambda.UpdateAlias:input_type -> postern.lambda.v1.UpdateAliasRequest
-	37,  // 76: postern.lambda.v1.Lambda.DeleteAlias:input_type -> postern.lambda.v1.DeleteAliasRequest
-	38,  // 77: postern.lambda.v1.Lambda.ListAliases:input_type -> postern.lambda.v1.ListAliasesRequest
-	40,  // 78: postern.lambda.v1.Lambda.AddPermission:input_type -> postern.lambda.v1.AddPermissionRequest
-	42,  // 79: postern.lambda.v1.Lambda.GetPolicy:input_type -> postern.lambda.v1.GetPolicyRequest
-	44,  // 80: postern.lambda.v1.Lambda.RemovePermission:input_type -> postern.lambda.v1.RemovePermissionRequest
-	45,  // 81: postern.lambda.v1.Lambda.TagResource:input_type -> postern.lambda.v1.TagResourceRequest
-	46,  // 82: postern.lambda.v1.Lambda.UntagResource:input_type -> postern.lambda.v1.UntagResourceRequest
-	47,  // 83: postern.lambda.v1.Lambda.ListTags:input_type -> postern.lambda.v1.ListTagsRequest
-	49,  // 84: postern.lambda.v1.Lambda.GetFunctionCodeSigningConfig:input_type -> postern.lambda.v1.GetFunctionCodeSigningConfigRequest
-	51,  // 85: postern.lambda.v1.Lambda.PutFunctionConcurrency:input_type -> postern.lambda.v1.PutFunctionConcurrencyRequest
-	52,  // 86: postern.lambda.v1.Lambda.GetFunctionConcurrency:input_type -> postern.lambda.v1.GetFunctionConcurrencyRequest
-	53,  // 87: postern.lambda.v1.Lambda.DeleteFunctionConcurrency:input_type -> postern.lambda.v1.DeleteFunctionConcurrencyRequest
-	55,  // 88: postern.lambda.v1.Lambda.CreateFunctionUrlConfig:input_type -> postern.lambda.v1.CreateFunctionUrlConfigRequest
-	57,  // 89: postern.lambda.v1.Lambda.GetFunctionUrlConfig:input_type -> postern.lambda.v1.GetFunctionUrlConfigRequest
-	58,  // 90: postern.lambda.v1.Lambda.UpdateFunctionUrlConfig:input_type -> postern.lambda.v1.UpdateFunctionUrlConfigRequest
-	59,  // 91: postern.lambda.v1.Lambda.DeleteFunctionUrlConfig:input_type -> postern.lambda.v1.DeleteFunctionUrlConfigRequest
-	60,  // 92: postern.lambda.v1.Lambda.ListFunctionUrlConfigs:input_type -> postern.lambda.v1.ListFunctionUrlConfigsRequest
-	64,  // 93: postern.lambda.v1.Lambda.PutFunctionEventInvokeConfig:input_type -> postern.lambda.v1.PutFunctionEventInvokeConfigRequest
-	65,  // 94: postern.lambda.v1.Lambda.UpdateFunctionEventInvokeConfig:input_type -> postern.lambda.v1.UpdateFunctionEventInvokeConfigRequest
-	67,  // 95: postern.lambda.v1.Lambda.GetFunctionEventInvokeConfig:input_type -> postern.lambda.v1.GetFunctionEventInvokeConfigRequest
-	68,  // 96: postern.lambda.v1.Lambda.DeleteFunctionEventInvokeConfig:input_type -> postern.lambda.v1.DeleteFunctionEventInvokeConfigRequest
-	69,  // 97: postern.lambda.v1.Lambda.ListFunctionEventInvokeConfigs:input_type -> postern.lambda.v1.ListFunctionEventInvokeConfigsRequest
-	71,  // 98: postern.lambda.v1.Lambda.PutProvisionedConcurrencyConfig:input_type -> postern.lambda.v1.PutProvisionedConcurrencyConfigRequest
-	73,  // 99: postern.lambda.v1.Lambda.GetProvisionedConcurrencyConfig:input_type -> postern.lambda.v1.GetProvisionedConcurrencyConfigRequest
-	74,  // 100: postern.lambda.v1.Lambda.DeleteProvisionedConcurrencyConfig:input_type -> postern.lambda.v1.DeleteProvisionedConcurrencyConfigRequest
-	75,  // 101: postern.lambda.v1.Lambda.PublishLayerVersion:input_type -> postern.lambda.v1.PublishLayerVersionRequest
-	79,  // 102: postern.lambda.v1.Lambda.GetLayerVersion:input_type -> postern.lambda.v1.GetLayerVersionRequest
-	80,  // 103: postern.lambda.v1.Lambda.DeleteLayerVersion:input_type -> postern.lambda.v1.DeleteLayerVersionRequest
-	81,  // 104: postern.lambda.v1.Lambda.ListLayers:input_type -> postern.lambda.v1.ListLayersRequest
-	84,  // 105: postern.lambda.v1.Lambda.ListLayerVersions:input_type -> postern.lambda.v1.ListLayerVersionsRequest
-	13,  // 106: postern.lambda.v1.Lambda.CreateFunction:output_type -> postern.lambda.v1.FunctionConfiguration
-	18,  // 107: postern.lambda.v1.Lambda.GetFunction:output_type -> postern.lambda.v1.GetFunctionResponse
-	13,  // 108: postern.lambda.v1.Lambda.GetFunctionConfiguration:output_type -> postern.lambda.v1.FunctionConfiguration
-	23,  // 109: postern.lambda.v1.Lambda.ListFunctions:output_type -> postern.lambda.v1.ListFunctionsResponse
-	13,  // 110: postern.lambda.v1.Lambda.UpdateFunctionCode:output_type -> postern.lambda.v1.FunctionConfiguration
-	13,  // 111: postern.lambda.v1.Lambda.UpdateFunctionConfiguration:output_type -> postern.lambda.v1.FunctionConfiguration
-	0,   // 112: postern.lambda.v1.Lambda.DeleteFunction:output_type -> postern.lambda.v1.Empty
-	28,  // 113: postern.lambda.v1.Lambda.Invoke:output_type -> postern.lambda.v1.InvokeResponse
-	13,  // 114: postern.lambda.v1.Lambda.PublishVersion:output_type -> postern.lambda.v1.FunctionConfiguration
-	31,  // 115: postern.lambda.v1.Lambda.ListVersionsByFunction:output_type -> postern.lambda.v1.ListVersionsByFunctionResponse
-	34,  // 116: postern.lambda.v1.Lambda.CreateAlias:output_type -> postern.lambda.v1.AliasConfiguration
-	34,  // 117: postern.lambda.v1.Lambda.GetAlias:output_type -> postern.lambda.v1.AliasConfiguration
-	34,  // 118: postern.lambda.v1.Lambda.UpdateAlias:output_type -> postern.lambda.v1.AliasConfiguration
-	0,   // 119: postern.lambda.v1.Lambda.DeleteAlias:output_type -> postern.lambda.v1.Empty
-	39,  // 120: postern.lambda.v1.Lambda.ListAliases:output_type -> postern.lambda.v1.ListAliasesResponse
-	41,  // 121: postern.lambda.v1.Lambda.AddPermission:output_type -> postern.lambda.v1.AddPermissionResponse
-	43,  // 122: postern.lambda.v1.Lambda.GetPolicy:output_type -> postern.lambda.v1.GetPolicyResponse
-	0,   // 123: postern.lambda.v1.Lambda.RemovePermission:output_type -> postern.lambda.v1.Empty
-	0,   // 124: postern.lambda.v1.Lambda.TagResource:output_type -> postern.lambda.v1.Empty
-	0,   // 125: postern.lambda.v1.Lambda.UntagResource:output_type -> postern.lambda.v1.Empty
-	48,  // 126: postern.lambda.v1.Lambda.ListTags:output_type -> postern.lambda.v1.ListTagsResponse
-	50,  // 127: postern.lambda.v1.Lambda.GetFunctionCodeSigningConfig:output_type -> postern.lambda.v1.GetFunctionCodeSigningConfigResponse
-	20,  // 128: postern.lambda.v1.Lambda.PutFunctionConcurrency:output_type -> postern.lambda.v1.Concurrency
-	20,  // 129: postern.lambda.v1.Lambda.GetFunctionConcurrency:output_type -> postern.lambda.v1.Concurrency
-	0,   // 130: postern.lambda.v1.Lambda.DeleteFunctionConcurrency:output_type -> postern.lambda.v1.Empty
-	56,  // 131: postern.lambda.v1.Lambda.CreateFunctionUrlConfig:output_type -> postern.lambda.v1.FunctionUrlConfig
-	56,  // 132: postern.lambda.v1.Lambda.GetFunctionUrlConfig:output_type -> postern.lambda.v1.FunctionUrlConfig
-	56,  // 133: postern.lambda.v1.Lambda.UpdateFunctionUrlConfig:output_type -> postern.lambda.v1.FunctionUrlConfig
-	0,   // 134: postern.lambda.v1.Lambda.DeleteFunctionUrlConfig:output_type -> postern.lambda.v1.Empty
-	61,  // 135: postern.lambda.v1.Lambda.ListFunctionUrlConfigs:output_type -> postern.lambda.v1.ListFunctionUrlConfigsResponse
-	66,  // 136: postern.lambda.v1.Lambda.PutFunctionEventInvokeConfig:output_type -> postern.lambda.v1.FunctionEventInvokeConfig
-	66,  // 137: postern.lambda.v1.Lambda.UpdateFunctionEventInvokeConfig:output_type -> postern.lambda.v1.FunctionEventInvokeConfig
-	66,  // 138: postern.lambda.v1.Lambda.GetFunctionEventInvokeConfig:output_type -> postern.lambda.v1.FunctionEventInvokeConfig
-	0,   // 139: postern.lambda.v1.Lambda.DeleteFunctionEventInvokeConfig:output_type -> postern.lambda.v1.Empty
-	70,  // 140: postern.lambda.v1.Lambda.ListFunctionEventInvokeConfigs:output_type -> postern.lambda.v1.ListFunctionEventInvokeConfigsResponse
-	72,  // 141: postern.lambda.v1.Lambda.PutProvisionedConcurrencyConfig:output_type -> postern.lambda.v1.ProvisionedConcurrencyConfig
-	72,  // 142: postern.lambda.v1.Lambda.GetProvisionedConcurrencyConfig:output_type -> postern.lambda.v1.ProvisionedConcurrencyConfig
-	0,   // 143: postern.lambda.v1.Lambda.DeleteProvisionedConcurrencyConfig:output_type -> postern.lambda.v1.Empty
-	77,  // 144: postern.lambda.v1.Lambda.PublishLayerVersion:output_type -> postern.lambda.v1.LayerVersion
-	77,  // 145: postern.lambda.v1.Lambda.GetLayerVersion:output_type -> postern.lambda.v1.LayerVersion
-	0,   // 146: postern.lambda.v1.Lambda.DeleteLayerVersion:output_type -> postern.lambda.v1.Empty
-	83,  // 147: postern.lambda.v1.Lambda.ListLayers:output_type -> postern.lambda.v1.ListLayersResponse
-	85,  // 148: postern.lambda.v1.Lambda.ListLayerVersions:output_type -> postern.lambda.v1.ListLayerVersionsResponse
-	106, // [106:149] is the sub-list for method output_type
-	63,  // [63:106] is the sub-list for method input_type
-	63,  // [63:63] is the sub-list for extension type_name
-	63,  // [63:63] is the sub-list for extension extendee
-	0,   // [0:63] is the sub-list for field type_name
+	19,  // 24: postern.lambda.v1.FunctionConfiguration.execution:type_name -> postern.lambda.v1.Execution
+	9,   // 25: postern.lambda.v1.ImageConfigResponse.image_config:type_name -> postern.lambda.v1.ImageConfig
+	13,  // 26: postern.lambda.v1.GetFunctionResponse.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
+	20,  // 27: postern.lambda.v1.GetFunctionResponse.code:type_name -> postern.lambda.v1.FunctionCodeLocation
+	88,  // 28: postern.lambda.v1.GetFunctionResponse.tags:type_name -> postern.lambda.v1.GetFunctionResponse.TagsEntry
+	21,  // 29: postern.lambda.v1.GetFunctionResponse.concurrency:type_name -> postern.lambda.v1.Concurrency
+	13,  // 30: postern.lambda.v1.ListFunctionsResponse.functions:type_name -> postern.lambda.v1.FunctionConfiguration
+	3,   // 31: postern.lambda.v1.UpdateFunctionConfigurationRequest.vpc_config:type_name -> postern.lambda.v1.VpcConfig
+	5,   // 32: postern.lambda.v1.UpdateFunctionConfigurationRequest.environment:type_name -> postern.lambda.v1.Environment
+	4,   // 33: postern.lambda.v1.UpdateFunctionConfigurationRequest.dead_letter_config:type_name -> postern.lambda.v1.DeadLetterConfig
+	6,   // 34: postern.lambda.v1.UpdateFunctionConfigurationRequest.tracing_config:type_name -> postern.lambda.v1.TracingConfig
+	92,  // 35: postern.lambda.v1.UpdateFunctionConfigurationRequest.layers:type_name -> postern.aws.v1.StringList
+	8,   // 36: postern.lambda.v1.UpdateFunctionConfigurationRequest.file_system_configs:type_name -> postern.lambda.v1.FileSystemConfigs
+	9,   // 37: postern.lambda.v1.UpdateFunctionConfigurationRequest.image_config:type_name -> postern.lambda.v1.ImageConfig
+	10,  // 38: postern.lambda.v1.UpdateFunctionConfigurationRequest.ephemeral_storage:type_name -> postern.lambda.v1.EphemeralStorage
+	11,  // 39: postern.lambda.v1.UpdateFunctionConfigurationRequest.snap_start:type_name -> postern.lambda.v1.SnapStart
+	12,  // 40: postern.lambda.v1.UpdateFunctionConfigurationRequest.logging_config:type_name -> postern.lambda.v1.LoggingConfig
+	13,  // 41: postern.lambda.v1.ListVersionsByFunctionResponse.versions:type_name -> postern.lambda.v1.FunctionConfiguration
+	34,  // 42: postern.lambda.v1.CreateAliasRequest.routing_config:type_name -> postern.lambda.v1.AliasRoutingConfiguration
+	89,  // 43: postern.lambda.v1.AliasRoutingConfiguration.additional_version_weights:type_name -> postern.lambda.v1.AliasRoutingConfiguration.AdditionalVersionWeightsEntry
+	34,  // 44: postern.lambda.v1.AliasConfiguration.routing_config:type_name -> postern.lambda.v1.AliasRoutingConfiguration
+	34,  // 45: postern.lambda.v1.UpdateAliasRequest.routing_config:type_name -> postern.lambda.v1.AliasRoutingConfiguration
+	35,  // 46: postern.lambda.v1.ListAliasesResponse.aliases:type_name -> postern.lambda.v1.AliasConfiguration
+	91,  // 47: postern.lambda.v1.TagResourceRequest.tags:type_name -> postern.aws.v1.StringMap
+	90,  // 48: postern.lambda.v1.ListTagsResponse.tags:type_name -> postern.lambda.v1.ListTagsResponse.TagsEntry
+	55,  // 49: postern.lambda.v1.CreateFunctionUrlConfigRequest.cors:type_name -> postern.lambda.v1.Cors
+	55,  // 50: postern.lambda.v1.FunctionUrlConfig.cors:type_name -> postern.lambda.v1.Cors
+	55,  // 51: postern.lambda.v1.UpdateFunctionUrlConfigRequest.cors:type_name -> postern.lambda.v1.Cors
+	57,  // 52: postern.lambda.v1.ListFunctionUrlConfigsResponse.function_url_configs:type_name -> postern.lambda.v1.FunctionUrlConfig
+	64,  // 53: postern.lambda.v1.DestinationConfig.on_success:type_name -> postern.lambda.v1.Destination
+	64,  // 54: postern.lambda.v1.DestinationConfig.on_failure:type_name -> postern.lambda.v1.Destination
+	63,  // 55: postern.lambda.v1.PutFunctionEventInvokeConfigRequest.destination_config:type_name -> postern.lambda.v1.DestinationConfig
+	63,  // 56: postern.lambda.v1.UpdateFunctionEventInvokeConfigRequest.destination_config:type_name -> postern.lambda.v1.DestinationConfig
+	63,  // 57: postern.lambda.v1.FunctionEventInvokeConfig.destination_config:type_name -> postern.lambda.v1.DestinationConfig
+	67,  // 58: postern.lambda.v1.ListFunctionEventInvokeConfigsResponse.function_event_invoke_configs:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
+	77,  // 59: postern.lambda.v1.PublishLayerVersionRequest.content:type_name -> postern.lambda.v1.LayerVersionContentInput
+	79,  // 60: postern.lambda.v1.LayerVersion.content:type_name -> postern.lambda.v1.LayerVersionContentOutput
+	78,  // 61: postern.lambda.v1.LayersListItem.latest_matching_version:type_name -> postern.lambda.v1.LayerVersion
+	83,  // 62: postern.lambda.v1.ListLayersResponse.layers:type_name -> postern.lambda.v1.LayersListItem
+	78,  // 63: postern.lambda.v1.ListLayerVersionsResponse.layer_versions:type_name -> postern.lambda.v1.LayerVersion
+	1,   // 64: postern.lambda.v1.Lambda.CreateFunction:input_type -> postern.lambda.v1.CreateFunctionRequest
+	17,  // 65: postern.lambda.v1.Lambda.GetFunction:input_type -> postern.lambda.v1.GetFunctionRequest
+	22,  // 66: postern.lambda.v1.Lambda.GetFunctionConfiguration:input_type -> postern.lambda.v1.GetFunctionConfigurationRequest
+	23,  // 67: postern.lambda.v1.Lambda.ListFunctions:input_type -> postern.lambda.v1.ListFunctionsRequest
+	25,  // 68: postern.lambda.v1.Lambda.UpdateFunctionCode:input_type -> postern.lambda.v1.UpdateFunctionCodeRequest
+	26,  // 69: postern.lambda.v1.Lambda.UpdateFunctionConfiguration:input_type -> postern.lambda.v1.UpdateFunctionConfigurationRequest
+	27,  // 70: postern.lambda.v1.Lambda.DeleteFunction:input_type -> postern.lambda.v1.DeleteFunctionRequest
+	28,  // 71: postern.lambda.v1.Lambda.Invoke:input_type -> postern.lambda.v1.InvokeRequest
+	30,  // 72: postern.lambda.v1.Lambda.PublishVersion:input_type -> postern.lambda.v1.PublishVersionRequest
+	31,  // 73: postern.lambda.v1.Lambda.ListVersionsByFunction:input_type -> postern.lambda.v1.ListVersionsByFunctionRequest
+	33,  // 74: postern.lambda.v1.Lambda.CreateAlias:input_type -> postern.lambda.v1.CreateAliasRequest
+	36,  // 75: postern.lambda.v1.Lambda.GetAlias:input_type -> postern.lambda.v1.GetAliasRequest
+	37,  // 76: postern.lambda.v1.Lambda.UpdateAlias:input_type -> postern.lambda.v1.UpdateAliasRequest
+	38,  // 77: postern.lambda.v1.Lambda.DeleteAlias:input_type -> postern.lambda.v1.DeleteAliasRequest
+	39,  // 78: postern.lambda.v1.Lambda.ListAliases:input_type -> postern.lambda.v1.ListAliasesRequest
+	41,  // 79: postern.lambda.v1.Lambda.AddPermission:input_type -> postern.lambda.v1.AddPermissionRequest
+	43,  // 80: postern.lambda.v1.Lambda.GetPolicy:input_type -> postern.lambda.v1.GetPolicyRequest
+	45,  // 81: postern.lambda.v1.Lambda.RemovePermission:input_type -> postern.lambda.v1.RemovePermissionRequest
+	46,  // 82: postern.lambda.v1.Lambda.TagResource:input_type -> postern.lambda.v1.TagResourceRequest
+	47,  // 83: postern.lambda.v1.Lambda.UntagResource:input_type -> postern.lambda.v1.UntagResourceRequest
+	48,  // 84: postern.lambda.v1.Lambda.ListTags:input_type -> postern.lambda.v1.ListTagsRequest
+	50,  // 85: postern.lambda.v1.Lambda.GetFunctionCodeSigningConfig:input_type -> postern.lambda.v1.GetFunctionCodeSigningConfigRequest
+	52,  // 86: postern.lambda.v1.Lambda.PutFunctionConcurrency:input_type -> postern.lambda.v1.PutFunctionConcurrencyRequest
+	53,  // 87: postern.lambda.v1.Lambda.GetFunctionConcurrency:input_type -> postern.lambda.v1.GetFunctionConcurrencyRequest
+	54,  // 88: postern.lambda.v1.Lambda.DeleteFunctionConcurrency:input_type -> postern.lambda.v1.DeleteFunctionConcurrencyRequest
+	56,  // 89: postern.lambda.v1.Lambda.CreateFunctionUrlConfig:input_type -> postern.lambda.v1.CreateFunctionUrlConfigRequest
+	58,  // 90: postern.lambda.v1.Lambda.GetFunctionUrlConfig:input_type -> postern.lambda.v1.GetFunctionUrlConfigRequest
+	59,  // 91: postern.lambda.v1.Lambda.UpdateFunctionUrlConfig:input_type -> postern.lambda.v1.UpdateFunctionUrlConfigRequest
+	60,  // 92: postern.lambda.v1.Lambda.DeleteFunctionUrlConfig:input_type -> postern.lambda.v1.DeleteFunctionUrlConfigRequest
+	61,  // 93: postern.lambda.v1.Lambda.ListFunctionUrlConfigs:input_type -> postern.lambda.v1.ListFunctionUrlConfigsRequest
+	65,  // 94: postern.lambda.v1.Lambda.PutFunctionEventInvokeConfig:input_type -> postern.lambda.v1.PutFunctionEventInvokeConfigRequest
+	66,  // 95: postern.lambda.v1.Lambda.UpdateFunctionEventInvokeConfig:input_type -> postern.lambda.v1.UpdateFunctionEventInvokeConfigRequest
+	68,  // 96: postern.lambda.v1.Lambda.GetFunctionEventInvokeConfig:input_type -> postern.lambda.v1.GetFunctionEventInvokeConfigRequest
+	69,  // 97: postern.lambda.v1.Lambda.DeleteFunctionEventInvokeConfig:input_type -> postern.lambda.v1.DeleteFunctionEventInvokeConfigRequest
+	70,  // 98: postern.lambda.v1.Lambda.ListFunctionEventInvokeConfigs:input_type -> postern.lambda.v1.ListFunctionEventInvokeConfigsRequest
+	72,  // 99: postern.lambda.v1.Lambda.PutProvisionedConcurrencyConfig:input_type -> postern.lambda.v1.PutProvisionedConcurrencyConfigRequest
+	74,  // 100: postern.lambda.v1.Lambda.GetProvisionedConcurrencyConfig:input_type -> postern.lambda.v1.GetProvisionedConcurrencyConfigRequest
+	75,  // 101: postern.lambda.v1.Lambda.DeleteProvisionedConcurrencyConfig:input_type -> postern.lambda.v1.DeleteProvisionedConcurrencyConfigRequest
+	76,  // 102: postern.lambda.v1.Lambda.PublishLayerVersion:input_type -> postern.lambda.v1.PublishLayerVersionRequest
+	80,  // 103: postern.lambda.v1.Lambda.GetLayerVersion:input_type -> postern.lambda.v1.GetLayerVersionRequest
+	81,  // 104: postern.lambda.v1.Lambda.DeleteLayerVersion:input_type -> postern.lambda.v1.DeleteLayerVersionRequest
+	82,  // 105: postern.lambda.v1.Lambda.ListLayers:input_type -> postern.lambda.v1.ListLayersRequest
+	85,  // 106: postern.lambda.v1.Lambda.ListLayerVersions:input_type -> postern.lambda.v1.ListLayerVersionsRequest
+	13,  // 107: postern.lambda.v1.Lambda.CreateFunction:output_type -> postern.lambda.v1.FunctionConfiguration
+	18,  // 108: postern.lambda.v1.Lambda.GetFunction:output_type -> postern.lambda.v1.GetFunctionResponse
+	13,  // 109: postern.lambda.v1.Lambda.GetFunctionConfiguration:output_type -> postern.lambda.v1.FunctionConfiguration
+	24,  // 110: postern.lambda.v1.Lambda.ListFunctions:output_type -> postern.lambda.v1.ListFunctionsResponse
+	13,  // 111: postern.lambda.v1.Lambda.UpdateFunctionCode:output_type -> postern.lambda.v1.FunctionConfiguration
+	13,  // 112: postern.lambda.v1.Lambda.UpdateFunctionConfiguration:output_type -> postern.lambda.v1.FunctionConfiguration
+	0,   // 113: postern.lambda.v1.Lambda.DeleteFunction:output_type -> postern.lambda.v1.Empty
+	29,  // 114: postern.lambda.v1.Lambda.Invoke:output_type -> postern.lambda.v1.InvokeResponse
+	13,  // 115: postern.lambda.v1.Lambda.PublishVersion:output_type -> postern.lambda.v1.FunctionConfiguration
+	32,  // 116: postern.lambda.v1.Lambda.ListVersionsByFunction:output_type -> postern.lambda.v1.ListVersionsByFunctionResponse
+	35,  // 117: postern.lambda.v1.Lambda.CreateAlias:output_type -> postern.lambda.v1.AliasConfiguration
+	35,  // 118: postern.lambda.v1.Lambda.GetAlias:output_type -> postern.lambda.v1.AliasConfiguration
+	35,  // 119: postern.lambda.v1.Lambda.UpdateAlias:output_type -> postern.lambda.v1.AliasConfiguration
+	0,   // 120: postern.lambda.v1.Lambda.DeleteAlias:output_type -> postern.lambda.v1.Empty
+	40,  // 121: postern.lambda.v1.Lambda.ListAliases:output_type -> postern.lambda.v1.ListAliasesResponse
+	42,  // 122: postern.lambda.v1.Lambda.AddPermission:output_type -> postern.lambda.v1.AddPermissionResponse
+	44,  // 123: postern.lambda.v1.Lambda.GetPolicy:output_type -> postern.lambda.v1.GetPolicyResponse
+	0,   // 124: postern.lambda.v1.Lambda.RemovePermission:output_type -> postern.lambda.v1.Empty
+	0,   // 125: postern.lambda.v1.Lambda.TagResource:output_type -> postern.lambda.v1.Empty
+	0,   // 126: postern.lambda.v1.Lambda.UntagResource:output_type -> postern.lambda.v1.Empty
+	49,  // 127: postern.lambda.v1.Lambda.ListTags:output_type -> postern.lambda.v1.ListTagsResponse
+	51,  // 128: postern.lambda.v1.Lambda.GetFunctionCodeSigningConfig:output_type -> postern.lambda.v1.GetFunctionCodeSigningConfigResponse
+	21,  // 129: postern.lambda.v1.Lambda.PutFunctionConcurrency:output_type -> postern.lambda.v1.Concurrency
+	21,  // 130: postern.lambda.v1.Lambda.GetFunctionConcurrency:output_type -> postern.lambda.v1.Concurrency
+	0,   // 131: postern.lambda.v1.Lambda.DeleteFunctionConcurrency:output_type -> postern.lambda.v1.Empty
+	57,  // 132: postern.lambda.v1.Lambda.CreateFunctionUrlConfig:output_type -> postern.lambda.v1.FunctionUrlConfig
+	57,  // 133: postern.lambda.v1.Lambda.GetFunctionUrlConfig:output_type -> postern.lambda.v1.FunctionUrlConfig
+	57,  // 134: postern.lambda.v1.Lambda.UpdateFunctionUrlConfig:output_type -> postern.lambda.v1.FunctionUrlConfig
+	0,   // 135: postern.lambda.v1.Lambda.DeleteFunctionUrlConfig:output_type -> postern.lambda.v1.Empty
+	62,  // 136: postern.lambda.v1.Lambda.ListFunctionUrlConfigs:output_type -> postern.lambda.v1.ListFunctionUrlConfigsResponse
+	67,  // 137: postern.lambda.v1.Lambda.PutFunctionEventInvokeConfig:output_type -> postern.lambda.v1.FunctionEventInvokeConfig
+	67,  // 138: postern.lambda.v1.Lambda.UpdateFunctionEventInvokeConfig:output_type -> postern.lambda.v1.FunctionEventInvokeConfig
+	67,  // 139: postern.lambda.v1.Lambda.GetFunctionEventInvokeConfig:output_type -> postern.lambda.v1.FunctionEventInvokeConfig
+	0,   // 140: postern.lambda.v1.Lambda.DeleteFunctionEventInvokeConfig:output_type -> postern.lambda.v1.Empty
+	71,  // 141: postern.lambda.v1.Lambda.ListFunctionEventInvokeConfigs:output_type -> postern.lambda.v1.ListFunctionEventInvokeConfigsResponse
+	73,  // 142: postern.lambda.v1.Lambda.PutProvisionedConcurrencyConfig:output_type -> postern.lambda.v1.ProvisionedConcurrencyConfig
+	73,  // 143: postern.lambda.v1.Lambda.GetProvisionedConcurrencyConfig:output_type -> postern.lambda.v1.ProvisionedConcurrencyConfig
+	0,   // 144: postern.lambda.v1.Lambda.DeleteProvisionedConcurrencyConfig:output_type -> postern.lambda.v1.Empty
+	78,  // 145: postern.lambda.v1.Lambda.PublishLayerVersion:output_type -> postern.lambda.v1.LayerVersion
+	78,  // 146: postern.lambda.v1.Lambda.GetLayerVersion:output_type -> postern.lambda.v1.LayerVersion
+	0,   // 147: postern.lambda.v1.Lambda.DeleteLayerVersion:output_type -> postern.lambda.v1.Empty
+	84,  // 148: postern.lambda.v1.Lambda.ListLayers:output_type -> postern.lambda.v1.ListLayersResponse
+	86,  // 149: postern.lambda.v1.Lambda.ListLayerVersions:output_type -> postern.lambda.v1.ListLayerVersionsResponse
+	107, // [107:150] is the sub-list for method output_type
+	64,  // [64:107] is the sub-list for method input_type
+	64,  // [64:64] is the sub-list for extension type_name
+	64,  // [64:64] is the sub-list for extension extendee
+	0,   // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_postern_lambda_v1_lambda_proto_init() }
@@ -7002,7 +7104,7 @@ func file_postern_lambda_v1_lambda_proto_init() {
 	file_postern_lambda_v1_lambda_proto_msgTypes[30].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[31].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[32].OneofWrappers = []any{}
-	file_postern_lambda_v1_lambda_proto_msgTypes[34].OneofWrappers = []any{}
+	file_postern_lambda_v1_lambda_proto_msgTypes[33].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[35].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[36].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[37].OneofWrappers = []any{}
@@ -7016,7 +7118,7 @@ func file_postern_lambda_v1_lambda_proto_init() {
 	file_postern_lambda_v1_lambda_proto_msgTypes[45].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[46].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[47].OneofWrappers = []any{}
-	file_postern_lambda_v1_lambda_proto_msgTypes[49].OneofWrappers = []any{}
+	file_postern_lambda_v1_lambda_proto_msgTypes[48].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[50].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[51].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[52].OneofWrappers = []any{}
@@ -7029,7 +7131,7 @@ func file_postern_lambda_v1_lambda_proto_init() {
 	file_postern_lambda_v1_lambda_proto_msgTypes[59].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[60].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[61].OneofWrappers = []any{}
-	file_postern_lambda_v1_lambda_proto_msgTypes[63].OneofWrappers = []any{}
+	file_postern_lambda_v1_lambda_proto_msgTypes[62].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[64].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[65].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[66].OneofWrappers = []any{}
@@ -7052,13 +7154,14 @@ func file_postern_lambda_v1_lambda_proto_init() {
 	file_postern_lambda_v1_lambda_proto_msgTypes[83].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[84].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[85].OneofWrappers = []any{}
+	file_postern_lambda_v1_lambda_proto_msgTypes[86].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_lambda_v1_lambda_proto_rawDesc), len(file_postern_lambda_v1_lambda_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   90,
+			NumMessages:   91,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -99,121 +99,123 @@ const (
 	Type_TYPE_ACCESS_KEY                     Type = 65 // id: AKIA...; account and region empty
 	// id: ASIA..., which sorts by the session's expiry; account and region empty
 	Type_TYPE_SESSION                           Type = 66
-	Type_TYPE_SIGNING_DAY                       Type = 67 // id: "day"; account and region empty
-	Type_TYPE_GROUP                             Type = 68 // id: name in lower case; region empty
-	Type_TYPE_MFA_DEVICE                        Type = 69 // id: path and name in lower case; region empty
-	Type_TYPE_SESSION_COUNT                     Type = 70 // id: AIDA..., AROA... or account; account and region empty
-	Type_TYPE_INSTANCE_PROFILE                  Type = 71 // id: name in lower case; region empty
-	Type_TYPE_OIDC_PROVIDER                     Type = 72 // id: URL without https://; region empty
-	Type_TYPE_FLOW_LOG                          Type = 73 // id: fl-...
-	Type_TYPE_VPN_GATEWAY                       Type = 74 // id: vgw-...
-	Type_TYPE_CUSTOMER_GATEWAY                  Type = 75 // id: cgw-...
-	Type_TYPE_SAML_PROVIDER                     Type = 76 // id: name; region empty
-	Type_TYPE_VPC_BLOCK_PUBLIC_ACCESS_OPTIONS   Type = 77 // id: "options"
-	Type_TYPE_VPC_BLOCK_PUBLIC_ACCESS_EXCLUSION Type = 78 // id: vpcbpa-exclude-...
-	Type_TYPE_PARAMETER                         Type = 80 // id: name
-	Type_TYPE_PARAMETER_VERSION                 Type = 81 // id: name ":" version, 10 digits
-	Type_TYPE_BUCKET                            Type = 82 // id: name; account and region empty
-	Type_TYPE_OBJECT                            Type = 83 // id: bucket "/" key; account and region empty
-	Type_TYPE_UPLOAD                            Type = 84 // id: bucket "/" upload id; account and region empty
-	Type_TYPE_LOG_GROUP                         Type = 85 // id: name
-	Type_TYPE_IMAGE_REPOSITORY                  Type = 86 // id: name
-	Type_TYPE_STACK                             Type = 90 // id: name "/" UUID
-	Type_TYPE_STACK_RESOURCE                    Type = 91 // id: UUID of the stack "/" logical id
-	Type_TYPE_STACK_EVENT                       Type = 92 // id: UUID of the stack "/" time in milliseconds, 15 digits
-	Type_TYPE_CHANGE_SET                        Type = 93 // id: UUID of the stack "/" name "/" UUID
-	Type_TYPE_STACK_UNDO                        Type = 94 // id: UUID of the stack "/" hash of setting and key
-	Type_TYPE_FUNCTION                          Type = 95 // id: name
-	Type_TYPE_FUNCTION_VERSION                  Type = 96 // id: name ":" version, 10 digits
-	Type_TYPE_LAYER_VERSION                     Type = 97 // id: name ":" version, 10 digits
-	Type_TYPE_SEALING                           Type = 98 // id: "sealing"; account and region empty
+	Type_TYPE_SIGNING_DAY                       Type = 67  // id: "day"; account and region empty
+	Type_TYPE_GROUP                             Type = 68  // id: name in lower case; region empty
+	Type_TYPE_MFA_DEVICE                        Type = 69  // id: path and name in lower case; region empty
+	Type_TYPE_SESSION_COUNT                     Type = 70  // id: AIDA..., AROA... or account; account and region empty
+	Type_TYPE_INSTANCE_PROFILE                  Type = 71  // id: name in lower case; region empty
+	Type_TYPE_OIDC_PROVIDER                     Type = 72  // id: URL without https://; region empty
+	Type_TYPE_FLOW_LOG                          Type = 73  // id: fl-...
+	Type_TYPE_VPN_GATEWAY                       Type = 74  // id: vgw-...
+	Type_TYPE_CUSTOMER_GATEWAY                  Type = 75  // id: cgw-...
+	Type_TYPE_SAML_PROVIDER                     Type = 76  // id: name; region empty
+	Type_TYPE_VPC_BLOCK_PUBLIC_ACCESS_OPTIONS   Type = 77  // id: "options"
+	Type_TYPE_VPC_BLOCK_PUBLIC_ACCESS_EXCLUSION Type = 78  // id: vpcbpa-exclude-...
+	Type_TYPE_PARAMETER                         Type = 80  // id: name
+	Type_TYPE_PARAMETER_VERSION                 Type = 81  // id: name ":" version, 10 digits
+	Type_TYPE_BUCKET                            Type = 82  // id: name; account and region empty
+	Type_TYPE_OBJECT                            Type = 83  // id: bucket "/" key; account and region empty
+	Type_TYPE_UPLOAD                            Type = 84  // id: bucket "/" upload id; account and region empty
+	Type_TYPE_LOG_GROUP                         Type = 85  // id: name
+	Type_TYPE_IMAGE_REPOSITORY                  Type = 86  // id: name
+	Type_TYPE_STACK                             Type = 90  // id: name "/" UUID
+	Type_TYPE_STACK_RESOURCE                    Type = 91  // id: UUID of the stack "/" logical id
+	Type_TYPE_STACK_EVENT                       Type = 92  // id: UUID of the stack "/" time in milliseconds, 15 digits
+	Type_TYPE_CHANGE_SET                        Type = 93  // id: UUID of the stack "/" name "/" UUID
+	Type_TYPE_STACK_UNDO                        Type = 94  // id: UUID of the stack "/" hash of setting and key
+	Type_TYPE_FUNCTION                          Type = 95  // id: name
+	Type_TYPE_FUNCTION_VERSION                  Type = 96  // id: name ":" version, 10 digits
+	Type_TYPE_LAYER_VERSION                     Type = 97  // id: name ":" version, 10 digits
+	Type_TYPE_LAST_VERSION                      Type = 150 // id: "function:" or "layer:", followed by the name
+	Type_TYPE_SEALING                           Type = 98  // id: "sealing"; account and region empty
 )
 
 // Enum value maps for Type.
 var (
 	Type_name = map[int32]string{
-		0:  "TYPE_UNSPECIFIED",
-		1:  "TYPE_REST_API",
-		2:  "TYPE_RESOURCE",
-		3:  "TYPE_DEPLOYMENT",
-		4:  "TYPE_STAGE",
-		5:  "TYPE_ACCOUNT",
-		6:  "TYPE_MODEL",
-		7:  "TYPE_REQUEST_VALIDATOR",
-		8:  "TYPE_AUTHORIZER",
-		9:  "TYPE_GATEWAY_RESPONSE",
-		10: "TYPE_API_KEY",
-		11: "TYPE_API_KEY_VALUE",
-		12: "TYPE_USAGE_PLAN",
-		13: "TYPE_USAGE_PLAN_KEY",
-		14: "TYPE_USAGE",
-		16: "TYPE_VPC",
-		17: "TYPE_SUBNET",
-		18: "TYPE_SECURITY_GROUP",
-		19: "TYPE_VPC_ENDPOINT",
-		20: "TYPE_NETWORK_INTERFACE",
-		21: "TYPE_SERVER",
-		22: "TYPE_NETWORK_ACL",
-		23: "TYPE_DHCP_OPTIONS",
-		24: "TYPE_PREFIX_LIST",
-		27: "TYPE_ROUTE_TABLE",
-		28: "TYPE_INTERNET_GATEWAY",
-		29: "TYPE_ADDRESS",
-		30: "TYPE_NAT_GATEWAY",
-		31: "TYPE_VPC_PEERING_CONNECTION",
-		32: "TYPE_TOKEN",
-		33: "TYPE_SETTINGS",
-		34: "TYPE_PLACE",
-		35: "TYPE_DNS_CHANGE",
-		36: "TYPE_HOSTED_ZONE",
-		37: "TYPE_RRSET",
-		38: "TYPE_DOMAIN_NAME",
-		39: "TYPE_BASE_PATH_MAPPING",
-		40: "TYPE_DOMAIN_NAME_ACCESS_ASSOCIATION",
-		44: "TYPE_DNS_FAULT",
-		45: "TYPE_DOCUMENTATION_PART",
-		46: "TYPE_DOCUMENTATION_VERSION",
-		47: "TYPE_CLIENT_CERTIFICATE",
-		48: "TYPE_VPC_LINK",
-		50: "TYPE_RESOLVER_ENDPOINT",
-		51: "TYPE_RESOLVER_RULE",
-		52: "TYPE_RESOLVER_RULE_ASSOCIATION",
-		57: "TYPE_AUDIT_EVENT",
-		60: "TYPE_IAM_ACCOUNT",
-		61: "TYPE_ACCOUNT_ALIAS",
-		62: "TYPE_USER",
-		63: "TYPE_ROLE",
-		64: "TYPE_MANAGED_POLICY",
-		65: "TYPE_ACCESS_KEY",
-		66: "TYPE_SESSION",
-		67: "TYPE_SIGNING_DAY",
-		68: "TYPE_GROUP",
-		69: "TYPE_MFA_DEVICE",
-		70: "TYPE_SESSION_COUNT",
-		71: "TYPE_INSTANCE_PROFILE",
-		72: "TYPE_OIDC_PROVIDER",
-		73: "TYPE_FLOW_LOG",
-		74: "TYPE_VPN_GATEWAY",
-		75: "TYPE_CUSTOMER_GATEWAY",
-		76: "TYPE_SAML_PROVIDER",
-		77: "TYPE_VPC_BLOCK_PUBLIC_ACCESS_OPTIONS",
-		78: "TYPE_VPC_BLOCK_PUBLIC_ACCESS_EXCLUSION",
-		80: "TYPE_PARAMETER",
-		81: "TYPE_PARAMETER_VERSION",
-		82: "TYPE_BUCKET",
-		83: "TYPE_OBJECT",
-		84: "TYPE_UPLOAD",
-		85: "TYPE_LOG_GROUP",
-		86: "TYPE_IMAGE_REPOSITORY",
-		90: "TYPE_STACK",
-		91: "TYPE_STACK_RESOURCE",
-		92: "TYPE_STACK_EVENT",
-		93: "TYPE_CHANGE_SET",
-		94: "TYPE_STACK_UNDO",
-		95: "TYPE_FUNCTION",
-		96: "TYPE_FUNCTION_VERSION",
-		97: "TYPE_LAYER_VERSION",
-		98: "TYPE_SEALING",
+		0:   "TYPE_UNSPECIFIED",
+		1:   "TYPE_REST_API",
+		2:   "TYPE_RESOURCE",
+		3:   "TYPE_DEPLOYMENT",
+		4:   "TYPE_STAGE",
+		5:   "TYPE_ACCOUNT",
+		6:   "TYPE_MODEL",
+		7:   "TYPE_REQUEST_VALIDATOR",
+		8:   "TYPE_AUTHORIZER",
+		9:   "TYPE_GATEWAY_RESPONSE",
+		10:  "TYPE_API_KEY",
+		11:  "TYPE_API_KEY_VALUE",
+		12:  "TYPE_USAGE_PLAN",
+		13:  "TYPE_USAGE_PLAN_KEY",
+		14:  "TYPE_USAGE",
+		16:  "TYPE_VPC",
+		17:  "TYPE_SUBNET",
+		18:  "TYPE_SECURITY_GROUP",
+		19:  "TYPE_VPC_ENDPOINT",
+		20:  "TYPE_NETWORK_INTERFACE",
+		21:  "TYPE_SERVER",
+		22:  "TYPE_NETWORK_ACL",
+		23:  "TYPE_DHCP_OPTIONS",
+		24:  "TYPE_PREFIX_LIST",
+		27:  "TYPE_ROUTE_TABLE",
+		28:  "TYPE_INTERNET_GATEWAY",
+		29:  "TYPE_ADDRESS",
+		30:  "TYPE_NAT_GATEWAY",
+		31:  "TYPE_VPC_PEERING_CONNECTION",
+		32:  "TYPE_TOKEN",
+		33:  "TYPE_SETTINGS",
+		34:  "TYPE_PLACE",
+		35:  "TYPE_DNS_CHANGE",
+		36:  "TYPE_HOSTED_ZONE",
+		37:  "TYPE_RRSET",
+		38:  "TYPE_DOMAIN_NAME",
+		39:  "TYPE_BASE_PATH_MAPPING",
+		40:  "TYPE_DOMAIN_NAME_ACCESS_ASSOCIATION",
+		44:  "TYPE_DNS_FAULT",
+		45:  "TYPE_DOCUMENTATION_PART",
+		46:  "TYPE_DOCUMENTATION_VERSION",
+		47:  "TYPE_CLIENT_CERTIFICATE",
+		48:  "TYPE_VPC_LINK",
+		50:  "TYPE_RESOLVER_ENDPOINT",
+		51:  "TYPE_RESOLVER_RULE",
+		52:  "TYPE_RESOLVER_RULE_ASSOCIATION",
+		57:  "TYPE_AUDIT_EVENT",
+		60:  "TYPE_IAM_ACCOUNT",
+		61:  "TYPE_ACCOUNT_ALIAS",
+		62:  "TYPE_USER",
+		63:  "TYPE_ROLE",
+		64:  "TYPE_MANAGED_POLICY",
+		65:  "TYPE_ACCESS_KEY",
+		66:  "TYPE_SESSION",
+		67:  "TYPE_SIGNING_DAY",
+		68:  "TYPE_GROUP",
+		69:  "TYPE_MFA_DEVICE",
+		70:  "TYPE_SESSION_COUNT",
+		71:  "TYPE_INSTANCE_PROFILE",
+		72:  "TYPE_OIDC_PROVIDER",
+		73:  "TYPE_FLOW_LOG",
+		74:  "TYPE_VPN_GATEWAY",
+		75:  "TYPE_CUSTOMER_GATEWAY",
+		76:  "TYPE_SAML_PROVIDER",
+		77:  "TYPE_VPC_BLOCK_PUBLIC_ACCESS_OPTIONS",
+		78:  "TYPE_VPC_BLOCK_PUBLIC_ACCESS_EXCLUSION",
+		80:  "TYPE_PARAMETER",
+		81:  "TYPE_PARAMETER_VERSION",
+		82:  "TYPE_BUCKET",
+		83:  "TYPE_OBJECT",
+		84:  "TYPE_UPLOAD",
+		85:  "TYPE_LOG_GROUP",
+		86:  "TYPE_IMAGE_REPOSITORY",
+		90:  "TYPE_STACK",
+		91:  "TYPE_STACK_RESOURCE",
+		92:  "TYPE_STACK_EVENT",
+		93:  "TYPE_CHANGE_SET",
+		94:  "TYPE_STACK_UNDO",
+		95:  "TYPE_FUNCTION",
+		96:  "TYPE_FUNCTION_VERSION",
+		97:  "TYPE_LAYER_VERSION",
+		150: "TYPE_LAST_VERSION",
+		98:  "TYPE_SEALING",
 	}
 	Type_value = map[string]int32{
 		"TYPE_UNSPECIFIED":                       0,
@@ -297,6 +299,7 @@ var (
 		"TYPE_FUNCTION":                          95,
 		"TYPE_FUNCTION_VERSION":                  96,
 		"TYPE_LAYER_VERSION":                     97,
+		"TYPE_LAST_VERSION":                      150,
 		"TYPE_SEALING":                           98,
 	}
 )
@@ -489,6 +492,7 @@ type Record struct {
 	//	*Record_StackUndo
 	//	*Record_Function
 	//	*Record_LayerVersion
+	//	*Record_LastVersion
 	//	*Record_Sealing
 	Value         isRecord_Value `protobuf_oneof:"value"`
 	unknownFields protoimpl.UnknownFields
@@ -1271,6 +1275,15 @@ func (x *Record) GetLayerVersion() *v16.LayerVersion {
 	return nil
 }
 
+func (x *Record) GetLastVersion() *LastVersion {
+	if x != nil {
+		if x, ok := x.Value.(*Record_LastVersion); ok {
+			return x.LastVersion
+		}
+	}
+	return nil
+}
+
 func (x *Record) GetSealing() *Sealing {
 	if x != nil {
 		if x, ok := x.Value.(*Record_Sealing); ok {
@@ -1604,6 +1617,10 @@ type Record_LayerVersion struct {
 	LayerVersion *v16.LayerVersion `protobuf:"bytes,106,opt,name=layer_version,json=layerVersion,proto3,oneof"`
 }
 
+type Record_LastVersion struct {
+	LastVersion *LastVersion `protobuf:"bytes,250,opt,name=last_version,json=lastVersion,proto3,oneof"`
+}
+
 type Record_Sealing struct {
 	Sealing *Sealing `protobuf:"bytes,107,opt,name=sealing,proto3,oneof"`
 }
@@ -1765,6 +1782,8 @@ func (*Record_StackUndo) isRecord_Value() {}
 func (*Record_Function) isRecord_Value() {}
 
 func (*Record_LayerVersion) isRecord_Value() {}
+
+func (*Record_LastVersion) isRecord_Value() {}
 
 func (*Record_Sealing) isRecord_Value() {}
 
@@ -2495,9 +2514,16 @@ type Function struct {
 	// The revision that was published last.
 	PublishedRevision string `protobuf:"bytes,9,opt,name=published_revision,json=publishedRevision,proto3" json:"published_revision,omitempty"`
 	// The settings, sorted by qualifier.
-	Settings      []*QualifierSettings `protobuf:"bytes,11,rep,name=settings,proto3" json:"settings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Settings []*QualifierSettings `protobuf:"bytes,11,rep,name=settings,proto3" json:"settings,omitempty"`
+	// Maps the ARN of each of the function's layers to the SHA-256 of the layer's archive. The function
+	// keeps the archive even if the layer version is deleted.
+	LayerCode map[string][]byte `protobuf:"bytes,12,rep,name=layer_code,json=layerCode,proto3" json:"layer_code,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The sizes in bytes that Lambda's quotas limit. They are 0 in records that older versions wrote.
+	UnzippedCodeSize   int64 `protobuf:"varint,13,opt,name=unzipped_code_size,json=unzippedCodeSize,proto3" json:"unzipped_code_size,omitempty"`
+	UnzippedLayersSize int64 `protobuf:"varint,14,opt,name=unzipped_layers_size,json=unzippedLayersSize,proto3" json:"unzipped_layers_size,omitempty"`
+	EnvironmentSize    int64 `protobuf:"varint,15,opt,name=environment_size,json=environmentSize,proto3" json:"environment_size,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Function) Reset() {
@@ -2607,6 +2633,80 @@ func (x *Function) GetSettings() []*QualifierSettings {
 	return nil
 }
 
+func (x *Function) GetLayerCode() map[string][]byte {
+	if x != nil {
+		return x.LayerCode
+	}
+	return nil
+}
+
+func (x *Function) GetUnzippedCodeSize() int64 {
+	if x != nil {
+		return x.UnzippedCodeSize
+	}
+	return 0
+}
+
+func (x *Function) GetUnzippedLayersSize() int64 {
+	if x != nil {
+		return x.UnzippedLayersSize
+	}
+	return 0
+}
+
+func (x *Function) GetEnvironmentSize() int64 {
+	if x != nil {
+		return x.EnvironmentSize
+	}
+	return 0
+}
+
+// LastVersion holds the highest version number of a Lambda function or layer that has been deleted, so
+// that the number is never assigned again.
+type LastVersion struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Number        int64                  `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LastVersion) Reset() {
+	*x = LastVersion{}
+	mi := &file_postern_state_v1_state_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LastVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LastVersion) ProtoMessage() {}
+
+func (x *LastVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_state_v1_state_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LastVersion.ProtoReflect.Descriptor instead.
+func (*LastVersion) Descriptor() ([]byte, []int) {
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *LastVersion) GetNumber() int64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
 // QualifierSettings holds the settings of a function, or of one of its versions or aliases.
 type QualifierSettings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2621,7 +2721,7 @@ type QualifierSettings struct {
 
 func (x *QualifierSettings) Reset() {
 	*x = QualifierSettings{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[14]
+	mi := &file_postern_state_v1_state_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2633,7 +2733,7 @@ func (x *QualifierSettings) String() string {
 func (*QualifierSettings) ProtoMessage() {}
 
 func (x *QualifierSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[14]
+	mi := &file_postern_state_v1_state_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2646,7 +2746,7 @@ func (x *QualifierSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QualifierSettings.ProtoReflect.Descriptor instead.
 func (*QualifierSettings) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{14}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *QualifierSettings) GetQualifier() string {
@@ -2690,7 +2790,7 @@ type Permission struct {
 
 func (x *Permission) Reset() {
 	*x = Permission{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[15]
+	mi := &file_postern_state_v1_state_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2702,7 +2802,7 @@ func (x *Permission) String() string {
 func (*Permission) ProtoMessage() {}
 
 func (x *Permission) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[15]
+	mi := &file_postern_state_v1_state_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2715,7 +2815,7 @@ func (x *Permission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Permission.ProtoReflect.Descriptor instead.
 func (*Permission) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{15}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Permission) GetQualifier() string {
@@ -2755,7 +2855,7 @@ type Deployment struct {
 
 func (x *Deployment) Reset() {
 	*x = Deployment{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[16]
+	mi := &file_postern_state_v1_state_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2767,7 +2867,7 @@ func (x *Deployment) String() string {
 func (*Deployment) ProtoMessage() {}
 
 func (x *Deployment) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[16]
+	mi := &file_postern_state_v1_state_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2780,7 +2880,7 @@ func (x *Deployment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deployment.ProtoReflect.Descriptor instead.
 func (*Deployment) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{16}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Deployment) GetDeployment() *v1.Deployment {
@@ -2843,7 +2943,7 @@ type DocumentationVersion struct {
 
 func (x *DocumentationVersion) Reset() {
 	*x = DocumentationVersion{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[17]
+	mi := &file_postern_state_v1_state_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2855,7 +2955,7 @@ func (x *DocumentationVersion) String() string {
 func (*DocumentationVersion) ProtoMessage() {}
 
 func (x *DocumentationVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[17]
+	mi := &file_postern_state_v1_state_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2868,7 +2968,7 @@ func (x *DocumentationVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentationVersion.ProtoReflect.Descriptor instead.
 func (*DocumentationVersion) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{17}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DocumentationVersion) GetVersion() *v1.DocumentationVersion {
@@ -2896,7 +2996,7 @@ type ClientCertificate struct {
 
 func (x *ClientCertificate) Reset() {
 	*x = ClientCertificate{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[18]
+	mi := &file_postern_state_v1_state_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2908,7 +3008,7 @@ func (x *ClientCertificate) String() string {
 func (*ClientCertificate) ProtoMessage() {}
 
 func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[18]
+	mi := &file_postern_state_v1_state_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2921,7 +3021,7 @@ func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientCertificate.ProtoReflect.Descriptor instead.
 func (*ClientCertificate) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{18}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ClientCertificate) GetCertificate() *v1.ClientCertificate {
@@ -2953,7 +3053,7 @@ type ApiKey struct {
 
 func (x *ApiKey) Reset() {
 	*x = ApiKey{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[19]
+	mi := &file_postern_state_v1_state_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2965,7 +3065,7 @@ func (x *ApiKey) String() string {
 func (*ApiKey) ProtoMessage() {}
 
 func (x *ApiKey) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[19]
+	mi := &file_postern_state_v1_state_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2978,7 +3078,7 @@ func (x *ApiKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApiKey.ProtoReflect.Descriptor instead.
 func (*ApiKey) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{19}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ApiKey) GetKey() *v1.ApiKey {
@@ -3013,7 +3113,7 @@ type ApiKeyValue struct {
 
 func (x *ApiKeyValue) Reset() {
 	*x = ApiKeyValue{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[20]
+	mi := &file_postern_state_v1_state_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3025,7 +3125,7 @@ func (x *ApiKeyValue) String() string {
 func (*ApiKeyValue) ProtoMessage() {}
 
 func (x *ApiKeyValue) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[20]
+	mi := &file_postern_state_v1_state_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3038,7 +3138,7 @@ func (x *ApiKeyValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApiKeyValue.ProtoReflect.Descriptor instead.
 func (*ApiKeyValue) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{20}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ApiKeyValue) GetApiKeyId() string {
@@ -3059,7 +3159,7 @@ type UsagePlanKey struct {
 
 func (x *UsagePlanKey) Reset() {
 	*x = UsagePlanKey{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[21]
+	mi := &file_postern_state_v1_state_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3071,7 +3171,7 @@ func (x *UsagePlanKey) String() string {
 func (*UsagePlanKey) ProtoMessage() {}
 
 func (x *UsagePlanKey) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[21]
+	mi := &file_postern_state_v1_state_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3084,7 +3184,7 @@ func (x *UsagePlanKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsagePlanKey.ProtoReflect.Descriptor instead.
 func (*UsagePlanKey) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{21}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *UsagePlanKey) GetType() string {
@@ -3108,7 +3208,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[22]
+	mi := &file_postern_state_v1_state_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3120,7 +3220,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[22]
+	mi := &file_postern_state_v1_state_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3133,7 +3233,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{22}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Usage) GetDays() []*UsageDay {
@@ -3162,7 +3262,7 @@ type UsageReport struct {
 
 func (x *UsageReport) Reset() {
 	*x = UsageReport{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[23]
+	mi := &file_postern_state_v1_state_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3174,7 +3274,7 @@ func (x *UsageReport) String() string {
 func (*UsageReport) ProtoMessage() {}
 
 func (x *UsageReport) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[23]
+	mi := &file_postern_state_v1_state_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3187,7 +3287,7 @@ func (x *UsageReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageReport.ProtoReflect.Descriptor instead.
 func (*UsageReport) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{23}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *UsageReport) GetRun() string {
@@ -3220,7 +3320,7 @@ type UsageDay struct {
 
 func (x *UsageDay) Reset() {
 	*x = UsageDay{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[24]
+	mi := &file_postern_state_v1_state_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3232,7 +3332,7 @@ func (x *UsageDay) String() string {
 func (*UsageDay) ProtoMessage() {}
 
 func (x *UsageDay) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[24]
+	mi := &file_postern_state_v1_state_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3245,7 +3345,7 @@ func (x *UsageDay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageDay.ProtoReflect.Descriptor instead.
 func (*UsageDay) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{24}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *UsageDay) GetDay() int32 {
@@ -3293,7 +3393,7 @@ type DomainName struct {
 
 func (x *DomainName) Reset() {
 	*x = DomainName{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[25]
+	mi := &file_postern_state_v1_state_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3305,7 +3405,7 @@ func (x *DomainName) String() string {
 func (*DomainName) ProtoMessage() {}
 
 func (x *DomainName) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[25]
+	mi := &file_postern_state_v1_state_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3318,7 +3418,7 @@ func (x *DomainName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DomainName.ProtoReflect.Descriptor instead.
 func (*DomainName) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{25}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DomainName) GetDomain() *v1.DomainName {
@@ -3353,7 +3453,7 @@ type DomainNameAccessAssociation struct {
 
 func (x *DomainNameAccessAssociation) Reset() {
 	*x = DomainNameAccessAssociation{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[26]
+	mi := &file_postern_state_v1_state_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3365,7 +3465,7 @@ func (x *DomainNameAccessAssociation) String() string {
 func (*DomainNameAccessAssociation) ProtoMessage() {}
 
 func (x *DomainNameAccessAssociation) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[26]
+	mi := &file_postern_state_v1_state_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3378,7 +3478,7 @@ func (x *DomainNameAccessAssociation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DomainNameAccessAssociation.ProtoReflect.Descriptor instead.
 func (*DomainNameAccessAssociation) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{26}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DomainNameAccessAssociation) GetAssociation() *v1.DomainNameAccessAssociation {
@@ -3406,7 +3506,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[27]
+	mi := &file_postern_state_v1_state_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3418,7 +3518,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[27]
+	mi := &file_postern_state_v1_state_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3431,7 +3531,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{27}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Certificate) GetChain() [][]byte {
@@ -3470,7 +3570,7 @@ type Vpc struct {
 
 func (x *Vpc) Reset() {
 	*x = Vpc{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[28]
+	mi := &file_postern_state_v1_state_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3482,7 +3582,7 @@ func (x *Vpc) String() string {
 func (*Vpc) ProtoMessage() {}
 
 func (x *Vpc) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[28]
+	mi := &file_postern_state_v1_state_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3495,7 +3595,7 @@ func (x *Vpc) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vpc.ProtoReflect.Descriptor instead.
 func (*Vpc) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{28}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Vpc) GetVpc() *v11.Vpc {
@@ -3572,7 +3672,7 @@ type SecurityGroup struct {
 
 func (x *SecurityGroup) Reset() {
 	*x = SecurityGroup{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[29]
+	mi := &file_postern_state_v1_state_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3584,7 +3684,7 @@ func (x *SecurityGroup) String() string {
 func (*SecurityGroup) ProtoMessage() {}
 
 func (x *SecurityGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[29]
+	mi := &file_postern_state_v1_state_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3597,7 +3697,7 @@ func (x *SecurityGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecurityGroup.ProtoReflect.Descriptor instead.
 func (*SecurityGroup) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{29}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SecurityGroup) GetGroup() *v11.SecurityGroup {
@@ -3626,7 +3726,7 @@ type PrefixList struct {
 
 func (x *PrefixList) Reset() {
 	*x = PrefixList{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[30]
+	mi := &file_postern_state_v1_state_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3638,7 +3738,7 @@ func (x *PrefixList) String() string {
 func (*PrefixList) ProtoMessage() {}
 
 func (x *PrefixList) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[30]
+	mi := &file_postern_state_v1_state_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3651,7 +3751,7 @@ func (x *PrefixList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixList.ProtoReflect.Descriptor instead.
 func (*PrefixList) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{30}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *PrefixList) GetList() *v11.ManagedPrefixList {
@@ -3691,7 +3791,7 @@ type VpcEndpoint struct {
 
 func (x *VpcEndpoint) Reset() {
 	*x = VpcEndpoint{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[31]
+	mi := &file_postern_state_v1_state_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3703,7 +3803,7 @@ func (x *VpcEndpoint) String() string {
 func (*VpcEndpoint) ProtoMessage() {}
 
 func (x *VpcEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[31]
+	mi := &file_postern_state_v1_state_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3716,7 +3816,7 @@ func (x *VpcEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VpcEndpoint.ProtoReflect.Descriptor instead.
 func (*VpcEndpoint) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{31}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *VpcEndpoint) GetEndpoint() *v11.VpcEndpoint {
@@ -3780,7 +3880,7 @@ type LateInterface struct {
 
 func (x *LateInterface) Reset() {
 	*x = LateInterface{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[32]
+	mi := &file_postern_state_v1_state_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3792,7 +3892,7 @@ func (x *LateInterface) String() string {
 func (*LateInterface) ProtoMessage() {}
 
 func (x *LateInterface) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[32]
+	mi := &file_postern_state_v1_state_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3805,7 +3905,7 @@ func (x *LateInterface) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LateInterface.ProtoReflect.Descriptor instead.
 func (*LateInterface) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{32}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *LateInterface) GetAvailabilityZone() string {
@@ -3837,7 +3937,7 @@ type ResolverEndpoint struct {
 
 func (x *ResolverEndpoint) Reset() {
 	*x = ResolverEndpoint{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[33]
+	mi := &file_postern_state_v1_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3849,7 +3949,7 @@ func (x *ResolverEndpoint) String() string {
 func (*ResolverEndpoint) ProtoMessage() {}
 
 func (x *ResolverEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[33]
+	mi := &file_postern_state_v1_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3862,7 +3962,7 @@ func (x *ResolverEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolverEndpoint.ProtoReflect.Descriptor instead.
 func (*ResolverEndpoint) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{33}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ResolverEndpoint) GetEndpoint() *v17.ResolverEndpoint {
@@ -3903,7 +4003,7 @@ type ResolverRule struct {
 
 func (x *ResolverRule) Reset() {
 	*x = ResolverRule{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[34]
+	mi := &file_postern_state_v1_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3915,7 +4015,7 @@ func (x *ResolverRule) String() string {
 func (*ResolverRule) ProtoMessage() {}
 
 func (x *ResolverRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[34]
+	mi := &file_postern_state_v1_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3928,7 +4028,7 @@ func (x *ResolverRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolverRule.ProtoReflect.Descriptor instead.
 func (*ResolverRule) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{34}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ResolverRule) GetRule() *v17.ResolverRule {
@@ -3956,7 +4056,7 @@ type ResolverRuleAssociation struct {
 
 func (x *ResolverRuleAssociation) Reset() {
 	*x = ResolverRuleAssociation{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[35]
+	mi := &file_postern_state_v1_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3968,7 +4068,7 @@ func (x *ResolverRuleAssociation) String() string {
 func (*ResolverRuleAssociation) ProtoMessage() {}
 
 func (x *ResolverRuleAssociation) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[35]
+	mi := &file_postern_state_v1_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3981,7 +4081,7 @@ func (x *ResolverRuleAssociation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolverRuleAssociation.ProtoReflect.Descriptor instead.
 func (*ResolverRuleAssociation) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{35}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ResolverRuleAssociation) GetAssociation() *v17.ResolverRuleAssociation {
@@ -4019,7 +4119,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[36]
+	mi := &file_postern_state_v1_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4031,7 +4131,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[36]
+	mi := &file_postern_state_v1_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4044,7 +4144,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{36}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Token) GetOperation() string {
@@ -4102,7 +4202,7 @@ type DnsClock struct {
 
 func (x *DnsClock) Reset() {
 	*x = DnsClock{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[37]
+	mi := &file_postern_state_v1_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4114,7 +4214,7 @@ func (x *DnsClock) String() string {
 func (*DnsClock) ProtoMessage() {}
 
 func (x *DnsClock) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[37]
+	mi := &file_postern_state_v1_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4127,7 +4227,7 @@ func (x *DnsClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsClock.ProtoReflect.Descriptor instead.
 func (*DnsClock) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{37}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DnsClock) GetDnsTime() int64 {
@@ -4188,7 +4288,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[38]
+	mi := &file_postern_state_v1_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4200,7 +4300,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[38]
+	mi := &file_postern_state_v1_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4213,7 +4313,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{38}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Settings) GetDnsProfile() string {
@@ -4371,7 +4471,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[39]
+	mi := &file_postern_state_v1_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4383,7 +4483,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[39]
+	mi := &file_postern_state_v1_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4396,7 +4496,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{39}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Place) GetId() string {
@@ -4472,7 +4572,7 @@ type RRset struct {
 
 func (x *RRset) Reset() {
 	*x = RRset{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[40]
+	mi := &file_postern_state_v1_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4484,7 +4584,7 @@ func (x *RRset) String() string {
 func (*RRset) ProtoMessage() {}
 
 func (x *RRset) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[40]
+	mi := &file_postern_state_v1_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4497,7 +4597,7 @@ func (x *RRset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RRset.ProtoReflect.Descriptor instead.
 func (*RRset) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{40}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RRset) GetTtl() uint32 {
@@ -4542,7 +4642,7 @@ type RecordChange struct {
 
 func (x *RecordChange) Reset() {
 	*x = RecordChange{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[41]
+	mi := &file_postern_state_v1_state_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4554,7 +4654,7 @@ func (x *RecordChange) String() string {
 func (*RecordChange) ProtoMessage() {}
 
 func (x *RecordChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[41]
+	mi := &file_postern_state_v1_state_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4567,7 +4667,7 @@ func (x *RecordChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordChange.ProtoReflect.Descriptor instead.
 func (*RecordChange) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{41}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RecordChange) GetName() string {
@@ -4639,7 +4739,7 @@ type DnsChange struct {
 
 func (x *DnsChange) Reset() {
 	*x = DnsChange{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[42]
+	mi := &file_postern_state_v1_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4651,7 +4751,7 @@ func (x *DnsChange) String() string {
 func (*DnsChange) ProtoMessage() {}
 
 func (x *DnsChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[42]
+	mi := &file_postern_state_v1_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4664,7 +4764,7 @@ func (x *DnsChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsChange.ProtoReflect.Descriptor instead.
 func (*DnsChange) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{42}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DnsChange) GetId() string {
@@ -4800,7 +4900,7 @@ type DnsHistory struct {
 
 func (x *DnsHistory) Reset() {
 	*x = DnsHistory{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[43]
+	mi := &file_postern_state_v1_state_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4812,7 +4912,7 @@ func (x *DnsHistory) String() string {
 func (*DnsHistory) ProtoMessage() {}
 
 func (x *DnsHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[43]
+	mi := &file_postern_state_v1_state_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4825,7 +4925,7 @@ func (x *DnsHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsHistory.ProtoReflect.Descriptor instead.
 func (*DnsHistory) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{43}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DnsHistory) GetSerials() uint64 {
@@ -4855,7 +4955,7 @@ type ZoneRef struct {
 
 func (x *ZoneRef) Reset() {
 	*x = ZoneRef{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[44]
+	mi := &file_postern_state_v1_state_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4867,7 +4967,7 @@ func (x *ZoneRef) String() string {
 func (*ZoneRef) ProtoMessage() {}
 
 func (x *ZoneRef) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[44]
+	mi := &file_postern_state_v1_state_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4880,7 +4980,7 @@ func (x *ZoneRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZoneRef.ProtoReflect.Descriptor instead.
 func (*ZoneRef) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{44}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ZoneRef) GetId() string {
@@ -4923,7 +5023,7 @@ type HostedZone struct {
 
 func (x *HostedZone) Reset() {
 	*x = HostedZone{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[45]
+	mi := &file_postern_state_v1_state_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4935,7 +5035,7 @@ func (x *HostedZone) String() string {
 func (*HostedZone) ProtoMessage() {}
 
 func (x *HostedZone) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[45]
+	mi := &file_postern_state_v1_state_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4948,7 +5048,7 @@ func (x *HostedZone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostedZone.ProtoReflect.Descriptor instead.
 func (*HostedZone) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{45}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *HostedZone) GetId() string {
@@ -5020,7 +5120,7 @@ type ZoneVpc struct {
 
 func (x *ZoneVpc) Reset() {
 	*x = ZoneVpc{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[46]
+	mi := &file_postern_state_v1_state_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5032,7 +5132,7 @@ func (x *ZoneVpc) String() string {
 func (*ZoneVpc) ProtoMessage() {}
 
 func (x *ZoneVpc) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[46]
+	mi := &file_postern_state_v1_state_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5045,7 +5145,7 @@ func (x *ZoneVpc) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZoneVpc.ProtoReflect.Descriptor instead.
 func (*ZoneVpc) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{46}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ZoneVpc) GetVpcId() string {
@@ -5084,7 +5184,7 @@ type ResourceRecordSet struct {
 
 func (x *ResourceRecordSet) Reset() {
 	*x = ResourceRecordSet{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[47]
+	mi := &file_postern_state_v1_state_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5096,7 +5196,7 @@ func (x *ResourceRecordSet) String() string {
 func (*ResourceRecordSet) ProtoMessage() {}
 
 func (x *ResourceRecordSet) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[47]
+	mi := &file_postern_state_v1_state_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5109,7 +5209,7 @@ func (x *ResourceRecordSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRecordSet.ProtoReflect.Descriptor instead.
 func (*ResourceRecordSet) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{47}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ResourceRecordSet) GetName() string {
@@ -5158,7 +5258,7 @@ type ZoneAlias struct {
 
 func (x *ZoneAlias) Reset() {
 	*x = ZoneAlias{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[48]
+	mi := &file_postern_state_v1_state_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5170,7 +5270,7 @@ func (x *ZoneAlias) String() string {
 func (*ZoneAlias) ProtoMessage() {}
 
 func (x *ZoneAlias) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[48]
+	mi := &file_postern_state_v1_state_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5183,7 +5283,7 @@ func (x *ZoneAlias) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZoneAlias.ProtoReflect.Descriptor instead.
 func (*ZoneAlias) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{48}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ZoneAlias) GetHostedZoneId() string {
@@ -5228,7 +5328,7 @@ type DnsFault struct {
 
 func (x *DnsFault) Reset() {
 	*x = DnsFault{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[49]
+	mi := &file_postern_state_v1_state_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5240,7 +5340,7 @@ func (x *DnsFault) String() string {
 func (*DnsFault) ProtoMessage() {}
 
 func (x *DnsFault) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[49]
+	mi := &file_postern_state_v1_state_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5253,7 +5353,7 @@ func (x *DnsFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsFault.ProtoReflect.Descriptor instead.
 func (*DnsFault) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{49}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DnsFault) GetId() string {
@@ -5334,7 +5434,7 @@ type DnsProfile struct {
 
 func (x *DnsProfile) Reset() {
 	*x = DnsProfile{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[50]
+	mi := &file_postern_state_v1_state_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5346,7 +5446,7 @@ func (x *DnsProfile) String() string {
 func (*DnsProfile) ProtoMessage() {}
 
 func (x *DnsProfile) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[50]
+	mi := &file_postern_state_v1_state_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5359,7 +5459,7 @@ func (x *DnsProfile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsProfile.ProtoReflect.Descriptor instead.
 func (*DnsProfile) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{50}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DnsProfile) GetEnqueue() *DelayDistribution {
@@ -5446,7 +5546,7 @@ type DelayDistribution struct {
 
 func (x *DelayDistribution) Reset() {
 	*x = DelayDistribution{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[51]
+	mi := &file_postern_state_v1_state_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5458,7 +5558,7 @@ func (x *DelayDistribution) String() string {
 func (*DelayDistribution) ProtoMessage() {}
 
 func (x *DelayDistribution) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[51]
+	mi := &file_postern_state_v1_state_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5471,7 +5571,7 @@ func (x *DelayDistribution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DelayDistribution.ProtoReflect.Descriptor instead.
 func (*DelayDistribution) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{51}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DelayDistribution) GetKind() string {
@@ -5522,7 +5622,7 @@ type AuditEvent struct {
 
 func (x *AuditEvent) Reset() {
 	*x = AuditEvent{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[52]
+	mi := &file_postern_state_v1_state_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5534,7 +5634,7 @@ func (x *AuditEvent) String() string {
 func (*AuditEvent) ProtoMessage() {}
 
 func (x *AuditEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[52]
+	mi := &file_postern_state_v1_state_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5547,7 +5647,7 @@ func (x *AuditEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEvent.ProtoReflect.Descriptor instead.
 func (*AuditEvent) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{52}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AuditEvent) GetTimeUnixNano() int64 {
@@ -5654,7 +5754,7 @@ type AuditChange struct {
 
 func (x *AuditChange) Reset() {
 	*x = AuditChange{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[53]
+	mi := &file_postern_state_v1_state_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5666,7 +5766,7 @@ func (x *AuditChange) String() string {
 func (*AuditChange) ProtoMessage() {}
 
 func (x *AuditChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[53]
+	mi := &file_postern_state_v1_state_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5679,7 +5779,7 @@ func (x *AuditChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditChange.ProtoReflect.Descriptor instead.
 func (*AuditChange) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{53}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *AuditChange) GetKey() *Key {
@@ -5719,7 +5819,7 @@ type Server struct {
 
 func (x *Server) Reset() {
 	*x = Server{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[54]
+	mi := &file_postern_state_v1_state_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5731,7 +5831,7 @@ func (x *Server) String() string {
 func (*Server) ProtoMessage() {}
 
 func (x *Server) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[54]
+	mi := &file_postern_state_v1_state_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5744,7 +5844,7 @@ func (x *Server) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Server.ProtoReflect.Descriptor instead.
 func (*Server) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{54}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Server) GetVpcId() string {
@@ -5794,7 +5894,7 @@ type ServerPort struct {
 
 func (x *ServerPort) Reset() {
 	*x = ServerPort{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[55]
+	mi := &file_postern_state_v1_state_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5806,7 +5906,7 @@ func (x *ServerPort) String() string {
 func (*ServerPort) ProtoMessage() {}
 
 func (x *ServerPort) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[55]
+	mi := &file_postern_state_v1_state_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5819,7 +5919,7 @@ func (x *ServerPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerPort.ProtoReflect.Descriptor instead.
 func (*ServerPort) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{55}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ServerPort) GetPort() uint32 {
@@ -5851,7 +5951,7 @@ type Parameter struct {
 
 func (x *Parameter) Reset() {
 	*x = Parameter{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[56]
+	mi := &file_postern_state_v1_state_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5863,7 +5963,7 @@ func (x *Parameter) String() string {
 func (*Parameter) ProtoMessage() {}
 
 func (x *Parameter) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[56]
+	mi := &file_postern_state_v1_state_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5876,7 +5976,7 @@ func (x *Parameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parameter.ProtoReflect.Descriptor instead.
 func (*Parameter) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{56}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Parameter) GetVersion() *v18.ParameterHistory {
@@ -5909,7 +6009,7 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x04type\x18\x01 \x01(\x0e2\x16.postern.state.v1.TypeR\x04type\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x16\n" +
 	"\x06region\x18\x03 \x01(\tR\x06region\x12\x0e\n" +
-	"\x02id\x18\x04 \x01(\tR\x02id\"\xb9+\n" +
+	"\x02id\x18\x04 \x01(\tR\x02id\"\xfe+\n" +
 	"\x06Record\x12'\n" +
 	"\x03key\x18\x01 \x01(\v2\x15.postern.state.v1.KeyR\x03key\x12!\n" +
 	"\fcreate_index\x18\x02 \x01(\x04R\vcreateIndex\x12!\n" +
@@ -6016,7 +6116,8 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\n" +
 	"stack_undo\x18h \x01(\v2\x1b.postern.state.v1.StackUndoH\x00R\tstackUndo\x128\n" +
 	"\bfunction\x18i \x01(\v2\x1a.postern.state.v1.FunctionH\x00R\bfunction\x12F\n" +
-	"\rlayer_version\x18j \x01(\v2\x1f.postern.lambda.v1.LayerVersionH\x00R\flayerVersion\x125\n" +
+	"\rlayer_version\x18j \x01(\v2\x1f.postern.lambda.v1.LayerVersionH\x00R\flayerVersion\x12C\n" +
+	"\flast_version\x18\xfa\x01 \x01(\v2\x1d.postern.state.v1.LastVersionH\x00R\vlastVersion\x125\n" +
 	"\asealing\x18k \x01(\v2\x19.postern.state.v1.SealingH\x00R\asealingB\a\n" +
 	"\x05value\" \n" +
 	"\aSealing\x12\x15\n" +
@@ -6059,7 +6160,7 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\atrailer\x18\x03 \x01(\v2%.postern.state.v1.RaftSnapshotTrailerH\x00R\atrailerB\a\n" +
 	"\x05frame\"*\n" +
 	"\x0eEncodedRecords\x12\x18\n" +
-	"\arecords\x18\x01 \x03(\fR\arecords\"\x9f\x05\n" +
+	"\arecords\x18\x01 \x03(\fR\arecords\"\xb2\a\n" +
 	"\bFunction\x12N\n" +
 	"\rconfiguration\x18\x01 \x01(\v2(.postern.lambda.v1.FunctionConfigurationR\rconfiguration\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\fR\x04code\x12\x1b\n" +
@@ -6072,11 +6173,21 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x14reserved_concurrency\x18\a \x01(\x05H\x00R\x13reservedConcurrency\x88\x01\x01\x12!\n" +
 	"\flast_version\x18\b \x01(\x03R\vlastVersion\x12-\n" +
 	"\x12published_revision\x18\t \x01(\tR\x11publishedRevision\x12?\n" +
-	"\bsettings\x18\v \x03(\v2#.postern.state.v1.QualifierSettingsR\bsettings\x1a7\n" +
+	"\bsettings\x18\v \x03(\v2#.postern.state.v1.QualifierSettingsR\bsettings\x12H\n" +
+	"\n" +
+	"layer_code\x18\f \x03(\v2).postern.state.v1.Function.LayerCodeEntryR\tlayerCode\x12,\n" +
+	"\x12unzipped_code_size\x18\r \x01(\x03R\x10unzippedCodeSize\x120\n" +
+	"\x14unzipped_layers_size\x18\x0e \x01(\x03R\x12unzippedLayersSize\x12)\n" +
+	"\x10environment_size\x18\x0f \x01(\x03R\x0fenvironmentSize\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x17\n" +
-	"\x15_reserved_concurrency\"\x82\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
+	"\x0eLayerCodeEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01B\x17\n" +
+	"\x15_reserved_concurrency\"%\n" +
+	"\vLastVersion\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x03R\x06number\"\x82\x02\n" +
 	"\x11QualifierSettings\x12\x1c\n" +
 	"\tqualifier\x18\x01 \x01(\tR\tqualifier\x126\n" +
 	"\x03url\x18\x02 \x01(\v2$.postern.lambda.v1.FunctionUrlConfigR\x03url\x12D\n" +
@@ -6365,7 +6476,7 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\tParameter\x12:\n" +
 	"\aversion\x18\x01 \x01(\v2 .postern.ssm.v1.ParameterHistoryR\aversion\x120\n" +
 	"\x06secret\x18\x02 \x01(\v2\x18.postern.state.v1.SealedR\x06secret\x12'\n" +
-	"\x04tags\x18\x03 \x03(\v2\x13.postern.ssm.v1.TagR\x04tags*\xc5\x0e\n" +
+	"\x04tags\x18\x03 \x03(\v2\x13.postern.ssm.v1.TagR\x04tags*\xdd\x0e\n" +
 	"\x04Type\x12\x14\n" +
 	"\x10TYPE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rTYPE_REST_API\x10\x01\x12\x11\n" +
@@ -6456,7 +6567,8 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x0fTYPE_STACK_UNDO\x10^\x12\x11\n" +
 	"\rTYPE_FUNCTION\x10_\x12\x19\n" +
 	"\x15TYPE_FUNCTION_VERSION\x10`\x12\x16\n" +
-	"\x12TYPE_LAYER_VERSION\x10a\x12\x10\n" +
+	"\x12TYPE_LAYER_VERSION\x10a\x12\x16\n" +
+	"\x11TYPE_LAST_VERSION\x10\x96\x01\x12\x10\n" +
 	"\fTYPE_SEALING\x10bB=Z;github.com/posternhq/postern/proto/postern/state/v1;statev1b\x06proto3"
 
 var (
@@ -6472,7 +6584,7 @@ func file_postern_state_v1_state_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_state_v1_state_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_postern_state_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
+var file_postern_state_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 65)
 var file_postern_state_v1_state_proto_goTypes = []any{
 	(Type)(0),                                 // 0: postern.state.v1.Type
 	(*Key)(nil),                               // 1: postern.state.v1.Key
@@ -6489,302 +6601,306 @@ var file_postern_state_v1_state_proto_goTypes = []any{
 	(*EncodedFrame)(nil),                      // 12: postern.state.v1.EncodedFrame
 	(*EncodedRecords)(nil),                    // 13: postern.state.v1.EncodedRecords
 	(*Function)(nil),                          // 14: postern.state.v1.Function
-	(*QualifierSettings)(nil),                 // 15: postern.state.v1.QualifierSettings
-	(*Permission)(nil),                        // 16: postern.state.v1.Permission
-	(*Deployment)(nil),                        // 17: postern.state.v1.Deployment
-	(*DocumentationVersion)(nil),              // 18: postern.state.v1.DocumentationVersion
-	(*ClientCertificate)(nil),                 // 19: postern.state.v1.ClientCertificate
-	(*ApiKey)(nil),                            // 20: postern.state.v1.ApiKey
-	(*ApiKeyValue)(nil),                       // 21: postern.state.v1.ApiKeyValue
-	(*UsagePlanKey)(nil),                      // 22: postern.state.v1.UsagePlanKey
-	(*Usage)(nil),                             // 23: postern.state.v1.Usage
-	(*UsageReport)(nil),                       // 24: postern.state.v1.UsageReport
-	(*UsageDay)(nil),                          // 25: postern.state.v1.UsageDay
-	(*DomainName)(nil),                        // 26: postern.state.v1.DomainName
-	(*DomainNameAccessAssociation)(nil),       // 27: postern.state.v1.DomainNameAccessAssociation
-	(*Certificate)(nil),                       // 28: postern.state.v1.Certificate
-	(*Vpc)(nil),                               // 29: postern.state.v1.Vpc
-	(*SecurityGroup)(nil),                     // 30: postern.state.v1.SecurityGroup
-	(*PrefixList)(nil),                        // 31: postern.state.v1.PrefixList
-	(*VpcEndpoint)(nil),                       // 32: postern.state.v1.VpcEndpoint
-	(*LateInterface)(nil),                     // 33: postern.state.v1.LateInterface
-	(*ResolverEndpoint)(nil),                  // 34: postern.state.v1.ResolverEndpoint
-	(*ResolverRule)(nil),                      // 35: postern.state.v1.ResolverRule
-	(*ResolverRuleAssociation)(nil),           // 36: postern.state.v1.ResolverRuleAssociation
-	(*Token)(nil),                             // 37: postern.state.v1.Token
-	(*DnsClock)(nil),                          // 38: postern.state.v1.DnsClock
-	(*Settings)(nil),                          // 39: postern.state.v1.Settings
-	(*Place)(nil),                             // 40: postern.state.v1.Place
-	(*RRset)(nil),                             // 41: postern.state.v1.RRset
-	(*RecordChange)(nil),                      // 42: postern.state.v1.RecordChange
-	(*DnsChange)(nil),                         // 43: postern.state.v1.DnsChange
-	(*DnsHistory)(nil),                        // 44: postern.state.v1.DnsHistory
-	(*ZoneRef)(nil),                           // 45: postern.state.v1.ZoneRef
-	(*HostedZone)(nil),                        // 46: postern.state.v1.HostedZone
-	(*ZoneVpc)(nil),                           // 47: postern.state.v1.ZoneVpc
-	(*ResourceRecordSet)(nil),                 // 48: postern.state.v1.ResourceRecordSet
-	(*ZoneAlias)(nil),                         // 49: postern.state.v1.ZoneAlias
-	(*DnsFault)(nil),                          // 50: postern.state.v1.DnsFault
-	(*DnsProfile)(nil),                        // 51: postern.state.v1.DnsProfile
-	(*DelayDistribution)(nil),                 // 52: postern.state.v1.DelayDistribution
-	(*AuditEvent)(nil),                        // 53: postern.state.v1.AuditEvent
-	(*AuditChange)(nil),                       // 54: postern.state.v1.AuditChange
-	(*Server)(nil),                            // 55: postern.state.v1.Server
-	(*ServerPort)(nil),                        // 56: postern.state.v1.ServerPort
-	(*Parameter)(nil),                         // 57: postern.state.v1.Parameter
-	nil,                                       // 58: postern.state.v1.Function.TagsEntry
-	nil,                                       // 59: postern.state.v1.Settings.FunctionsEntry
-	nil,                                       // 60: postern.state.v1.Settings.IssuersEntry
-	nil,                                       // 61: postern.state.v1.Settings.LoadBalancersEntry
-	nil,                                       // 62: postern.state.v1.Settings.RevokedEntry
-	nil,                                       // 63: postern.state.v1.HostedZone.TagsEntry
-	(*Sealed)(nil),                            // 64: postern.state.v1.Sealed
-	(*v1.RestApi)(nil),                        // 65: postern.apigateway.v1.RestApi
-	(*v1.Resource)(nil),                       // 66: postern.apigateway.v1.Resource
-	(*v1.Stage)(nil),                          // 67: postern.apigateway.v1.Stage
-	(*v1.Account)(nil),                        // 68: postern.apigateway.v1.Account
-	(*v1.Model)(nil),                          // 69: postern.apigateway.v1.Model
-	(*v1.RequestValidator)(nil),               // 70: postern.apigateway.v1.RequestValidator
-	(*v1.Authorizer)(nil),                     // 71: postern.apigateway.v1.Authorizer
-	(*v1.GatewayResponse)(nil),                // 72: postern.apigateway.v1.GatewayResponse
-	(*v1.UsagePlan)(nil),                      // 73: postern.apigateway.v1.UsagePlan
-	(*v11.Subnet)(nil),                        // 74: postern.ec2.v1.Subnet
-	(*v11.NetworkInterface)(nil),              // 75: postern.ec2.v1.NetworkInterface
-	(*v11.NetworkAcl)(nil),                    // 76: postern.ec2.v1.NetworkAcl
-	(*v11.DhcpOptions)(nil),                   // 77: postern.ec2.v1.DhcpOptions
-	(*v11.RouteTable)(nil),                    // 78: postern.ec2.v1.RouteTable
-	(*v11.InternetGateway)(nil),               // 79: postern.ec2.v1.InternetGateway
-	(*v11.Address)(nil),                       // 80: postern.ec2.v1.Address
-	(*v11.NatGateway)(nil),                    // 81: postern.ec2.v1.NatGateway
-	(*v11.VpcPeeringConnection)(nil),          // 82: postern.ec2.v1.VpcPeeringConnection
-	(*v1.BasePathMapping)(nil),                // 83: postern.apigateway.v1.BasePathMapping
-	(*v1.DocumentationPart)(nil),              // 84: postern.apigateway.v1.DocumentationPart
-	(*v1.VpcLink)(nil),                        // 85: postern.apigateway.v1.VpcLink
-	(*IamAccount)(nil),                        // 86: postern.state.v1.IamAccount
-	(*AccountAlias)(nil),                      // 87: postern.state.v1.AccountAlias
-	(*User)(nil),                              // 88: postern.state.v1.User
-	(*Role)(nil),                              // 89: postern.state.v1.Role
-	(*ManagedPolicy)(nil),                     // 90: postern.state.v1.ManagedPolicy
-	(*AccessKey)(nil),                         // 91: postern.state.v1.AccessKey
-	(*Session)(nil),                           // 92: postern.state.v1.Session
-	(*SigningDay)(nil),                        // 93: postern.state.v1.SigningDay
-	(*Group)(nil),                             // 94: postern.state.v1.Group
-	(*MfaDevice)(nil),                         // 95: postern.state.v1.MfaDevice
-	(*SessionCount)(nil),                      // 96: postern.state.v1.SessionCount
-	(*InstanceProfile)(nil),                   // 97: postern.state.v1.InstanceProfile
-	(*OidcProvider)(nil),                      // 98: postern.state.v1.OidcProvider
-	(*v11.FlowLog)(nil),                       // 99: postern.ec2.v1.FlowLog
-	(*v11.VpnGateway)(nil),                    // 100: postern.ec2.v1.VpnGateway
-	(*v11.CustomerGateway)(nil),               // 101: postern.ec2.v1.CustomerGateway
-	(*SamlProvider)(nil),                      // 102: postern.state.v1.SamlProvider
-	(*v11.VpcBlockPublicAccessOptions)(nil),   // 103: postern.ec2.v1.VpcBlockPublicAccessOptions
-	(*v11.VpcBlockPublicAccessExclusion)(nil), // 104: postern.ec2.v1.VpcBlockPublicAccessExclusion
-	(*v12.Bucket)(nil),                        // 105: postern.s3.v1.Bucket
-	(*v12.Object)(nil),                        // 106: postern.s3.v1.Object
-	(*v12.Upload)(nil),                        // 107: postern.s3.v1.Upload
-	(*v13.LogGroup)(nil),                      // 108: postern.logs.v1.LogGroup
-	(*v14.Repository)(nil),                    // 109: postern.ecr.v1.Repository
-	(*Stack)(nil),                             // 110: postern.state.v1.Stack
-	(*StackResource)(nil),                     // 111: postern.state.v1.StackResource
-	(*v15.StackEvent)(nil),                    // 112: postern.cloudformation.v1.StackEvent
-	(*ChangeSet)(nil),                         // 113: postern.state.v1.ChangeSet
-	(*StackUndo)(nil),                         // 114: postern.state.v1.StackUndo
-	(*v16.LayerVersion)(nil),                  // 115: postern.lambda.v1.LayerVersion
-	(*v16.FunctionConfiguration)(nil),         // 116: postern.lambda.v1.FunctionConfiguration
-	(*v16.AliasConfiguration)(nil),            // 117: postern.lambda.v1.AliasConfiguration
-	(*v16.FunctionUrlConfig)(nil),             // 118: postern.lambda.v1.FunctionUrlConfig
-	(*v16.FunctionEventInvokeConfig)(nil),     // 119: postern.lambda.v1.FunctionEventInvokeConfig
-	(*v16.ProvisionedConcurrencyConfig)(nil),  // 120: postern.lambda.v1.ProvisionedConcurrencyConfig
-	(*v1.Deployment)(nil),                     // 121: postern.apigateway.v1.Deployment
-	(*v1.DocumentationVersion)(nil),           // 122: postern.apigateway.v1.DocumentationVersion
-	(*v1.ClientCertificate)(nil),              // 123: postern.apigateway.v1.ClientCertificate
-	(*v1.ApiKey)(nil),                         // 124: postern.apigateway.v1.ApiKey
-	(*v1.DomainName)(nil),                     // 125: postern.apigateway.v1.DomainName
-	(*v1.DomainNameAccessAssociation)(nil),    // 126: postern.apigateway.v1.DomainNameAccessAssociation
-	(*v11.Vpc)(nil),                           // 127: postern.ec2.v1.Vpc
-	(*v11.SecurityGroup)(nil),                 // 128: postern.ec2.v1.SecurityGroup
-	(*v11.SecurityGroupRule)(nil),             // 129: postern.ec2.v1.SecurityGroupRule
-	(*v11.ManagedPrefixList)(nil),             // 130: postern.ec2.v1.ManagedPrefixList
-	(*v11.PrefixListEntry)(nil),               // 131: postern.ec2.v1.PrefixListEntry
-	(*v11.VpcEndpoint)(nil),                   // 132: postern.ec2.v1.VpcEndpoint
-	(*v17.ResolverEndpoint)(nil),              // 133: postern.route53resolver.v1.ResolverEndpoint
-	(*v17.IpAddressResponse)(nil),             // 134: postern.route53resolver.v1.IpAddressResponse
-	(*v17.Tag)(nil),                           // 135: postern.route53resolver.v1.Tag
-	(*v17.ResolverRule)(nil),                  // 136: postern.route53resolver.v1.ResolverRule
-	(*v17.ResolverRuleAssociation)(nil),       // 137: postern.route53resolver.v1.ResolverRuleAssociation
-	(*v18.ParameterHistory)(nil),              // 138: postern.ssm.v1.ParameterHistory
-	(*v18.Tag)(nil),                           // 139: postern.ssm.v1.Tag
+	(*LastVersion)(nil),                       // 15: postern.state.v1.LastVersion
+	(*QualifierSettings)(nil),                 // 16: postern.state.v1.QualifierSettings
+	(*Permission)(nil),                        // 17: postern.state.v1.Permission
+	(*Deployment)(nil),                        // 18: postern.state.v1.Deployment
+	(*DocumentationVersion)(nil),              // 19: postern.state.v1.DocumentationVersion
+	(*ClientCertificate)(nil),                 // 20: postern.state.v1.ClientCertificate
+	(*ApiKey)(nil),                            // 21: postern.state.v1.ApiKey
+	(*ApiKeyValue)(nil),                       // 22: postern.state.v1.ApiKeyValue
+	(*UsagePlanKey)(nil),                      // 23: postern.state.v1.UsagePlanKey
+	(*Usage)(nil),                             // 24: postern.state.v1.Usage
+	(*UsageReport)(nil),                       // 25: postern.state.v1.UsageReport
+	(*UsageDay)(nil),                          // 26: postern.state.v1.UsageDay
+	(*DomainName)(nil),                        // 27: postern.state.v1.DomainName
+	(*DomainNameAccessAssociation)(nil),       // 28: postern.state.v1.DomainNameAccessAssociation
+	(*Certificate)(nil),                       // 29: postern.state.v1.Certificate
+	(*Vpc)(nil),                               // 30: postern.state.v1.Vpc
+	(*SecurityGroup)(nil),                     // 31: postern.state.v1.SecurityGroup
+	(*PrefixList)(nil),                        // 32: postern.state.v1.PrefixList
+	(*VpcEndpoint)(nil),                       // 33: postern.state.v1.VpcEndpoint
+	(*LateInterface)(nil),                     // 34: postern.state.v1.LateInterface
+	(*ResolverEndpoint)(nil),                  // 35: postern.state.v1.ResolverEndpoint
+	(*ResolverRule)(nil),                      // 36: postern.state.v1.ResolverRule
+	(*ResolverRuleAssociation)(nil),           // 37: postern.state.v1.ResolverRuleAssociation
+	(*Token)(nil),                             // 38: postern.state.v1.Token
+	(*DnsClock)(nil),                          // 39: postern.state.v1.DnsClock
+	(*Settings)(nil),                          // 40: postern.state.v1.Settings
+	(*Place)(nil),                             // 41: postern.state.v1.Place
+	(*RRset)(nil),                             // 42: postern.state.v1.RRset
+	(*RecordChange)(nil),                      // 43: postern.state.v1.RecordChange
+	(*DnsChange)(nil),                         // 44: postern.state.v1.DnsChange
+	(*DnsHistory)(nil),                        // 45: postern.state.v1.DnsHistory
+	(*ZoneRef)(nil),                           // 46: postern.state.v1.ZoneRef
+	(*HostedZone)(nil),                        // 47: postern.state.v1.HostedZone
+	(*ZoneVpc)(nil),                           // 48: postern.state.v1.ZoneVpc
+	(*ResourceRecordSet)(nil),                 // 49: postern.state.v1.ResourceRecordSet
+	(*ZoneAlias)(nil),                         // 50: postern.state.v1.ZoneAlias
+	(*DnsFault)(nil),                          // 51: postern.state.v1.DnsFault
+	(*DnsProfile)(nil),                        // 52: postern.state.v1.DnsProfile
+	(*DelayDistribution)(nil),                 // 53: postern.state.v1.DelayDistribution
+	(*AuditEvent)(nil),                        // 54: postern.state.v1.AuditEvent
+	(*AuditChange)(nil),                       // 55: postern.state.v1.AuditChange
+	(*Server)(nil),                            // 56: postern.state.v1.Server
+	(*ServerPort)(nil),                        // 57: postern.state.v1.ServerPort
+	(*Parameter)(nil),                         // 58: postern.state.v1.Parameter
+	nil,                                       // 59: postern.state.v1.Function.TagsEntry
+	nil,                                       // 60: postern.state.v1.Function.LayerCodeEntry
+	nil,                                       // 61: postern.state.v1.Settings.FunctionsEntry
+	nil,                                       // 62: postern.state.v1.Settings.IssuersEntry
+	nil,                                       // 63: postern.state.v1.Settings.LoadBalancersEntry
+	nil,                                       // 64: postern.state.v1.Settings.RevokedEntry
+	nil,                                       // 65: postern.state.v1.HostedZone.TagsEntry
+	(*Sealed)(nil),                            // 66: postern.state.v1.Sealed
+	(*v1.RestApi)(nil),                        // 67: postern.apigateway.v1.RestApi
+	(*v1.Resource)(nil),                       // 68: postern.apigateway.v1.Resource
+	(*v1.Stage)(nil),                          // 69: postern.apigateway.v1.Stage
+	(*v1.Account)(nil),                        // 70: postern.apigateway.v1.Account
+	(*v1.Model)(nil),                          // 71: postern.apigateway.v1.Model
+	(*v1.RequestValidator)(nil),               // 72: postern.apigateway.v1.RequestValidator
+	(*v1.Authorizer)(nil),                     // 73: postern.apigateway.v1.Authorizer
+	(*v1.GatewayResponse)(nil),                // 74: postern.apigateway.v1.GatewayResponse
+	(*v1.UsagePlan)(nil),                      // 75: postern.apigateway.v1.UsagePlan
+	(*v11.Subnet)(nil),                        // 76: postern.ec2.v1.Subnet
+	(*v11.NetworkInterface)(nil),              // 77: postern.ec2.v1.NetworkInterface
+	(*v11.NetworkAcl)(nil),                    // 78: postern.ec2.v1.NetworkAcl
+	(*v11.DhcpOptions)(nil),                   // 79: postern.ec2.v1.DhcpOptions
+	(*v11.RouteTable)(nil),                    // 80: postern.ec2.v1.RouteTable
+	(*v11.InternetGateway)(nil),               // 81: postern.ec2.v1.InternetGateway
+	(*v11.Address)(nil),                       // 82: postern.ec2.v1.Address
+	(*v11.NatGateway)(nil),                    // 83: postern.ec2.v1.NatGateway
+	(*v11.VpcPeeringConnection)(nil),          // 84: postern.ec2.v1.VpcPeeringConnection
+	(*v1.BasePathMapping)(nil),                // 85: postern.apigateway.v1.BasePathMapping
+	(*v1.DocumentationPart)(nil),              // 86: postern.apigateway.v1.DocumentationPart
+	(*v1.VpcLink)(nil),                        // 87: postern.apigateway.v1.VpcLink
+	(*IamAccount)(nil),                        // 88: postern.state.v1.IamAccount
+	(*AccountAlias)(nil),                      // 89: postern.state.v1.AccountAlias
+	(*User)(nil),                              // 90: postern.state.v1.User
+	(*Role)(nil),                              // 91: postern.state.v1.Role
+	(*ManagedPolicy)(nil),                     // 92: postern.state.v1.ManagedPolicy
+	(*AccessKey)(nil),                         // 93: postern.state.v1.AccessKey
+	(*Session)(nil),                           // 94: postern.state.v1.Session
+	(*SigningDay)(nil),                        // 95: postern.state.v1.SigningDay
+	(*Group)(nil),                             // 96: postern.state.v1.Group
+	(*MfaDevice)(nil),                         // 97: postern.state.v1.MfaDevice
+	(*SessionCount)(nil),                      // 98: postern.state.v1.SessionCount
+	(*InstanceProfile)(nil),                   // 99: postern.state.v1.InstanceProfile
+	(*OidcProvider)(nil),                      // 100: postern.state.v1.OidcProvider
+	(*v11.FlowLog)(nil),                       // 101: postern.ec2.v1.FlowLog
+	(*v11.VpnGateway)(nil),                    // 102: postern.ec2.v1.VpnGateway
+	(*v11.CustomerGateway)(nil),               // 103: postern.ec2.v1.CustomerGateway
+	(*SamlProvider)(nil),                      // 104: postern.state.v1.SamlProvider
+	(*v11.VpcBlockPublicAccessOptions)(nil),   // 105: postern.ec2.v1.VpcBlockPublicAccessOptions
+	(*v11.VpcBlockPublicAccessExclusion)(nil), // 106: postern.ec2.v1.VpcBlockPublicAccessExclusion
+	(*v12.Bucket)(nil),                        // 107: postern.s3.v1.Bucket
+	(*v12.Object)(nil),                        // 108: postern.s3.v1.Object
+	(*v12.Upload)(nil),                        // 109: postern.s3.v1.Upload
+	(*v13.LogGroup)(nil),                      // 110: postern.logs.v1.LogGroup
+	(*v14.Repository)(nil),                    // 111: postern.ecr.v1.Repository
+	(*Stack)(nil),                             // 112: postern.state.v1.Stack
+	(*StackResource)(nil),                     // 113: postern.state.v1.StackResource
+	(*v15.StackEvent)(nil),                    // 114: postern.cloudformation.v1.StackEvent
+	(*ChangeSet)(nil),                         // 115: postern.state.v1.ChangeSet
+	(*StackUndo)(nil),                         // 116: postern.state.v1.StackUndo
+	(*v16.LayerVersion)(nil),                  // 117: postern.lambda.v1.LayerVersion
+	(*v16.FunctionConfiguration)(nil),         // 118: postern.lambda.v1.FunctionConfiguration
+	(*v16.AliasConfiguration)(nil),            // 119: postern.lambda.v1.AliasConfiguration
+	(*v16.FunctionUrlConfig)(nil),             // 120: postern.lambda.v1.FunctionUrlConfig
+	(*v16.FunctionEventInvokeConfig)(nil),     // 121: postern.lambda.v1.FunctionEventInvokeConfig
+	(*v16.ProvisionedConcurrencyConfig)(nil),  // 122: postern.lambda.v1.ProvisionedConcurrencyConfig
+	(*v1.Deployment)(nil),                     // 123: postern.apigateway.v1.Deployment
+	(*v1.DocumentationVersion)(nil),           // 124: postern.apigateway.v1.DocumentationVersion
+	(*v1.ClientCertificate)(nil),              // 125: postern.apigateway.v1.ClientCertificate
+	(*v1.ApiKey)(nil),                         // 126: postern.apigateway.v1.ApiKey
+	(*v1.DomainName)(nil),                     // 127: postern.apigateway.v1.DomainName
+	(*v1.DomainNameAccessAssociation)(nil),    // 128: postern.apigateway.v1.DomainNameAccessAssociation
+	(*v11.Vpc)(nil),                           // 129: postern.ec2.v1.Vpc
+	(*v11.SecurityGroup)(nil),                 // 130: postern.ec2.v1.SecurityGroup
+	(*v11.SecurityGroupRule)(nil),             // 131: postern.ec2.v1.SecurityGroupRule
+	(*v11.ManagedPrefixList)(nil),             // 132: postern.ec2.v1.ManagedPrefixList
+	(*v11.PrefixListEntry)(nil),               // 133: postern.ec2.v1.PrefixListEntry
+	(*v11.VpcEndpoint)(nil),                   // 134: postern.ec2.v1.VpcEndpoint
+	(*v17.ResolverEndpoint)(nil),              // 135: postern.route53resolver.v1.ResolverEndpoint
+	(*v17.IpAddressResponse)(nil),             // 136: postern.route53resolver.v1.IpAddressResponse
+	(*v17.Tag)(nil),                           // 137: postern.route53resolver.v1.Tag
+	(*v17.ResolverRule)(nil),                  // 138: postern.route53resolver.v1.ResolverRule
+	(*v17.ResolverRuleAssociation)(nil),       // 139: postern.route53resolver.v1.ResolverRuleAssociation
+	(*v18.ParameterHistory)(nil),              // 140: postern.ssm.v1.ParameterHistory
+	(*v18.Tag)(nil),                           // 141: postern.ssm.v1.Tag
 }
 var file_postern_state_v1_state_proto_depIdxs = []int32{
 	0,   // 0: postern.state.v1.Key.type:type_name -> postern.state.v1.Type
 	1,   // 1: postern.state.v1.Record.key:type_name -> postern.state.v1.Key
-	64,  // 2: postern.state.v1.Record.sealed:type_name -> postern.state.v1.Sealed
-	65,  // 3: postern.state.v1.Record.rest_api:type_name -> postern.apigateway.v1.RestApi
-	66,  // 4: postern.state.v1.Record.resource:type_name -> postern.apigateway.v1.Resource
-	17,  // 5: postern.state.v1.Record.deployment:type_name -> postern.state.v1.Deployment
-	67,  // 6: postern.state.v1.Record.stage:type_name -> postern.apigateway.v1.Stage
-	68,  // 7: postern.state.v1.Record.account:type_name -> postern.apigateway.v1.Account
-	69,  // 8: postern.state.v1.Record.model:type_name -> postern.apigateway.v1.Model
-	70,  // 9: postern.state.v1.Record.request_validator:type_name -> postern.apigateway.v1.RequestValidator
-	71,  // 10: postern.state.v1.Record.authorizer:type_name -> postern.apigateway.v1.Authorizer
-	72,  // 11: postern.state.v1.Record.gateway_response:type_name -> postern.apigateway.v1.GatewayResponse
-	20,  // 12: postern.state.v1.Record.api_key:type_name -> postern.state.v1.ApiKey
-	21,  // 13: postern.state.v1.Record.api_key_value:type_name -> postern.state.v1.ApiKeyValue
-	73,  // 14: postern.state.v1.Record.usage_plan:type_name -> postern.apigateway.v1.UsagePlan
-	22,  // 15: postern.state.v1.Record.usage_plan_key:type_name -> postern.state.v1.UsagePlanKey
-	23,  // 16: postern.state.v1.Record.usage:type_name -> postern.state.v1.Usage
-	29,  // 17: postern.state.v1.Record.vpc:type_name -> postern.state.v1.Vpc
-	74,  // 18: postern.state.v1.Record.subnet:type_name -> postern.ec2.v1.Subnet
-	30,  // 19: postern.state.v1.Record.security_group:type_name -> postern.state.v1.SecurityGroup
-	32,  // 20: postern.state.v1.Record.vpc_endpoint:type_name -> postern.state.v1.VpcEndpoint
-	75,  // 21: postern.state.v1.Record.network_interface:type_name -> postern.ec2.v1.NetworkInterface
-	55,  // 22: postern.state.v1.Record.server:type_name -> postern.state.v1.Server
-	76,  // 23: postern.state.v1.Record.network_acl:type_name -> postern.ec2.v1.NetworkAcl
-	77,  // 24: postern.state.v1.Record.dhcp_options:type_name -> postern.ec2.v1.DhcpOptions
-	31,  // 25: postern.state.v1.Record.prefix_list:type_name -> postern.state.v1.PrefixList
-	78,  // 26: postern.state.v1.Record.route_table:type_name -> postern.ec2.v1.RouteTable
-	79,  // 27: postern.state.v1.Record.internet_gateway:type_name -> postern.ec2.v1.InternetGateway
-	80,  // 28: postern.state.v1.Record.address:type_name -> postern.ec2.v1.Address
-	81,  // 29: postern.state.v1.Record.nat_gateway:type_name -> postern.ec2.v1.NatGateway
-	82,  // 30: postern.state.v1.Record.vpc_peering_connection:type_name -> postern.ec2.v1.VpcPeeringConnection
-	37,  // 31: postern.state.v1.Record.token:type_name -> postern.state.v1.Token
-	39,  // 32: postern.state.v1.Record.settings:type_name -> postern.state.v1.Settings
-	40,  // 33: postern.state.v1.Record.place:type_name -> postern.state.v1.Place
-	43,  // 34: postern.state.v1.Record.dns_change:type_name -> postern.state.v1.DnsChange
-	46,  // 35: postern.state.v1.Record.hosted_zone:type_name -> postern.state.v1.HostedZone
-	48,  // 36: postern.state.v1.Record.rrset:type_name -> postern.state.v1.ResourceRecordSet
-	26,  // 37: postern.state.v1.Record.domain_name:type_name -> postern.state.v1.DomainName
-	83,  // 38: postern.state.v1.Record.base_path_mapping:type_name -> postern.apigateway.v1.BasePathMapping
-	27,  // 39: postern.state.v1.Record.domain_name_access_association:type_name -> postern.state.v1.DomainNameAccessAssociation
-	50,  // 40: postern.state.v1.Record.dns_fault:type_name -> postern.state.v1.DnsFault
-	84,  // 41: postern.state.v1.Record.documentation_part:type_name -> postern.apigateway.v1.DocumentationPart
-	18,  // 42: postern.state.v1.Record.documentation_version:type_name -> postern.state.v1.DocumentationVersion
-	19,  // 43: postern.state.v1.Record.client_certificate:type_name -> postern.state.v1.ClientCertificate
-	85,  // 44: postern.state.v1.Record.vpc_link:type_name -> postern.apigateway.v1.VpcLink
-	34,  // 45: postern.state.v1.Record.resolver_endpoint:type_name -> postern.state.v1.ResolverEndpoint
-	35,  // 46: postern.state.v1.Record.resolver_rule:type_name -> postern.state.v1.ResolverRule
-	36,  // 47: postern.state.v1.Record.resolver_rule_association:type_name -> postern.state.v1.ResolverRuleAssociation
-	53,  // 48: postern.state.v1.Record.audit_event:type_name -> postern.state.v1.AuditEvent
-	86,  // 49: postern.state.v1.Record.iam_account:type_name -> postern.state.v1.IamAccount
-	87,  // 50: postern.state.v1.Record.account_alias:type_name -> postern.state.v1.AccountAlias
-	88,  // 51: postern.state.v1.Record.user:type_name -> postern.state.v1.User
-	89,  // 52: postern.state.v1.Record.role:type_name -> postern.state.v1.Role
-	90,  // 53: postern.state.v1.Record.managed_policy:type_name -> postern.state.v1.ManagedPolicy
-	91,  // 54: postern.state.v1.Record.access_key:type_name -> postern.state.v1.AccessKey
-	92,  // 55: postern.state.v1.Record.session:type_name -> postern.state.v1.Session
-	93,  // 56: postern.state.v1.Record.signing_day:type_name -> postern.state.v1.SigningDay
-	94,  // 57: postern.state.v1.Record.group:type_name -> postern.state.v1.Group
-	95,  // 58: postern.state.v1.Record.mfa_device:type_name -> postern.state.v1.MfaDevice
-	96,  // 59: postern.state.v1.Record.session_count:type_name -> postern.state.v1.SessionCount
-	44,  // 60: postern.state.v1.Record.dns_history:type_name -> postern.state.v1.DnsHistory
-	97,  // 61: postern.state.v1.Record.instance_profile:type_name -> postern.state.v1.InstanceProfile
-	98,  // 62: postern.state.v1.Record.oidc_provider:type_name -> postern.state.v1.OidcProvider
-	99,  // 63: postern.state.v1.Record.flow_log:type_name -> postern.ec2.v1.FlowLog
-	100, // 64: postern.state.v1.Record.vpn_gateway:type_name -> postern.ec2.v1.VpnGateway
-	101, // 65: postern.state.v1.Record.customer_gateway:type_name -> postern.ec2.v1.CustomerGateway
-	102, // 66: postern.state.v1.Record.saml_provider:type_name -> postern.state.v1.SamlProvider
-	103, // 67: postern.state.v1.Record.vpc_block_public_access_options:type_name -> postern.ec2.v1.VpcBlockPublicAccessOptions
-	104, // 68: postern.state.v1.Record.vpc_block_public_access_exclusion:type_name -> postern.ec2.v1.VpcBlockPublicAccessExclusion
-	57,  // 69: postern.state.v1.Record.parameter:type_name -> postern.state.v1.Parameter
-	105, // 70: postern.state.v1.Record.bucket:type_name -> postern.s3.v1.Bucket
-	106, // 71: postern.state.v1.Record.object:type_name -> postern.s3.v1.Object
-	107, // 72: postern.state.v1.Record.upload:type_name -> postern.s3.v1.Upload
-	108, // 73: postern.state.v1.Record.log_group:type_name -> postern.logs.v1.LogGroup
-	109, // 74: postern.state.v1.Record.image_repository:type_name -> postern.ecr.v1.Repository
-	110, // 75: postern.state.v1.Record.stack:type_name -> postern.state.v1.Stack
-	111, // 76: postern.state.v1.Record.stack_resource:type_name -> postern.state.v1.StackResource
-	112, // 77: postern.state.v1.Record.stack_event:type_name -> postern.cloudformation.v1.StackEvent
-	113, // 78: postern.state.v1.Record.change_set:type_name -> postern.state.v1.ChangeSet
-	114, // 79: postern.state.v1.Record.stack_undo:type_name -> postern.state.v1.StackUndo
+	66,  // 2: postern.state.v1.Record.sealed:type_name -> postern.state.v1.Sealed
+	67,  // 3: postern.state.v1.Record.rest_api:type_name -> postern.apigateway.v1.RestApi
+	68,  // 4: postern.state.v1.Record.resource:type_name -> postern.apigateway.v1.Resource
+	18,  // 5: postern.state.v1.Record.deployment:type_name -> postern.state.v1.Deployment
+	69,  // 6: postern.state.v1.Record.stage:type_name -> postern.apigateway.v1.Stage
+	70,  // 7: postern.state.v1.Record.account:type_name -> postern.apigateway.v1.Account
+	71,  // 8: postern.state.v1.Record.model:type_name -> postern.apigateway.v1.Model
+	72,  // 9: postern.state.v1.Record.request_validator:type_name -> postern.apigateway.v1.RequestValidator
+	73,  // 10: postern.state.v1.Record.authorizer:type_name -> postern.apigateway.v1.Authorizer
+	74,  // 11: postern.state.v1.Record.gateway_response:type_name -> postern.apigateway.v1.GatewayResponse
+	21,  // 12: postern.state.v1.Record.api_key:type_name -> postern.state.v1.ApiKey
+	22,  // 13: postern.state.v1.Record.api_key_value:type_name -> postern.state.v1.ApiKeyValue
+	75,  // 14: postern.state.v1.Record.usage_plan:type_name -> postern.apigateway.v1.UsagePlan
+	23,  // 15: postern.state.v1.Record.usage_plan_key:type_name -> postern.state.v1.UsagePlanKey
+	24,  // 16: postern.state.v1.Record.usage:type_name -> postern.state.v1.Usage
+	30,  // 17: postern.state.v1.Record.vpc:type_name -> postern.state.v1.Vpc
+	76,  // 18: postern.state.v1.Record.subnet:type_name -> postern.ec2.v1.Subnet
+	31,  // 19: postern.state.v1.Record.security_group:type_name -> postern.state.v1.SecurityGroup
+	33,  // 20: postern.state.v1.Record.vpc_endpoint:type_name -> postern.state.v1.VpcEndpoint
+	77,  // 21: postern.state.v1.Record.network_interface:type_name -> postern.ec2.v1.NetworkInterface
+	56,  // 22: postern.state.v1.Record.server:type_name -> postern.state.v1.Server
+	78,  // 23: postern.state.v1.Record.network_acl:type_name -> postern.ec2.v1.NetworkAcl
+	79,  // 24: postern.state.v1.Record.dhcp_options:type_name -> postern.ec2.v1.DhcpOptions
+	32,  // 25: postern.state.v1.Record.prefix_list:type_name -> postern.state.v1.PrefixList
+	80,  // 26: postern.state.v1.Record.route_table:type_name -> postern.ec2.v1.RouteTable
+	81,  // 27: postern.state.v1.Record.internet_gateway:type_name -> postern.ec2.v1.InternetGateway
+	82,  // 28: postern.state.v1.Record.address:type_name -> postern.ec2.v1.Address
+	83,  // 29: postern.state.v1.Record.nat_gateway:type_name -> postern.ec2.v1.NatGateway
+	84,  // 30: postern.state.v1.Record.vpc_peering_connection:type_name -> postern.ec2.v1.VpcPeeringConnection
+	38,  // 31: postern.state.v1.Record.token:type_name -> postern.state.v1.Token
+	40,  // 32: postern.state.v1.Record.settings:type_name -> postern.state.v1.Settings
+	41,  // 33: postern.state.v1.Record.place:type_name -> postern.state.v1.Place
+	44,  // 34: postern.state.v1.Record.dns_change:type_name -> postern.state.v1.DnsChange
+	47,  // 35: postern.state.v1.Record.hosted_zone:type_name -> postern.state.v1.HostedZone
+	49,  // 36: postern.state.v1.Record.rrset:type_name -> postern.state.v1.ResourceRecordSet
+	27,  // 37: postern.state.v1.Record.domain_name:type_name -> postern.state.v1.DomainName
+	85,  // 38: postern.state.v1.Record.base_path_mapping:type_name -> postern.apigateway.v1.BasePathMapping
+	28,  // 39: postern.state.v1.Record.domain_name_access_association:type_name -> postern.state.v1.DomainNameAccessAssociation
+	51,  // 40: postern.state.v1.Record.dns_fault:type_name -> postern.state.v1.DnsFault
+	86,  // 41: postern.state.v1.Record.documentation_part:type_name -> postern.apigateway.v1.DocumentationPart
+	19,  // 42: postern.state.v1.Record.documentation_version:type_name -> postern.state.v1.DocumentationVersion
+	20,  // 43: postern.state.v1.Record.client_certificate:type_name -> postern.state.v1.ClientCertificate
+	87,  // 44: postern.state.v1.Record.vpc_link:type_name -> postern.apigateway.v1.VpcLink
+	35,  // 45: postern.state.v1.Record.resolver_endpoint:type_name -> postern.state.v1.ResolverEndpoint
+	36,  // 46: postern.state.v1.Record.resolver_rule:type_name -> postern.state.v1.ResolverRule
+	37,  // 47: postern.state.v1.Record.resolver_rule_association:type_name -> postern.state.v1.ResolverRuleAssociation
+	54,  // 48: postern.state.v1.Record.audit_event:type_name -> postern.state.v1.AuditEvent
+	88,  // 49: postern.state.v1.Record.iam_account:type_name -> postern.state.v1.IamAccount
+	89,  // 50: postern.state.v1.Record.account_alias:type_name -> postern.state.v1.AccountAlias
+	90,  // 51: postern.state.v1.Record.user:type_name -> postern.state.v1.User
+	91,  // 52: postern.state.v1.Record.role:type_name -> postern.state.v1.Role
+	92,  // 53: postern.state.v1.Record.managed_policy:type_name -> postern.state.v1.ManagedPolicy
+	93,  // 54: postern.state.v1.Record.access_key:type_name -> postern.state.v1.AccessKey
+	94,  // 55: postern.state.v1.Record.session:type_name -> postern.state.v1.Session
+	95,  // 56: postern.state.v1.Record.signing_day:type_name -> postern.state.v1.SigningDay
+	96,  // 57: postern.state.v1.Record.group:type_name -> postern.state.v1.Group
+	97,  // 58: postern.state.v1.Record.mfa_device:type_name -> postern.state.v1.MfaDevice
+	98,  // 59: postern.state.v1.Record.session_count:type_name -> postern.state.v1.SessionCount
+	45,  // 60: postern.state.v1.Record.dns_history:type_name -> postern.state.v1.DnsHistory
+	99,  // 61: postern.state.v1.Record.instance_profile:type_name -> postern.state.v1.InstanceProfile
+	100, // 62: postern.state.v1.Record.oidc_provider:type_name -> postern.state.v1.OidcProvider
+	101, // 63: postern.state.v1.Record.flow_log:type_name -> postern.ec2.v1.FlowLog
+	102, // 64: postern.state.v1.Record.vpn_gateway:type_name -> postern.ec2.v1.VpnGateway
+	103, // 65: postern.state.v1.Record.customer_gateway:type_name -> postern.ec2.v1.CustomerGateway
+	104, // 66: postern.state.v1.Record.saml_provider:type_name -> postern.state.v1.SamlProvider
+	105, // 67: postern.state.v1.Record.vpc_block_public_access_options:type_name -> postern.ec2.v1.VpcBlockPublicAccessOptions
+	106, // 68: postern.state.v1.Record.vpc_block_public_access_exclusion:type_name -> postern.ec2.v1.VpcBlockPublicAccessExclusion
+	58,  // 69: postern.state.v1.Record.parameter:type_name -> postern.state.v1.Parameter
+	107, // 70: postern.state.v1.Record.bucket:type_name -> postern.s3.v1.Bucket
+	108, // 71: postern.state.v1.Record.object:type_name -> postern.s3.v1.Object
+	109, // 72: postern.state.v1.Record.upload:type_name -> postern.s3.v1.Upload
+	110, // 73: postern.state.v1.Record.log_group:type_name -> postern.logs.v1.LogGroup
+	111, // 74: postern.state.v1.Record.image_repository:type_name -> postern.ecr.v1.Repository
+	112, // 75: postern.state.v1.Record.stack:type_name -> postern.state.v1.Stack
+	113, // 76: postern.state.v1.Record.stack_resource:type_name -> postern.state.v1.StackResource
+	114, // 77: postern.state.v1.Record.stack_event:type_name -> postern.cloudformation.v1.StackEvent
+	115, // 78: postern.state.v1.Record.change_set:type_name -> postern.state.v1.ChangeSet
+	116, // 79: postern.state.v1.Record.stack_undo:type_name -> postern.state.v1.StackUndo
 	14,  // 80: postern.state.v1.Record.function:type_name -> postern.state.v1.Function
-	115, // 81: postern.state.v1.Record.layer_version:type_name -> postern.lambda.v1.LayerVersion
-	3,   // 82: postern.state.v1.Record.sealing:type_name -> postern.state.v1.Sealing
-	1,   // 83: postern.state.v1.Guard.key:type_name -> postern.state.v1.Key
-	4,   // 84: postern.state.v1.Txn.guards:type_name -> postern.state.v1.Guard
-	2,   // 85: postern.state.v1.Txn.puts:type_name -> postern.state.v1.Record
-	1,   // 86: postern.state.v1.Txn.deletes:type_name -> postern.state.v1.Key
-	0,   // 87: postern.state.v1.Txn.wipe_keeps:type_name -> postern.state.v1.Type
-	53,  // 88: postern.state.v1.Txn.audit:type_name -> postern.state.v1.AuditEvent
-	6,   // 89: postern.state.v1.Txn.receipt:type_name -> postern.state.v1.Receipt
-	37,  // 90: postern.state.v1.Receipt.answer:type_name -> postern.state.v1.Token
-	5,   // 91: postern.state.v1.Entry.txns:type_name -> postern.state.v1.Txn
-	9,   // 92: postern.state.v1.RaftSnapshotFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
-	10,  // 93: postern.state.v1.RaftSnapshotFrame.records:type_name -> postern.state.v1.RaftSnapshotRecords
-	11,  // 94: postern.state.v1.RaftSnapshotFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
-	2,   // 95: postern.state.v1.RaftSnapshotRecords.records:type_name -> postern.state.v1.Record
-	9,   // 96: postern.state.v1.EncodedFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
-	13,  // 97: postern.state.v1.EncodedFrame.records:type_name -> postern.state.v1.EncodedRecords
-	11,  // 98: postern.state.v1.EncodedFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
-	116, // 99: postern.state.v1.Function.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
-	64,  // 100: postern.state.v1.Function.environment:type_name -> postern.state.v1.Sealed
-	58,  // 101: postern.state.v1.Function.tags:type_name -> postern.state.v1.Function.TagsEntry
-	117, // 102: postern.state.v1.Function.aliases:type_name -> postern.lambda.v1.AliasConfiguration
-	16,  // 103: postern.state.v1.Function.permissions:type_name -> postern.state.v1.Permission
-	15,  // 104: postern.state.v1.Function.settings:type_name -> postern.state.v1.QualifierSettings
-	118, // 105: postern.state.v1.QualifierSettings.url:type_name -> postern.lambda.v1.FunctionUrlConfig
-	119, // 106: postern.state.v1.QualifierSettings.events:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
-	120, // 107: postern.state.v1.QualifierSettings.provisioned:type_name -> postern.lambda.v1.ProvisionedConcurrencyConfig
-	121, // 108: postern.state.v1.Deployment.deployment:type_name -> postern.apigateway.v1.Deployment
-	65,  // 109: postern.state.v1.Deployment.rest_api:type_name -> postern.apigateway.v1.RestApi
-	66,  // 110: postern.state.v1.Deployment.resources:type_name -> postern.apigateway.v1.Resource
-	69,  // 111: postern.state.v1.Deployment.models:type_name -> postern.apigateway.v1.Model
-	70,  // 112: postern.state.v1.Deployment.request_validators:type_name -> postern.apigateway.v1.RequestValidator
-	71,  // 113: postern.state.v1.Deployment.authorizers:type_name -> postern.apigateway.v1.Authorizer
-	72,  // 114: postern.state.v1.Deployment.gateway_responses:type_name -> postern.apigateway.v1.GatewayResponse
-	122, // 115: postern.state.v1.DocumentationVersion.version:type_name -> postern.apigateway.v1.DocumentationVersion
-	84,  // 116: postern.state.v1.DocumentationVersion.parts:type_name -> postern.apigateway.v1.DocumentationPart
-	123, // 117: postern.state.v1.ClientCertificate.certificate:type_name -> postern.apigateway.v1.ClientCertificate
-	64,  // 118: postern.state.v1.ClientCertificate.private_key:type_name -> postern.state.v1.Sealed
-	124, // 119: postern.state.v1.ApiKey.key:type_name -> postern.apigateway.v1.ApiKey
-	64,  // 120: postern.state.v1.ApiKey.sealed:type_name -> postern.state.v1.Sealed
-	25,  // 121: postern.state.v1.Usage.days:type_name -> postern.state.v1.UsageDay
-	24,  // 122: postern.state.v1.Usage.last_report:type_name -> postern.state.v1.UsageReport
-	125, // 123: postern.state.v1.DomainName.domain:type_name -> postern.apigateway.v1.DomainName
-	28,  // 124: postern.state.v1.DomainName.certificate:type_name -> postern.state.v1.Certificate
-	126, // 125: postern.state.v1.DomainNameAccessAssociation.association:type_name -> postern.apigateway.v1.DomainNameAccessAssociation
-	64,  // 126: postern.state.v1.Certificate.private_key:type_name -> postern.state.v1.Sealed
-	127, // 127: postern.state.v1.Vpc.vpc:type_name -> postern.ec2.v1.Vpc
-	128, // 128: postern.state.v1.SecurityGroup.group:type_name -> postern.ec2.v1.SecurityGroup
-	129, // 129: postern.state.v1.SecurityGroup.rules:type_name -> postern.ec2.v1.SecurityGroupRule
-	130, // 130: postern.state.v1.PrefixList.list:type_name -> postern.ec2.v1.ManagedPrefixList
-	131, // 131: postern.state.v1.PrefixList.entries:type_name -> postern.ec2.v1.PrefixListEntry
-	132, // 132: postern.state.v1.VpcEndpoint.endpoint:type_name -> postern.ec2.v1.VpcEndpoint
-	33,  // 133: postern.state.v1.VpcEndpoint.late:type_name -> postern.state.v1.LateInterface
-	133, // 134: postern.state.v1.ResolverEndpoint.endpoint:type_name -> postern.route53resolver.v1.ResolverEndpoint
-	134, // 135: postern.state.v1.ResolverEndpoint.addresses:type_name -> postern.route53resolver.v1.IpAddressResponse
-	135, // 136: postern.state.v1.ResolverEndpoint.tags:type_name -> postern.route53resolver.v1.Tag
-	136, // 137: postern.state.v1.ResolverRule.rule:type_name -> postern.route53resolver.v1.ResolverRule
-	135, // 138: postern.state.v1.ResolverRule.tags:type_name -> postern.route53resolver.v1.Tag
-	137, // 139: postern.state.v1.ResolverRuleAssociation.association:type_name -> postern.route53resolver.v1.ResolverRuleAssociation
-	38,  // 140: postern.state.v1.Settings.dns_clock:type_name -> postern.state.v1.DnsClock
-	51,  // 141: postern.state.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
-	59,  // 142: postern.state.v1.Settings.functions:type_name -> postern.state.v1.Settings.FunctionsEntry
-	60,  // 143: postern.state.v1.Settings.issuers:type_name -> postern.state.v1.Settings.IssuersEntry
-	61,  // 144: postern.state.v1.Settings.load_balancers:type_name -> postern.state.v1.Settings.LoadBalancersEntry
-	62,  // 145: postern.state.v1.Settings.revoked:type_name -> postern.state.v1.Settings.RevokedEntry
-	41,  // 146: postern.state.v1.RecordChange.before:type_name -> postern.state.v1.RRset
-	41,  // 147: postern.state.v1.RecordChange.after:type_name -> postern.state.v1.RRset
-	42,  // 148: postern.state.v1.DnsChange.records:type_name -> postern.state.v1.RecordChange
-	51,  // 149: postern.state.v1.DnsChange.custom_profile:type_name -> postern.state.v1.DnsProfile
-	45,  // 150: postern.state.v1.DnsChange.zone:type_name -> postern.state.v1.ZoneRef
-	47,  // 151: postern.state.v1.HostedZone.vpcs:type_name -> postern.state.v1.ZoneVpc
-	63,  // 152: postern.state.v1.HostedZone.tags:type_name -> postern.state.v1.HostedZone.TagsEntry
-	49,  // 153: postern.state.v1.ResourceRecordSet.alias:type_name -> postern.state.v1.ZoneAlias
-	52,  // 154: postern.state.v1.DnsProfile.enqueue:type_name -> postern.state.v1.DelayDistribution
-	52,  // 155: postern.state.v1.DnsProfile.sync:type_name -> postern.state.v1.DelayDistribution
-	52,  // 156: postern.state.v1.DnsProfile.endpoint:type_name -> postern.state.v1.DelayDistribution
-	52,  // 157: postern.state.v1.DnsProfile.principal:type_name -> postern.state.v1.DelayDistribution
-	54,  // 158: postern.state.v1.AuditEvent.changes:type_name -> postern.state.v1.AuditChange
-	1,   // 159: postern.state.v1.AuditChange.key:type_name -> postern.state.v1.Key
-	56,  // 160: postern.state.v1.Server.ports:type_name -> postern.state.v1.ServerPort
-	138, // 161: postern.state.v1.Parameter.version:type_name -> postern.ssm.v1.ParameterHistory
-	64,  // 162: postern.state.v1.Parameter.secret:type_name -> postern.state.v1.Sealed
-	139, // 163: postern.state.v1.Parameter.tags:type_name -> postern.ssm.v1.Tag
-	164, // [164:164] is the sub-list for method output_type
-	164, // [164:164] is the sub-list for method input_type
-	164, // [164:164] is the sub-list for extension type_name
-	164, // [164:164] is the sub-list for extension extendee
-	0,   // [0:164] is the sub-list for field type_name
+	117, // 81: postern.state.v1.Record.layer_version:type_name -> postern.lambda.v1.LayerVersion
+	15,  // 82: postern.state.v1.Record.last_version:type_name -> postern.state.v1.LastVersion
+	3,   // 83: postern.state.v1.Record.sealing:type_name -> postern.state.v1.Sealing
+	1,   // 84: postern.state.v1.Guard.key:type_name -> postern.state.v1.Key
+	4,   // 85: postern.state.v1.Txn.guards:type_name -> postern.state.v1.Guard
+	2,   // 86: postern.state.v1.Txn.puts:type_name -> postern.state.v1.Record
+	1,   // 87: postern.state.v1.Txn.deletes:type_name -> postern.state.v1.Key
+	0,   // 88: postern.state.v1.Txn.wipe_keeps:type_name -> postern.state.v1.Type
+	54,  // 89: postern.state.v1.Txn.audit:type_name -> postern.state.v1.AuditEvent
+	6,   // 90: postern.state.v1.Txn.receipt:type_name -> postern.state.v1.Receipt
+	38,  // 91: postern.state.v1.Receipt.answer:type_name -> postern.state.v1.Token
+	5,   // 92: postern.state.v1.Entry.txns:type_name -> postern.state.v1.Txn
+	9,   // 93: postern.state.v1.RaftSnapshotFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
+	10,  // 94: postern.state.v1.RaftSnapshotFrame.records:type_name -> postern.state.v1.RaftSnapshotRecords
+	11,  // 95: postern.state.v1.RaftSnapshotFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
+	2,   // 96: postern.state.v1.RaftSnapshotRecords.records:type_name -> postern.state.v1.Record
+	9,   // 97: postern.state.v1.EncodedFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
+	13,  // 98: postern.state.v1.EncodedFrame.records:type_name -> postern.state.v1.EncodedRecords
+	11,  // 99: postern.state.v1.EncodedFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
+	118, // 100: postern.state.v1.Function.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
+	66,  // 101: postern.state.v1.Function.environment:type_name -> postern.state.v1.Sealed
+	59,  // 102: postern.state.v1.Function.tags:type_name -> postern.state.v1.Function.TagsEntry
+	119, // 103: postern.state.v1.Function.aliases:type_name -> postern.lambda.v1.AliasConfiguration
+	17,  // 104: postern.state.v1.Function.permissions:type_name -> postern.state.v1.Permission
+	16,  // 105: postern.state.v1.Function.settings:type_name -> postern.state.v1.QualifierSettings
+	60,  // 106: postern.state.v1.Function.layer_code:type_name -> postern.state.v1.Function.LayerCodeEntry
+	120, // 107: postern.state.v1.QualifierSettings.url:type_name -> postern.lambda.v1.FunctionUrlConfig
+	121, // 108: postern.state.v1.QualifierSettings.events:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
+	122, // 109: postern.state.v1.QualifierSettings.provisioned:type_name -> postern.lambda.v1.ProvisionedConcurrencyConfig
+	123, // 110: postern.state.v1.Deployment.deployment:type_name -> postern.apigateway.v1.Deployment
+	67,  // 111: postern.state.v1.Deployment.rest_api:type_name -> postern.apigateway.v1.RestApi
+	68,  // 112: postern.state.v1.Deployment.resources:type_name -> postern.apigateway.v1.Resource
+	71,  // 113: postern.state.v1.Deployment.models:type_name -> postern.apigateway.v1.Model
+	72,  // 114: postern.state.v1.Deployment.request_validators:type_name -> postern.apigateway.v1.RequestValidator
+	73,  // 115: postern.state.v1.Deployment.authorizers:type_name -> postern.apigateway.v1.Authorizer
+	74,  // 116: postern.state.v1.Deployment.gateway_responses:type_name -> postern.apigateway.v1.GatewayResponse
+	124, // 117: postern.state.v1.DocumentationVersion.version:type_name -> postern.apigateway.v1.DocumentationVersion
+	86,  // 118: postern.state.v1.DocumentationVersion.parts:type_name -> postern.apigateway.v1.DocumentationPart
+	125, // 119: postern.state.v1.ClientCertificate.certificate:type_name -> postern.apigateway.v1.ClientCertificate
+	66,  // 120: postern.state.v1.ClientCertificate.private_key:type_name -> postern.state.v1.Sealed
+	126, // 121: postern.state.v1.ApiKey.key:type_name -> postern.apigateway.v1.ApiKey
+	66,  // 122: postern.state.v1.ApiKey.sealed:type_name -> postern.state.v1.Sealed
+	26,  // 123: postern.state.v1.Usage.days:type_name -> postern.state.v1.UsageDay
+	25,  // 124: postern.state.v1.Usage.last_report:type_name -> postern.state.v1.UsageReport
+	127, // 125: postern.state.v1.DomainName.domain:type_name -> postern.apigateway.v1.DomainName
+	29,  // 126: postern.state.v1.DomainName.certificate:type_name -> postern.state.v1.Certificate
+	128, // 127: postern.state.v1.DomainNameAccessAssociation.association:type_name -> postern.apigateway.v1.DomainNameAccessAssociation
+	66,  // 128: postern.state.v1.Certificate.private_key:type_name -> postern.state.v1.Sealed
+	129, // 129: postern.state.v1.Vpc.vpc:type_name -> postern.ec2.v1.Vpc
+	130, // 130: postern.state.v1.SecurityGroup.group:type_name -> postern.ec2.v1.SecurityGroup
+	131, // 131: postern.state.v1.SecurityGroup.rules:type_name -> postern.ec2.v1.SecurityGroupRule
+	132, // 132: postern.state.v1.PrefixList.list:type_name -> postern.ec2.v1.ManagedPrefixList
+	133, // 133: postern.state.v1.PrefixList.entries:type_name -> postern.ec2.v1.PrefixListEntry
+	134, // 134: postern.state.v1.VpcEndpoint.endpoint:type_name -> postern.ec2.v1.VpcEndpoint
+	34,  // 135: postern.state.v1.VpcEndpoint.late:type_name -> postern.state.v1.LateInterface
+	135, // 136: postern.state.v1.ResolverEndpoint.endpoint:type_name -> postern.route53resolver.v1.ResolverEndpoint
+	136, // 137: postern.state.v1.ResolverEndpoint.addresses:type_name -> postern.route53resolver.v1.IpAddressResponse
+	137, // 138: postern.state.v1.ResolverEndpoint.tags:type_name -> postern.route53resolver.v1.Tag
+	138, // 139: postern.state.v1.ResolverRule.rule:type_name -> postern.route53resolver.v1.ResolverRule
+	137, // 140: postern.state.v1.ResolverRule.tags:type_name -> postern.route53resolver.v1.Tag
+	139, // 141: postern.state.v1.ResolverRuleAssociation.association:type_name -> postern.route53resolver.v1.ResolverRuleAssociation
+	39,  // 142: postern.state.v1.Settings.dns_clock:type_name -> postern.state.v1.DnsClock
+	52,  // 143: postern.state.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	61,  // 144: postern.state.v1.Settings.functions:type_name -> postern.state.v1.Settings.FunctionsEntry
+	62,  // 145: postern.state.v1.Settings.issuers:type_name -> postern.state.v1.Settings.IssuersEntry
+	63,  // 146: postern.state.v1.Settings.load_balancers:type_name -> postern.state.v1.Settings.LoadBalancersEntry
+	64,  // 147: postern.state.v1.Settings.revoked:type_name -> postern.state.v1.Settings.RevokedEntry
+	42,  // 148: postern.state.v1.RecordChange.before:type_name -> postern.state.v1.RRset
+	42,  // 149: postern.state.v1.RecordChange.after:type_name -> postern.state.v1.RRset
+	43,  // 150: postern.state.v1.DnsChange.records:type_name -> postern.state.v1.RecordChange
+	52,  // 151: postern.state.v1.DnsChange.custom_profile:type_name -> postern.state.v1.DnsProfile
+	46,  // 152: postern.state.v1.DnsChange.zone:type_name -> postern.state.v1.ZoneRef
+	48,  // 153: postern.state.v1.HostedZone.vpcs:type_name -> postern.state.v1.ZoneVpc
+	65,  // 154: postern.state.v1.HostedZone.tags:type_name -> postern.state.v1.HostedZone.TagsEntry
+	50,  // 155: postern.state.v1.ResourceRecordSet.alias:type_name -> postern.state.v1.ZoneAlias
+	53,  // 156: postern.state.v1.DnsProfile.enqueue:type_name -> postern.state.v1.DelayDistribution
+	53,  // 157: postern.state.v1.DnsProfile.sync:type_name -> postern.state.v1.DelayDistribution
+	53,  // 158: postern.state.v1.DnsProfile.endpoint:type_name -> postern.state.v1.DelayDistribution
+	53,  // 159: postern.state.v1.DnsProfile.principal:type_name -> postern.state.v1.DelayDistribution
+	55,  // 160: postern.state.v1.AuditEvent.changes:type_name -> postern.state.v1.AuditChange
+	1,   // 161: postern.state.v1.AuditChange.key:type_name -> postern.state.v1.Key
+	57,  // 162: postern.state.v1.Server.ports:type_name -> postern.state.v1.ServerPort
+	140, // 163: postern.state.v1.Parameter.version:type_name -> postern.ssm.v1.ParameterHistory
+	66,  // 164: postern.state.v1.Parameter.secret:type_name -> postern.state.v1.Sealed
+	141, // 165: postern.state.v1.Parameter.tags:type_name -> postern.ssm.v1.Tag
+	166, // [166:166] is the sub-list for method output_type
+	166, // [166:166] is the sub-list for method input_type
+	166, // [166:166] is the sub-list for extension type_name
+	166, // [166:166] is the sub-list for extension extendee
+	0,   // [0:166] is the sub-list for field type_name
 }
 
 func init() { file_postern_state_v1_state_proto_init() }
@@ -6874,6 +6990,7 @@ func file_postern_state_v1_state_proto_init() {
 		(*Record_StackUndo)(nil),
 		(*Record_Function)(nil),
 		(*Record_LayerVersion)(nil),
+		(*Record_LastVersion)(nil),
 		(*Record_Sealing)(nil),
 	}
 	file_postern_state_v1_state_proto_msgTypes[7].OneofWrappers = []any{
@@ -6887,14 +7004,14 @@ func file_postern_state_v1_state_proto_init() {
 		(*EncodedFrame_Trailer)(nil),
 	}
 	file_postern_state_v1_state_proto_msgTypes[13].OneofWrappers = []any{}
-	file_postern_state_v1_state_proto_msgTypes[24].OneofWrappers = []any{}
+	file_postern_state_v1_state_proto_msgTypes[25].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_state_v1_state_proto_rawDesc), len(file_postern_state_v1_state_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   63,
+			NumMessages:   65,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
