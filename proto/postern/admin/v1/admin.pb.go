@@ -1587,6 +1587,10 @@ type Settings struct {
 	// Maps the name, ARN or a pattern of a VPC link's network load balancer to a comma-separated list of
 	// HOST:PORT addresses. An update changes only the given entries, and an empty list removes an entry.
 	LoadBalancers map[string]string `protobuf:"bytes,13,rep,name=load_balancers,json=loadBalancers,proto3" json:"load_balancers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Maps an account id, or * for all other accounts, to the account's path in an organization, such as
+	// o-a1b2c3d4e5/r-ab12/ou-ab12-11111111/. An update changes only the given entries, and an empty path
+	// removes an entry.
+	Organizations map[string]string `protobuf:"bytes,130,rep,name=organizations,proto3" json:"organizations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Whether private custom domain names exist, and whether other domain names can map to private APIs:
 	// on or off.
 	PrivateDomainNames *string `protobuf:"bytes,48,opt,name=private_domain_names,json=privateDomainNames,proto3,oneof" json:"private_domain_names,omitempty"`
@@ -1720,6 +1724,13 @@ func (x *Settings) GetAccountLimit() string {
 func (x *Settings) GetLoadBalancers() map[string]string {
 	if x != nil {
 		return x.LoadBalancers
+	}
+	return nil
+}
+
+func (x *Settings) GetOrganizations() map[string]string {
+	if x != nil {
+		return x.Organizations
 	}
 	return nil
 }
@@ -2810,7 +2821,7 @@ type EnsureClientRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
 	Region  string                 `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
-	// A VPC's id or the value of its tag Name, "onprem" or "internet".
+	// The id or the Name tag of a VPC or of an instance, "onprem" or "internet".
 	Vpc            string   `protobuf:"bytes,3,opt,name=vpc,proto3" json:"vpc,omitempty"`
 	Subnet         string   `protobuf:"bytes,4,opt,name=subnet,proto3" json:"subnet,omitempty"`
 	SecurityGroups []string `protobuf:"bytes,5,rep,name=security_groups,json=securityGroups,proto3" json:"security_groups,omitempty"`
@@ -2917,6 +2928,8 @@ type EnsureClientResponse struct {
 	// The ports of the resolvers and of the edges; 0 if none is registered.
 	DnsPort  uint32 `protobuf:"varint,7,opt,name=dns_port,json=dnsPort,proto3" json:"dns_port,omitempty"`
 	EdgePort uint32 `protobuf:"varint,8,opt,name=edge_port,json=edgePort,proto3" json:"edge_port,omitempty"`
+	// The id of the instance at which the client runs; empty if it runs at none.
+	InstanceId string `protobuf:"bytes,130,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
 	// The id of the client's VPC; empty if it is in none.
 	Vpc string `protobuf:"bytes,9,opt,name=vpc,proto3" json:"vpc,omitempty"`
 	// Identifies the network stack in which the addresses of VPCs are bound to loopback (see
@@ -3019,6 +3032,13 @@ func (x *EnsureClientResponse) GetEdgePort() uint32 {
 		return x.EdgePort
 	}
 	return 0
+}
+
+func (x *EnsureClientResponse) GetInstanceId() string {
+	if x != nil {
+		return x.InstanceId
+	}
+	return ""
 }
 
 func (x *EnsureClientResponse) GetVpc() string {
@@ -3190,6 +3210,129 @@ func (x *EnsureFunctionSessionResponse) GetRoleError() string {
 	return ""
 }
 
+type CreateInstanceSessionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	InstanceId    string                 `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateInstanceSessionRequest) Reset() {
+	*x = CreateInstanceSessionRequest{}
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateInstanceSessionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateInstanceSessionRequest) ProtoMessage() {}
+
+func (x *CreateInstanceSessionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateInstanceSessionRequest.ProtoReflect.Descriptor instead.
+func (*CreateInstanceSessionRequest) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *CreateInstanceSessionRequest) GetInstanceId() string {
+	if x != nil {
+		return x.InstanceId
+	}
+	return ""
+}
+
+type CreateInstanceSessionResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The credentials. They are empty if the instance has no role that EC2 can assume.
+	AccessKeyId     string `protobuf:"bytes,1,opt,name=access_key_id,json=accessKeyId,proto3" json:"access_key_id,omitempty"`
+	SecretAccessKey string `protobuf:"bytes,2,opt,name=secret_access_key,json=secretAccessKey,proto3" json:"secret_access_key,omitempty"`
+	SessionToken    string `protobuf:"bytes,3,opt,name=session_token,json=sessionToken,proto3" json:"session_token,omitempty"`
+	// The reason why an instance with an instance profile gets no credentials; otherwise empty.
+	RoleError string `protobuf:"bytes,4,opt,name=role_error,json=roleError,proto3" json:"role_error,omitempty"`
+	// The instance's region.
+	Region        string `protobuf:"bytes,5,opt,name=region,proto3" json:"region,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateInstanceSessionResponse) Reset() {
+	*x = CreateInstanceSessionResponse{}
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateInstanceSessionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateInstanceSessionResponse) ProtoMessage() {}
+
+func (x *CreateInstanceSessionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateInstanceSessionResponse.ProtoReflect.Descriptor instead.
+func (*CreateInstanceSessionResponse) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *CreateInstanceSessionResponse) GetAccessKeyId() string {
+	if x != nil {
+		return x.AccessKeyId
+	}
+	return ""
+}
+
+func (x *CreateInstanceSessionResponse) GetSecretAccessKey() string {
+	if x != nil {
+		return x.SecretAccessKey
+	}
+	return ""
+}
+
+func (x *CreateInstanceSessionResponse) GetSessionToken() string {
+	if x != nil {
+		return x.SessionToken
+	}
+	return ""
+}
+
+func (x *CreateInstanceSessionResponse) GetRoleError() string {
+	if x != nil {
+		return x.RoleError
+	}
+	return ""
+}
+
+func (x *CreateInstanceSessionResponse) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
 type AddressMapping struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Vpc           string                 `protobuf:"bytes,1,opt,name=vpc,proto3" json:"vpc,omitempty"`
@@ -3201,7 +3344,7 @@ type AddressMapping struct {
 
 func (x *AddressMapping) Reset() {
 	*x = AddressMapping{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3213,7 +3356,7 @@ func (x *AddressMapping) String() string {
 func (*AddressMapping) ProtoMessage() {}
 
 func (x *AddressMapping) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3226,7 +3369,7 @@ func (x *AddressMapping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressMapping.ProtoReflect.Descriptor instead.
 func (*AddressMapping) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{48}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *AddressMapping) GetVpc() string {
@@ -3266,7 +3409,7 @@ type KeepServerRequest struct {
 
 func (x *KeepServerRequest) Reset() {
 	*x = KeepServerRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3278,7 +3421,7 @@ func (x *KeepServerRequest) String() string {
 func (*KeepServerRequest) ProtoMessage() {}
 
 func (x *KeepServerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3291,7 +3434,7 @@ func (x *KeepServerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepServerRequest.ProtoReflect.Descriptor instead.
 func (*KeepServerRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{49}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *KeepServerRequest) GetVpc() string {
@@ -3351,14 +3494,16 @@ type KeepServerResponse struct {
 	// The VPC's range, and where it is bound on this host.
 	Mapping *AddressMapping `protobuf:"bytes,7,opt,name=mapping,proto3" json:"mapping,omitempty"`
 	// The addresses of on-premises clients with a route to the VPC.
-	Routed        []string `protobuf:"bytes,8,rep,name=routed,proto3" json:"routed,omitempty"`
+	Routed []string `protobuf:"bytes,8,rep,name=routed,proto3" json:"routed,omitempty"`
+	// The clients in other VPCs that reach the server through a peering connection or a transit gateway.
+	RemoteClients []*RemoteClient `protobuf:"bytes,130,rep,name=remote_clients,json=remoteClients,proto3" json:"remote_clients,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KeepServerResponse) Reset() {
 	*x = KeepServerResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3370,7 +3515,7 @@ func (x *KeepServerResponse) String() string {
 func (*KeepServerResponse) ProtoMessage() {}
 
 func (x *KeepServerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3383,7 +3528,7 @@ func (x *KeepServerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepServerResponse.ProtoReflect.Descriptor instead.
 func (*KeepServerResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{50}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *KeepServerResponse) GetServer() *v11.Server {
@@ -3442,6 +3587,76 @@ func (x *KeepServerResponse) GetRouted() []string {
 	return nil
 }
 
+func (x *KeepServerResponse) GetRemoteClients() []*RemoteClient {
+	if x != nil {
+		return x.RemoteClients
+	}
+	return nil
+}
+
+// RemoteClient is a client in another VPC than the server that it connects to.
+type RemoteClient struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The client's address, and the address that represents it on this host.
+	Address     string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	BindAddress string `protobuf:"bytes,2,opt,name=bind_address,json=bindAddress,proto3" json:"bind_address,omitempty"`
+	// The server's ports to which routes and network ACLs let the client connect.
+	Ports         []uint32 `protobuf:"varint,3,rep,packed,name=ports,proto3" json:"ports,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemoteClient) Reset() {
+	*x = RemoteClient{}
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemoteClient) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemoteClient) ProtoMessage() {}
+
+func (x *RemoteClient) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemoteClient.ProtoReflect.Descriptor instead.
+func (*RemoteClient) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{53}
+}
+
+func (x *RemoteClient) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *RemoteClient) GetBindAddress() string {
+	if x != nil {
+		return x.BindAddress
+	}
+	return ""
+}
+
+func (x *RemoteClient) GetPorts() []uint32 {
+	if x != nil {
+		return x.Ports
+	}
+	return nil
+}
+
 // Ingress allows TCP connections from sources to a range of ports.
 type Ingress struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -3455,7 +3670,7 @@ type Ingress struct {
 
 func (x *Ingress) Reset() {
 	*x = Ingress{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3467,7 +3682,7 @@ func (x *Ingress) String() string {
 func (*Ingress) ProtoMessage() {}
 
 func (x *Ingress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3480,7 +3695,7 @@ func (x *Ingress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ingress.ProtoReflect.Descriptor instead.
 func (*Ingress) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{51}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Ingress) GetFromPort() uint32 {
@@ -3514,7 +3729,7 @@ type RemoveServerRequest struct {
 
 func (x *RemoveServerRequest) Reset() {
 	*x = RemoveServerRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3526,7 +3741,7 @@ func (x *RemoveServerRequest) String() string {
 func (*RemoveServerRequest) ProtoMessage() {}
 
 func (x *RemoveServerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3539,7 +3754,7 @@ func (x *RemoveServerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServerRequest.ProtoReflect.Descriptor instead.
 func (*RemoveServerRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{52}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RemoveServerRequest) GetVpc() string {
@@ -3565,7 +3780,7 @@ type RemoveServerResponse struct {
 
 func (x *RemoveServerResponse) Reset() {
 	*x = RemoveServerResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3577,7 +3792,7 @@ func (x *RemoveServerResponse) String() string {
 func (*RemoveServerResponse) ProtoMessage() {}
 
 func (x *RemoveServerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3590,7 +3805,7 @@ func (x *RemoveServerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServerResponse.ProtoReflect.Descriptor instead.
 func (*RemoveServerResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{53}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RemoveServerResponse) GetIndex() uint64 {
@@ -3610,7 +3825,7 @@ type ListServersRequest struct {
 
 func (x *ListServersRequest) Reset() {
 	*x = ListServersRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3622,7 +3837,7 @@ func (x *ListServersRequest) String() string {
 func (*ListServersRequest) ProtoMessage() {}
 
 func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3635,7 +3850,7 @@ func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersRequest.ProtoReflect.Descriptor instead.
 func (*ListServersRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{54}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ListServersRequest) GetVpc() string {
@@ -3654,7 +3869,7 @@ type ListServersResponse struct {
 
 func (x *ListServersResponse) Reset() {
 	*x = ListServersResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3666,7 +3881,7 @@ func (x *ListServersResponse) String() string {
 func (*ListServersResponse) ProtoMessage() {}
 
 func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3679,7 +3894,7 @@ func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersResponse.ProtoReflect.Descriptor instead.
 func (*ListServersResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{55}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListServersResponse) GetServers() []*v11.Server {
@@ -3699,7 +3914,7 @@ type ExplainDecisionRequest struct {
 
 func (x *ExplainDecisionRequest) Reset() {
 	*x = ExplainDecisionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3711,7 +3926,7 @@ func (x *ExplainDecisionRequest) String() string {
 func (*ExplainDecisionRequest) ProtoMessage() {}
 
 func (x *ExplainDecisionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3724,7 +3939,7 @@ func (x *ExplainDecisionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainDecisionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainDecisionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{56}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ExplainDecisionRequest) GetId() string {
@@ -3743,7 +3958,7 @@ type ExplainDecisionResponse struct {
 
 func (x *ExplainDecisionResponse) Reset() {
 	*x = ExplainDecisionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3755,7 +3970,7 @@ func (x *ExplainDecisionResponse) String() string {
 func (*ExplainDecisionResponse) ProtoMessage() {}
 
 func (x *ExplainDecisionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3768,7 +3983,7 @@ func (x *ExplainDecisionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainDecisionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainDecisionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{57}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ExplainDecisionResponse) GetDecision() *v12.Decision {
@@ -3788,7 +4003,7 @@ type ListDecisionsRequest struct {
 
 func (x *ListDecisionsRequest) Reset() {
 	*x = ListDecisionsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3800,7 +4015,7 @@ func (x *ListDecisionsRequest) String() string {
 func (*ListDecisionsRequest) ProtoMessage() {}
 
 func (x *ListDecisionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3813,7 +4028,7 @@ func (x *ListDecisionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDecisionsRequest.ProtoReflect.Descriptor instead.
 func (*ListDecisionsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{58}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ListDecisionsRequest) GetQuery() *v12.DecisionQuery {
@@ -3835,7 +4050,7 @@ type ListDecisionsResponse struct {
 
 func (x *ListDecisionsResponse) Reset() {
 	*x = ListDecisionsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3847,7 +4062,7 @@ func (x *ListDecisionsResponse) String() string {
 func (*ListDecisionsResponse) ProtoMessage() {}
 
 func (x *ListDecisionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3860,7 +4075,7 @@ func (x *ListDecisionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDecisionsResponse.ProtoReflect.Descriptor instead.
 func (*ListDecisionsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{59}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ListDecisionsResponse) GetDecisions() []*v12.Decision {
@@ -3887,7 +4102,7 @@ type TryPolicyRequest struct {
 
 func (x *TryPolicyRequest) Reset() {
 	*x = TryPolicyRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3899,7 +4114,7 @@ func (x *TryPolicyRequest) String() string {
 func (*TryPolicyRequest) ProtoMessage() {}
 
 func (x *TryPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3912,7 +4127,7 @@ func (x *TryPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TryPolicyRequest.ProtoReflect.Descriptor instead.
 func (*TryPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{60}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *TryPolicyRequest) GetTrial() *v12.PolicyTrial {
@@ -3933,7 +4148,7 @@ type TryPolicyResponse struct {
 
 func (x *TryPolicyResponse) Reset() {
 	*x = TryPolicyResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3945,7 +4160,7 @@ func (x *TryPolicyResponse) String() string {
 func (*TryPolicyResponse) ProtoMessage() {}
 
 func (x *TryPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3958,7 +4173,7 @@ func (x *TryPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TryPolicyResponse.ProtoReflect.Descriptor instead.
 func (*TryPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{61}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *TryPolicyResponse) GetResult() *v12.TrialResult {
@@ -3985,7 +4200,7 @@ type GetCanaryCountsRequest struct {
 
 func (x *GetCanaryCountsRequest) Reset() {
 	*x = GetCanaryCountsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3997,7 +4212,7 @@ func (x *GetCanaryCountsRequest) String() string {
 func (*GetCanaryCountsRequest) ProtoMessage() {}
 
 func (x *GetCanaryCountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4010,7 +4225,7 @@ func (x *GetCanaryCountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCanaryCountsRequest.ProtoReflect.Descriptor instead.
 func (*GetCanaryCountsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{62}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *GetCanaryCountsRequest) GetQuery() *v12.CanaryQuery {
@@ -4034,7 +4249,7 @@ type GetCanaryCountsResponse struct {
 
 func (x *GetCanaryCountsResponse) Reset() {
 	*x = GetCanaryCountsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4046,7 +4261,7 @@ func (x *GetCanaryCountsResponse) String() string {
 func (*GetCanaryCountsResponse) ProtoMessage() {}
 
 func (x *GetCanaryCountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4059,7 +4274,7 @@ func (x *GetCanaryCountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCanaryCountsResponse.ProtoReflect.Descriptor instead.
 func (*GetCanaryCountsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{63}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *GetCanaryCountsResponse) GetEdges() map[string]*v12.CanaryCounts {
@@ -4093,7 +4308,7 @@ type ReadLogsRequest struct {
 
 func (x *ReadLogsRequest) Reset() {
 	*x = ReadLogsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4105,7 +4320,7 @@ func (x *ReadLogsRequest) String() string {
 func (*ReadLogsRequest) ProtoMessage() {}
 
 func (x *ReadLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4118,7 +4333,7 @@ func (x *ReadLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{64}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ReadLogsRequest) GetQuery() *v12.LogQuery {
@@ -4142,7 +4357,7 @@ type ReadLogsResponse struct {
 
 func (x *ReadLogsResponse) Reset() {
 	*x = ReadLogsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4154,7 +4369,7 @@ func (x *ReadLogsResponse) String() string {
 func (*ReadLogsResponse) ProtoMessage() {}
 
 func (x *ReadLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4167,7 +4382,7 @@ func (x *ReadLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsResponse.ProtoReflect.Descriptor instead.
 func (*ReadLogsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{65}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ReadLogsResponse) GetPages() map[string]*v12.LogPage {
@@ -4200,7 +4415,7 @@ type ExplainNameRequest struct {
 
 func (x *ExplainNameRequest) Reset() {
 	*x = ExplainNameRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4212,7 +4427,7 @@ func (x *ExplainNameRequest) String() string {
 func (*ExplainNameRequest) ProtoMessage() {}
 
 func (x *ExplainNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4225,7 +4440,7 @@ func (x *ExplainNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNameRequest.ProtoReflect.Descriptor instead.
 func (*ExplainNameRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{66}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ExplainNameRequest) GetQuestion() *v13.Question {
@@ -4248,7 +4463,7 @@ type ExplainNameResponse struct {
 
 func (x *ExplainNameResponse) Reset() {
 	*x = ExplainNameResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4260,7 +4475,7 @@ func (x *ExplainNameResponse) String() string {
 func (*ExplainNameResponse) ProtoMessage() {}
 
 func (x *ExplainNameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4273,7 +4488,7 @@ func (x *ExplainNameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNameResponse.ProtoReflect.Descriptor instead.
 func (*ExplainNameResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{67}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ExplainNameResponse) GetCauses() []string {
@@ -4308,7 +4523,7 @@ type NameServer struct {
 
 func (x *NameServer) Reset() {
 	*x = NameServer{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4320,7 +4535,7 @@ func (x *NameServer) String() string {
 func (*NameServer) ProtoMessage() {}
 
 func (x *NameServer) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4333,7 +4548,7 @@ func (x *NameServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameServer.ProtoReflect.Descriptor instead.
 func (*NameServer) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{68}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *NameServer) GetId() string {
@@ -4374,7 +4589,7 @@ type ExplainConnectionRequest struct {
 
 func (x *ExplainConnectionRequest) Reset() {
 	*x = ExplainConnectionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4386,7 +4601,7 @@ func (x *ExplainConnectionRequest) String() string {
 func (*ExplainConnectionRequest) ProtoMessage() {}
 
 func (x *ExplainConnectionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4399,7 +4614,7 @@ func (x *ExplainConnectionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainConnectionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainConnectionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{69}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ExplainConnectionRequest) GetClient() string {
@@ -4478,7 +4693,7 @@ type ExplainConnectionResponse struct {
 
 func (x *ExplainConnectionResponse) Reset() {
 	*x = ExplainConnectionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4490,7 +4705,7 @@ func (x *ExplainConnectionResponse) String() string {
 func (*ExplainConnectionResponse) ProtoMessage() {}
 
 func (x *ExplainConnectionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4503,7 +4718,7 @@ func (x *ExplainConnectionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainConnectionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainConnectionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{70}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ExplainConnectionResponse) GetPaths() []*ConnectionPath {
@@ -4536,7 +4751,7 @@ type ConnectionPath struct {
 
 func (x *ConnectionPath) Reset() {
 	*x = ConnectionPath{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4548,7 +4763,7 @@ func (x *ConnectionPath) String() string {
 func (*ConnectionPath) ProtoMessage() {}
 
 func (x *ConnectionPath) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4561,7 +4776,7 @@ func (x *ConnectionPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionPath.ProtoReflect.Descriptor instead.
 func (*ConnectionPath) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{71}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ConnectionPath) GetSource() string {
@@ -4615,7 +4830,7 @@ type Hop struct {
 
 func (x *Hop) Reset() {
 	*x = Hop{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4627,7 +4842,7 @@ func (x *Hop) String() string {
 func (*Hop) ProtoMessage() {}
 
 func (x *Hop) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4640,7 +4855,7 @@ func (x *Hop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hop.ProtoReflect.Descriptor instead.
 func (*Hop) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{72}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Hop) GetKind() string {
@@ -4693,7 +4908,7 @@ type ListWarningsRequest struct {
 
 func (x *ListWarningsRequest) Reset() {
 	*x = ListWarningsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4705,7 +4920,7 @@ func (x *ListWarningsRequest) String() string {
 func (*ListWarningsRequest) ProtoMessage() {}
 
 func (x *ListWarningsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4718,7 +4933,7 @@ func (x *ListWarningsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWarningsRequest.ProtoReflect.Descriptor instead.
 func (*ListWarningsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{73}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{76}
 }
 
 type ListWarningsResponse struct {
@@ -4732,7 +4947,7 @@ type ListWarningsResponse struct {
 
 func (x *ListWarningsResponse) Reset() {
 	*x = ListWarningsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4744,7 +4959,7 @@ func (x *ListWarningsResponse) String() string {
 func (*ListWarningsResponse) ProtoMessage() {}
 
 func (x *ListWarningsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4757,7 +4972,7 @@ func (x *ListWarningsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWarningsResponse.ProtoReflect.Descriptor instead.
 func (*ListWarningsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{74}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ListWarningsResponse) GetWarnings() []*Warning {
@@ -4790,7 +5005,7 @@ type Warning struct {
 
 func (x *Warning) Reset() {
 	*x = Warning{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4802,7 +5017,7 @@ func (x *Warning) String() string {
 func (*Warning) ProtoMessage() {}
 
 func (x *Warning) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4815,7 +5030,7 @@ func (x *Warning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Warning.ProtoReflect.Descriptor instead.
 func (*Warning) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{75}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Warning) GetKind() string {
@@ -4871,7 +5086,7 @@ type FollowDnsChangesRequest struct {
 
 func (x *FollowDnsChangesRequest) Reset() {
 	*x = FollowDnsChangesRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4883,7 +5098,7 @@ func (x *FollowDnsChangesRequest) String() string {
 func (*FollowDnsChangesRequest) ProtoMessage() {}
 
 func (x *FollowDnsChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4896,7 +5111,7 @@ func (x *FollowDnsChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowDnsChangesRequest.ProtoReflect.Descriptor instead.
 func (*FollowDnsChangesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{76}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *FollowDnsChangesRequest) GetSubject() string {
@@ -4925,7 +5140,7 @@ type FollowDnsChangesResponse struct {
 
 func (x *FollowDnsChangesResponse) Reset() {
 	*x = FollowDnsChangesResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4937,7 +5152,7 @@ func (x *FollowDnsChangesResponse) String() string {
 func (*FollowDnsChangesResponse) ProtoMessage() {}
 
 func (x *FollowDnsChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4950,7 +5165,7 @@ func (x *FollowDnsChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowDnsChangesResponse.ProtoReflect.Descriptor instead.
 func (*FollowDnsChangesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{77}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *FollowDnsChangesResponse) GetChanges() []*DnsChangeStatus {
@@ -4992,7 +5207,7 @@ type NameServerProgress struct {
 
 func (x *NameServerProgress) Reset() {
 	*x = NameServerProgress{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5004,7 +5219,7 @@ func (x *NameServerProgress) String() string {
 func (*NameServerProgress) ProtoMessage() {}
 
 func (x *NameServerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5017,7 +5232,7 @@ func (x *NameServerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameServerProgress.ProtoReflect.Descriptor instead.
 func (*NameServerProgress) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{78}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *NameServerProgress) GetId() string {
@@ -5042,7 +5257,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5054,7 +5269,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5067,7 +5282,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{79}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{82}
 }
 
 type ResetResponse struct {
@@ -5079,7 +5294,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5091,7 +5306,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5104,7 +5319,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{80}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ResetResponse) GetIndex() uint64 {
@@ -5132,7 +5347,7 @@ type ListAuditEventsRequest struct {
 
 func (x *ListAuditEventsRequest) Reset() {
 	*x = ListAuditEventsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5144,7 +5359,7 @@ func (x *ListAuditEventsRequest) String() string {
 func (*ListAuditEventsRequest) ProtoMessage() {}
 
 func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5157,7 +5372,7 @@ func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{81}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ListAuditEventsRequest) GetAfter() string {
@@ -5206,7 +5421,7 @@ type ListAuditEventsResponse struct {
 
 func (x *ListAuditEventsResponse) Reset() {
 	*x = ListAuditEventsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5218,7 +5433,7 @@ func (x *ListAuditEventsResponse) String() string {
 func (*ListAuditEventsResponse) ProtoMessage() {}
 
 func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5231,7 +5446,7 @@ func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{82}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ListAuditEventsResponse) GetEvents() []*AuditEvent {
@@ -5271,7 +5486,7 @@ type AuditEvent struct {
 
 func (x *AuditEvent) Reset() {
 	*x = AuditEvent{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5283,7 +5498,7 @@ func (x *AuditEvent) String() string {
 func (*AuditEvent) ProtoMessage() {}
 
 func (x *AuditEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5296,7 +5511,7 @@ func (x *AuditEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEvent.ProtoReflect.Descriptor instead.
 func (*AuditEvent) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{83}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *AuditEvent) GetId() string {
@@ -5413,7 +5628,7 @@ type AuditChange struct {
 
 func (x *AuditChange) Reset() {
 	*x = AuditChange{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5425,7 +5640,7 @@ func (x *AuditChange) String() string {
 func (*AuditChange) ProtoMessage() {}
 
 func (x *AuditChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5438,7 +5653,7 @@ func (x *AuditChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditChange.ProtoReflect.Descriptor instead.
 func (*AuditChange) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{84}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *AuditChange) GetType() string {
@@ -5493,7 +5708,7 @@ type CreateAccountRequest struct {
 
 func (x *CreateAccountRequest) Reset() {
 	*x = CreateAccountRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5505,7 +5720,7 @@ func (x *CreateAccountRequest) String() string {
 func (*CreateAccountRequest) ProtoMessage() {}
 
 func (x *CreateAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5518,7 +5733,7 @@ func (x *CreateAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAccountRequest.ProtoReflect.Descriptor instead.
 func (*CreateAccountRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{85}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *CreateAccountRequest) GetId() string {
@@ -5546,7 +5761,7 @@ type CreateAccountResponse struct {
 
 func (x *CreateAccountResponse) Reset() {
 	*x = CreateAccountResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5558,7 +5773,7 @@ func (x *CreateAccountResponse) String() string {
 func (*CreateAccountResponse) ProtoMessage() {}
 
 func (x *CreateAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5571,7 +5786,7 @@ func (x *CreateAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAccountResponse.ProtoReflect.Descriptor instead.
 func (*CreateAccountResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{86}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *CreateAccountResponse) GetAccount() *Account {
@@ -5603,7 +5818,7 @@ type CreateConsoleLinkRequest struct {
 
 func (x *CreateConsoleLinkRequest) Reset() {
 	*x = CreateConsoleLinkRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5615,7 +5830,7 @@ func (x *CreateConsoleLinkRequest) String() string {
 func (*CreateConsoleLinkRequest) ProtoMessage() {}
 
 func (x *CreateConsoleLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5628,7 +5843,7 @@ func (x *CreateConsoleLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateConsoleLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateConsoleLinkRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{87}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{90}
 }
 
 type CreateConsoleLinkResponse struct {
@@ -5642,7 +5857,7 @@ type CreateConsoleLinkResponse struct {
 
 func (x *CreateConsoleLinkResponse) Reset() {
 	*x = CreateConsoleLinkResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5654,7 +5869,7 @@ func (x *CreateConsoleLinkResponse) String() string {
 func (*CreateConsoleLinkResponse) ProtoMessage() {}
 
 func (x *CreateConsoleLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5667,7 +5882,7 @@ func (x *CreateConsoleLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateConsoleLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateConsoleLinkResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{88}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *CreateConsoleLinkResponse) GetToken() string {
@@ -5693,7 +5908,7 @@ type UseConsoleLinkRequest struct {
 
 func (x *UseConsoleLinkRequest) Reset() {
 	*x = UseConsoleLinkRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5705,7 +5920,7 @@ func (x *UseConsoleLinkRequest) String() string {
 func (*UseConsoleLinkRequest) ProtoMessage() {}
 
 func (x *UseConsoleLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5718,7 +5933,7 @@ func (x *UseConsoleLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseConsoleLinkRequest.ProtoReflect.Descriptor instead.
 func (*UseConsoleLinkRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{89}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *UseConsoleLinkRequest) GetToken() string {
@@ -5736,7 +5951,7 @@ type UseConsoleLinkResponse struct {
 
 func (x *UseConsoleLinkResponse) Reset() {
 	*x = UseConsoleLinkResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5748,7 +5963,7 @@ func (x *UseConsoleLinkResponse) String() string {
 func (*UseConsoleLinkResponse) ProtoMessage() {}
 
 func (x *UseConsoleLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5761,7 +5976,7 @@ func (x *UseConsoleLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseConsoleLinkResponse.ProtoReflect.Descriptor instead.
 func (*UseConsoleLinkResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{90}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{93}
 }
 
 type ListAccountsRequest struct {
@@ -5772,7 +5987,7 @@ type ListAccountsRequest struct {
 
 func (x *ListAccountsRequest) Reset() {
 	*x = ListAccountsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5784,7 +5999,7 @@ func (x *ListAccountsRequest) String() string {
 func (*ListAccountsRequest) ProtoMessage() {}
 
 func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5797,7 +6012,7 @@ func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ListAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{91}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{94}
 }
 
 type ListAccountsResponse struct {
@@ -5810,7 +6025,7 @@ type ListAccountsResponse struct {
 
 func (x *ListAccountsResponse) Reset() {
 	*x = ListAccountsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5822,7 +6037,7 @@ func (x *ListAccountsResponse) String() string {
 func (*ListAccountsResponse) ProtoMessage() {}
 
 func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5835,7 +6050,7 @@ func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ListAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{92}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ListAccountsResponse) GetAccounts() []*Account {
@@ -5862,7 +6077,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5874,7 +6089,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5887,7 +6102,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{93}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Account) GetId() string {
@@ -5947,7 +6162,7 @@ type HashStateRequest struct {
 
 func (x *HashStateRequest) Reset() {
 	*x = HashStateRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5959,7 +6174,7 @@ func (x *HashStateRequest) String() string {
 func (*HashStateRequest) ProtoMessage() {}
 
 func (x *HashStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5972,7 +6187,7 @@ func (x *HashStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashStateRequest.ProtoReflect.Descriptor instead.
 func (*HashStateRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{94}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{97}
 }
 
 type HashStateResponse struct {
@@ -5985,7 +6200,7 @@ type HashStateResponse struct {
 
 func (x *HashStateResponse) Reset() {
 	*x = HashStateResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5997,7 +6212,7 @@ func (x *HashStateResponse) String() string {
 func (*HashStateResponse) ProtoMessage() {}
 
 func (x *HashStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6010,7 +6225,7 @@ func (x *HashStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashStateResponse.ProtoReflect.Descriptor instead.
 func (*HashStateResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{95}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *HashStateResponse) GetIndex() uint64 {
@@ -6035,7 +6250,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6047,7 +6262,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6060,7 +6275,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{96}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{99}
 }
 
 type SaveSnapshotResponse struct {
@@ -6072,7 +6287,7 @@ type SaveSnapshotResponse struct {
 
 func (x *SaveSnapshotResponse) Reset() {
 	*x = SaveSnapshotResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6084,7 +6299,7 @@ func (x *SaveSnapshotResponse) String() string {
 func (*SaveSnapshotResponse) ProtoMessage() {}
 
 func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6097,7 +6312,7 @@ func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{97}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *SaveSnapshotResponse) GetData() []byte {
@@ -6217,8 +6432,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\fcertificates\x18\x03 \x03(\v2\x1c.postern.sync.v1.CertificateR\fcertificates\x12\x1e\n" +
 	"\n" +
 	"unanswered\x18\x04 \x01(\tR\n" +
-	"unanswered\"\xae\n" +
-	"\n" +
+	"unanswered\"\xc6\v\n" +
 	"\bSettings\x12$\n" +
 	"\vdns_profile\x18\x01 \x01(\tH\x00R\n" +
 	"dnsProfile\x88\x01\x01\x12 \n" +
@@ -6235,7 +6449,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	" \x03(\v2).postern.admin.v1.Settings.FunctionsEntryR\tfunctions\x12A\n" +
 	"\aissuers\x18\v \x03(\v2'.postern.admin.v1.Settings.IssuersEntryR\aissuers\x12(\n" +
 	"\raccount_limit\x18\f \x01(\tH\bR\faccountLimit\x88\x01\x01\x12T\n" +
-	"\x0eload_balancers\x18\r \x03(\v2-.postern.admin.v1.Settings.LoadBalancersEntryR\rloadBalancers\x125\n" +
+	"\x0eload_balancers\x18\r \x03(\v2-.postern.admin.v1.Settings.LoadBalancersEntryR\rloadBalancers\x12T\n" +
+	"\rorganizations\x18\x82\x01 \x03(\v2-.postern.admin.v1.Settings.OrganizationsEntryR\rorganizations\x125\n" +
 	"\x14private_domain_names\x180 \x01(\tH\tR\x12privateDomainNames\x88\x01\x01\x12/\n" +
 	"\x11resources_per_api\x181 \x01(\rH\n" +
 	"R\x0fresourcesPerApi\x88\x01\x01\x122\n" +
@@ -6249,6 +6464,9 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a@\n" +
 	"\x12LoadBalancersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a@\n" +
+	"\x12OrganizationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x0e\n" +
 	"\f_dns_profileB\f\n" +
@@ -6350,7 +6568,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x06subnet\x18\x04 \x01(\tR\x06subnet\x12'\n" +
 	"\x0fsecurity_groups\x18\x05 \x03(\tR\x0esecurityGroups\x12\x16\n" +
 	"\x06routes\x18\x06 \x03(\tR\x06routes\x12\x17\n" +
-	"\x06lambda\x18\x96\x01 \x01(\bR\x06lambda\"\xd5\x03\n" +
+	"\x06lambda\x18\x96\x01 \x01(\bR\x06lambda\"\xf7\x03\n" +
 	"\x14EnsureClientResponse\x120\n" +
 	"\x14network_interface_id\x18\x01 \x01(\tR\x12networkInterfaceId\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +
@@ -6359,7 +6577,9 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x05index\x18\x05 \x01(\x04R\x05index\x12<\n" +
 	"\bmappings\x18\x06 \x03(\v2 .postern.admin.v1.AddressMappingR\bmappings\x12\x19\n" +
 	"\bdns_port\x18\a \x01(\rR\adnsPort\x12\x1b\n" +
-	"\tedge_port\x18\b \x01(\rR\bedgePort\x12\x10\n" +
+	"\tedge_port\x18\b \x01(\rR\bedgePort\x12 \n" +
+	"\vinstance_id\x18\x82\x01 \x01(\tR\n" +
+	"instanceId\x12\x10\n" +
 	"\x03vpc\x18\t \x01(\tR\x03vpc\x12\x14\n" +
 	"\x05stack\x18\n" +
 	" \x01(\tR\x05stack\x122\n" +
@@ -6375,7 +6595,17 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x11secret_access_key\x18\x02 \x01(\tR\x0fsecretAccessKey\x12#\n" +
 	"\rsession_token\x18\x03 \x01(\tR\fsessionToken\x12\x1d\n" +
 	"\n" +
-	"role_error\x18\x04 \x01(\tR\troleError\"]\n" +
+	"role_error\x18\x04 \x01(\tR\troleError\"?\n" +
+	"\x1cCreateInstanceSessionRequest\x12\x1f\n" +
+	"\vinstance_id\x18\x01 \x01(\tR\n" +
+	"instanceId\"\xcb\x01\n" +
+	"\x1dCreateInstanceSessionResponse\x12\"\n" +
+	"\raccess_key_id\x18\x01 \x01(\tR\vaccessKeyId\x12*\n" +
+	"\x11secret_access_key\x18\x02 \x01(\tR\x0fsecretAccessKey\x12#\n" +
+	"\rsession_token\x18\x03 \x01(\tR\fsessionToken\x12\x1d\n" +
+	"\n" +
+	"role_error\x18\x04 \x01(\tR\troleError\x12\x16\n" +
+	"\x06region\x18\x05 \x01(\tR\x06region\"]\n" +
 	"\x0eAddressMapping\x12\x10\n" +
 	"\x03vpc\x18\x01 \x01(\tR\x03vpc\x12\x12\n" +
 	"\x04cidr\x18\x02 \x01(\tR\x04cidr\x12%\n" +
@@ -6386,7 +6616,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x0fsecurity_groups\x18\x03 \x03(\tR\x0esecurityGroups\x12\x12\n" +
 	"\x04name\x18\x04 \x01(\tR\x04name\x120\n" +
 	"\x14network_interface_id\x18\x05 \x01(\tR\x12networkInterfaceId\x122\n" +
-	"\x05ports\x18\x06 \x03(\v2\x1c.postern.state.v1.ServerPortR\x05ports\"\xca\x02\n" +
+	"\x05ports\x18\x06 \x03(\v2\x1c.postern.state.v1.ServerPortR\x05ports\"\x92\x03\n" +
 	"\x12KeepServerResponse\x120\n" +
 	"\x06server\x18\x01 \x01(\v2\x18.postern.state.v1.ServerR\x06server\x12!\n" +
 	"\fbind_address\x18\x02 \x01(\tR\vbindAddress\x12\x14\n" +
@@ -6395,7 +6625,12 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\aingress\x18\x05 \x03(\v2\x19.postern.admin.v1.IngressR\aingress\x12'\n" +
 	"\x0fsecurity_groups\x18\x06 \x03(\tR\x0esecurityGroups\x12:\n" +
 	"\amapping\x18\a \x01(\v2 .postern.admin.v1.AddressMappingR\amapping\x12\x16\n" +
-	"\x06routed\x18\b \x03(\tR\x06routed\"Y\n" +
+	"\x06routed\x18\b \x03(\tR\x06routed\x12F\n" +
+	"\x0eremote_clients\x18\x82\x01 \x03(\v2\x1e.postern.admin.v1.RemoteClientR\rremoteClients\"a\n" +
+	"\fRemoteClient\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12!\n" +
+	"\fbind_address\x18\x02 \x01(\tR\vbindAddress\x12\x14\n" +
+	"\x05ports\x18\x03 \x03(\rR\x05ports\"Y\n" +
 	"\aIngress\x12\x1b\n" +
 	"\tfrom_port\x18\x01 \x01(\rR\bfromPort\x12\x17\n" +
 	"\ato_port\x18\x02 \x01(\rR\x06toPort\x12\x18\n" +
@@ -6596,7 +6831,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\"\x15\n" +
 	"\x13SaveSnapshotRequest\"*\n" +
 	"\x14SaveSnapshotResponse\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data2\xa7\x1e\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data2\xaa\x1f\n" +
 	"\x05Admin\x12K\n" +
 	"\x06Status\x12\x1f.postern.admin.v1.StatusRequest\x1a .postern.admin.v1.StatusResponse\x12G\n" +
 	"\x04Wait\x12\x1d.postern.admin.v1.WaitRequest\x1a\x1e.postern.admin.v1.WaitResponse0\x01\x12T\n" +
@@ -6618,7 +6853,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\rListDnsFaults\x12&.postern.admin.v1.ListDnsFaultsRequest\x1a'.postern.admin.v1.ListDnsFaultsResponse\x12k\n" +
 	"\x0eClearDnsFaults\x12'.postern.admin.v1.ClearDnsFaultsRequest\x1a(.postern.admin.v1.ClearDnsFaultsResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12e\n" +
 	"\fEnsureClient\x12%.postern.admin.v1.EnsureClientRequest\x1a&.postern.admin.v1.EnsureClientResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\x80\x01\n" +
-	"\x15EnsureFunctionSession\x12..postern.admin.v1.EnsureFunctionSessionRequest\x1a/.postern.admin.v1.EnsureFunctionSessionResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12_\n" +
+	"\x15EnsureFunctionSession\x12..postern.admin.v1.EnsureFunctionSessionRequest\x1a/.postern.admin.v1.EnsureFunctionSessionResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\x80\x01\n" +
+	"\x15CreateInstanceSession\x12..postern.admin.v1.CreateInstanceSessionRequest\x1a/.postern.admin.v1.CreateInstanceSessionResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12_\n" +
 	"\n" +
 	"KeepServer\x12#.postern.admin.v1.KeepServerRequest\x1a$.postern.admin.v1.KeepServerResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12e\n" +
 	"\fRemoveServer\x12%.postern.admin.v1.RemoveServerRequest\x1a&.postern.admin.v1.RemoveServerResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12Z\n" +
@@ -6653,7 +6889,7 @@ func file_postern_admin_v1_admin_proto_rawDescGZIP() []byte {
 	return file_postern_admin_v1_admin_proto_rawDescData
 }
 
-var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 110)
+var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 114)
 var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(*StatusRequest)(nil),                 // 0: postern.admin.v1.StatusRequest
 	(*Node)(nil),                          // 1: postern.admin.v1.Node
@@ -6703,83 +6939,87 @@ var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(*EnsureClientResponse)(nil),          // 45: postern.admin.v1.EnsureClientResponse
 	(*EnsureFunctionSessionRequest)(nil),  // 46: postern.admin.v1.EnsureFunctionSessionRequest
 	(*EnsureFunctionSessionResponse)(nil), // 47: postern.admin.v1.EnsureFunctionSessionResponse
-	(*AddressMapping)(nil),                // 48: postern.admin.v1.AddressMapping
-	(*KeepServerRequest)(nil),             // 49: postern.admin.v1.KeepServerRequest
-	(*KeepServerResponse)(nil),            // 50: postern.admin.v1.KeepServerResponse
-	(*Ingress)(nil),                       // 51: postern.admin.v1.Ingress
-	(*RemoveServerRequest)(nil),           // 52: postern.admin.v1.RemoveServerRequest
-	(*RemoveServerResponse)(nil),          // 53: postern.admin.v1.RemoveServerResponse
-	(*ListServersRequest)(nil),            // 54: postern.admin.v1.ListServersRequest
-	(*ListServersResponse)(nil),           // 55: postern.admin.v1.ListServersResponse
-	(*ExplainDecisionRequest)(nil),        // 56: postern.admin.v1.ExplainDecisionRequest
-	(*ExplainDecisionResponse)(nil),       // 57: postern.admin.v1.ExplainDecisionResponse
-	(*ListDecisionsRequest)(nil),          // 58: postern.admin.v1.ListDecisionsRequest
-	(*ListDecisionsResponse)(nil),         // 59: postern.admin.v1.ListDecisionsResponse
-	(*TryPolicyRequest)(nil),              // 60: postern.admin.v1.TryPolicyRequest
-	(*TryPolicyResponse)(nil),             // 61: postern.admin.v1.TryPolicyResponse
-	(*GetCanaryCountsRequest)(nil),        // 62: postern.admin.v1.GetCanaryCountsRequest
-	(*GetCanaryCountsResponse)(nil),       // 63: postern.admin.v1.GetCanaryCountsResponse
-	(*ReadLogsRequest)(nil),               // 64: postern.admin.v1.ReadLogsRequest
-	(*ReadLogsResponse)(nil),              // 65: postern.admin.v1.ReadLogsResponse
-	(*ExplainNameRequest)(nil),            // 66: postern.admin.v1.ExplainNameRequest
-	(*ExplainNameResponse)(nil),           // 67: postern.admin.v1.ExplainNameResponse
-	(*NameServer)(nil),                    // 68: postern.admin.v1.NameServer
-	(*ExplainConnectionRequest)(nil),      // 69: postern.admin.v1.ExplainConnectionRequest
-	(*ExplainConnectionResponse)(nil),     // 70: postern.admin.v1.ExplainConnectionResponse
-	(*ConnectionPath)(nil),                // 71: postern.admin.v1.ConnectionPath
-	(*Hop)(nil),                           // 72: postern.admin.v1.Hop
-	(*ListWarningsRequest)(nil),           // 73: postern.admin.v1.ListWarningsRequest
-	(*ListWarningsResponse)(nil),          // 74: postern.admin.v1.ListWarningsResponse
-	(*Warning)(nil),                       // 75: postern.admin.v1.Warning
-	(*FollowDnsChangesRequest)(nil),       // 76: postern.admin.v1.FollowDnsChangesRequest
-	(*FollowDnsChangesResponse)(nil),      // 77: postern.admin.v1.FollowDnsChangesResponse
-	(*NameServerProgress)(nil),            // 78: postern.admin.v1.NameServerProgress
-	(*ResetRequest)(nil),                  // 79: postern.admin.v1.ResetRequest
-	(*ResetResponse)(nil),                 // 80: postern.admin.v1.ResetResponse
-	(*ListAuditEventsRequest)(nil),        // 81: postern.admin.v1.ListAuditEventsRequest
-	(*ListAuditEventsResponse)(nil),       // 82: postern.admin.v1.ListAuditEventsResponse
-	(*AuditEvent)(nil),                    // 83: postern.admin.v1.AuditEvent
-	(*AuditChange)(nil),                   // 84: postern.admin.v1.AuditChange
-	(*CreateAccountRequest)(nil),          // 85: postern.admin.v1.CreateAccountRequest
-	(*CreateAccountResponse)(nil),         // 86: postern.admin.v1.CreateAccountResponse
-	(*CreateConsoleLinkRequest)(nil),      // 87: postern.admin.v1.CreateConsoleLinkRequest
-	(*CreateConsoleLinkResponse)(nil),     // 88: postern.admin.v1.CreateConsoleLinkResponse
-	(*UseConsoleLinkRequest)(nil),         // 89: postern.admin.v1.UseConsoleLinkRequest
-	(*UseConsoleLinkResponse)(nil),        // 90: postern.admin.v1.UseConsoleLinkResponse
-	(*ListAccountsRequest)(nil),           // 91: postern.admin.v1.ListAccountsRequest
-	(*ListAccountsResponse)(nil),          // 92: postern.admin.v1.ListAccountsResponse
-	(*Account)(nil),                       // 93: postern.admin.v1.Account
-	(*HashStateRequest)(nil),              // 94: postern.admin.v1.HashStateRequest
-	(*HashStateResponse)(nil),             // 95: postern.admin.v1.HashStateResponse
-	(*SaveSnapshotRequest)(nil),           // 96: postern.admin.v1.SaveSnapshotRequest
-	(*SaveSnapshotResponse)(nil),          // 97: postern.admin.v1.SaveSnapshotResponse
-	nil,                                   // 98: postern.admin.v1.Settings.FunctionsEntry
-	nil,                                   // 99: postern.admin.v1.Settings.IssuersEntry
-	nil,                                   // 100: postern.admin.v1.Settings.LoadBalancersEntry
-	nil,                                   // 101: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	nil,                                   // 102: postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	nil,                                   // 103: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	nil,                                   // 104: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	nil,                                   // 105: postern.admin.v1.ReadLogsResponse.PagesEntry
-	nil,                                   // 106: postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	nil,                                   // 107: postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	nil,                                   // 108: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	nil,                                   // 109: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	(*v1.Certificate)(nil),                // 110: postern.sync.v1.Certificate
-	(*v11.DnsProfile)(nil),                // 111: postern.state.v1.DnsProfile
-	(*v11.Server)(nil),                    // 112: postern.state.v1.Server
-	(*v11.ServerPort)(nil),                // 113: postern.state.v1.ServerPort
-	(*v12.Decision)(nil),                  // 114: postern.edge.v1.Decision
-	(*v12.DecisionQuery)(nil),             // 115: postern.edge.v1.DecisionQuery
-	(*v12.PolicyTrial)(nil),               // 116: postern.edge.v1.PolicyTrial
-	(*v12.TrialResult)(nil),               // 117: postern.edge.v1.TrialResult
-	(*v12.CanaryQuery)(nil),               // 118: postern.edge.v1.CanaryQuery
-	(*v12.LogQuery)(nil),                  // 119: postern.edge.v1.LogQuery
-	(*v13.Question)(nil),                  // 120: postern.dns.v1.Question
-	(*v13.Explanation)(nil),               // 121: postern.dns.v1.Explanation
-	(*v13.Progress)(nil),                  // 122: postern.dns.v1.Progress
-	(*v12.CanaryCounts)(nil),              // 123: postern.edge.v1.CanaryCounts
-	(*v12.LogPage)(nil),                   // 124: postern.edge.v1.LogPage
+	(*CreateInstanceSessionRequest)(nil),  // 48: postern.admin.v1.CreateInstanceSessionRequest
+	(*CreateInstanceSessionResponse)(nil), // 49: postern.admin.v1.CreateInstanceSessionResponse
+	(*AddressMapping)(nil),                // 50: postern.admin.v1.AddressMapping
+	(*KeepServerRequest)(nil),             // 51: postern.admin.v1.KeepServerRequest
+	(*KeepServerResponse)(nil),            // 52: postern.admin.v1.KeepServerResponse
+	(*RemoteClient)(nil),                  // 53: postern.admin.v1.RemoteClient
+	(*Ingress)(nil),                       // 54: postern.admin.v1.Ingress
+	(*RemoveServerRequest)(nil),           // 55: postern.admin.v1.RemoveServerRequest
+	(*RemoveServerResponse)(nil),          // 56: postern.admin.v1.RemoveServerResponse
+	(*ListServersRequest)(nil),            // 57: postern.admin.v1.ListServersRequest
+	(*ListServersResponse)(nil),           // 58: postern.admin.v1.ListServersResponse
+	(*ExplainDecisionRequest)(nil),        // 59: postern.admin.v1.ExplainDecisionRequest
+	(*ExplainDecisionResponse)(nil),       // 60: postern.admin.v1.ExplainDecisionResponse
+	(*ListDecisionsRequest)(nil),          // 61: postern.admin.v1.ListDecisionsRequest
+	(*ListDecisionsResponse)(nil),         // 62: postern.admin.v1.ListDecisionsResponse
+	(*TryPolicyRequest)(nil),              // 63: postern.admin.v1.TryPolicyRequest
+	(*TryPolicyResponse)(nil),             // 64: postern.admin.v1.TryPolicyResponse
+	(*GetCanaryCountsRequest)(nil),        // 65: postern.admin.v1.GetCanaryCountsRequest
+	(*GetCanaryCountsResponse)(nil),       // 66: postern.admin.v1.GetCanaryCountsResponse
+	(*ReadLogsRequest)(nil),               // 67: postern.admin.v1.ReadLogsRequest
+	(*ReadLogsResponse)(nil),              // 68: postern.admin.v1.ReadLogsResponse
+	(*ExplainNameRequest)(nil),            // 69: postern.admin.v1.ExplainNameRequest
+	(*ExplainNameResponse)(nil),           // 70: postern.admin.v1.ExplainNameResponse
+	(*NameServer)(nil),                    // 71: postern.admin.v1.NameServer
+	(*ExplainConnectionRequest)(nil),      // 72: postern.admin.v1.ExplainConnectionRequest
+	(*ExplainConnectionResponse)(nil),     // 73: postern.admin.v1.ExplainConnectionResponse
+	(*ConnectionPath)(nil),                // 74: postern.admin.v1.ConnectionPath
+	(*Hop)(nil),                           // 75: postern.admin.v1.Hop
+	(*ListWarningsRequest)(nil),           // 76: postern.admin.v1.ListWarningsRequest
+	(*ListWarningsResponse)(nil),          // 77: postern.admin.v1.ListWarningsResponse
+	(*Warning)(nil),                       // 78: postern.admin.v1.Warning
+	(*FollowDnsChangesRequest)(nil),       // 79: postern.admin.v1.FollowDnsChangesRequest
+	(*FollowDnsChangesResponse)(nil),      // 80: postern.admin.v1.FollowDnsChangesResponse
+	(*NameServerProgress)(nil),            // 81: postern.admin.v1.NameServerProgress
+	(*ResetRequest)(nil),                  // 82: postern.admin.v1.ResetRequest
+	(*ResetResponse)(nil),                 // 83: postern.admin.v1.ResetResponse
+	(*ListAuditEventsRequest)(nil),        // 84: postern.admin.v1.ListAuditEventsRequest
+	(*ListAuditEventsResponse)(nil),       // 85: postern.admin.v1.ListAuditEventsResponse
+	(*AuditEvent)(nil),                    // 86: postern.admin.v1.AuditEvent
+	(*AuditChange)(nil),                   // 87: postern.admin.v1.AuditChange
+	(*CreateAccountRequest)(nil),          // 88: postern.admin.v1.CreateAccountRequest
+	(*CreateAccountResponse)(nil),         // 89: postern.admin.v1.CreateAccountResponse
+	(*CreateConsoleLinkRequest)(nil),      // 90: postern.admin.v1.CreateConsoleLinkRequest
+	(*CreateConsoleLinkResponse)(nil),     // 91: postern.admin.v1.CreateConsoleLinkResponse
+	(*UseConsoleLinkRequest)(nil),         // 92: postern.admin.v1.UseConsoleLinkRequest
+	(*UseConsoleLinkResponse)(nil),        // 93: postern.admin.v1.UseConsoleLinkResponse
+	(*ListAccountsRequest)(nil),           // 94: postern.admin.v1.ListAccountsRequest
+	(*ListAccountsResponse)(nil),          // 95: postern.admin.v1.ListAccountsResponse
+	(*Account)(nil),                       // 96: postern.admin.v1.Account
+	(*HashStateRequest)(nil),              // 97: postern.admin.v1.HashStateRequest
+	(*HashStateResponse)(nil),             // 98: postern.admin.v1.HashStateResponse
+	(*SaveSnapshotRequest)(nil),           // 99: postern.admin.v1.SaveSnapshotRequest
+	(*SaveSnapshotResponse)(nil),          // 100: postern.admin.v1.SaveSnapshotResponse
+	nil,                                   // 101: postern.admin.v1.Settings.FunctionsEntry
+	nil,                                   // 102: postern.admin.v1.Settings.IssuersEntry
+	nil,                                   // 103: postern.admin.v1.Settings.LoadBalancersEntry
+	nil,                                   // 104: postern.admin.v1.Settings.OrganizationsEntry
+	nil,                                   // 105: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	nil,                                   // 106: postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	nil,                                   // 107: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	nil,                                   // 108: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	nil,                                   // 109: postern.admin.v1.ReadLogsResponse.PagesEntry
+	nil,                                   // 110: postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	nil,                                   // 111: postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	nil,                                   // 112: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	nil,                                   // 113: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	(*v1.Certificate)(nil),                // 114: postern.sync.v1.Certificate
+	(*v11.DnsProfile)(nil),                // 115: postern.state.v1.DnsProfile
+	(*v11.Server)(nil),                    // 116: postern.state.v1.Server
+	(*v11.ServerPort)(nil),                // 117: postern.state.v1.ServerPort
+	(*v12.Decision)(nil),                  // 118: postern.edge.v1.Decision
+	(*v12.DecisionQuery)(nil),             // 119: postern.edge.v1.DecisionQuery
+	(*v12.PolicyTrial)(nil),               // 120: postern.edge.v1.PolicyTrial
+	(*v12.TrialResult)(nil),               // 121: postern.edge.v1.TrialResult
+	(*v12.CanaryQuery)(nil),               // 122: postern.edge.v1.CanaryQuery
+	(*v12.LogQuery)(nil),                  // 123: postern.edge.v1.LogQuery
+	(*v13.Question)(nil),                  // 124: postern.dns.v1.Question
+	(*v13.Explanation)(nil),               // 125: postern.dns.v1.Explanation
+	(*v13.Progress)(nil),                  // 126: postern.dns.v1.Progress
+	(*v12.CanaryCounts)(nil),              // 127: postern.edge.v1.CanaryCounts
+	(*v12.LogPage)(nil),                   // 128: postern.edge.v1.LogPage
 }
 var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	3,   // 0: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
@@ -6792,143 +7032,147 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	1,   // 7: postern.admin.v1.ListPeersResponse.nodes:type_name -> postern.admin.v1.Node
 	16,  // 8: postern.admin.v1.RegisterPlacesRequest.places:type_name -> postern.admin.v1.PlaceRegistration
 	25,  // 9: postern.admin.v1.ListCertificatesResponse.holders:type_name -> postern.admin.v1.HeldCertificates
-	110, // 10: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
-	111, // 11: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
-	98,  // 12: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
-	99,  // 13: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
-	100, // 14: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
-	26,  // 15: postern.admin.v1.GetSettingsResponse.settings:type_name -> postern.admin.v1.Settings
-	26,  // 16: postern.admin.v1.UpdateSettingsRequest.settings:type_name -> postern.admin.v1.Settings
-	26,  // 17: postern.admin.v1.UpdateSettingsResponse.settings:type_name -> postern.admin.v1.Settings
-	35,  // 18: postern.admin.v1.DnsChangeStatus.instants:type_name -> postern.admin.v1.AuthorityInstant
-	34,  // 19: postern.admin.v1.ListDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	3,   // 20: postern.admin.v1.ListDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	37,  // 21: postern.admin.v1.SetDnsFaultResponse.fault:type_name -> postern.admin.v1.DnsFault
-	37,  // 22: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
-	37,  // 23: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
-	48,  // 24: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
-	112, // 25: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
-	113, // 26: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
-	112, // 27: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
-	51,  // 28: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
-	48,  // 29: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
-	112, // 30: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
-	114, // 31: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
-	115, // 32: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
-	114, // 33: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
-	101, // 34: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	116, // 35: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
-	117, // 36: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
-	102, // 37: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	118, // 38: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
-	103, // 39: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	104, // 40: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	119, // 41: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
-	105, // 42: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
-	106, // 43: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	120, // 44: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
-	68,  // 45: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
-	107, // 46: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	121, // 47: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
-	108, // 48: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	71,  // 49: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
-	72,  // 50: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
-	114, // 51: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
-	75,  // 52: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
-	34,  // 53: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	78,  // 54: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
-	109, // 55: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	3,   // 56: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	122, // 57: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
-	83,  // 58: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
-	84,  // 59: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
-	93,  // 60: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
-	93,  // 61: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
-	123, // 62: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
-	124, // 63: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
-	0,   // 64: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
-	6,   // 65: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
-	8,   // 66: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
-	10,  // 67: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
-	12,  // 68: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
-	14,  // 69: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
-	17,  // 70: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
-	19,  // 71: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
-	21,  // 72: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
-	23,  // 73: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
-	27,  // 74: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
-	29,  // 75: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
-	31,  // 76: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
-	33,  // 77: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
-	38,  // 78: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
-	40,  // 79: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
-	42,  // 80: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
-	44,  // 81: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
-	46,  // 82: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
-	49,  // 83: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
-	52,  // 84: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
-	54,  // 85: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
-	56,  // 86: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
-	58,  // 87: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
-	60,  // 88: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
-	62,  // 89: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
-	64,  // 90: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	66,  // 91: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	69,  // 92: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	73,  // 93: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	76,  // 94: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	81,  // 95: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	85,  // 96: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	91,  // 97: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	87,  // 98: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	89,  // 99: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	96,  // 100: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	94,  // 101: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	79,  // 102: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	5,   // 103: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	7,   // 104: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	9,   // 105: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	11,  // 106: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	13,  // 107: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	15,  // 108: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	18,  // 109: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	20,  // 110: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	22,  // 111: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	24,  // 112: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	28,  // 113: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	30,  // 114: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	32,  // 115: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	36,  // 116: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	39,  // 117: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	41,  // 118: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	43,  // 119: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	45,  // 120: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	47,  // 121: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	50,  // 122: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	53,  // 123: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	55,  // 124: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	57,  // 125: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	59,  // 126: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	61,  // 127: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	63,  // 128: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	65,  // 129: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	67,  // 130: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	70,  // 131: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	74,  // 132: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	77,  // 133: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	82,  // 134: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	86,  // 135: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	92,  // 136: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	88,  // 137: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	90,  // 138: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	97,  // 139: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	95,  // 140: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	80,  // 141: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	103, // [103:142] is the sub-list for method output_type
-	64,  // [64:103] is the sub-list for method input_type
-	64,  // [64:64] is the sub-list for extension type_name
-	64,  // [64:64] is the sub-list for extension extendee
-	0,   // [0:64] is the sub-list for field type_name
+	114, // 10: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
+	115, // 11: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	101, // 12: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
+	102, // 13: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
+	103, // 14: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
+	104, // 15: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
+	26,  // 16: postern.admin.v1.GetSettingsResponse.settings:type_name -> postern.admin.v1.Settings
+	26,  // 17: postern.admin.v1.UpdateSettingsRequest.settings:type_name -> postern.admin.v1.Settings
+	26,  // 18: postern.admin.v1.UpdateSettingsResponse.settings:type_name -> postern.admin.v1.Settings
+	35,  // 19: postern.admin.v1.DnsChangeStatus.instants:type_name -> postern.admin.v1.AuthorityInstant
+	34,  // 20: postern.admin.v1.ListDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	3,   // 21: postern.admin.v1.ListDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	37,  // 22: postern.admin.v1.SetDnsFaultResponse.fault:type_name -> postern.admin.v1.DnsFault
+	37,  // 23: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
+	37,  // 24: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
+	50,  // 25: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
+	116, // 26: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
+	117, // 27: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
+	116, // 28: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
+	54,  // 29: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
+	50,  // 30: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
+	53,  // 31: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
+	116, // 32: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
+	118, // 33: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
+	119, // 34: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
+	118, // 35: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
+	105, // 36: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	120, // 37: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
+	121, // 38: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
+	106, // 39: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	122, // 40: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
+	107, // 41: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	108, // 42: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	123, // 43: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
+	109, // 44: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
+	110, // 45: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	124, // 46: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
+	71,  // 47: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
+	111, // 48: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	125, // 49: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
+	112, // 50: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	74,  // 51: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
+	75,  // 52: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
+	118, // 53: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
+	78,  // 54: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
+	34,  // 55: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	81,  // 56: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
+	113, // 57: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	3,   // 58: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	126, // 59: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
+	86,  // 60: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
+	87,  // 61: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
+	96,  // 62: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
+	96,  // 63: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
+	127, // 64: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
+	128, // 65: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
+	0,   // 66: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
+	6,   // 67: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
+	8,   // 68: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
+	10,  // 69: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
+	12,  // 70: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
+	14,  // 71: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
+	17,  // 72: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
+	19,  // 73: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
+	21,  // 74: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
+	23,  // 75: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
+	27,  // 76: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
+	29,  // 77: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
+	31,  // 78: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
+	33,  // 79: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
+	38,  // 80: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
+	40,  // 81: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
+	42,  // 82: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
+	44,  // 83: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
+	46,  // 84: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
+	48,  // 85: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
+	51,  // 86: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
+	55,  // 87: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
+	57,  // 88: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
+	59,  // 89: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
+	61,  // 90: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
+	63,  // 91: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
+	65,  // 92: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
+	67,  // 93: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	69,  // 94: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	72,  // 95: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	76,  // 96: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	79,  // 97: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	84,  // 98: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	88,  // 99: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	94,  // 100: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	90,  // 101: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	92,  // 102: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	99,  // 103: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	97,  // 104: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	82,  // 105: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	5,   // 106: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	7,   // 107: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	9,   // 108: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	11,  // 109: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	13,  // 110: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	15,  // 111: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	18,  // 112: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	20,  // 113: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	22,  // 114: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	24,  // 115: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	28,  // 116: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	30,  // 117: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	32,  // 118: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	36,  // 119: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	39,  // 120: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	41,  // 121: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	43,  // 122: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	45,  // 123: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	47,  // 124: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	49,  // 125: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	52,  // 126: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	56,  // 127: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	58,  // 128: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	60,  // 129: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	62,  // 130: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	64,  // 131: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	66,  // 132: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	68,  // 133: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	70,  // 134: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	73,  // 135: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	77,  // 136: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	80,  // 137: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	85,  // 138: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	89,  // 139: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	95,  // 140: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	91,  // 141: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	93,  // 142: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	100, // 143: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	98,  // 144: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	83,  // 145: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	106, // [106:146] is the sub-list for method output_type
+	66,  // [66:106] is the sub-list for method input_type
+	66,  // [66:66] is the sub-list for extension type_name
+	66,  // [66:66] is the sub-list for extension extendee
+	0,   // [0:66] is the sub-list for field type_name
 }
 
 func init() { file_postern_admin_v1_admin_proto_init() }
@@ -6943,7 +7187,7 @@ func file_postern_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_admin_v1_admin_proto_rawDesc), len(file_postern_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   110,
+			NumMessages:   114,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -40,6 +40,7 @@ const (
 	Admin_ClearDnsFaults_FullMethodName        = "/postern.admin.v1.Admin/ClearDnsFaults"
 	Admin_EnsureClient_FullMethodName          = "/postern.admin.v1.Admin/EnsureClient"
 	Admin_EnsureFunctionSession_FullMethodName = "/postern.admin.v1.Admin/EnsureFunctionSession"
+	Admin_CreateInstanceSession_FullMethodName = "/postern.admin.v1.Admin/CreateInstanceSession"
 	Admin_KeepServer_FullMethodName            = "/postern.admin.v1.Admin/KeepServer"
 	Admin_RemoveServer_FullMethodName          = "/postern.admin.v1.Admin/RemoveServer"
 	Admin_ListServers_FullMethodName           = "/postern.admin.v1.Admin/ListServers"
@@ -99,6 +100,9 @@ type AdminClient interface {
 	// EnsureFunctionSession returns session credentials for the execution role of a function in
 	// the caller's account. It is for the programs that run deployed functions.
 	EnsureFunctionSession(ctx context.Context, in *EnsureFunctionSessionRequest, opts ...grpc.CallOption) (*EnsureFunctionSessionResponse, error)
+	// CreateInstanceSession returns session credentials for the role of an EC2 instance. It is for the programs
+	// that run at the instance. With authentication, the instance must be the caller's.
+	CreateInstanceSession(ctx context.Context, in *CreateInstanceSessionRequest, opts ...grpc.CallOption) (*CreateInstanceSessionResponse, error)
 	// KeepServer makes a program on this host a server in a VPC, with an address in a subnet and a private
 	// name, or renews its lease and updates its ports. A server whose lease is not renewed within the time
 	// in the response is removed. With authentication, the VPC must be the caller's.
@@ -361,6 +365,16 @@ func (c *adminClient) EnsureFunctionSession(ctx context.Context, in *EnsureFunct
 	return out, nil
 }
 
+func (c *adminClient) CreateInstanceSession(ctx context.Context, in *CreateInstanceSessionRequest, opts ...grpc.CallOption) (*CreateInstanceSessionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateInstanceSessionResponse)
+	err := c.cc.Invoke(ctx, Admin_CreateInstanceSession_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *adminClient) KeepServer(ctx context.Context, in *KeepServerRequest, opts ...grpc.CallOption) (*KeepServerResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(KeepServerResponse)
@@ -607,6 +621,9 @@ type AdminServer interface {
 	// EnsureFunctionSession returns session credentials for the execution role of a function in
 	// the caller's account. It is for the programs that run deployed functions.
 	EnsureFunctionSession(context.Context, *EnsureFunctionSessionRequest) (*EnsureFunctionSessionResponse, error)
+	// CreateInstanceSession returns session credentials for the role of an EC2 instance. It is for the programs
+	// that run at the instance. With authentication, the instance must be the caller's.
+	CreateInstanceSession(context.Context, *CreateInstanceSessionRequest) (*CreateInstanceSessionResponse, error)
 	// KeepServer makes a program on this host a server in a VPC, with an address in a subnet and a private
 	// name, or renews its lease and updates its ports. A server whose lease is not renewed within the time
 	// in the response is removed. With authentication, the VPC must be the caller's.
@@ -726,6 +743,9 @@ func (UnimplementedAdminServer) EnsureClient(context.Context, *EnsureClientReque
 }
 func (UnimplementedAdminServer) EnsureFunctionSession(context.Context, *EnsureFunctionSessionRequest) (*EnsureFunctionSessionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method EnsureFunctionSession not implemented")
+}
+func (UnimplementedAdminServer) CreateInstanceSession(context.Context, *CreateInstanceSessionRequest) (*CreateInstanceSessionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateInstanceSession not implemented")
 }
 func (UnimplementedAdminServer) KeepServer(context.Context, *KeepServerRequest) (*KeepServerResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method KeepServer not implemented")
@@ -1139,6 +1159,24 @@ func _Admin_EnsureFunctionSession_Handler(srv interface{}, ctx context.Context, 
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(AdminServer).EnsureFunctionSession(ctx, req.(*EnsureFunctionSessionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Admin_CreateInstanceSession_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateInstanceSessionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServer).CreateInstanceSession(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Admin_CreateInstanceSession_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServer).CreateInstanceSession(ctx, req.(*CreateInstanceSessionRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1574,6 +1612,10 @@ var Admin_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "EnsureFunctionSession",
 			Handler:    _Admin_EnsureFunctionSession_Handler,
+		},
+		{
+			MethodName: "CreateInstanceSession",
+			Handler:    _Admin_CreateInstanceSession_Handler,
 		},
 		{
 			MethodName: "KeepServer",

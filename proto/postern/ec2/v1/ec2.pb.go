@@ -4560,7 +4560,7 @@ var File_postern_ec2_v1_ec2_proto protoreflect.FileDescriptor
 
 const file_postern_ec2_v1_ec2_proto_rawDesc = "" +
 	"\n" +
-	"\x18postern/ec2/v1/ec2.proto\x12\x0epostern.ec2.v1\x1a\x1cpostern/aws/v1/options.proto\x1a&postern/ec2/v1/blockpublicaccess.proto\x1a\x1epostern/ec2/v1/cidrblock.proto\x1a postern/ec2/v1/dhcpoptions.proto\x1a\x1cpostern/ec2/v1/flowlog.proto\x1a\x1cpostern/ec2/v1/gateway.proto\x1a\x1fpostern/ec2/v1/networkacl.proto\x1a%postern/ec2/v1/networkinterface.proto\x1a\x1cpostern/ec2/v1/peering.proto\x1a\x1fpostern/ec2/v1/prefixlist.proto\x1a\x1apostern/ec2/v1/route.proto\x1a&postern/ec2/v1/securitygrouprule.proto\x1a\x1apostern/ec2/v1/types.proto\x1a\x1fpostern/ec2/v1/vpngateway.proto\"\x89\x01\n" +
+	"\x18postern/ec2/v1/ec2.proto\x12\x0epostern.ec2.v1\x1a\x1cpostern/aws/v1/options.proto\x1a&postern/ec2/v1/blockpublicaccess.proto\x1a\x1epostern/ec2/v1/cidrblock.proto\x1a postern/ec2/v1/dhcpoptions.proto\x1a\x1cpostern/ec2/v1/flowlog.proto\x1a\x1cpostern/ec2/v1/gateway.proto\x1a\x1dpostern/ec2/v1/instance.proto\x1a\x1fpostern/ec2/v1/networkacl.proto\x1a%postern/ec2/v1/networkinterface.proto\x1a\x1cpostern/ec2/v1/peering.proto\x1a\x1fpostern/ec2/v1/prefixlist.proto\x1a\x1apostern/ec2/v1/route.proto\x1a&postern/ec2/v1/securitygrouprule.proto\x1a#postern/ec2/v1/transitgateway.proto\x1a\x1apostern/ec2/v1/types.proto\x1a\x1fpostern/ec2/v1/vpngateway.proto\"\x89\x01\n" +
 	"\x13SubnetConfiguration\x12 \n" +
 	"\tsubnet_id\x18\x01 \x01(\tH\x00R\bsubnetId\x88\x01\x01\x12\x17\n" +
 	"\x04ipv4\x18\x02 \x01(\tH\x01R\x04ipv4\x88\x01\x01\x12\x17\n" +
@@ -5213,7 +5213,7 @@ const file_postern_ec2_v1_ec2_proto_rawDesc = "" +
 	"\fnetwork_acls\x18\x01 \x03(\v2\x1a.postern.ec2.v1.NetworkAclB\x13\xaa\xbb\x18\x0f\x12\rnetworkAclSetR\vnetworkAcls\x12\"\n" +
 	"\n" +
 	"next_token\x18\x02 \x01(\tH\x00R\tnextToken\x88\x01\x01B\r\n" +
-	"\v_next_token2\xf4q\n" +
+	"\v_next_token2\x82\xb2\x01\n" +
 	"\x03EC2\x12X\n" +
 	"\tCreateVpc\x12 .postern.ec2.v1.CreateVpcRequest\x1a!.postern.ec2.v1.CreateVpcResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12Y\n" +
 	"\fDescribeVpcs\x12#.postern.ec2.v1.DescribeVpcsRequest\x1a$.postern.ec2.v1.DescribeVpcsResponse\x12X\n" +
@@ -5331,7 +5331,66 @@ const file_postern_ec2_v1_ec2_proto_rawDesc = "" +
 	"\x13DescribeVpnGateways\x12*.postern.ec2.v1.DescribeVpnGatewaysRequest\x1a+.postern.ec2.v1.DescribeVpnGatewaysResponse\x12|\n" +
 	"\x15CreateCustomerGateway\x12,.postern.ec2.v1.CreateCustomerGatewayRequest\x1a-.postern.ec2.v1.CreateCustomerGatewayResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12|\n" +
 	"\x15DeleteCustomerGateway\x12,.postern.ec2.v1.DeleteCustomerGatewayRequest\x1a-.postern.ec2.v1.DeleteCustomerGatewayResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12}\n" +
-	"\x18DescribeCustomerGateways\x12/.postern.ec2.v1.DescribeCustomerGatewaysRequest\x1a0.postern.ec2.v1.DescribeCustomerGatewaysResponse\x1aA\xba\xbb\x18=\b\x02\x12\x03ec2\x1a\n" +
+	"\x18DescribeCustomerGateways\x12/.postern.ec2.v1.DescribeCustomerGatewaysRequest\x1a0.postern.ec2.v1.DescribeCustomerGatewaysResponse\x12y\n" +
+	"\x14CreateTransitGateway\x12+.postern.ec2.v1.CreateTransitGatewayRequest\x1a,.postern.ec2.v1.CreateTransitGatewayResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12y\n" +
+	"\x14ModifyTransitGateway\x12+.postern.ec2.v1.ModifyTransitGatewayRequest\x1a,.postern.ec2.v1.ModifyTransitGatewayResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12y\n" +
+	"\x14DeleteTransitGateway\x12+.postern.ec2.v1.DeleteTransitGatewayRequest\x1a,.postern.ec2.v1.DeleteTransitGatewayResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12z\n" +
+	"\x17DescribeTransitGateways\x12..postern.ec2.v1.DescribeTransitGatewaysRequest\x1a/.postern.ec2.v1.DescribeTransitGatewaysResponse\x12\xa0\x01\n" +
+	"!CreateTransitGatewayVpcAttachment\x128.postern.ec2.v1.CreateTransitGatewayVpcAttachmentRequest\x1a9.postern.ec2.v1.CreateTransitGatewayVpcAttachmentResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\xa0\x01\n" +
+	"!AcceptTransitGatewayVpcAttachment\x128.postern.ec2.v1.AcceptTransitGatewayVpcAttachmentRequest\x1a9.postern.ec2.v1.AcceptTransitGatewayVpcAttachmentResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\xa0\x01\n" +
+	"!RejectTransitGatewayVpcAttachment\x128.postern.ec2.v1.RejectTransitGatewayVpcAttachmentRequest\x1a9.postern.ec2.v1.RejectTransitGatewayVpcAttachmentResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\xa0\x01\n" +
+	"!ModifyTransitGatewayVpcAttachment\x128.postern.ec2.v1.ModifyTransitGatewayVpcAttachmentRequest\x1a9.postern.ec2.v1.ModifyTransitGatewayVpcAttachmentResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\xa0\x01\n" +
+	"!DeleteTransitGatewayVpcAttachment\x128.postern.ec2.v1.DeleteTransitGatewayVpcAttachmentRequest\x1a9.postern.ec2.v1.DeleteTransitGatewayVpcAttachmentResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\xa1\x01\n" +
+	"$DescribeTransitGatewayVpcAttachments\x12;.postern.ec2.v1.DescribeTransitGatewayVpcAttachmentsRequest\x1a<.postern.ec2.v1.DescribeTransitGatewayVpcAttachmentsResponse\x12\x98\x01\n" +
+	"!DescribeTransitGatewayAttachments\x128.postern.ec2.v1.DescribeTransitGatewayAttachmentsRequest\x1a9.postern.ec2.v1.DescribeTransitGatewayAttachmentsResponse\x12\x97\x01\n" +
+	"\x1eCreateTransitGatewayRouteTable\x125.postern.ec2.v1.CreateTransitGatewayRouteTableRequest\x1a6.postern.ec2.v1.CreateTransitGatewayRouteTableResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\x97\x01\n" +
+	"\x1eDeleteTransitGatewayRouteTable\x125.postern.ec2.v1.DeleteTransitGatewayRouteTableRequest\x1a6.postern.ec2.v1.DeleteTransitGatewayRouteTableResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\x98\x01\n" +
+	"!DescribeTransitGatewayRouteTables\x128.postern.ec2.v1.DescribeTransitGatewayRouteTablesRequest\x1a9.postern.ec2.v1.DescribeTransitGatewayRouteTablesResponse\x12\xa0\x01\n" +
+	"!AssociateTransitGatewayRouteTable\x128.postern.ec2.v1.AssociateTransitGatewayRouteTableRequest\x1a9.postern.ec2.v1.AssociateTransitGatewayRouteTableResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\xa9\x01\n" +
+	"$DisassociateTransitGatewayRouteTable\x12;.postern.ec2.v1.DisassociateTransitGatewayRouteTableRequest\x1a<.postern.ec2.v1.DisassociateTransitGatewayRouteTableResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\xaa\x01\n" +
+	"'GetTransitGatewayRouteTableAssociations\x12>.postern.ec2.v1.GetTransitGatewayRouteTableAssociationsRequest\x1a?.postern.ec2.v1.GetTransitGatewayRouteTableAssociationsResponse\x12\xb8\x01\n" +
+	")EnableTransitGatewayRouteTablePropagation\x12@.postern.ec2.v1.EnableTransitGatewayRouteTablePropagationRequest\x1aA.postern.ec2.v1.EnableTransitGatewayRouteTablePropagationResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\xbb\x01\n" +
+	"*DisableTransitGatewayRouteTablePropagation\x12A.postern.ec2.v1.DisableTransitGatewayRouteTablePropagationRequest\x1aB.postern.ec2.v1.DisableTransitGatewayRouteTablePropagationResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\xaa\x01\n" +
+	"'GetTransitGatewayRouteTablePropagations\x12>.postern.ec2.v1.GetTransitGatewayRouteTablePropagationsRequest\x1a?.postern.ec2.v1.GetTransitGatewayRouteTablePropagationsResponse\x12\xaa\x01\n" +
+	"'GetTransitGatewayAttachmentPropagations\x12>.postern.ec2.v1.GetTransitGatewayAttachmentPropagationsRequest\x1a?.postern.ec2.v1.GetTransitGatewayAttachmentPropagationsResponse\x12\x88\x01\n" +
+	"\x19CreateTransitGatewayRoute\x120.postern.ec2.v1.CreateTransitGatewayRouteRequest\x1a1.postern.ec2.v1.CreateTransitGatewayRouteResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\x8b\x01\n" +
+	"\x1aReplaceTransitGatewayRoute\x121.postern.ec2.v1.ReplaceTransitGatewayRouteRequest\x1a2.postern.ec2.v1.ReplaceTransitGatewayRouteResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\x88\x01\n" +
+	"\x19DeleteTransitGatewayRoute\x120.postern.ec2.v1.DeleteTransitGatewayRouteRequest\x1a1.postern.ec2.v1.DeleteTransitGatewayRouteResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\x83\x01\n" +
+	"\x1aSearchTransitGatewayRoutes\x121.postern.ec2.v1.SearchTransitGatewayRoutesRequest\x1a2.postern.ec2.v1.SearchTransitGatewayRoutesResponse\x12a\n" +
+	"\fRunInstances\x12#.postern.ec2.v1.RunInstancesRequest\x1a$.postern.ec2.v1.RunInstancesResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12g\n" +
+	"\x0eStartInstances\x12%.postern.ec2.v1.StartInstancesRequest\x1a&.postern.ec2.v1.StartInstancesResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12d\n" +
+	"\rStopInstances\x12$.postern.ec2.v1.StopInstancesRequest\x1a%.postern.ec2.v1.StopInstancesResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12j\n" +
+	"\x0fRebootInstances\x12&.postern.ec2.v1.RebootInstancesRequest\x1a'.postern.ec2.v1.RebootInstancesResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12s\n" +
+	"\x12TerminateInstances\x12).postern.ec2.v1.TerminateInstancesRequest\x1a*.postern.ec2.v1.TerminateInstancesResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12h\n" +
+	"\x11DescribeInstances\x12(.postern.ec2.v1.DescribeInstancesRequest\x1a).postern.ec2.v1.DescribeInstancesResponse\x12w\n" +
+	"\x16DescribeInstanceStatus\x12-.postern.ec2.v1.DescribeInstanceStatusRequest\x1a..postern.ec2.v1.DescribeInstanceStatusResponse\x12\x80\x01\n" +
+	"\x19DescribeInstanceAttribute\x120.postern.ec2.v1.DescribeInstanceAttributeRequest\x1a1.postern.ec2.v1.DescribeInstanceAttributeResponse\x12\x82\x01\n" +
+	"\x17ModifyInstanceAttribute\x12..postern.ec2.v1.ModifyInstanceAttributeRequest\x1a/.postern.ec2.v1.ModifyInstanceAttributeResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\x94\x01\n" +
+	"\x1dModifyInstanceMetadataOptions\x124.postern.ec2.v1.ModifyInstanceMetadataOptionsRequest\x1a5.postern.ec2.v1.ModifyInstanceMetadataOptionsResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12m\n" +
+	"\x10MonitorInstances\x12'.postern.ec2.v1.MonitorInstancesRequest\x1a(.postern.ec2.v1.MonitorInstancesResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12s\n" +
+	"\x12UnmonitorInstances\x12).postern.ec2.v1.UnmonitorInstancesRequest\x1a*.postern.ec2.v1.UnmonitorInstancesResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\xa1\x01\n" +
+	"$DescribeInstanceCreditSpecifications\x12;.postern.ec2.v1.DescribeInstanceCreditSpecificationsRequest\x1a<.postern.ec2.v1.DescribeInstanceCreditSpecificationsResponse\x12\xa0\x01\n" +
+	"!ModifyInstanceCreditSpecification\x128.postern.ec2.v1.ModifyInstanceCreditSpecificationRequest\x1a9.postern.ec2.v1.ModifyInstanceCreditSpecificationResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\x8e\x01\n" +
+	"\x1bAssociateIamInstanceProfile\x122.postern.ec2.v1.AssociateIamInstanceProfileRequest\x1a3.postern.ec2.v1.AssociateIamInstanceProfileResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\xa9\x01\n" +
+	"$ReplaceIamInstanceProfileAssociation\x12;.postern.ec2.v1.ReplaceIamInstanceProfileAssociationRequest\x1a<.postern.ec2.v1.ReplaceIamInstanceProfileAssociationResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\x97\x01\n" +
+	"\x1eDisassociateIamInstanceProfile\x125.postern.ec2.v1.DisassociateIamInstanceProfileRequest\x1a6.postern.ec2.v1.DisassociateIamInstanceProfileResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\xa7\x01\n" +
+	"&DescribeIamInstanceProfileAssociations\x12=.postern.ec2.v1.DescribeIamInstanceProfileAssociationsRequest\x1a>.postern.ec2.v1.DescribeIamInstanceProfileAssociationsResponse\x12t\n" +
+	"\x15DescribeInstanceTypes\x12,.postern.ec2.v1.DescribeInstanceTypesRequest\x1a-.postern.ec2.v1.DescribeInstanceTypesResponse\x12b\n" +
+	"\x0fDescribeVolumes\x12&.postern.ec2.v1.DescribeVolumesRequest\x1a'.postern.ec2.v1.DescribeVolumesResponse\x12_\n" +
+	"\x0eDescribeImages\x12%.postern.ec2.v1.DescribeImagesRequest\x1a&.postern.ec2.v1.DescribeImagesResponse\x12y\n" +
+	"\x14CreateLaunchTemplate\x12+.postern.ec2.v1.CreateLaunchTemplateRequest\x1a,.postern.ec2.v1.CreateLaunchTemplateResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\x8e\x01\n" +
+	"\x1bCreateLaunchTemplateVersion\x122.postern.ec2.v1.CreateLaunchTemplateVersionRequest\x1a3.postern.ec2.v1.CreateLaunchTemplateVersionResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12y\n" +
+	"\x14ModifyLaunchTemplate\x12+.postern.ec2.v1.ModifyLaunchTemplateRequest\x1a,.postern.ec2.v1.ModifyLaunchTemplateResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12y\n" +
+	"\x14DeleteLaunchTemplate\x12+.postern.ec2.v1.DeleteLaunchTemplateRequest\x1a,.postern.ec2.v1.DeleteLaunchTemplateResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12z\n" +
+	"\x17DescribeLaunchTemplates\x12..postern.ec2.v1.DescribeLaunchTemplatesRequest\x1a/.postern.ec2.v1.DescribeLaunchTemplatesResponse\x12\x8f\x01\n" +
+	"\x1eDescribeLaunchTemplateVersions\x125.postern.ec2.v1.DescribeLaunchTemplateVersionsRequest\x1a6.postern.ec2.v1.DescribeLaunchTemplateVersionsResponse\x12d\n" +
+	"\rCreateKeyPair\x12$.postern.ec2.v1.CreateKeyPairRequest\x1a%.postern.ec2.v1.CreateKeyPairResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12d\n" +
+	"\rImportKeyPair\x12$.postern.ec2.v1.ImportKeyPairRequest\x1a%.postern.ec2.v1.ImportKeyPairResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12d\n" +
+	"\rDeleteKeyPair\x12$.postern.ec2.v1.DeleteKeyPairRequest\x1a%.postern.ec2.v1.DeleteKeyPairResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12e\n" +
+	"\x10DescribeKeyPairs\x12'.postern.ec2.v1.DescribeKeyPairsRequest\x1a(.postern.ec2.v1.DescribeKeyPairsResponse\x12\x94\x01\n" +
+	"\x1dCreateInstanceConnectEndpoint\x124.postern.ec2.v1.CreateInstanceConnectEndpointRequest\x1a5.postern.ec2.v1.CreateInstanceConnectEndpointResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\x94\x01\n" +
+	"\x1dDeleteInstanceConnectEndpoint\x124.postern.ec2.v1.DeleteInstanceConnectEndpointRequest\x1a5.postern.ec2.v1.DeleteInstanceConnectEndpointResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\x95\x01\n" +
+	" DescribeInstanceConnectEndpoints\x127.postern.ec2.v1.DescribeInstanceConnectEndpointsRequest\x1a8.postern.ec2.v1.DescribeInstanceConnectEndpointsResponse\x1aA\xba\xbb\x18=\b\x02\x12\x03ec2\x1a\n" +
 	"2016-11-15\"(http://ec2.amazonaws.com/doc/2016-11-15/B9Z7github.com/posternhq/postern/proto/postern/ec2/v1;ec2v1b\x06proto3"
 
 var (
@@ -5519,87 +5578,205 @@ var file_postern_ec2_v1_ec2_proto_goTypes = []any{
 	(*CreateCustomerGatewayRequest)(nil),                       // 168: postern.ec2.v1.CreateCustomerGatewayRequest
 	(*DeleteCustomerGatewayRequest)(nil),                       // 169: postern.ec2.v1.DeleteCustomerGatewayRequest
 	(*DescribeCustomerGatewaysRequest)(nil),                    // 170: postern.ec2.v1.DescribeCustomerGatewaysRequest
-	(*ModifySecurityGroupRulesResponse)(nil),                   // 171: postern.ec2.v1.ModifySecurityGroupRulesResponse
-	(*UpdateSecurityGroupRuleDescriptionsIngressResponse)(nil), // 172: postern.ec2.v1.UpdateSecurityGroupRuleDescriptionsIngressResponse
-	(*UpdateSecurityGroupRuleDescriptionsEgressResponse)(nil),  // 173: postern.ec2.v1.UpdateSecurityGroupRuleDescriptionsEgressResponse
-	(*CreateDhcpOptionsResponse)(nil),                          // 174: postern.ec2.v1.CreateDhcpOptionsResponse
-	(*AssociateDhcpOptionsResponse)(nil),                       // 175: postern.ec2.v1.AssociateDhcpOptionsResponse
-	(*DeleteDhcpOptionsResponse)(nil),                          // 176: postern.ec2.v1.DeleteDhcpOptionsResponse
-	(*DescribeDhcpOptionsResponse)(nil),                        // 177: postern.ec2.v1.DescribeDhcpOptionsResponse
-	(*CreateNetworkAclResponse)(nil),                           // 178: postern.ec2.v1.CreateNetworkAclResponse
-	(*DeleteNetworkAclResponse)(nil),                           // 179: postern.ec2.v1.DeleteNetworkAclResponse
-	(*CreateNetworkAclEntryResponse)(nil),                      // 180: postern.ec2.v1.CreateNetworkAclEntryResponse
-	(*ReplaceNetworkAclEntryResponse)(nil),                     // 181: postern.ec2.v1.ReplaceNetworkAclEntryResponse
-	(*DeleteNetworkAclEntryResponse)(nil),                      // 182: postern.ec2.v1.DeleteNetworkAclEntryResponse
-	(*ReplaceNetworkAclAssociationResponse)(nil),               // 183: postern.ec2.v1.ReplaceNetworkAclAssociationResponse
-	(*CreateManagedPrefixListResponse)(nil),                    // 184: postern.ec2.v1.CreateManagedPrefixListResponse
-	(*ModifyManagedPrefixListResponse)(nil),                    // 185: postern.ec2.v1.ModifyManagedPrefixListResponse
-	(*DeleteManagedPrefixListResponse)(nil),                    // 186: postern.ec2.v1.DeleteManagedPrefixListResponse
-	(*DescribeManagedPrefixListsResponse)(nil),                 // 187: postern.ec2.v1.DescribeManagedPrefixListsResponse
-	(*GetManagedPrefixListEntriesResponse)(nil),                // 188: postern.ec2.v1.GetManagedPrefixListEntriesResponse
-	(*CreateRouteTableResponse)(nil),                           // 189: postern.ec2.v1.CreateRouteTableResponse
-	(*DeleteRouteTableResponse)(nil),                           // 190: postern.ec2.v1.DeleteRouteTableResponse
-	(*AssociateRouteTableResponse)(nil),                        // 191: postern.ec2.v1.AssociateRouteTableResponse
-	(*DisassociateRouteTableResponse)(nil),                     // 192: postern.ec2.v1.DisassociateRouteTableResponse
-	(*ReplaceRouteTableAssociationResponse)(nil),               // 193: postern.ec2.v1.ReplaceRouteTableAssociationResponse
-	(*CreateRouteResponse)(nil),                                // 194: postern.ec2.v1.CreateRouteResponse
-	(*ReplaceRouteResponse)(nil),                               // 195: postern.ec2.v1.ReplaceRouteResponse
-	(*DeleteRouteResponse)(nil),                                // 196: postern.ec2.v1.DeleteRouteResponse
-	(*EnableVgwRoutePropagationResponse)(nil),                  // 197: postern.ec2.v1.EnableVgwRoutePropagationResponse
-	(*DisableVgwRoutePropagationResponse)(nil),                 // 198: postern.ec2.v1.DisableVgwRoutePropagationResponse
-	(*CreateInternetGatewayResponse)(nil),                      // 199: postern.ec2.v1.CreateInternetGatewayResponse
-	(*AttachInternetGatewayResponse)(nil),                      // 200: postern.ec2.v1.AttachInternetGatewayResponse
-	(*DetachInternetGatewayResponse)(nil),                      // 201: postern.ec2.v1.DetachInternetGatewayResponse
-	(*DeleteInternetGatewayResponse)(nil),                      // 202: postern.ec2.v1.DeleteInternetGatewayResponse
-	(*DescribeInternetGatewaysResponse)(nil),                   // 203: postern.ec2.v1.DescribeInternetGatewaysResponse
-	(*CreateEgressOnlyInternetGatewayResponse)(nil),            // 204: postern.ec2.v1.CreateEgressOnlyInternetGatewayResponse
-	(*DeleteEgressOnlyInternetGatewayResponse)(nil),            // 205: postern.ec2.v1.DeleteEgressOnlyInternetGatewayResponse
-	(*DescribeEgressOnlyInternetGatewaysResponse)(nil),         // 206: postern.ec2.v1.DescribeEgressOnlyInternetGatewaysResponse
-	(*AllocateAddressResponse)(nil),                            // 207: postern.ec2.v1.AllocateAddressResponse
-	(*ReleaseAddressResponse)(nil),                             // 208: postern.ec2.v1.ReleaseAddressResponse
-	(*AssociateAddressResponse)(nil),                           // 209: postern.ec2.v1.AssociateAddressResponse
-	(*DisassociateAddressResponse)(nil),                        // 210: postern.ec2.v1.DisassociateAddressResponse
-	(*DescribeAddressesResponse)(nil),                          // 211: postern.ec2.v1.DescribeAddressesResponse
-	(*DescribeAddressesAttributeResponse)(nil),                 // 212: postern.ec2.v1.DescribeAddressesAttributeResponse
-	(*CreateNatGatewayResponse)(nil),                           // 213: postern.ec2.v1.CreateNatGatewayResponse
-	(*DeleteNatGatewayResponse)(nil),                           // 214: postern.ec2.v1.DeleteNatGatewayResponse
-	(*DescribeNatGatewaysResponse)(nil),                        // 215: postern.ec2.v1.DescribeNatGatewaysResponse
-	(*CreateVpcPeeringConnectionResponse)(nil),                 // 216: postern.ec2.v1.CreateVpcPeeringConnectionResponse
-	(*AcceptVpcPeeringConnectionResponse)(nil),                 // 217: postern.ec2.v1.AcceptVpcPeeringConnectionResponse
-	(*RejectVpcPeeringConnectionResponse)(nil),                 // 218: postern.ec2.v1.RejectVpcPeeringConnectionResponse
-	(*DeleteVpcPeeringConnectionResponse)(nil),                 // 219: postern.ec2.v1.DeleteVpcPeeringConnectionResponse
-	(*DescribeVpcPeeringConnectionsResponse)(nil),              // 220: postern.ec2.v1.DescribeVpcPeeringConnectionsResponse
-	(*ModifyVpcPeeringConnectionOptionsResponse)(nil),          // 221: postern.ec2.v1.ModifyVpcPeeringConnectionOptionsResponse
-	(*AssociateVpcCidrBlockResponse)(nil),                      // 222: postern.ec2.v1.AssociateVpcCidrBlockResponse
-	(*DisassociateVpcCidrBlockResponse)(nil),                   // 223: postern.ec2.v1.DisassociateVpcCidrBlockResponse
-	(*AssociateSubnetCidrBlockResponse)(nil),                   // 224: postern.ec2.v1.AssociateSubnetCidrBlockResponse
-	(*DisassociateSubnetCidrBlockResponse)(nil),                // 225: postern.ec2.v1.DisassociateSubnetCidrBlockResponse
-	(*CreateFlowLogsResponse)(nil),                             // 226: postern.ec2.v1.CreateFlowLogsResponse
-	(*DeleteFlowLogsResponse)(nil),                             // 227: postern.ec2.v1.DeleteFlowLogsResponse
-	(*DescribeFlowLogsResponse)(nil),                           // 228: postern.ec2.v1.DescribeFlowLogsResponse
-	(*DescribeVpcBlockPublicAccessOptionsResponse)(nil),        // 229: postern.ec2.v1.DescribeVpcBlockPublicAccessOptionsResponse
-	(*ModifyVpcBlockPublicAccessOptionsResponse)(nil),          // 230: postern.ec2.v1.ModifyVpcBlockPublicAccessOptionsResponse
-	(*CreateVpcBlockPublicAccessExclusionResponse)(nil),        // 231: postern.ec2.v1.CreateVpcBlockPublicAccessExclusionResponse
-	(*ModifyVpcBlockPublicAccessExclusionResponse)(nil),        // 232: postern.ec2.v1.ModifyVpcBlockPublicAccessExclusionResponse
-	(*DeleteVpcBlockPublicAccessExclusionResponse)(nil),        // 233: postern.ec2.v1.DeleteVpcBlockPublicAccessExclusionResponse
-	(*DescribeVpcBlockPublicAccessExclusionsResponse)(nil),     // 234: postern.ec2.v1.DescribeVpcBlockPublicAccessExclusionsResponse
-	(*CreateNetworkInterfaceResponse)(nil),                     // 235: postern.ec2.v1.CreateNetworkInterfaceResponse
-	(*DeleteNetworkInterfaceResponse)(nil),                     // 236: postern.ec2.v1.DeleteNetworkInterfaceResponse
-	(*ModifyNetworkInterfaceAttributeResponse)(nil),            // 237: postern.ec2.v1.ModifyNetworkInterfaceAttributeResponse
-	(*AttachNetworkInterfaceResponse)(nil),                     // 238: postern.ec2.v1.AttachNetworkInterfaceResponse
-	(*DetachNetworkInterfaceResponse)(nil),                     // 239: postern.ec2.v1.DetachNetworkInterfaceResponse
-	(*AssignPrivateIpAddressesResponse)(nil),                   // 240: postern.ec2.v1.AssignPrivateIpAddressesResponse
-	(*UnassignPrivateIpAddressesResponse)(nil),                 // 241: postern.ec2.v1.UnassignPrivateIpAddressesResponse
-	(*AssignIpv6AddressesResponse)(nil),                        // 242: postern.ec2.v1.AssignIpv6AddressesResponse
-	(*UnassignIpv6AddressesResponse)(nil),                      // 243: postern.ec2.v1.UnassignIpv6AddressesResponse
-	(*CreateVpnGatewayResponse)(nil),                           // 244: postern.ec2.v1.CreateVpnGatewayResponse
-	(*AttachVpnGatewayResponse)(nil),                           // 245: postern.ec2.v1.AttachVpnGatewayResponse
-	(*DetachVpnGatewayResponse)(nil),                           // 246: postern.ec2.v1.DetachVpnGatewayResponse
-	(*DeleteVpnGatewayResponse)(nil),                           // 247: postern.ec2.v1.DeleteVpnGatewayResponse
-	(*DescribeVpnGatewaysResponse)(nil),                        // 248: postern.ec2.v1.DescribeVpnGatewaysResponse
-	(*CreateCustomerGatewayResponse)(nil),                      // 249: postern.ec2.v1.CreateCustomerGatewayResponse
-	(*DeleteCustomerGatewayResponse)(nil),                      // 250: postern.ec2.v1.DeleteCustomerGatewayResponse
-	(*DescribeCustomerGatewaysResponse)(nil),                   // 251: postern.ec2.v1.DescribeCustomerGatewaysResponse
+	(*CreateTransitGatewayRequest)(nil),                        // 171: postern.ec2.v1.CreateTransitGatewayRequest
+	(*ModifyTransitGatewayRequest)(nil),                        // 172: postern.ec2.v1.ModifyTransitGatewayRequest
+	(*DeleteTransitGatewayRequest)(nil),                        // 173: postern.ec2.v1.DeleteTransitGatewayRequest
+	(*DescribeTransitGatewaysRequest)(nil),                     // 174: postern.ec2.v1.DescribeTransitGatewaysRequest
+	(*CreateTransitGatewayVpcAttachmentRequest)(nil),           // 175: postern.ec2.v1.CreateTransitGatewayVpcAttachmentRequest
+	(*AcceptTransitGatewayVpcAttachmentRequest)(nil),           // 176: postern.ec2.v1.AcceptTransitGatewayVpcAttachmentRequest
+	(*RejectTransitGatewayVpcAttachmentRequest)(nil),           // 177: postern.ec2.v1.RejectTransitGatewayVpcAttachmentRequest
+	(*ModifyTransitGatewayVpcAttachmentRequest)(nil),           // 178: postern.ec2.v1.ModifyTransitGatewayVpcAttachmentRequest
+	(*DeleteTransitGatewayVpcAttachmentRequest)(nil),           // 179: postern.ec2.v1.DeleteTransitGatewayVpcAttachmentRequest
+	(*DescribeTransitGatewayVpcAttachmentsRequest)(nil),        // 180: postern.ec2.v1.DescribeTransitGatewayVpcAttachmentsRequest
+	(*DescribeTransitGatewayAttachmentsRequest)(nil),           // 181: postern.ec2.v1.DescribeTransitGatewayAttachmentsRequest
+	(*CreateTransitGatewayRouteTableRequest)(nil),              // 182: postern.ec2.v1.CreateTransitGatewayRouteTableRequest
+	(*DeleteTransitGatewayRouteTableRequest)(nil),              // 183: postern.ec2.v1.DeleteTransitGatewayRouteTableRequest
+	(*DescribeTransitGatewayRouteTablesRequest)(nil),           // 184: postern.ec2.v1.DescribeTransitGatewayRouteTablesRequest
+	(*AssociateTransitGatewayRouteTableRequest)(nil),           // 185: postern.ec2.v1.AssociateTransitGatewayRouteTableRequest
+	(*DisassociateTransitGatewayRouteTableRequest)(nil),        // 186: postern.ec2.v1.DisassociateTransitGatewayRouteTableRequest
+	(*GetTransitGatewayRouteTableAssociationsRequest)(nil),     // 187: postern.ec2.v1.GetTransitGatewayRouteTableAssociationsRequest
+	(*EnableTransitGatewayRouteTablePropagationRequest)(nil),   // 188: postern.ec2.v1.EnableTransitGatewayRouteTablePropagationRequest
+	(*DisableTransitGatewayRouteTablePropagationRequest)(nil),  // 189: postern.ec2.v1.DisableTransitGatewayRouteTablePropagationRequest
+	(*GetTransitGatewayRouteTablePropagationsRequest)(nil),     // 190: postern.ec2.v1.GetTransitGatewayRouteTablePropagationsRequest
+	(*GetTransitGatewayAttachmentPropagationsRequest)(nil),     // 191: postern.ec2.v1.GetTransitGatewayAttachmentPropagationsRequest
+	(*CreateTransitGatewayRouteRequest)(nil),                   // 192: postern.ec2.v1.CreateTransitGatewayRouteRequest
+	(*ReplaceTransitGatewayRouteRequest)(nil),                  // 193: postern.ec2.v1.ReplaceTransitGatewayRouteRequest
+	(*DeleteTransitGatewayRouteRequest)(nil),                   // 194: postern.ec2.v1.DeleteTransitGatewayRouteRequest
+	(*SearchTransitGatewayRoutesRequest)(nil),                  // 195: postern.ec2.v1.SearchTransitGatewayRoutesRequest
+	(*RunInstancesRequest)(nil),                                // 196: postern.ec2.v1.RunInstancesRequest
+	(*StartInstancesRequest)(nil),                              // 197: postern.ec2.v1.StartInstancesRequest
+	(*StopInstancesRequest)(nil),                               // 198: postern.ec2.v1.StopInstancesRequest
+	(*RebootInstancesRequest)(nil),                             // 199: postern.ec2.v1.RebootInstancesRequest
+	(*TerminateInstancesRequest)(nil),                          // 200: postern.ec2.v1.TerminateInstancesRequest
+	(*DescribeInstancesRequest)(nil),                           // 201: postern.ec2.v1.DescribeInstancesRequest
+	(*DescribeInstanceStatusRequest)(nil),                      // 202: postern.ec2.v1.DescribeInstanceStatusRequest
+	(*DescribeInstanceAttributeRequest)(nil),                   // 203: postern.ec2.v1.DescribeInstanceAttributeRequest
+	(*ModifyInstanceAttributeRequest)(nil),                     // 204: postern.ec2.v1.ModifyInstanceAttributeRequest
+	(*ModifyInstanceMetadataOptionsRequest)(nil),               // 205: postern.ec2.v1.ModifyInstanceMetadataOptionsRequest
+	(*MonitorInstancesRequest)(nil),                            // 206: postern.ec2.v1.MonitorInstancesRequest
+	(*UnmonitorInstancesRequest)(nil),                          // 207: postern.ec2.v1.UnmonitorInstancesRequest
+	(*DescribeInstanceCreditSpecificationsRequest)(nil),        // 208: postern.ec2.v1.DescribeInstanceCreditSpecificationsRequest
+	(*ModifyInstanceCreditSpecificationRequest)(nil),           // 209: postern.ec2.v1.ModifyInstanceCreditSpecificationRequest
+	(*AssociateIamInstanceProfileRequest)(nil),                 // 210: postern.ec2.v1.AssociateIamInstanceProfileRequest
+	(*ReplaceIamInstanceProfileAssociationRequest)(nil),        // 211: postern.ec2.v1.ReplaceIamInstanceProfileAssociationRequest
+	(*DisassociateIamInstanceProfileRequest)(nil),              // 212: postern.ec2.v1.DisassociateIamInstanceProfileRequest
+	(*DescribeIamInstanceProfileAssociationsRequest)(nil),      // 213: postern.ec2.v1.DescribeIamInstanceProfileAssociationsRequest
+	(*DescribeInstanceTypesRequest)(nil),                       // 214: postern.ec2.v1.DescribeInstanceTypesRequest
+	(*DescribeVolumesRequest)(nil),                             // 215: postern.ec2.v1.DescribeVolumesRequest
+	(*DescribeImagesRequest)(nil),                              // 216: postern.ec2.v1.DescribeImagesRequest
+	(*CreateLaunchTemplateRequest)(nil),                        // 217: postern.ec2.v1.CreateLaunchTemplateRequest
+	(*CreateLaunchTemplateVersionRequest)(nil),                 // 218: postern.ec2.v1.CreateLaunchTemplateVersionRequest
+	(*ModifyLaunchTemplateRequest)(nil),                        // 219: postern.ec2.v1.ModifyLaunchTemplateRequest
+	(*DeleteLaunchTemplateRequest)(nil),                        // 220: postern.ec2.v1.DeleteLaunchTemplateRequest
+	(*DescribeLaunchTemplatesRequest)(nil),                     // 221: postern.ec2.v1.DescribeLaunchTemplatesRequest
+	(*DescribeLaunchTemplateVersionsRequest)(nil),              // 222: postern.ec2.v1.DescribeLaunchTemplateVersionsRequest
+	(*CreateKeyPairRequest)(nil),                               // 223: postern.ec2.v1.CreateKeyPairRequest
+	(*ImportKeyPairRequest)(nil),                               // 224: postern.ec2.v1.ImportKeyPairRequest
+	(*DeleteKeyPairRequest)(nil),                               // 225: postern.ec2.v1.DeleteKeyPairRequest
+	(*DescribeKeyPairsRequest)(nil),                            // 226: postern.ec2.v1.DescribeKeyPairsRequest
+	(*CreateInstanceConnectEndpointRequest)(nil),               // 227: postern.ec2.v1.CreateInstanceConnectEndpointRequest
+	(*DeleteInstanceConnectEndpointRequest)(nil),               // 228: postern.ec2.v1.DeleteInstanceConnectEndpointRequest
+	(*DescribeInstanceConnectEndpointsRequest)(nil),            // 229: postern.ec2.v1.DescribeInstanceConnectEndpointsRequest
+	(*ModifySecurityGroupRulesResponse)(nil),                   // 230: postern.ec2.v1.ModifySecurityGroupRulesResponse
+	(*UpdateSecurityGroupRuleDescriptionsIngressResponse)(nil), // 231: postern.ec2.v1.UpdateSecurityGroupRuleDescriptionsIngressResponse
+	(*UpdateSecurityGroupRuleDescriptionsEgressResponse)(nil),  // 232: postern.ec2.v1.UpdateSecurityGroupRuleDescriptionsEgressResponse
+	(*CreateDhcpOptionsResponse)(nil),                          // 233: postern.ec2.v1.CreateDhcpOptionsResponse
+	(*AssociateDhcpOptionsResponse)(nil),                       // 234: postern.ec2.v1.AssociateDhcpOptionsResponse
+	(*DeleteDhcpOptionsResponse)(nil),                          // 235: postern.ec2.v1.DeleteDhcpOptionsResponse
+	(*DescribeDhcpOptionsResponse)(nil),                        // 236: postern.ec2.v1.DescribeDhcpOptionsResponse
+	(*CreateNetworkAclResponse)(nil),                           // 237: postern.ec2.v1.CreateNetworkAclResponse
+	(*DeleteNetworkAclResponse)(nil),                           // 238: postern.ec2.v1.DeleteNetworkAclResponse
+	(*CreateNetworkAclEntryResponse)(nil),                      // 239: postern.ec2.v1.CreateNetworkAclEntryResponse
+	(*ReplaceNetworkAclEntryResponse)(nil),                     // 240: postern.ec2.v1.ReplaceNetworkAclEntryResponse
+	(*DeleteNetworkAclEntryResponse)(nil),                      // 241: postern.ec2.v1.DeleteNetworkAclEntryResponse
+	(*ReplaceNetworkAclAssociationResponse)(nil),               // 242: postern.ec2.v1.ReplaceNetworkAclAssociationResponse
+	(*CreateManagedPrefixListResponse)(nil),                    // 243: postern.ec2.v1.CreateManagedPrefixListResponse
+	(*ModifyManagedPrefixListResponse)(nil),                    // 244: postern.ec2.v1.ModifyManagedPrefixListResponse
+	(*DeleteManagedPrefixListResponse)(nil),                    // 245: postern.ec2.v1.DeleteManagedPrefixListResponse
+	(*DescribeManagedPrefixListsResponse)(nil),                 // 246: postern.ec2.v1.DescribeManagedPrefixListsResponse
+	(*GetManagedPrefixListEntriesResponse)(nil),                // 247: postern.ec2.v1.GetManagedPrefixListEntriesResponse
+	(*CreateRouteTableResponse)(nil),                           // 248: postern.ec2.v1.CreateRouteTableResponse
+	(*DeleteRouteTableResponse)(nil),                           // 249: postern.ec2.v1.DeleteRouteTableResponse
+	(*AssociateRouteTableResponse)(nil),                        // 250: postern.ec2.v1.AssociateRouteTableResponse
+	(*DisassociateRouteTableResponse)(nil),                     // 251: postern.ec2.v1.DisassociateRouteTableResponse
+	(*ReplaceRouteTableAssociationResponse)(nil),               // 252: postern.ec2.v1.ReplaceRouteTableAssociationResponse
+	(*CreateRouteResponse)(nil),                                // 253: postern.ec2.v1.CreateRouteResponse
+	(*ReplaceRouteResponse)(nil),                               // 254: postern.ec2.v1.ReplaceRouteResponse
+	(*DeleteRouteResponse)(nil),                                // 255: postern.ec2.v1.DeleteRouteResponse
+	(*EnableVgwRoutePropagationResponse)(nil),                  // 256: postern.ec2.v1.EnableVgwRoutePropagationResponse
+	(*DisableVgwRoutePropagationResponse)(nil),                 // 257: postern.ec2.v1.DisableVgwRoutePropagationResponse
+	(*CreateInternetGatewayResponse)(nil),                      // 258: postern.ec2.v1.CreateInternetGatewayResponse
+	(*AttachInternetGatewayResponse)(nil),                      // 259: postern.ec2.v1.AttachInternetGatewayResponse
+	(*DetachInternetGatewayResponse)(nil),                      // 260: postern.ec2.v1.DetachInternetGatewayResponse
+	(*DeleteInternetGatewayResponse)(nil),                      // 261: postern.ec2.v1.DeleteInternetGatewayResponse
+	(*DescribeInternetGatewaysResponse)(nil),                   // 262: postern.ec2.v1.DescribeInternetGatewaysResponse
+	(*CreateEgressOnlyInternetGatewayResponse)(nil),            // 263: postern.ec2.v1.CreateEgressOnlyInternetGatewayResponse
+	(*DeleteEgressOnlyInternetGatewayResponse)(nil),            // 264: postern.ec2.v1.DeleteEgressOnlyInternetGatewayResponse
+	(*DescribeEgressOnlyInternetGatewaysResponse)(nil),         // 265: postern.ec2.v1.DescribeEgressOnlyInternetGatewaysResponse
+	(*AllocateAddressResponse)(nil),                            // 266: postern.ec2.v1.AllocateAddressResponse
+	(*ReleaseAddressResponse)(nil),                             // 267: postern.ec2.v1.ReleaseAddressResponse
+	(*AssociateAddressResponse)(nil),                           // 268: postern.ec2.v1.AssociateAddressResponse
+	(*DisassociateAddressResponse)(nil),                        // 269: postern.ec2.v1.DisassociateAddressResponse
+	(*DescribeAddressesResponse)(nil),                          // 270: postern.ec2.v1.DescribeAddressesResponse
+	(*DescribeAddressesAttributeResponse)(nil),                 // 271: postern.ec2.v1.DescribeAddressesAttributeResponse
+	(*CreateNatGatewayResponse)(nil),                           // 272: postern.ec2.v1.CreateNatGatewayResponse
+	(*DeleteNatGatewayResponse)(nil),                           // 273: postern.ec2.v1.DeleteNatGatewayResponse
+	(*DescribeNatGatewaysResponse)(nil),                        // 274: postern.ec2.v1.DescribeNatGatewaysResponse
+	(*CreateVpcPeeringConnectionResponse)(nil),                 // 275: postern.ec2.v1.CreateVpcPeeringConnectionResponse
+	(*AcceptVpcPeeringConnectionResponse)(nil),                 // 276: postern.ec2.v1.AcceptVpcPeeringConnectionResponse
+	(*RejectVpcPeeringConnectionResponse)(nil),                 // 277: postern.ec2.v1.RejectVpcPeeringConnectionResponse
+	(*DeleteVpcPeeringConnectionResponse)(nil),                 // 278: postern.ec2.v1.DeleteVpcPeeringConnectionResponse
+	(*DescribeVpcPeeringConnectionsResponse)(nil),              // 279: postern.ec2.v1.DescribeVpcPeeringConnectionsResponse
+	(*ModifyVpcPeeringConnectionOptionsResponse)(nil),          // 280: postern.ec2.v1.ModifyVpcPeeringConnectionOptionsResponse
+	(*AssociateVpcCidrBlockResponse)(nil),                      // 281: postern.ec2.v1.AssociateVpcCidrBlockResponse
+	(*DisassociateVpcCidrBlockResponse)(nil),                   // 282: postern.ec2.v1.DisassociateVpcCidrBlockResponse
+	(*AssociateSubnetCidrBlockResponse)(nil),                   // 283: postern.ec2.v1.AssociateSubnetCidrBlockResponse
+	(*DisassociateSubnetCidrBlockResponse)(nil),                // 284: postern.ec2.v1.DisassociateSubnetCidrBlockResponse
+	(*CreateFlowLogsResponse)(nil),                             // 285: postern.ec2.v1.CreateFlowLogsResponse
+	(*DeleteFlowLogsResponse)(nil),                             // 286: postern.ec2.v1.DeleteFlowLogsResponse
+	(*DescribeFlowLogsResponse)(nil),                           // 287: postern.ec2.v1.DescribeFlowLogsResponse
+	(*DescribeVpcBlockPublicAccessOptionsResponse)(nil),        // 288: postern.ec2.v1.DescribeVpcBlockPublicAccessOptionsResponse
+	(*ModifyVpcBlockPublicAccessOptionsResponse)(nil),          // 289: postern.ec2.v1.ModifyVpcBlockPublicAccessOptionsResponse
+	(*CreateVpcBlockPublicAccessExclusionResponse)(nil),        // 290: postern.ec2.v1.CreateVpcBlockPublicAccessExclusionResponse
+	(*ModifyVpcBlockPublicAccessExclusionResponse)(nil),        // 291: postern.ec2.v1.ModifyVpcBlockPublicAccessExclusionResponse
+	(*DeleteVpcBlockPublicAccessExclusionResponse)(nil),        // 292: postern.ec2.v1.DeleteVpcBlockPublicAccessExclusionResponse
+	(*DescribeVpcBlockPublicAccessExclusionsResponse)(nil),     // 293: postern.ec2.v1.DescribeVpcBlockPublicAccessExclusionsResponse
+	(*CreateNetworkInterfaceResponse)(nil),                     // 294: postern.ec2.v1.CreateNetworkInterfaceResponse
+	(*DeleteNetworkInterfaceResponse)(nil),                     // 295: postern.ec2.v1.DeleteNetworkInterfaceResponse
+	(*ModifyNetworkInterfaceAttributeResponse)(nil),            // 296: postern.ec2.v1.ModifyNetworkInterfaceAttributeResponse
+	(*AttachNetworkInterfaceResponse)(nil),                     // 297: postern.ec2.v1.AttachNetworkInterfaceResponse
+	(*DetachNetworkInterfaceResponse)(nil),                     // 298: postern.ec2.v1.DetachNetworkInterfaceResponse
+	(*AssignPrivateIpAddressesResponse)(nil),                   // 299: postern.ec2.v1.AssignPrivateIpAddressesResponse
+	(*UnassignPrivateIpAddressesResponse)(nil),                 // 300: postern.ec2.v1.UnassignPrivateIpAddressesResponse
+	(*AssignIpv6AddressesResponse)(nil),                        // 301: postern.ec2.v1.AssignIpv6AddressesResponse
+	(*UnassignIpv6AddressesResponse)(nil),                      // 302: postern.ec2.v1.UnassignIpv6AddressesResponse
+	(*CreateVpnGatewayResponse)(nil),                           // 303: postern.ec2.v1.CreateVpnGatewayResponse
+	(*AttachVpnGatewayResponse)(nil),                           // 304: postern.ec2.v1.AttachVpnGatewayResponse
+	(*DetachVpnGatewayResponse)(nil),                           // 305: postern.ec2.v1.DetachVpnGatewayResponse
+	(*DeleteVpnGatewayResponse)(nil),                           // 306: postern.ec2.v1.DeleteVpnGatewayResponse
+	(*DescribeVpnGatewaysResponse)(nil),                        // 307: postern.ec2.v1.DescribeVpnGatewaysResponse
+	(*CreateCustomerGatewayResponse)(nil),                      // 308: postern.ec2.v1.CreateCustomerGatewayResponse
+	(*DeleteCustomerGatewayResponse)(nil),                      // 309: postern.ec2.v1.DeleteCustomerGatewayResponse
+	(*DescribeCustomerGatewaysResponse)(nil),                   // 310: postern.ec2.v1.DescribeCustomerGatewaysResponse
+	(*CreateTransitGatewayResponse)(nil),                       // 311: postern.ec2.v1.CreateTransitGatewayResponse
+	(*ModifyTransitGatewayResponse)(nil),                       // 312: postern.ec2.v1.ModifyTransitGatewayResponse
+	(*DeleteTransitGatewayResponse)(nil),                       // 313: postern.ec2.v1.DeleteTransitGatewayResponse
+	(*DescribeTransitGatewaysResponse)(nil),                    // 314: postern.ec2.v1.DescribeTransitGatewaysResponse
+	(*CreateTransitGatewayVpcAttachmentResponse)(nil),          // 315: postern.ec2.v1.CreateTransitGatewayVpcAttachmentResponse
+	(*AcceptTransitGatewayVpcAttachmentResponse)(nil),          // 316: postern.ec2.v1.AcceptTransitGatewayVpcAttachmentResponse
+	(*RejectTransitGatewayVpcAttachmentResponse)(nil),          // 317: postern.ec2.v1.RejectTransitGatewayVpcAttachmentResponse
+	(*ModifyTransitGatewayVpcAttachmentResponse)(nil),          // 318: postern.ec2.v1.ModifyTransitGatewayVpcAttachmentResponse
+	(*DeleteTransitGatewayVpcAttachmentResponse)(nil),          // 319: postern.ec2.v1.DeleteTransitGatewayVpcAttachmentResponse
+	(*DescribeTransitGatewayVpcAttachmentsResponse)(nil),       // 320: postern.ec2.v1.DescribeTransitGatewayVpcAttachmentsResponse
+	(*DescribeTransitGatewayAttachmentsResponse)(nil),          // 321: postern.ec2.v1.DescribeTransitGatewayAttachmentsResponse
+	(*CreateTransitGatewayRouteTableResponse)(nil),             // 322: postern.ec2.v1.CreateTransitGatewayRouteTableResponse
+	(*DeleteTransitGatewayRouteTableResponse)(nil),             // 323: postern.ec2.v1.DeleteTransitGatewayRouteTableResponse
+	(*DescribeTransitGatewayRouteTablesResponse)(nil),          // 324: postern.ec2.v1.DescribeTransitGatewayRouteTablesResponse
+	(*AssociateTransitGatewayRouteTableResponse)(nil),          // 325: postern.ec2.v1.AssociateTransitGatewayRouteTableResponse
+	(*DisassociateTransitGatewayRouteTableResponse)(nil),       // 326: postern.ec2.v1.DisassociateTransitGatewayRouteTableResponse
+	(*GetTransitGatewayRouteTableAssociationsResponse)(nil),    // 327: postern.ec2.v1.GetTransitGatewayRouteTableAssociationsResponse
+	(*EnableTransitGatewayRouteTablePropagationResponse)(nil),  // 328: postern.ec2.v1.EnableTransitGatewayRouteTablePropagationResponse
+	(*DisableTransitGatewayRouteTablePropagationResponse)(nil), // 329: postern.ec2.v1.DisableTransitGatewayRouteTablePropagationResponse
+	(*GetTransitGatewayRouteTablePropagationsResponse)(nil),    // 330: postern.ec2.v1.GetTransitGatewayRouteTablePropagationsResponse
+	(*GetTransitGatewayAttachmentPropagationsResponse)(nil),    // 331: postern.ec2.v1.GetTransitGatewayAttachmentPropagationsResponse
+	(*CreateTransitGatewayRouteResponse)(nil),                  // 332: postern.ec2.v1.CreateTransitGatewayRouteResponse
+	(*ReplaceTransitGatewayRouteResponse)(nil),                 // 333: postern.ec2.v1.ReplaceTransitGatewayRouteResponse
+	(*DeleteTransitGatewayRouteResponse)(nil),                  // 334: postern.ec2.v1.DeleteTransitGatewayRouteResponse
+	(*SearchTransitGatewayRoutesResponse)(nil),                 // 335: postern.ec2.v1.SearchTransitGatewayRoutesResponse
+	(*RunInstancesResponse)(nil),                               // 336: postern.ec2.v1.RunInstancesResponse
+	(*StartInstancesResponse)(nil),                             // 337: postern.ec2.v1.StartInstancesResponse
+	(*StopInstancesResponse)(nil),                              // 338: postern.ec2.v1.StopInstancesResponse
+	(*RebootInstancesResponse)(nil),                            // 339: postern.ec2.v1.RebootInstancesResponse
+	(*TerminateInstancesResponse)(nil),                         // 340: postern.ec2.v1.TerminateInstancesResponse
+	(*DescribeInstancesResponse)(nil),                          // 341: postern.ec2.v1.DescribeInstancesResponse
+	(*DescribeInstanceStatusResponse)(nil),                     // 342: postern.ec2.v1.DescribeInstanceStatusResponse
+	(*DescribeInstanceAttributeResponse)(nil),                  // 343: postern.ec2.v1.DescribeInstanceAttributeResponse
+	(*ModifyInstanceAttributeResponse)(nil),                    // 344: postern.ec2.v1.ModifyInstanceAttributeResponse
+	(*ModifyInstanceMetadataOptionsResponse)(nil),              // 345: postern.ec2.v1.ModifyInstanceMetadataOptionsResponse
+	(*MonitorInstancesResponse)(nil),                           // 346: postern.ec2.v1.MonitorInstancesResponse
+	(*UnmonitorInstancesResponse)(nil),                         // 347: postern.ec2.v1.UnmonitorInstancesResponse
+	(*DescribeInstanceCreditSpecificationsResponse)(nil),       // 348: postern.ec2.v1.DescribeInstanceCreditSpecificationsResponse
+	(*ModifyInstanceCreditSpecificationResponse)(nil),          // 349: postern.ec2.v1.ModifyInstanceCreditSpecificationResponse
+	(*AssociateIamInstanceProfileResponse)(nil),                // 350: postern.ec2.v1.AssociateIamInstanceProfileResponse
+	(*ReplaceIamInstanceProfileAssociationResponse)(nil),       // 351: postern.ec2.v1.ReplaceIamInstanceProfileAssociationResponse
+	(*DisassociateIamInstanceProfileResponse)(nil),             // 352: postern.ec2.v1.DisassociateIamInstanceProfileResponse
+	(*DescribeIamInstanceProfileAssociationsResponse)(nil),     // 353: postern.ec2.v1.DescribeIamInstanceProfileAssociationsResponse
+	(*DescribeInstanceTypesResponse)(nil),                      // 354: postern.ec2.v1.DescribeInstanceTypesResponse
+	(*DescribeVolumesResponse)(nil),                            // 355: postern.ec2.v1.DescribeVolumesResponse
+	(*DescribeImagesResponse)(nil),                             // 356: postern.ec2.v1.DescribeImagesResponse
+	(*CreateLaunchTemplateResponse)(nil),                       // 357: postern.ec2.v1.CreateLaunchTemplateResponse
+	(*CreateLaunchTemplateVersionResponse)(nil),                // 358: postern.ec2.v1.CreateLaunchTemplateVersionResponse
+	(*ModifyLaunchTemplateResponse)(nil),                       // 359: postern.ec2.v1.ModifyLaunchTemplateResponse
+	(*DeleteLaunchTemplateResponse)(nil),                       // 360: postern.ec2.v1.DeleteLaunchTemplateResponse
+	(*DescribeLaunchTemplatesResponse)(nil),                    // 361: postern.ec2.v1.DescribeLaunchTemplatesResponse
+	(*DescribeLaunchTemplateVersionsResponse)(nil),             // 362: postern.ec2.v1.DescribeLaunchTemplateVersionsResponse
+	(*CreateKeyPairResponse)(nil),                              // 363: postern.ec2.v1.CreateKeyPairResponse
+	(*ImportKeyPairResponse)(nil),                              // 364: postern.ec2.v1.ImportKeyPairResponse
+	(*DeleteKeyPairResponse)(nil),                              // 365: postern.ec2.v1.DeleteKeyPairResponse
+	(*DescribeKeyPairsResponse)(nil),                           // 366: postern.ec2.v1.DescribeKeyPairsResponse
+	(*CreateInstanceConnectEndpointResponse)(nil),              // 367: postern.ec2.v1.CreateInstanceConnectEndpointResponse
+	(*DeleteInstanceConnectEndpointResponse)(nil),              // 368: postern.ec2.v1.DeleteInstanceConnectEndpointResponse
+	(*DescribeInstanceConnectEndpointsResponse)(nil),           // 369: postern.ec2.v1.DescribeInstanceConnectEndpointsResponse
 }
 var file_postern_ec2_v1_ec2_proto_depIdxs = []int32{
 	69,  // 0: postern.ec2.v1.CreateVpcRequest.tag_specifications:type_name -> postern.ec2.v1.TagSpecification
@@ -5784,123 +5961,241 @@ var file_postern_ec2_v1_ec2_proto_depIdxs = []int32{
 	168, // 179: postern.ec2.v1.EC2.CreateCustomerGateway:input_type -> postern.ec2.v1.CreateCustomerGatewayRequest
 	169, // 180: postern.ec2.v1.EC2.DeleteCustomerGateway:input_type -> postern.ec2.v1.DeleteCustomerGatewayRequest
 	170, // 181: postern.ec2.v1.EC2.DescribeCustomerGateways:input_type -> postern.ec2.v1.DescribeCustomerGatewaysRequest
-	2,   // 182: postern.ec2.v1.EC2.CreateVpc:output_type -> postern.ec2.v1.CreateVpcResponse
-	4,   // 183: postern.ec2.v1.EC2.DescribeVpcs:output_type -> postern.ec2.v1.DescribeVpcsResponse
-	6,   // 184: postern.ec2.v1.EC2.DeleteVpc:output_type -> postern.ec2.v1.DeleteVpcResponse
-	8,   // 185: postern.ec2.v1.EC2.ModifyVpcAttribute:output_type -> postern.ec2.v1.ModifyVpcAttributeResponse
-	10,  // 186: postern.ec2.v1.EC2.DescribeVpcAttribute:output_type -> postern.ec2.v1.DescribeVpcAttributeResponse
-	12,  // 187: postern.ec2.v1.EC2.CreateDefaultVpc:output_type -> postern.ec2.v1.CreateDefaultVpcResponse
-	14,  // 188: postern.ec2.v1.EC2.CreateDefaultSubnet:output_type -> postern.ec2.v1.CreateDefaultSubnetResponse
-	16,  // 189: postern.ec2.v1.EC2.CreateSubnet:output_type -> postern.ec2.v1.CreateSubnetResponse
-	18,  // 190: postern.ec2.v1.EC2.DescribeSubnets:output_type -> postern.ec2.v1.DescribeSubnetsResponse
-	20,  // 191: postern.ec2.v1.EC2.ModifySubnetAttribute:output_type -> postern.ec2.v1.ModifySubnetAttributeResponse
-	22,  // 192: postern.ec2.v1.EC2.DeleteSubnet:output_type -> postern.ec2.v1.DeleteSubnetResponse
-	24,  // 193: postern.ec2.v1.EC2.CreateSecurityGroup:output_type -> postern.ec2.v1.CreateSecurityGroupResponse
-	26,  // 194: postern.ec2.v1.EC2.DeleteSecurityGroup:output_type -> postern.ec2.v1.DeleteSecurityGroupResponse
-	28,  // 195: postern.ec2.v1.EC2.DescribeSecurityGroups:output_type -> postern.ec2.v1.DescribeSecurityGroupsResponse
-	30,  // 196: postern.ec2.v1.EC2.DescribeSecurityGroupRules:output_type -> postern.ec2.v1.DescribeSecurityGroupRulesResponse
-	32,  // 197: postern.ec2.v1.EC2.AuthorizeSecurityGroupIngress:output_type -> postern.ec2.v1.AuthorizeSecurityGroupIngressResponse
-	34,  // 198: postern.ec2.v1.EC2.RevokeSecurityGroupIngress:output_type -> postern.ec2.v1.RevokeSecurityGroupIngressResponse
-	36,  // 199: postern.ec2.v1.EC2.AuthorizeSecurityGroupEgress:output_type -> postern.ec2.v1.AuthorizeSecurityGroupEgressResponse
-	38,  // 200: postern.ec2.v1.EC2.RevokeSecurityGroupEgress:output_type -> postern.ec2.v1.RevokeSecurityGroupEgressResponse
-	171, // 201: postern.ec2.v1.EC2.ModifySecurityGroupRules:output_type -> postern.ec2.v1.ModifySecurityGroupRulesResponse
-	172, // 202: postern.ec2.v1.EC2.UpdateSecurityGroupRuleDescriptionsIngress:output_type -> postern.ec2.v1.UpdateSecurityGroupRuleDescriptionsIngressResponse
-	173, // 203: postern.ec2.v1.EC2.UpdateSecurityGroupRuleDescriptionsEgress:output_type -> postern.ec2.v1.UpdateSecurityGroupRuleDescriptionsEgressResponse
-	40,  // 204: postern.ec2.v1.EC2.CreateVpcEndpoint:output_type -> postern.ec2.v1.CreateVpcEndpointResponse
-	42,  // 205: postern.ec2.v1.EC2.DescribeVpcEndpoints:output_type -> postern.ec2.v1.DescribeVpcEndpointsResponse
-	44,  // 206: postern.ec2.v1.EC2.ModifyVpcEndpoint:output_type -> postern.ec2.v1.ModifyVpcEndpointResponse
-	46,  // 207: postern.ec2.v1.EC2.DeleteVpcEndpoints:output_type -> postern.ec2.v1.DeleteVpcEndpointsResponse
-	48,  // 208: postern.ec2.v1.EC2.DescribeVpcEndpointServices:output_type -> postern.ec2.v1.DescribeVpcEndpointServicesResponse
-	174, // 209: postern.ec2.v1.EC2.CreateDhcpOptions:output_type -> postern.ec2.v1.CreateDhcpOptionsResponse
-	175, // 210: postern.ec2.v1.EC2.AssociateDhcpOptions:output_type -> postern.ec2.v1.AssociateDhcpOptionsResponse
-	176, // 211: postern.ec2.v1.EC2.DeleteDhcpOptions:output_type -> postern.ec2.v1.DeleteDhcpOptionsResponse
-	177, // 212: postern.ec2.v1.EC2.DescribeDhcpOptions:output_type -> postern.ec2.v1.DescribeDhcpOptionsResponse
-	178, // 213: postern.ec2.v1.EC2.CreateNetworkAcl:output_type -> postern.ec2.v1.CreateNetworkAclResponse
-	179, // 214: postern.ec2.v1.EC2.DeleteNetworkAcl:output_type -> postern.ec2.v1.DeleteNetworkAclResponse
-	180, // 215: postern.ec2.v1.EC2.CreateNetworkAclEntry:output_type -> postern.ec2.v1.CreateNetworkAclEntryResponse
-	181, // 216: postern.ec2.v1.EC2.ReplaceNetworkAclEntry:output_type -> postern.ec2.v1.ReplaceNetworkAclEntryResponse
-	182, // 217: postern.ec2.v1.EC2.DeleteNetworkAclEntry:output_type -> postern.ec2.v1.DeleteNetworkAclEntryResponse
-	183, // 218: postern.ec2.v1.EC2.ReplaceNetworkAclAssociation:output_type -> postern.ec2.v1.ReplaceNetworkAclAssociationResponse
-	184, // 219: postern.ec2.v1.EC2.CreateManagedPrefixList:output_type -> postern.ec2.v1.CreateManagedPrefixListResponse
-	185, // 220: postern.ec2.v1.EC2.ModifyManagedPrefixList:output_type -> postern.ec2.v1.ModifyManagedPrefixListResponse
-	186, // 221: postern.ec2.v1.EC2.DeleteManagedPrefixList:output_type -> postern.ec2.v1.DeleteManagedPrefixListResponse
-	187, // 222: postern.ec2.v1.EC2.DescribeManagedPrefixLists:output_type -> postern.ec2.v1.DescribeManagedPrefixListsResponse
-	188, // 223: postern.ec2.v1.EC2.GetManagedPrefixListEntries:output_type -> postern.ec2.v1.GetManagedPrefixListEntriesResponse
-	189, // 224: postern.ec2.v1.EC2.CreateRouteTable:output_type -> postern.ec2.v1.CreateRouteTableResponse
-	190, // 225: postern.ec2.v1.EC2.DeleteRouteTable:output_type -> postern.ec2.v1.DeleteRouteTableResponse
-	191, // 226: postern.ec2.v1.EC2.AssociateRouteTable:output_type -> postern.ec2.v1.AssociateRouteTableResponse
-	192, // 227: postern.ec2.v1.EC2.DisassociateRouteTable:output_type -> postern.ec2.v1.DisassociateRouteTableResponse
-	193, // 228: postern.ec2.v1.EC2.ReplaceRouteTableAssociation:output_type -> postern.ec2.v1.ReplaceRouteTableAssociationResponse
-	194, // 229: postern.ec2.v1.EC2.CreateRoute:output_type -> postern.ec2.v1.CreateRouteResponse
-	195, // 230: postern.ec2.v1.EC2.ReplaceRoute:output_type -> postern.ec2.v1.ReplaceRouteResponse
-	196, // 231: postern.ec2.v1.EC2.DeleteRoute:output_type -> postern.ec2.v1.DeleteRouteResponse
-	197, // 232: postern.ec2.v1.EC2.EnableVgwRoutePropagation:output_type -> postern.ec2.v1.EnableVgwRoutePropagationResponse
-	198, // 233: postern.ec2.v1.EC2.DisableVgwRoutePropagation:output_type -> postern.ec2.v1.DisableVgwRoutePropagationResponse
-	199, // 234: postern.ec2.v1.EC2.CreateInternetGateway:output_type -> postern.ec2.v1.CreateInternetGatewayResponse
-	200, // 235: postern.ec2.v1.EC2.AttachInternetGateway:output_type -> postern.ec2.v1.AttachInternetGatewayResponse
-	201, // 236: postern.ec2.v1.EC2.DetachInternetGateway:output_type -> postern.ec2.v1.DetachInternetGatewayResponse
-	202, // 237: postern.ec2.v1.EC2.DeleteInternetGateway:output_type -> postern.ec2.v1.DeleteInternetGatewayResponse
-	203, // 238: postern.ec2.v1.EC2.DescribeInternetGateways:output_type -> postern.ec2.v1.DescribeInternetGatewaysResponse
-	204, // 239: postern.ec2.v1.EC2.CreateEgressOnlyInternetGateway:output_type -> postern.ec2.v1.CreateEgressOnlyInternetGatewayResponse
-	205, // 240: postern.ec2.v1.EC2.DeleteEgressOnlyInternetGateway:output_type -> postern.ec2.v1.DeleteEgressOnlyInternetGatewayResponse
-	206, // 241: postern.ec2.v1.EC2.DescribeEgressOnlyInternetGateways:output_type -> postern.ec2.v1.DescribeEgressOnlyInternetGatewaysResponse
-	207, // 242: postern.ec2.v1.EC2.AllocateAddress:output_type -> postern.ec2.v1.AllocateAddressResponse
-	208, // 243: postern.ec2.v1.EC2.ReleaseAddress:output_type -> postern.ec2.v1.ReleaseAddressResponse
-	209, // 244: postern.ec2.v1.EC2.AssociateAddress:output_type -> postern.ec2.v1.AssociateAddressResponse
-	210, // 245: postern.ec2.v1.EC2.DisassociateAddress:output_type -> postern.ec2.v1.DisassociateAddressResponse
-	211, // 246: postern.ec2.v1.EC2.DescribeAddresses:output_type -> postern.ec2.v1.DescribeAddressesResponse
-	212, // 247: postern.ec2.v1.EC2.DescribeAddressesAttribute:output_type -> postern.ec2.v1.DescribeAddressesAttributeResponse
-	213, // 248: postern.ec2.v1.EC2.CreateNatGateway:output_type -> postern.ec2.v1.CreateNatGatewayResponse
-	214, // 249: postern.ec2.v1.EC2.DeleteNatGateway:output_type -> postern.ec2.v1.DeleteNatGatewayResponse
-	215, // 250: postern.ec2.v1.EC2.DescribeNatGateways:output_type -> postern.ec2.v1.DescribeNatGatewaysResponse
-	216, // 251: postern.ec2.v1.EC2.CreateVpcPeeringConnection:output_type -> postern.ec2.v1.CreateVpcPeeringConnectionResponse
-	217, // 252: postern.ec2.v1.EC2.AcceptVpcPeeringConnection:output_type -> postern.ec2.v1.AcceptVpcPeeringConnectionResponse
-	218, // 253: postern.ec2.v1.EC2.RejectVpcPeeringConnection:output_type -> postern.ec2.v1.RejectVpcPeeringConnectionResponse
-	219, // 254: postern.ec2.v1.EC2.DeleteVpcPeeringConnection:output_type -> postern.ec2.v1.DeleteVpcPeeringConnectionResponse
-	220, // 255: postern.ec2.v1.EC2.DescribeVpcPeeringConnections:output_type -> postern.ec2.v1.DescribeVpcPeeringConnectionsResponse
-	221, // 256: postern.ec2.v1.EC2.ModifyVpcPeeringConnectionOptions:output_type -> postern.ec2.v1.ModifyVpcPeeringConnectionOptionsResponse
-	50,  // 257: postern.ec2.v1.EC2.DescribeNetworkInterfaces:output_type -> postern.ec2.v1.DescribeNetworkInterfacesResponse
-	52,  // 258: postern.ec2.v1.EC2.DescribeAvailabilityZones:output_type -> postern.ec2.v1.DescribeAvailabilityZonesResponse
-	54,  // 259: postern.ec2.v1.EC2.DescribeRegions:output_type -> postern.ec2.v1.DescribeRegionsResponse
-	56,  // 260: postern.ec2.v1.EC2.CreateTags:output_type -> postern.ec2.v1.CreateTagsResponse
-	58,  // 261: postern.ec2.v1.EC2.DeleteTags:output_type -> postern.ec2.v1.DeleteTagsResponse
-	60,  // 262: postern.ec2.v1.EC2.DescribeTags:output_type -> postern.ec2.v1.DescribeTagsResponse
-	62,  // 263: postern.ec2.v1.EC2.DescribeAccountAttributes:output_type -> postern.ec2.v1.DescribeAccountAttributesResponse
-	64,  // 264: postern.ec2.v1.EC2.DescribePrefixLists:output_type -> postern.ec2.v1.DescribePrefixListsResponse
-	66,  // 265: postern.ec2.v1.EC2.DescribeRouteTables:output_type -> postern.ec2.v1.DescribeRouteTablesResponse
-	68,  // 266: postern.ec2.v1.EC2.DescribeNetworkAcls:output_type -> postern.ec2.v1.DescribeNetworkAclsResponse
-	222, // 267: postern.ec2.v1.EC2.AssociateVpcCidrBlock:output_type -> postern.ec2.v1.AssociateVpcCidrBlockResponse
-	223, // 268: postern.ec2.v1.EC2.DisassociateVpcCidrBlock:output_type -> postern.ec2.v1.DisassociateVpcCidrBlockResponse
-	224, // 269: postern.ec2.v1.EC2.AssociateSubnetCidrBlock:output_type -> postern.ec2.v1.AssociateSubnetCidrBlockResponse
-	225, // 270: postern.ec2.v1.EC2.DisassociateSubnetCidrBlock:output_type -> postern.ec2.v1.DisassociateSubnetCidrBlockResponse
-	226, // 271: postern.ec2.v1.EC2.CreateFlowLogs:output_type -> postern.ec2.v1.CreateFlowLogsResponse
-	227, // 272: postern.ec2.v1.EC2.DeleteFlowLogs:output_type -> postern.ec2.v1.DeleteFlowLogsResponse
-	228, // 273: postern.ec2.v1.EC2.DescribeFlowLogs:output_type -> postern.ec2.v1.DescribeFlowLogsResponse
-	229, // 274: postern.ec2.v1.EC2.DescribeVpcBlockPublicAccessOptions:output_type -> postern.ec2.v1.DescribeVpcBlockPublicAccessOptionsResponse
-	230, // 275: postern.ec2.v1.EC2.ModifyVpcBlockPublicAccessOptions:output_type -> postern.ec2.v1.ModifyVpcBlockPublicAccessOptionsResponse
-	231, // 276: postern.ec2.v1.EC2.CreateVpcBlockPublicAccessExclusion:output_type -> postern.ec2.v1.CreateVpcBlockPublicAccessExclusionResponse
-	232, // 277: postern.ec2.v1.EC2.ModifyVpcBlockPublicAccessExclusion:output_type -> postern.ec2.v1.ModifyVpcBlockPublicAccessExclusionResponse
-	233, // 278: postern.ec2.v1.EC2.DeleteVpcBlockPublicAccessExclusion:output_type -> postern.ec2.v1.DeleteVpcBlockPublicAccessExclusionResponse
-	234, // 279: postern.ec2.v1.EC2.DescribeVpcBlockPublicAccessExclusions:output_type -> postern.ec2.v1.DescribeVpcBlockPublicAccessExclusionsResponse
-	235, // 280: postern.ec2.v1.EC2.CreateNetworkInterface:output_type -> postern.ec2.v1.CreateNetworkInterfaceResponse
-	236, // 281: postern.ec2.v1.EC2.DeleteNetworkInterface:output_type -> postern.ec2.v1.DeleteNetworkInterfaceResponse
-	237, // 282: postern.ec2.v1.EC2.ModifyNetworkInterfaceAttribute:output_type -> postern.ec2.v1.ModifyNetworkInterfaceAttributeResponse
-	238, // 283: postern.ec2.v1.EC2.AttachNetworkInterface:output_type -> postern.ec2.v1.AttachNetworkInterfaceResponse
-	239, // 284: postern.ec2.v1.EC2.DetachNetworkInterface:output_type -> postern.ec2.v1.DetachNetworkInterfaceResponse
-	240, // 285: postern.ec2.v1.EC2.AssignPrivateIpAddresses:output_type -> postern.ec2.v1.AssignPrivateIpAddressesResponse
-	241, // 286: postern.ec2.v1.EC2.UnassignPrivateIpAddresses:output_type -> postern.ec2.v1.UnassignPrivateIpAddressesResponse
-	242, // 287: postern.ec2.v1.EC2.AssignIpv6Addresses:output_type -> postern.ec2.v1.AssignIpv6AddressesResponse
-	243, // 288: postern.ec2.v1.EC2.UnassignIpv6Addresses:output_type -> postern.ec2.v1.UnassignIpv6AddressesResponse
-	244, // 289: postern.ec2.v1.EC2.CreateVpnGateway:output_type -> postern.ec2.v1.CreateVpnGatewayResponse
-	245, // 290: postern.ec2.v1.EC2.AttachVpnGateway:output_type -> postern.ec2.v1.AttachVpnGatewayResponse
-	246, // 291: postern.ec2.v1.EC2.DetachVpnGateway:output_type -> postern.ec2.v1.DetachVpnGatewayResponse
-	247, // 292: postern.ec2.v1.EC2.DeleteVpnGateway:output_type -> postern.ec2.v1.DeleteVpnGatewayResponse
-	248, // 293: postern.ec2.v1.EC2.DescribeVpnGateways:output_type -> postern.ec2.v1.DescribeVpnGatewaysResponse
-	249, // 294: postern.ec2.v1.EC2.CreateCustomerGateway:output_type -> postern.ec2.v1.CreateCustomerGatewayResponse
-	250, // 295: postern.ec2.v1.EC2.DeleteCustomerGateway:output_type -> postern.ec2.v1.DeleteCustomerGatewayResponse
-	251, // 296: postern.ec2.v1.EC2.DescribeCustomerGateways:output_type -> postern.ec2.v1.DescribeCustomerGatewaysResponse
-	182, // [182:297] is the sub-list for method output_type
-	67,  // [67:182] is the sub-list for method input_type
+	171, // 182: postern.ec2.v1.EC2.CreateTransitGateway:input_type -> postern.ec2.v1.CreateTransitGatewayRequest
+	172, // 183: postern.ec2.v1.EC2.ModifyTransitGateway:input_type -> postern.ec2.v1.ModifyTransitGatewayRequest
+	173, // 184: postern.ec2.v1.EC2.DeleteTransitGateway:input_type -> postern.ec2.v1.DeleteTransitGatewayRequest
+	174, // 185: postern.ec2.v1.EC2.DescribeTransitGateways:input_type -> postern.ec2.v1.DescribeTransitGatewaysRequest
+	175, // 186: postern.ec2.v1.EC2.CreateTransitGatewayVpcAttachment:input_type -> postern.ec2.v1.CreateTransitGatewayVpcAttachmentRequest
+	176, // 187: postern.ec2.v1.EC2.AcceptTransitGatewayVpcAttachment:input_type -> postern.ec2.v1.AcceptTransitGatewayVpcAttachmentRequest
+	177, // 188: postern.ec2.v1.EC2.RejectTransitGatewayVpcAttachment:input_type -> postern.ec2.v1.RejectTransitGatewayVpcAttachmentRequest
+	178, // 189: postern.ec2.v1.EC2.ModifyTransitGatewayVpcAttachment:input_type -> postern.ec2.v1.ModifyTransitGatewayVpcAttachmentRequest
+	179, // 190: postern.ec2.v1.EC2.DeleteTransitGatewayVpcAttachment:input_type -> postern.ec2.v1.DeleteTransitGatewayVpcAttachmentRequest
+	180, // 191: postern.ec2.v1.EC2.DescribeTransitGatewayVpcAttachments:input_type -> postern.ec2.v1.DescribeTransitGatewayVpcAttachmentsRequest
+	181, // 192: postern.ec2.v1.EC2.DescribeTransitGatewayAttachments:input_type -> postern.ec2.v1.DescribeTransitGatewayAttachmentsRequest
+	182, // 193: postern.ec2.v1.EC2.CreateTransitGatewayRouteTable:input_type -> postern.ec2.v1.CreateTransitGatewayRouteTableRequest
+	183, // 194: postern.ec2.v1.EC2.DeleteTransitGatewayRouteTable:input_type -> postern.ec2.v1.DeleteTransitGatewayRouteTableRequest
+	184, // 195: postern.ec2.v1.EC2.DescribeTransitGatewayRouteTables:input_type -> postern.ec2.v1.DescribeTransitGatewayRouteTablesRequest
+	185, // 196: postern.ec2.v1.EC2.AssociateTransitGatewayRouteTable:input_type -> postern.ec2.v1.AssociateTransitGatewayRouteTableRequest
+	186, // 197: postern.ec2.v1.EC2.DisassociateTransitGatewayRouteTable:input_type -> postern.ec2.v1.DisassociateTransitGatewayRouteTableRequest
+	187, // 198: postern.ec2.v1.EC2.GetTransitGatewayRouteTableAssociations:input_type -> postern.ec2.v1.GetTransitGatewayRouteTableAssociationsRequest
+	188, // 199: postern.ec2.v1.EC2.EnableTransitGatewayRouteTablePropagation:input_type -> postern.ec2.v1.EnableTransitGatewayRouteTablePropagationRequest
+	189, // 200: postern.ec2.v1.EC2.DisableTransitGatewayRouteTablePropagation:input_type -> postern.ec2.v1.DisableTransitGatewayRouteTablePropagationRequest
+	190, // 201: postern.ec2.v1.EC2.GetTransitGatewayRouteTablePropagations:input_type -> postern.ec2.v1.GetTransitGatewayRouteTablePropagationsRequest
+	191, // 202: postern.ec2.v1.EC2.GetTransitGatewayAttachmentPropagations:input_type -> postern.ec2.v1.GetTransitGatewayAttachmentPropagationsRequest
+	192, // 203: postern.ec2.v1.EC2.CreateTransitGatewayRoute:input_type -> postern.ec2.v1.CreateTransitGatewayRouteRequest
+	193, // 204: postern.ec2.v1.EC2.ReplaceTransitGatewayRoute:input_type -> postern.ec2.v1.ReplaceTransitGatewayRouteRequest
+	194, // 205: postern.ec2.v1.EC2.DeleteTransitGatewayRoute:input_type -> postern.ec2.v1.DeleteTransitGatewayRouteRequest
+	195, // 206: postern.ec2.v1.EC2.SearchTransitGatewayRoutes:input_type -> postern.ec2.v1.SearchTransitGatewayRoutesRequest
+	196, // 207: postern.ec2.v1.EC2.RunInstances:input_type -> postern.ec2.v1.RunInstancesRequest
+	197, // 208: postern.ec2.v1.EC2.StartInstances:input_type -> postern.ec2.v1.StartInstancesRequest
+	198, // 209: postern.ec2.v1.EC2.StopInstances:input_type -> postern.ec2.v1.StopInstancesRequest
+	199, // 210: postern.ec2.v1.EC2.RebootInstances:input_type -> postern.ec2.v1.RebootInstancesRequest
+	200, // 211: postern.ec2.v1.EC2.TerminateInstances:input_type -> postern.ec2.v1.TerminateInstancesRequest
+	201, // 212: postern.ec2.v1.EC2.DescribeInstances:input_type -> postern.ec2.v1.DescribeInstancesRequest
+	202, // 213: postern.ec2.v1.EC2.DescribeInstanceStatus:input_type -> postern.ec2.v1.DescribeInstanceStatusRequest
+	203, // 214: postern.ec2.v1.EC2.DescribeInstanceAttribute:input_type -> postern.ec2.v1.DescribeInstanceAttributeRequest
+	204, // 215: postern.ec2.v1.EC2.ModifyInstanceAttribute:input_type -> postern.ec2.v1.ModifyInstanceAttributeRequest
+	205, // 216: postern.ec2.v1.EC2.ModifyInstanceMetadataOptions:input_type -> postern.ec2.v1.ModifyInstanceMetadataOptionsRequest
+	206, // 217: postern.ec2.v1.EC2.MonitorInstances:input_type -> postern.ec2.v1.MonitorInstancesRequest
+	207, // 218: postern.ec2.v1.EC2.UnmonitorInstances:input_type -> postern.ec2.v1.UnmonitorInstancesRequest
+	208, // 219: postern.ec2.v1.EC2.DescribeInstanceCreditSpecifications:input_type -> postern.ec2.v1.DescribeInstanceCreditSpecificationsRequest
+	209, // 220: postern.ec2.v1.EC2.ModifyInstanceCreditSpecification:input_type -> postern.ec2.v1.ModifyInstanceCreditSpecificationRequest
+	210, // 221: postern.ec2.v1.EC2.AssociateIamInstanceProfile:input_type -> postern.ec2.v1.AssociateIamInstanceProfileRequest
+	211, // 222: postern.ec2.v1.EC2.ReplaceIamInstanceProfileAssociation:input_type -> postern.ec2.v1.ReplaceIamInstanceProfileAssociationRequest
+	212, // 223: postern.ec2.v1.EC2.DisassociateIamInstanceProfile:input_type -> postern.ec2.v1.DisassociateIamInstanceProfileRequest
+	213, // 224: postern.ec2.v1.EC2.DescribeIamInstanceProfileAssociations:input_type -> postern.ec2.v1.DescribeIamInstanceProfileAssociationsRequest
+	214, // 225: postern.ec2.v1.EC2.DescribeInstanceTypes:input_type -> postern.ec2.v1.DescribeInstanceTypesRequest
+	215, // 226: postern.ec2.v1.EC2.DescribeVolumes:input_type -> postern.ec2.v1.DescribeVolumesRequest
+	216, // 227: postern.ec2.v1.EC2.DescribeImages:input_type -> postern.ec2.v1.DescribeImagesRequest
+	217, // 228: postern.ec2.v1.EC2.CreateLaunchTemplate:input_type -> postern.ec2.v1.CreateLaunchTemplateRequest
+	218, // 229: postern.ec2.v1.EC2.CreateLaunchTemplateVersion:input_type -> postern.ec2.v1.CreateLaunchTemplateVersionRequest
+	219, // 230: postern.ec2.v1.EC2.ModifyLaunchTemplate:input_type -> postern.ec2.v1.ModifyLaunchTemplateRequest
+	220, // 231: postern.ec2.v1.EC2.DeleteLaunchTemplate:input_type -> postern.ec2.v1.DeleteLaunchTemplateRequest
+	221, // 232: postern.ec2.v1.EC2.DescribeLaunchTemplates:input_type -> postern.ec2.v1.DescribeLaunchTemplatesRequest
+	222, // 233: postern.ec2.v1.EC2.DescribeLaunchTemplateVersions:input_type -> postern.ec2.v1.DescribeLaunchTemplateVersionsRequest
+	223, // 234: postern.ec2.v1.EC2.CreateKeyPair:input_type -> postern.ec2.v1.CreateKeyPairRequest
+	224, // 235: postern.ec2.v1.EC2.ImportKeyPair:input_type -> postern.ec2.v1.ImportKeyPairRequest
+	225, // 236: postern.ec2.v1.EC2.DeleteKeyPair:input_type -> postern.ec2.v1.DeleteKeyPairRequest
+	226, // 237: postern.ec2.v1.EC2.DescribeKeyPairs:input_type -> postern.ec2.v1.DescribeKeyPairsRequest
+	227, // 238: postern.ec2.v1.EC2.CreateInstanceConnectEndpoint:input_type -> postern.ec2.v1.CreateInstanceConnectEndpointRequest
+	228, // 239: postern.ec2.v1.EC2.DeleteInstanceConnectEndpoint:input_type -> postern.ec2.v1.DeleteInstanceConnectEndpointRequest
+	229, // 240: postern.ec2.v1.EC2.DescribeInstanceConnectEndpoints:input_type -> postern.ec2.v1.DescribeInstanceConnectEndpointsRequest
+	2,   // 241: postern.ec2.v1.EC2.CreateVpc:output_type -> postern.ec2.v1.CreateVpcResponse
+	4,   // 242: postern.ec2.v1.EC2.DescribeVpcs:output_type -> postern.ec2.v1.DescribeVpcsResponse
+	6,   // 243: postern.ec2.v1.EC2.DeleteVpc:output_type -> postern.ec2.v1.DeleteVpcResponse
+	8,   // 244: postern.ec2.v1.EC2.ModifyVpcAttribute:output_type -> postern.ec2.v1.ModifyVpcAttributeResponse
+	10,  // 245: postern.ec2.v1.EC2.DescribeVpcAttribute:output_type -> postern.ec2.v1.DescribeVpcAttributeResponse
+	12,  // 246: postern.ec2.v1.EC2.CreateDefaultVpc:output_type -> postern.ec2.v1.CreateDefaultVpcResponse
+	14,  // 247: postern.ec2.v1.EC2.CreateDefaultSubnet:output_type -> postern.ec2.v1.CreateDefaultSubnetResponse
+	16,  // 248: postern.ec2.v1.EC2.CreateSubnet:output_type -> postern.ec2.v1.CreateSubnetResponse
+	18,  // 249: postern.ec2.v1.EC2.DescribeSubnets:output_type -> postern.ec2.v1.DescribeSubnetsResponse
+	20,  // 250: postern.ec2.v1.EC2.ModifySubnetAttribute:output_type -> postern.ec2.v1.ModifySubnetAttributeResponse
+	22,  // 251: postern.ec2.v1.EC2.DeleteSubnet:output_type -> postern.ec2.v1.DeleteSubnetResponse
+	24,  // 252: postern.ec2.v1.EC2.CreateSecurityGroup:output_type -> postern.ec2.v1.CreateSecurityGroupResponse
+	26,  // 253: postern.ec2.v1.EC2.DeleteSecurityGroup:output_type -> postern.ec2.v1.DeleteSecurityGroupResponse
+	28,  // 254: postern.ec2.v1.EC2.DescribeSecurityGroups:output_type -> postern.ec2.v1.DescribeSecurityGroupsResponse
+	30,  // 255: postern.ec2.v1.EC2.DescribeSecurityGroupRules:output_type -> postern.ec2.v1.DescribeSecurityGroupRulesResponse
+	32,  // 256: postern.ec2.v1.EC2.AuthorizeSecurityGroupIngress:output_type -> postern.ec2.v1.AuthorizeSecurityGroupIngressResponse
+	34,  // 257: postern.ec2.v1.EC2.RevokeSecurityGroupIngress:output_type -> postern.ec2.v1.RevokeSecurityGroupIngressResponse
+	36,  // 258: postern.ec2.v1.EC2.AuthorizeSecurityGroupEgress:output_type -> postern.ec2.v1.AuthorizeSecurityGroupEgressResponse
+	38,  // 259: postern.ec2.v1.EC2.RevokeSecurityGroupEgress:output_type -> postern.ec2.v1.RevokeSecurityGroupEgressResponse
+	230, // 260: postern.ec2.v1.EC2.ModifySecurityGroupRules:output_type -> postern.ec2.v1.ModifySecurityGroupRulesResponse
+	231, // 261: postern.ec2.v1.EC2.UpdateSecurityGroupRuleDescriptionsIngress:output_type -> postern.ec2.v1.UpdateSecurityGroupRuleDescriptionsIngressResponse
+	232, // 262: postern.ec2.v1.EC2.UpdateSecurityGroupRuleDescriptionsEgress:output_type -> postern.ec2.v1.UpdateSecurityGroupRuleDescriptionsEgressResponse
+	40,  // 263: postern.ec2.v1.EC2.CreateVpcEndpoint:output_type -> postern.ec2.v1.CreateVpcEndpointResponse
+	42,  // 264: postern.ec2.v1.EC2.DescribeVpcEndpoints:output_type -> postern.ec2.v1.DescribeVpcEndpointsResponse
+	44,  // 265: postern.ec2.v1.EC2.ModifyVpcEndpoint:output_type -> postern.ec2.v1.ModifyVpcEndpointResponse
+	46,  // 266: postern.ec2.v1.EC2.DeleteVpcEndpoints:output_type -> postern.ec2.v1.DeleteVpcEndpointsResponse
+	48,  // 267: postern.ec2.v1.EC2.DescribeVpcEndpointServices:output_type -> postern.ec2.v1.DescribeVpcEndpointServicesResponse
+	233, // 268: postern.ec2.v1.EC2.CreateDhcpOptions:output_type -> postern.ec2.v1.CreateDhcpOptionsResponse
+	234, // 269: postern.ec2.v1.EC2.AssociateDhcpOptions:output_type -> postern.ec2.v1.AssociateDhcpOptionsResponse
+	235, // 270: postern.ec2.v1.EC2.DeleteDhcpOptions:output_type -> postern.ec2.v1.DeleteDhcpOptionsResponse
+	236, // 271: postern.ec2.v1.EC2.DescribeDhcpOptions:output_type -> postern.ec2.v1.DescribeDhcpOptionsResponse
+	237, // 272: postern.ec2.v1.EC2.CreateNetworkAcl:output_type -> postern.ec2.v1.CreateNetworkAclResponse
+	238, // 273: postern.ec2.v1.EC2.DeleteNetworkAcl:output_type -> postern.ec2.v1.DeleteNetworkAclResponse
+	239, // 274: postern.ec2.v1.EC2.CreateNetworkAclEntry:output_type -> postern.ec2.v1.CreateNetworkAclEntryResponse
+	240, // 275: postern.ec2.v1.EC2.ReplaceNetworkAclEntry:output_type -> postern.ec2.v1.ReplaceNetworkAclEntryResponse
+	241, // 276: postern.ec2.v1.EC2.DeleteNetworkAclEntry:output_type -> postern.ec2.v1.DeleteNetworkAclEntryResponse
+	242, // 277: postern.ec2.v1.EC2.ReplaceNetworkAclAssociation:output_type -> postern.ec2.v1.ReplaceNetworkAclAssociationResponse
+	243, // 278: postern.ec2.v1.EC2.CreateManagedPrefixList:output_type -> postern.ec2.v1.CreateManagedPrefixListResponse
+	244, // 279: postern.ec2.v1.EC2.ModifyManagedPrefixList:output_type -> postern.ec2.v1.ModifyManagedPrefixListResponse
+	245, // 280: postern.ec2.v1.EC2.DeleteManagedPrefixList:output_type -> postern.ec2.v1.DeleteManagedPrefixListResponse
+	246, // 281: postern.ec2.v1.EC2.DescribeManagedPrefixLists:output_type -> postern.ec2.v1.DescribeManagedPrefixListsResponse
+	247, // 282: postern.ec2.v1.EC2.GetManagedPrefixListEntries:output_type -> postern.ec2.v1.GetManagedPrefixListEntriesResponse
+	248, // 283: postern.ec2.v1.EC2.CreateRouteTable:output_type -> postern.ec2.v1.CreateRouteTableResponse
+	249, // 284: postern.ec2.v1.EC2.DeleteRouteTable:output_type -> postern.ec2.v1.DeleteRouteTableResponse
+	250, // 285: postern.ec2.v1.EC2.AssociateRouteTable:output_type -> postern.ec2.v1.AssociateRouteTableResponse
+	251, // 286: postern.ec2.v1.EC2.DisassociateRouteTable:output_type -> postern.ec2.v1.DisassociateRouteTableResponse
+	252, // 287: postern.ec2.v1.EC2.ReplaceRouteTableAssociation:output_type -> postern.ec2.v1.ReplaceRouteTableAssociationResponse
+	253, // 288: postern.ec2.v1.EC2.CreateRoute:output_type -> postern.ec2.v1.CreateRouteResponse
+	254, // 289: postern.ec2.v1.EC2.ReplaceRoute:output_type -> postern.ec2.v1.ReplaceRouteResponse
+	255, // 290: postern.ec2.v1.EC2.DeleteRoute:output_type -> postern.ec2.v1.DeleteRouteResponse
+	256, // 291: postern.ec2.v1.EC2.EnableVgwRoutePropagation:output_type -> postern.ec2.v1.EnableVgwRoutePropagationResponse
+	257, // 292: postern.ec2.v1.EC2.DisableVgwRoutePropagation:output_type -> postern.ec2.v1.DisableVgwRoutePropagationResponse
+	258, // 293: postern.ec2.v1.EC2.CreateInternetGateway:output_type -> postern.ec2.v1.CreateInternetGatewayResponse
+	259, // 294: postern.ec2.v1.EC2.AttachInternetGateway:output_type -> postern.ec2.v1.AttachInternetGatewayResponse
+	260, // 295: postern.ec2.v1.EC2.DetachInternetGateway:output_type -> postern.ec2.v1.DetachInternetGatewayResponse
+	261, // 296: postern.ec2.v1.EC2.DeleteInternetGateway:output_type -> postern.ec2.v1.DeleteInternetGatewayResponse
+	262, // 297: postern.ec2.v1.EC2.DescribeInternetGateways:output_type -> postern.ec2.v1.DescribeInternetGatewaysResponse
+	263, // 298: postern.ec2.v1.EC2.CreateEgressOnlyInternetGateway:output_type -> postern.ec2.v1.CreateEgressOnlyInternetGatewayResponse
+	264, // 299: postern.ec2.v1.EC2.DeleteEgressOnlyInternetGateway:output_type -> postern.ec2.v1.DeleteEgressOnlyInternetGatewayResponse
+	265, // 300: postern.ec2.v1.EC2.DescribeEgressOnlyInternetGateways:output_type -> postern.ec2.v1.DescribeEgressOnlyInternetGatewaysResponse
+	266, // 301: postern.ec2.v1.EC2.AllocateAddress:output_type -> postern.ec2.v1.AllocateAddressResponse
+	267, // 302: postern.ec2.v1.EC2.ReleaseAddress:output_type -> postern.ec2.v1.ReleaseAddressResponse
+	268, // 303: postern.ec2.v1.EC2.AssociateAddress:output_type -> postern.ec2.v1.AssociateAddressResponse
+	269, // 304: postern.ec2.v1.EC2.DisassociateAddress:output_type -> postern.ec2.v1.DisassociateAddressResponse
+	270, // 305: postern.ec2.v1.EC2.DescribeAddresses:output_type -> postern.ec2.v1.DescribeAddressesResponse
+	271, // 306: postern.ec2.v1.EC2.DescribeAddressesAttribute:output_type -> postern.ec2.v1.DescribeAddressesAttributeResponse
+	272, // 307: postern.ec2.v1.EC2.CreateNatGateway:output_type -> postern.ec2.v1.CreateNatGatewayResponse
+	273, // 308: postern.ec2.v1.EC2.DeleteNatGateway:output_type -> postern.ec2.v1.DeleteNatGatewayResponse
+	274, // 309: postern.ec2.v1.EC2.DescribeNatGateways:output_type -> postern.ec2.v1.DescribeNatGatewaysResponse
+	275, // 310: postern.ec2.v1.EC2.CreateVpcPeeringConnection:output_type -> postern.ec2.v1.CreateVpcPeeringConnectionResponse
+	276, // 311: postern.ec2.v1.EC2.AcceptVpcPeeringConnection:output_type -> postern.ec2.v1.AcceptVpcPeeringConnectionResponse
+	277, // 312: postern.ec2.v1.EC2.RejectVpcPeeringConnection:output_type -> postern.ec2.v1.RejectVpcPeeringConnectionResponse
+	278, // 313: postern.ec2.v1.EC2.DeleteVpcPeeringConnection:output_type -> postern.ec2.v1.DeleteVpcPeeringConnectionResponse
+	279, // 314: postern.ec2.v1.EC2.DescribeVpcPeeringConnections:output_type -> postern.ec2.v1.DescribeVpcPeeringConnectionsResponse
+	280, // 315: postern.ec2.v1.EC2.ModifyVpcPeeringConnectionOptions:output_type -> postern.ec2.v1.ModifyVpcPeeringConnectionOptionsResponse
+	50,  // 316: postern.ec2.v1.EC2.DescribeNetworkInterfaces:output_type -> postern.ec2.v1.DescribeNetworkInterfacesResponse
+	52,  // 317: postern.ec2.v1.EC2.DescribeAvailabilityZones:output_type -> postern.ec2.v1.DescribeAvailabilityZonesResponse
+	54,  // 318: postern.ec2.v1.EC2.DescribeRegions:output_type -> postern.ec2.v1.DescribeRegionsResponse
+	56,  // 319: postern.ec2.v1.EC2.CreateTags:output_type -> postern.ec2.v1.CreateTagsResponse
+	58,  // 320: postern.ec2.v1.EC2.DeleteTags:output_type -> postern.ec2.v1.DeleteTagsResponse
+	60,  // 321: postern.ec2.v1.EC2.DescribeTags:output_type -> postern.ec2.v1.DescribeTagsResponse
+	62,  // 322: postern.ec2.v1.EC2.DescribeAccountAttributes:output_type -> postern.ec2.v1.DescribeAccountAttributesResponse
+	64,  // 323: postern.ec2.v1.EC2.DescribePrefixLists:output_type -> postern.ec2.v1.DescribePrefixListsResponse
+	66,  // 324: postern.ec2.v1.EC2.DescribeRouteTables:output_type -> postern.ec2.v1.DescribeRouteTablesResponse
+	68,  // 325: postern.ec2.v1.EC2.DescribeNetworkAcls:output_type -> postern.ec2.v1.DescribeNetworkAclsResponse
+	281, // 326: postern.ec2.v1.EC2.AssociateVpcCidrBlock:output_type -> postern.ec2.v1.AssociateVpcCidrBlockResponse
+	282, // 327: postern.ec2.v1.EC2.DisassociateVpcCidrBlock:output_type -> postern.ec2.v1.DisassociateVpcCidrBlockResponse
+	283, // 328: postern.ec2.v1.EC2.AssociateSubnetCidrBlock:output_type -> postern.ec2.v1.AssociateSubnetCidrBlockResponse
+	284, // 329: postern.ec2.v1.EC2.DisassociateSubnetCidrBlock:output_type -> postern.ec2.v1.DisassociateSubnetCidrBlockResponse
+	285, // 330: postern.ec2.v1.EC2.CreateFlowLogs:output_type -> postern.ec2.v1.CreateFlowLogsResponse
+	286, // 331: postern.ec2.v1.EC2.DeleteFlowLogs:output_type -> postern.ec2.v1.DeleteFlowLogsResponse
+	287, // 332: postern.ec2.v1.EC2.DescribeFlowLogs:output_type -> postern.ec2.v1.DescribeFlowLogsResponse
+	288, // 333: postern.ec2.v1.EC2.DescribeVpcBlockPublicAccessOptions:output_type -> postern.ec2.v1.DescribeVpcBlockPublicAccessOptionsResponse
+	289, // 334: postern.ec2.v1.EC2.ModifyVpcBlockPublicAccessOptions:output_type -> postern.ec2.v1.ModifyVpcBlockPublicAccessOptionsResponse
+	290, // 335: postern.ec2.v1.EC2.CreateVpcBlockPublicAccessExclusion:output_type -> postern.ec2.v1.CreateVpcBlockPublicAccessExclusionResponse
+	291, // 336: postern.ec2.v1.EC2.ModifyVpcBlockPublicAccessExclusion:output_type -> postern.ec2.v1.ModifyVpcBlockPublicAccessExclusionResponse
+	292, // 337: postern.ec2.v1.EC2.DeleteVpcBlockPublicAccessExclusion:output_type -> postern.ec2.v1.DeleteVpcBlockPublicAccessExclusionResponse
+	293, // 338: postern.ec2.v1.EC2.DescribeVpcBlockPublicAccessExclusions:output_type -> postern.ec2.v1.DescribeVpcBlockPublicAccessExclusionsResponse
+	294, // 339: postern.ec2.v1.EC2.CreateNetworkInterface:output_type -> postern.ec2.v1.CreateNetworkInterfaceResponse
+	295, // 340: postern.ec2.v1.EC2.DeleteNetworkInterface:output_type -> postern.ec2.v1.DeleteNetworkInterfaceResponse
+	296, // 341: postern.ec2.v1.EC2.ModifyNetworkInterfaceAttribute:output_type -> postern.ec2.v1.ModifyNetworkInterfaceAttributeResponse
+	297, // 342: postern.ec2.v1.EC2.AttachNetworkInterface:output_type -> postern.ec2.v1.AttachNetworkInterfaceResponse
+	298, // 343: postern.ec2.v1.EC2.DetachNetworkInterface:output_type -> postern.ec2.v1.DetachNetworkInterfaceResponse
+	299, // 344: postern.ec2.v1.EC2.AssignPrivateIpAddresses:output_type -> postern.ec2.v1.AssignPrivateIpAddressesResponse
+	300, // 345: postern.ec2.v1.EC2.UnassignPrivateIpAddresses:output_type -> postern.ec2.v1.UnassignPrivateIpAddressesResponse
+	301, // 346: postern.ec2.v1.EC2.AssignIpv6Addresses:output_type -> postern.ec2.v1.AssignIpv6AddressesResponse
+	302, // 347: postern.ec2.v1.EC2.UnassignIpv6Addresses:output_type -> postern.ec2.v1.UnassignIpv6AddressesResponse
+	303, // 348: postern.ec2.v1.EC2.CreateVpnGateway:output_type -> postern.ec2.v1.CreateVpnGatewayResponse
+	304, // 349: postern.ec2.v1.EC2.AttachVpnGateway:output_type -> postern.ec2.v1.AttachVpnGatewayResponse
+	305, // 350: postern.ec2.v1.EC2.DetachVpnGateway:output_type -> postern.ec2.v1.DetachVpnGatewayResponse
+	306, // 351: postern.ec2.v1.EC2.DeleteVpnGateway:output_type -> postern.ec2.v1.DeleteVpnGatewayResponse
+	307, // 352: postern.ec2.v1.EC2.DescribeVpnGateways:output_type -> postern.ec2.v1.DescribeVpnGatewaysResponse
+	308, // 353: postern.ec2.v1.EC2.CreateCustomerGateway:output_type -> postern.ec2.v1.CreateCustomerGatewayResponse
+	309, // 354: postern.ec2.v1.EC2.DeleteCustomerGateway:output_type -> postern.ec2.v1.DeleteCustomerGatewayResponse
+	310, // 355: postern.ec2.v1.EC2.DescribeCustomerGateways:output_type -> postern.ec2.v1.DescribeCustomerGatewaysResponse
+	311, // 356: postern.ec2.v1.EC2.CreateTransitGateway:output_type -> postern.ec2.v1.CreateTransitGatewayResponse
+	312, // 357: postern.ec2.v1.EC2.ModifyTransitGateway:output_type -> postern.ec2.v1.ModifyTransitGatewayResponse
+	313, // 358: postern.ec2.v1.EC2.DeleteTransitGateway:output_type -> postern.ec2.v1.DeleteTransitGatewayResponse
+	314, // 359: postern.ec2.v1.EC2.DescribeTransitGateways:output_type -> postern.ec2.v1.DescribeTransitGatewaysResponse
+	315, // 360: postern.ec2.v1.EC2.CreateTransitGatewayVpcAttachment:output_type -> postern.ec2.v1.CreateTransitGatewayVpcAttachmentResponse
+	316, // 361: postern.ec2.v1.EC2.AcceptTransitGatewayVpcAttachment:output_type -> postern.ec2.v1.AcceptTransitGatewayVpcAttachmentResponse
+	317, // 362: postern.ec2.v1.EC2.RejectTransitGatewayVpcAttachment:output_type -> postern.ec2.v1.RejectTransitGatewayVpcAttachmentResponse
+	318, // 363: postern.ec2.v1.EC2.ModifyTransitGatewayVpcAttachment:output_type -> postern.ec2.v1.ModifyTransitGatewayVpcAttachmentResponse
+	319, // 364: postern.ec2.v1.EC2.DeleteTransitGatewayVpcAttachment:output_type -> postern.ec2.v1.DeleteTransitGatewayVpcAttachmentResponse
+	320, // 365: postern.ec2.v1.EC2.DescribeTransitGatewayVpcAttachments:output_type -> postern.ec2.v1.DescribeTransitGatewayVpcAttachmentsResponse
+	321, // 366: postern.ec2.v1.EC2.DescribeTransitGatewayAttachments:output_type -> postern.ec2.v1.DescribeTransitGatewayAttachmentsResponse
+	322, // 367: postern.ec2.v1.EC2.CreateTransitGatewayRouteTable:output_type -> postern.ec2.v1.CreateTransitGatewayRouteTableResponse
+	323, // 368: postern.ec2.v1.EC2.DeleteTransitGatewayRouteTable:output_type -> postern.ec2.v1.DeleteTransitGatewayRouteTableResponse
+	324, // 369: postern.ec2.v1.EC2.DescribeTransitGatewayRouteTables:output_type -> postern.ec2.v1.DescribeTransitGatewayRouteTablesResponse
+	325, // 370: postern.ec2.v1.EC2.AssociateTransitGatewayRouteTable:output_type -> postern.ec2.v1.AssociateTransitGatewayRouteTableResponse
+	326, // 371: postern.ec2.v1.EC2.DisassociateTransitGatewayRouteTable:output_type -> postern.ec2.v1.DisassociateTransitGatewayRouteTableResponse
+	327, // 372: postern.ec2.v1.EC2.GetTransitGatewayRouteTableAssociations:output_type -> postern.ec2.v1.GetTransitGatewayRouteTableAssociationsResponse
+	328, // 373: postern.ec2.v1.EC2.EnableTransitGatewayRouteTablePropagation:output_type -> postern.ec2.v1.EnableTransitGatewayRouteTablePropagationResponse
+	329, // 374: postern.ec2.v1.EC2.DisableTransitGatewayRouteTablePropagation:output_type -> postern.ec2.v1.DisableTransitGatewayRouteTablePropagationResponse
+	330, // 375: postern.ec2.v1.EC2.GetTransitGatewayRouteTablePropagations:output_type -> postern.ec2.v1.GetTransitGatewayRouteTablePropagationsResponse
+	331, // 376: postern.ec2.v1.EC2.GetTransitGatewayAttachmentPropagations:output_type -> postern.ec2.v1.GetTransitGatewayAttachmentPropagationsResponse
+	332, // 377: postern.ec2.v1.EC2.CreateTransitGatewayRoute:output_type -> postern.ec2.v1.CreateTransitGatewayRouteResponse
+	333, // 378: postern.ec2.v1.EC2.ReplaceTransitGatewayRoute:output_type -> postern.ec2.v1.ReplaceTransitGatewayRouteResponse
+	334, // 379: postern.ec2.v1.EC2.DeleteTransitGatewayRoute:output_type -> postern.ec2.v1.DeleteTransitGatewayRouteResponse
+	335, // 380: postern.ec2.v1.EC2.SearchTransitGatewayRoutes:output_type -> postern.ec2.v1.SearchTransitGatewayRoutesResponse
+	336, // 381: postern.ec2.v1.EC2.RunInstances:output_type -> postern.ec2.v1.RunInstancesResponse
+	337, // 382: postern.ec2.v1.EC2.StartInstances:output_type -> postern.ec2.v1.StartInstancesResponse
+	338, // 383: postern.ec2.v1.EC2.StopInstances:output_type -> postern.ec2.v1.StopInstancesResponse
+	339, // 384: postern.ec2.v1.EC2.RebootInstances:output_type -> postern.ec2.v1.RebootInstancesResponse
+	340, // 385: postern.ec2.v1.EC2.TerminateInstances:output_type -> postern.ec2.v1.TerminateInstancesResponse
+	341, // 386: postern.ec2.v1.EC2.DescribeInstances:output_type -> postern.ec2.v1.DescribeInstancesResponse
+	342, // 387: postern.ec2.v1.EC2.DescribeInstanceStatus:output_type -> postern.ec2.v1.DescribeInstanceStatusResponse
+	343, // 388: postern.ec2.v1.EC2.DescribeInstanceAttribute:output_type -> postern.ec2.v1.DescribeInstanceAttributeResponse
+	344, // 389: postern.ec2.v1.EC2.ModifyInstanceAttribute:output_type -> postern.ec2.v1.ModifyInstanceAttributeResponse
+	345, // 390: postern.ec2.v1.EC2.ModifyInstanceMetadataOptions:output_type -> postern.ec2.v1.ModifyInstanceMetadataOptionsResponse
+	346, // 391: postern.ec2.v1.EC2.MonitorInstances:output_type -> postern.ec2.v1.MonitorInstancesResponse
+	347, // 392: postern.ec2.v1.EC2.UnmonitorInstances:output_type -> postern.ec2.v1.UnmonitorInstancesResponse
+	348, // 393: postern.ec2.v1.EC2.DescribeInstanceCreditSpecifications:output_type -> postern.ec2.v1.DescribeInstanceCreditSpecificationsResponse
+	349, // 394: postern.ec2.v1.EC2.ModifyInstanceCreditSpecification:output_type -> postern.ec2.v1.ModifyInstanceCreditSpecificationResponse
+	350, // 395: postern.ec2.v1.EC2.AssociateIamInstanceProfile:output_type -> postern.ec2.v1.AssociateIamInstanceProfileResponse
+	351, // 396: postern.ec2.v1.EC2.ReplaceIamInstanceProfileAssociation:output_type -> postern.ec2.v1.ReplaceIamInstanceProfileAssociationResponse
+	352, // 397: postern.ec2.v1.EC2.DisassociateIamInstanceProfile:output_type -> postern.ec2.v1.DisassociateIamInstanceProfileResponse
+	353, // 398: postern.ec2.v1.EC2.DescribeIamInstanceProfileAssociations:output_type -> postern.ec2.v1.DescribeIamInstanceProfileAssociationsResponse
+	354, // 399: postern.ec2.v1.EC2.DescribeInstanceTypes:output_type -> postern.ec2.v1.DescribeInstanceTypesResponse
+	355, // 400: postern.ec2.v1.EC2.DescribeVolumes:output_type -> postern.ec2.v1.DescribeVolumesResponse
+	356, // 401: postern.ec2.v1.EC2.DescribeImages:output_type -> postern.ec2.v1.DescribeImagesResponse
+	357, // 402: postern.ec2.v1.EC2.CreateLaunchTemplate:output_type -> postern.ec2.v1.CreateLaunchTemplateResponse
+	358, // 403: postern.ec2.v1.EC2.CreateLaunchTemplateVersion:output_type -> postern.ec2.v1.CreateLaunchTemplateVersionResponse
+	359, // 404: postern.ec2.v1.EC2.ModifyLaunchTemplate:output_type -> postern.ec2.v1.ModifyLaunchTemplateResponse
+	360, // 405: postern.ec2.v1.EC2.DeleteLaunchTemplate:output_type -> postern.ec2.v1.DeleteLaunchTemplateResponse
+	361, // 406: postern.ec2.v1.EC2.DescribeLaunchTemplates:output_type -> postern.ec2.v1.DescribeLaunchTemplatesResponse
+	362, // 407: postern.ec2.v1.EC2.DescribeLaunchTemplateVersions:output_type -> postern.ec2.v1.DescribeLaunchTemplateVersionsResponse
+	363, // 408: postern.ec2.v1.EC2.CreateKeyPair:output_type -> postern.ec2.v1.CreateKeyPairResponse
+	364, // 409: postern.ec2.v1.EC2.ImportKeyPair:output_type -> postern.ec2.v1.ImportKeyPairResponse
+	365, // 410: postern.ec2.v1.EC2.DeleteKeyPair:output_type -> postern.ec2.v1.DeleteKeyPairResponse
+	366, // 411: postern.ec2.v1.EC2.DescribeKeyPairs:output_type -> postern.ec2.v1.DescribeKeyPairsResponse
+	367, // 412: postern.ec2.v1.EC2.CreateInstanceConnectEndpoint:output_type -> postern.ec2.v1.CreateInstanceConnectEndpointResponse
+	368, // 413: postern.ec2.v1.EC2.DeleteInstanceConnectEndpoint:output_type -> postern.ec2.v1.DeleteInstanceConnectEndpointResponse
+	369, // 414: postern.ec2.v1.EC2.DescribeInstanceConnectEndpoints:output_type -> postern.ec2.v1.DescribeInstanceConnectEndpointsResponse
+	241, // [241:415] is the sub-list for method output_type
+	67,  // [67:241] is the sub-list for method input_type
 	67,  // [67:67] is the sub-list for extension type_name
 	67,  // [67:67] is the sub-list for extension extendee
 	0,   // [0:67] is the sub-list for field type_name
@@ -5916,12 +6211,14 @@ func file_postern_ec2_v1_ec2_proto_init() {
 	file_postern_ec2_v1_dhcpoptions_proto_init()
 	file_postern_ec2_v1_flowlog_proto_init()
 	file_postern_ec2_v1_gateway_proto_init()
+	file_postern_ec2_v1_instance_proto_init()
 	file_postern_ec2_v1_networkacl_proto_init()
 	file_postern_ec2_v1_networkinterface_proto_init()
 	file_postern_ec2_v1_peering_proto_init()
 	file_postern_ec2_v1_prefixlist_proto_init()
 	file_postern_ec2_v1_route_proto_init()
 	file_postern_ec2_v1_securitygrouprule_proto_init()
+	file_postern_ec2_v1_transitgateway_proto_init()
 	file_postern_ec2_v1_types_proto_init()
 	file_postern_ec2_v1_vpngateway_proto_init()
 	file_postern_ec2_v1_ec2_proto_msgTypes[0].OneofWrappers = []any{}

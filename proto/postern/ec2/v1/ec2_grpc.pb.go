@@ -136,6 +136,65 @@ const (
 	EC2_CreateCustomerGateway_FullMethodName                      = "/postern.ec2.v1.EC2/CreateCustomerGateway"
 	EC2_DeleteCustomerGateway_FullMethodName                      = "/postern.ec2.v1.EC2/DeleteCustomerGateway"
 	EC2_DescribeCustomerGateways_FullMethodName                   = "/postern.ec2.v1.EC2/DescribeCustomerGateways"
+	EC2_CreateTransitGateway_FullMethodName                       = "/postern.ec2.v1.EC2/CreateTransitGateway"
+	EC2_ModifyTransitGateway_FullMethodName                       = "/postern.ec2.v1.EC2/ModifyTransitGateway"
+	EC2_DeleteTransitGateway_FullMethodName                       = "/postern.ec2.v1.EC2/DeleteTransitGateway"
+	EC2_DescribeTransitGateways_FullMethodName                    = "/postern.ec2.v1.EC2/DescribeTransitGateways"
+	EC2_CreateTransitGatewayVpcAttachment_FullMethodName          = "/postern.ec2.v1.EC2/CreateTransitGatewayVpcAttachment"
+	EC2_AcceptTransitGatewayVpcAttachment_FullMethodName          = "/postern.ec2.v1.EC2/AcceptTransitGatewayVpcAttachment"
+	EC2_RejectTransitGatewayVpcAttachment_FullMethodName          = "/postern.ec2.v1.EC2/RejectTransitGatewayVpcAttachment"
+	EC2_ModifyTransitGatewayVpcAttachment_FullMethodName          = "/postern.ec2.v1.EC2/ModifyTransitGatewayVpcAttachment"
+	EC2_DeleteTransitGatewayVpcAttachment_FullMethodName          = "/postern.ec2.v1.EC2/DeleteTransitGatewayVpcAttachment"
+	EC2_DescribeTransitGatewayVpcAttachments_FullMethodName       = "/postern.ec2.v1.EC2/DescribeTransitGatewayVpcAttachments"
+	EC2_DescribeTransitGatewayAttachments_FullMethodName          = "/postern.ec2.v1.EC2/DescribeTransitGatewayAttachments"
+	EC2_CreateTransitGatewayRouteTable_FullMethodName             = "/postern.ec2.v1.EC2/CreateTransitGatewayRouteTable"
+	EC2_DeleteTransitGatewayRouteTable_FullMethodName             = "/postern.ec2.v1.EC2/DeleteTransitGatewayRouteTable"
+	EC2_DescribeTransitGatewayRouteTables_FullMethodName          = "/postern.ec2.v1.EC2/DescribeTransitGatewayRouteTables"
+	EC2_AssociateTransitGatewayRouteTable_FullMethodName          = "/postern.ec2.v1.EC2/AssociateTransitGatewayRouteTable"
+	EC2_DisassociateTransitGatewayRouteTable_FullMethodName       = "/postern.ec2.v1.EC2/DisassociateTransitGatewayRouteTable"
+	EC2_GetTransitGatewayRouteTableAssociations_FullMethodName    = "/postern.ec2.v1.EC2/GetTransitGatewayRouteTableAssociations"
+	EC2_EnableTransitGatewayRouteTablePropagation_FullMethodName  = "/postern.ec2.v1.EC2/EnableTransitGatewayRouteTablePropagation"
+	EC2_DisableTransitGatewayRouteTablePropagation_FullMethodName = "/postern.ec2.v1.EC2/DisableTransitGatewayRouteTablePropagation"
+	EC2_GetTransitGatewayRouteTablePropagations_FullMethodName    = "/postern.ec2.v1.EC2/GetTransitGatewayRouteTablePropagations"
+	EC2_GetTransitGatewayAttachmentPropagations_FullMethodName    = "/postern.ec2.v1.EC2/GetTransitGatewayAttachmentPropagations"
+	EC2_CreateTransitGatewayRoute_FullMethodName                  = "/postern.ec2.v1.EC2/CreateTransitGatewayRoute"
+	EC2_ReplaceTransitGatewayRoute_FullMethodName                 = "/postern.ec2.v1.EC2/ReplaceTransitGatewayRoute"
+	EC2_DeleteTransitGatewayRoute_FullMethodName                  = "/postern.ec2.v1.EC2/DeleteTransitGatewayRoute"
+	EC2_SearchTransitGatewayRoutes_FullMethodName                 = "/postern.ec2.v1.EC2/SearchTransitGatewayRoutes"
+	EC2_RunInstances_FullMethodName                               = "/postern.ec2.v1.EC2/RunInstances"
+	EC2_StartInstances_FullMethodName                             = "/postern.ec2.v1.EC2/StartInstances"
+	EC2_StopInstances_FullMethodName                              = "/postern.ec2.v1.EC2/StopInstances"
+	EC2_RebootInstances_FullMethodName                            = "/postern.ec2.v1.EC2/RebootInstances"
+	EC2_TerminateInstances_FullMethodName                         = "/postern.ec2.v1.EC2/TerminateInstances"
+	EC2_DescribeInstances_FullMethodName                          = "/postern.ec2.v1.EC2/DescribeInstances"
+	EC2_DescribeInstanceStatus_FullMethodName                     = "/postern.ec2.v1.EC2/DescribeInstanceStatus"
+	EC2_DescribeInstanceAttribute_FullMethodName                  = "/postern.ec2.v1.EC2/DescribeInstanceAttribute"
+	EC2_ModifyInstanceAttribute_FullMethodName                    = "/postern.ec2.v1.EC2/ModifyInstanceAttribute"
+	EC2_ModifyInstanceMetadataOptions_FullMethodName              = "/postern.ec2.v1.EC2/ModifyInstanceMetadataOptions"
+	EC2_MonitorInstances_FullMethodName                           = "/postern.ec2.v1.EC2/MonitorInstances"
+	EC2_UnmonitorInstances_FullMethodName                         = "/postern.ec2.v1.EC2/UnmonitorInstances"
+	EC2_DescribeInstanceCreditSpecifications_FullMethodName       = "/postern.ec2.v1.EC2/DescribeInstanceCreditSpecifications"
+	EC2_ModifyInstanceCreditSpecification_FullMethodName          = "/postern.ec2.v1.EC2/ModifyInstanceCreditSpecification"
+	EC2_AssociateIamInstanceProfile_FullMethodName                = "/postern.ec2.v1.EC2/AssociateIamInstanceProfile"
+	EC2_ReplaceIamInstanceProfileAssociation_FullMethodName       = "/postern.ec2.v1.EC2/ReplaceIamInstanceProfileAssociation"
+	EC2_DisassociateIamInstanceProfile_FullMethodName             = "/postern.ec2.v1.EC2/DisassociateIamInstanceProfile"
+	EC2_DescribeIamInstanceProfileAssociations_FullMethodName     = "/postern.ec2.v1.EC2/DescribeIamInstanceProfileAssociations"
+	EC2_DescribeInstanceTypes_FullMethodName                      = "/postern.ec2.v1.EC2/DescribeInstanceTypes"
+	EC2_DescribeVolumes_FullMethodName                            = "/postern.ec2.v1.EC2/DescribeVolumes"
+	EC2_DescribeImages_FullMethodName                             = "/postern.ec2.v1.EC2/DescribeImages"
+	EC2_CreateLaunchTemplate_FullMethodName                       = "/postern.ec2.v1.EC2/CreateLaunchTemplate"
+	EC2_CreateLaunchTemplateVersion_FullMethodName                = "/postern.ec2.v1.EC2/CreateLaunchTemplateVersion"
+	EC2_ModifyLaunchTemplate_FullMethodName                       = "/postern.ec2.v1.EC2/ModifyLaunchTemplate"
+	EC2_DeleteLaunchTemplate_FullMethodName                       = "/postern.ec2.v1.EC2/DeleteLaunchTemplate"
+	EC2_DescribeLaunchTemplates_FullMethodName                    = "/postern.ec2.v1.EC2/DescribeLaunchTemplates"
+	EC2_DescribeLaunchTemplateVersions_FullMethodName             = "/postern.ec2.v1.EC2/DescribeLaunchTemplateVersions"
+	EC2_CreateKeyPair_FullMethodName                              = "/postern.ec2.v1.EC2/CreateKeyPair"
+	EC2_ImportKeyPair_FullMethodName                              = "/postern.ec2.v1.EC2/ImportKeyPair"
+	EC2_DeleteKeyPair_FullMethodName                              = "/postern.ec2.v1.EC2/DeleteKeyPair"
+	EC2_DescribeKeyPairs_FullMethodName                           = "/postern.ec2.v1.EC2/DescribeKeyPairs"
+	EC2_CreateInstanceConnectEndpoint_FullMethodName              = "/postern.ec2.v1.EC2/CreateInstanceConnectEndpoint"
+	EC2_DeleteInstanceConnectEndpoint_FullMethodName              = "/postern.ec2.v1.EC2/DeleteInstanceConnectEndpoint"
+	EC2_DescribeInstanceConnectEndpoints_FullMethodName           = "/postern.ec2.v1.EC2/DescribeInstanceConnectEndpoints"
 )
 
 // EC2Client is the client API for EC2 service.
@@ -257,6 +316,65 @@ type EC2Client interface {
 	CreateCustomerGateway(ctx context.Context, in *CreateCustomerGatewayRequest, opts ...grpc.CallOption) (*CreateCustomerGatewayResponse, error)
 	DeleteCustomerGateway(ctx context.Context, in *DeleteCustomerGatewayRequest, opts ...grpc.CallOption) (*DeleteCustomerGatewayResponse, error)
 	DescribeCustomerGateways(ctx context.Context, in *DescribeCustomerGatewaysRequest, opts ...grpc.CallOption) (*DescribeCustomerGatewaysResponse, error)
+	CreateTransitGateway(ctx context.Context, in *CreateTransitGatewayRequest, opts ...grpc.CallOption) (*CreateTransitGatewayResponse, error)
+	ModifyTransitGateway(ctx context.Context, in *ModifyTransitGatewayRequest, opts ...grpc.CallOption) (*ModifyTransitGatewayResponse, error)
+	DeleteTransitGateway(ctx context.Context, in *DeleteTransitGatewayRequest, opts ...grpc.CallOption) (*DeleteTransitGatewayResponse, error)
+	DescribeTransitGateways(ctx context.Context, in *DescribeTransitGatewaysRequest, opts ...grpc.CallOption) (*DescribeTransitGatewaysResponse, error)
+	CreateTransitGatewayVpcAttachment(ctx context.Context, in *CreateTransitGatewayVpcAttachmentRequest, opts ...grpc.CallOption) (*CreateTransitGatewayVpcAttachmentResponse, error)
+	AcceptTransitGatewayVpcAttachment(ctx context.Context, in *AcceptTransitGatewayVpcAttachmentRequest, opts ...grpc.CallOption) (*AcceptTransitGatewayVpcAttachmentResponse, error)
+	RejectTransitGatewayVpcAttachment(ctx context.Context, in *RejectTransitGatewayVpcAttachmentRequest, opts ...grpc.CallOption) (*RejectTransitGatewayVpcAttachmentResponse, error)
+	ModifyTransitGatewayVpcAttachment(ctx context.Context, in *ModifyTransitGatewayVpcAttachmentRequest, opts ...grpc.CallOption) (*ModifyTransitGatewayVpcAttachmentResponse, error)
+	DeleteTransitGatewayVpcAttachment(ctx context.Context, in *DeleteTransitGatewayVpcAttachmentRequest, opts ...grpc.CallOption) (*DeleteTransitGatewayVpcAttachmentResponse, error)
+	DescribeTransitGatewayVpcAttachments(ctx context.Context, in *DescribeTransitGatewayVpcAttachmentsRequest, opts ...grpc.CallOption) (*DescribeTransitGatewayVpcAttachmentsResponse, error)
+	DescribeTransitGatewayAttachments(ctx context.Context, in *DescribeTransitGatewayAttachmentsRequest, opts ...grpc.CallOption) (*DescribeTransitGatewayAttachmentsResponse, error)
+	CreateTransitGatewayRouteTable(ctx context.Context, in *CreateTransitGatewayRouteTableRequest, opts ...grpc.CallOption) (*CreateTransitGatewayRouteTableResponse, error)
+	DeleteTransitGatewayRouteTable(ctx context.Context, in *DeleteTransitGatewayRouteTableRequest, opts ...grpc.CallOption) (*DeleteTransitGatewayRouteTableResponse, error)
+	DescribeTransitGatewayRouteTables(ctx context.Context, in *DescribeTransitGatewayRouteTablesRequest, opts ...grpc.CallOption) (*DescribeTransitGatewayRouteTablesResponse, error)
+	AssociateTransitGatewayRouteTable(ctx context.Context, in *AssociateTransitGatewayRouteTableRequest, opts ...grpc.CallOption) (*AssociateTransitGatewayRouteTableResponse, error)
+	DisassociateTransitGatewayRouteTable(ctx context.Context, in *DisassociateTransitGatewayRouteTableRequest, opts ...grpc.CallOption) (*DisassociateTransitGatewayRouteTableResponse, error)
+	GetTransitGatewayRouteTableAssociations(ctx context.Context, in *GetTransitGatewayRouteTableAssociationsRequest, opts ...grpc.CallOption) (*GetTransitGatewayRouteTableAssociationsResponse, error)
+	EnableTransitGatewayRouteTablePropagation(ctx context.Context, in *EnableTransitGatewayRouteTablePropagationRequest, opts ...grpc.CallOption) (*EnableTransitGatewayRouteTablePropagationResponse, error)
+	DisableTransitGatewayRouteTablePropagation(ctx context.Context, in *DisableTransitGatewayRouteTablePropagationRequest, opts ...grpc.CallOption) (*DisableTransitGatewayRouteTablePropagationResponse, error)
+	GetTransitGatewayRouteTablePropagations(ctx context.Context, in *GetTransitGatewayRouteTablePropagationsRequest, opts ...grpc.CallOption) (*GetTransitGatewayRouteTablePropagationsResponse, error)
+	GetTransitGatewayAttachmentPropagations(ctx context.Context, in *GetTransitGatewayAttachmentPropagationsRequest, opts ...grpc.CallOption) (*GetTransitGatewayAttachmentPropagationsResponse, error)
+	CreateTransitGatewayRoute(ctx context.Context, in *CreateTransitGatewayRouteRequest, opts ...grpc.CallOption) (*CreateTransitGatewayRouteResponse, error)
+	ReplaceTransitGatewayRoute(ctx context.Context, in *ReplaceTransitGatewayRouteRequest, opts ...grpc.CallOption) (*ReplaceTransitGatewayRouteResponse, error)
+	DeleteTransitGatewayRoute(ctx context.Context, in *DeleteTransitGatewayRouteRequest, opts ...grpc.CallOption) (*DeleteTransitGatewayRouteResponse, error)
+	SearchTransitGatewayRoutes(ctx context.Context, in *SearchTransitGatewayRoutesRequest, opts ...grpc.CallOption) (*SearchTransitGatewayRoutesResponse, error)
+	RunInstances(ctx context.Context, in *RunInstancesRequest, opts ...grpc.CallOption) (*RunInstancesResponse, error)
+	StartInstances(ctx context.Context, in *StartInstancesRequest, opts ...grpc.CallOption) (*StartInstancesResponse, error)
+	StopInstances(ctx context.Context, in *StopInstancesRequest, opts ...grpc.CallOption) (*StopInstancesResponse, error)
+	RebootInstances(ctx context.Context, in *RebootInstancesRequest, opts ...grpc.CallOption) (*RebootInstancesResponse, error)
+	TerminateInstances(ctx context.Context, in *TerminateInstancesRequest, opts ...grpc.CallOption) (*TerminateInstancesResponse, error)
+	DescribeInstances(ctx context.Context, in *DescribeInstancesRequest, opts ...grpc.CallOption) (*DescribeInstancesResponse, error)
+	DescribeInstanceStatus(ctx context.Context, in *DescribeInstanceStatusRequest, opts ...grpc.CallOption) (*DescribeInstanceStatusResponse, error)
+	DescribeInstanceAttribute(ctx context.Context, in *DescribeInstanceAttributeRequest, opts ...grpc.CallOption) (*DescribeInstanceAttributeResponse, error)
+	ModifyInstanceAttribute(ctx context.Context, in *ModifyInstanceAttributeRequest, opts ...grpc.CallOption) (*ModifyInstanceAttributeResponse, error)
+	ModifyInstanceMetadataOptions(ctx context.Context, in *ModifyInstanceMetadataOptionsRequest, opts ...grpc.CallOption) (*ModifyInstanceMetadataOptionsResponse, error)
+	MonitorInstances(ctx context.Context, in *MonitorInstancesRequest, opts ...grpc.CallOption) (*MonitorInstancesResponse, error)
+	UnmonitorInstances(ctx context.Context, in *UnmonitorInstancesRequest, opts ...grpc.CallOption) (*UnmonitorInstancesResponse, error)
+	DescribeInstanceCreditSpecifications(ctx context.Context, in *DescribeInstanceCreditSpecificationsRequest, opts ...grpc.CallOption) (*DescribeInstanceCreditSpecificationsResponse, error)
+	ModifyInstanceCreditSpecification(ctx context.Context, in *ModifyInstanceCreditSpecificationRequest, opts ...grpc.CallOption) (*ModifyInstanceCreditSpecificationResponse, error)
+	AssociateIamInstanceProfile(ctx context.Context, in *AssociateIamInstanceProfileRequest, opts ...grpc.CallOption) (*AssociateIamInstanceProfileResponse, error)
+	ReplaceIamInstanceProfileAssociation(ctx context.Context, in *ReplaceIamInstanceProfileAssociationRequest, opts ...grpc.CallOption) (*ReplaceIamInstanceProfileAssociationResponse, error)
+	DisassociateIamInstanceProfile(ctx context.Context, in *DisassociateIamInstanceProfileRequest, opts ...grpc.CallOption) (*DisassociateIamInstanceProfileResponse, error)
+	DescribeIamInstanceProfileAssociations(ctx context.Context, in *DescribeIamInstanceProfileAssociationsRequest, opts ...grpc.CallOption) (*DescribeIamInstanceProfileAssociationsResponse, error)
+	DescribeInstanceTypes(ctx context.Context, in *DescribeInstanceTypesRequest, opts ...grpc.CallOption) (*DescribeInstanceTypesResponse, error)
+	DescribeVolumes(ctx context.Context, in *DescribeVolumesRequest, opts ...grpc.CallOption) (*DescribeVolumesResponse, error)
+	DescribeImages(ctx context.Context, in *DescribeImagesRequest, opts ...grpc.CallOption) (*DescribeImagesResponse, error)
+	CreateLaunchTemplate(ctx context.Context, in *CreateLaunchTemplateRequest, opts ...grpc.CallOption) (*CreateLaunchTemplateResponse, error)
+	CreateLaunchTemplateVersion(ctx context.Context, in *CreateLaunchTemplateVersionRequest, opts ...grpc.CallOption) (*CreateLaunchTemplateVersionResponse, error)
+	ModifyLaunchTemplate(ctx context.Context, in *ModifyLaunchTemplateRequest, opts ...grpc.CallOption) (*ModifyLaunchTemplateResponse, error)
+	DeleteLaunchTemplate(ctx context.Context, in *DeleteLaunchTemplateRequest, opts ...grpc.CallOption) (*DeleteLaunchTemplateResponse, error)
+	DescribeLaunchTemplates(ctx context.Context, in *DescribeLaunchTemplatesRequest, opts ...grpc.CallOption) (*DescribeLaunchTemplatesResponse, error)
+	DescribeLaunchTemplateVersions(ctx context.Context, in *DescribeLaunchTemplateVersionsRequest, opts ...grpc.CallOption) (*DescribeLaunchTemplateVersionsResponse, error)
+	CreateKeyPair(ctx context.Context, in *CreateKeyPairRequest, opts ...grpc.CallOption) (*CreateKeyPairResponse, error)
+	ImportKeyPair(ctx context.Context, in *ImportKeyPairRequest, opts ...grpc.CallOption) (*ImportKeyPairResponse, error)
+	DeleteKeyPair(ctx context.Context, in *DeleteKeyPairRequest, opts ...grpc.CallOption) (*DeleteKeyPairResponse, error)
+	DescribeKeyPairs(ctx context.Context, in *DescribeKeyPairsRequest, opts ...grpc.CallOption) (*DescribeKeyPairsResponse, error)
+	CreateInstanceConnectEndpoint(ctx context.Context, in *CreateInstanceConnectEndpointRequest, opts ...grpc.CallOption) (*CreateInstanceConnectEndpointResponse, error)
+	DeleteInstanceConnectEndpoint(ctx context.Context, in *DeleteInstanceConnectEndpointRequest, opts ...grpc.CallOption) (*DeleteInstanceConnectEndpointResponse, error)
+	DescribeInstanceConnectEndpoints(ctx context.Context, in *DescribeInstanceConnectEndpointsRequest, opts ...grpc.CallOption) (*DescribeInstanceConnectEndpointsResponse, error)
 }
 
 type eC2Client struct {
@@ -1417,6 +1535,596 @@ func (c *eC2Client) DescribeCustomerGateways(ctx context.Context, in *DescribeCu
 	return out, nil
 }
 
+func (c *eC2Client) CreateTransitGateway(ctx context.Context, in *CreateTransitGatewayRequest, opts ...grpc.CallOption) (*CreateTransitGatewayResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateTransitGatewayResponse)
+	err := c.cc.Invoke(ctx, EC2_CreateTransitGateway_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) ModifyTransitGateway(ctx context.Context, in *ModifyTransitGatewayRequest, opts ...grpc.CallOption) (*ModifyTransitGatewayResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ModifyTransitGatewayResponse)
+	err := c.cc.Invoke(ctx, EC2_ModifyTransitGateway_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DeleteTransitGateway(ctx context.Context, in *DeleteTransitGatewayRequest, opts ...grpc.CallOption) (*DeleteTransitGatewayResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteTransitGatewayResponse)
+	err := c.cc.Invoke(ctx, EC2_DeleteTransitGateway_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DescribeTransitGateways(ctx context.Context, in *DescribeTransitGatewaysRequest, opts ...grpc.CallOption) (*DescribeTransitGatewaysResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeTransitGatewaysResponse)
+	err := c.cc.Invoke(ctx, EC2_DescribeTransitGateways_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) CreateTransitGatewayVpcAttachment(ctx context.Context, in *CreateTransitGatewayVpcAttachmentRequest, opts ...grpc.CallOption) (*CreateTransitGatewayVpcAttachmentResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateTransitGatewayVpcAttachmentResponse)
+	err := c.cc.Invoke(ctx, EC2_CreateTransitGatewayVpcAttachment_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) AcceptTransitGatewayVpcAttachment(ctx context.Context, in *AcceptTransitGatewayVpcAttachmentRequest, opts ...grpc.CallOption) (*AcceptTransitGatewayVpcAttachmentResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AcceptTransitGatewayVpcAttachmentResponse)
+	err := c.cc.Invoke(ctx, EC2_AcceptTransitGatewayVpcAttachment_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) RejectTransitGatewayVpcAttachment(ctx context.Context, in *RejectTransitGatewayVpcAttachmentRequest, opts ...grpc.CallOption) (*RejectTransitGatewayVpcAttachmentResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RejectTransitGatewayVpcAttachmentResponse)
+	err := c.cc.Invoke(ctx, EC2_RejectTransitGatewayVpcAttachment_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) ModifyTransitGatewayVpcAttachment(ctx context.Context, in *ModifyTransitGatewayVpcAttachmentRequest, opts ...grpc.CallOption) (*ModifyTransitGatewayVpcAttachmentResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ModifyTransitGatewayVpcAttachmentResponse)
+	err := c.cc.Invoke(ctx, EC2_ModifyTransitGatewayVpcAttachment_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DeleteTransitGatewayVpcAttachment(ctx context.Context, in *DeleteTransitGatewayVpcAttachmentRequest, opts ...grpc.CallOption) (*DeleteTransitGatewayVpcAttachmentResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteTransitGatewayVpcAttachmentResponse)
+	err := c.cc.Invoke(ctx, EC2_DeleteTransitGatewayVpcAttachment_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DescribeTransitGatewayVpcAttachments(ctx context.Context, in *DescribeTransitGatewayVpcAttachmentsRequest, opts ...grpc.CallOption) (*DescribeTransitGatewayVpcAttachmentsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeTransitGatewayVpcAttachmentsResponse)
+	err := c.cc.Invoke(ctx, EC2_DescribeTransitGatewayVpcAttachments_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DescribeTransitGatewayAttachments(ctx context.Context, in *DescribeTransitGatewayAttachmentsRequest, opts ...grpc.CallOption) (*DescribeTransitGatewayAttachmentsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeTransitGatewayAttachmentsResponse)
+	err := c.cc.Invoke(ctx, EC2_DescribeTransitGatewayAttachments_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) CreateTransitGatewayRouteTable(ctx context.Context, in *CreateTransitGatewayRouteTableRequest, opts ...grpc.CallOption) (*CreateTransitGatewayRouteTableResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateTransitGatewayRouteTableResponse)
+	err := c.cc.Invoke(ctx, EC2_CreateTransitGatewayRouteTable_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DeleteTransitGatewayRouteTable(ctx context.Context, in *DeleteTransitGatewayRouteTableRequest, opts ...grpc.CallOption) (*DeleteTransitGatewayRouteTableResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteTransitGatewayRouteTableResponse)
+	err := c.cc.Invoke(ctx, EC2_DeleteTransitGatewayRouteTable_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DescribeTransitGatewayRouteTables(ctx context.Context, in *DescribeTransitGatewayRouteTablesRequest, opts ...grpc.CallOption) (*DescribeTransitGatewayRouteTablesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeTransitGatewayRouteTablesResponse)
+	err := c.cc.Invoke(ctx, EC2_DescribeTransitGatewayRouteTables_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) AssociateTransitGatewayRouteTable(ctx context.Context, in *AssociateTransitGatewayRouteTableRequest, opts ...grpc.CallOption) (*AssociateTransitGatewayRouteTableResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AssociateTransitGatewayRouteTableResponse)
+	err := c.cc.Invoke(ctx, EC2_AssociateTransitGatewayRouteTable_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DisassociateTransitGatewayRouteTable(ctx context.Context, in *DisassociateTransitGatewayRouteTableRequest, opts ...grpc.CallOption) (*DisassociateTransitGatewayRouteTableResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DisassociateTransitGatewayRouteTableResponse)
+	err := c.cc.Invoke(ctx, EC2_DisassociateTransitGatewayRouteTable_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) GetTransitGatewayRouteTableAssociations(ctx context.Context, in *GetTransitGatewayRouteTableAssociationsRequest, opts ...grpc.CallOption) (*GetTransitGatewayRouteTableAssociationsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetTransitGatewayRouteTableAssociationsResponse)
+	err := c.cc.Invoke(ctx, EC2_GetTransitGatewayRouteTableAssociations_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) EnableTransitGatewayRouteTablePropagation(ctx context.Context, in *EnableTransitGatewayRouteTablePropagationRequest, opts ...grpc.CallOption) (*EnableTransitGatewayRouteTablePropagationResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(EnableTransitGatewayRouteTablePropagationResponse)
+	err := c.cc.Invoke(ctx, EC2_EnableTransitGatewayRouteTablePropagation_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DisableTransitGatewayRouteTablePropagation(ctx context.Context, in *DisableTransitGatewayRouteTablePropagationRequest, opts ...grpc.CallOption) (*DisableTransitGatewayRouteTablePropagationResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DisableTransitGatewayRouteTablePropagationResponse)
+	err := c.cc.Invoke(ctx, EC2_DisableTransitGatewayRouteTablePropagation_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) GetTransitGatewayRouteTablePropagations(ctx context.Context, in *GetTransitGatewayRouteTablePropagationsRequest, opts ...grpc.CallOption) (*GetTransitGatewayRouteTablePropagationsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetTransitGatewayRouteTablePropagationsResponse)
+	err := c.cc.Invoke(ctx, EC2_GetTransitGatewayRouteTablePropagations_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) GetTransitGatewayAttachmentPropagations(ctx context.Context, in *GetTransitGatewayAttachmentPropagationsRequest, opts ...grpc.CallOption) (*GetTransitGatewayAttachmentPropagationsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetTransitGatewayAttachmentPropagationsResponse)
+	err := c.cc.Invoke(ctx, EC2_GetTransitGatewayAttachmentPropagations_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) CreateTransitGatewayRoute(ctx context.Context, in *CreateTransitGatewayRouteRequest, opts ...grpc.CallOption) (*CreateTransitGatewayRouteResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateTransitGatewayRouteResponse)
+	err := c.cc.Invoke(ctx, EC2_CreateTransitGatewayRoute_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) ReplaceTransitGatewayRoute(ctx context.Context, in *ReplaceTransitGatewayRouteRequest, opts ...grpc.CallOption) (*ReplaceTransitGatewayRouteResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReplaceTransitGatewayRouteResponse)
+	err := c.cc.Invoke(ctx, EC2_ReplaceTransitGatewayRoute_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DeleteTransitGatewayRoute(ctx context.Context, in *DeleteTransitGatewayRouteRequest, opts ...grpc.CallOption) (*DeleteTransitGatewayRouteResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteTransitGatewayRouteResponse)
+	err := c.cc.Invoke(ctx, EC2_DeleteTransitGatewayRoute_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) SearchTransitGatewayRoutes(ctx context.Context, in *SearchTransitGatewayRoutesRequest, opts ...grpc.CallOption) (*SearchTransitGatewayRoutesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SearchTransitGatewayRoutesResponse)
+	err := c.cc.Invoke(ctx, EC2_SearchTransitGatewayRoutes_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) RunInstances(ctx context.Context, in *RunInstancesRequest, opts ...grpc.CallOption) (*RunInstancesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RunInstancesResponse)
+	err := c.cc.Invoke(ctx, EC2_RunInstances_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) StartInstances(ctx context.Context, in *StartInstancesRequest, opts ...grpc.CallOption) (*StartInstancesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StartInstancesResponse)
+	err := c.cc.Invoke(ctx, EC2_StartInstances_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) StopInstances(ctx context.Context, in *StopInstancesRequest, opts ...grpc.CallOption) (*StopInstancesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StopInstancesResponse)
+	err := c.cc.Invoke(ctx, EC2_StopInstances_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) RebootInstances(ctx context.Context, in *RebootInstancesRequest, opts ...grpc.CallOption) (*RebootInstancesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RebootInstancesResponse)
+	err := c.cc.Invoke(ctx, EC2_RebootInstances_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) TerminateInstances(ctx context.Context, in *TerminateInstancesRequest, opts ...grpc.CallOption) (*TerminateInstancesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(TerminateInstancesResponse)
+	err := c.cc.Invoke(ctx, EC2_TerminateInstances_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DescribeInstances(ctx context.Context, in *DescribeInstancesRequest, opts ...grpc.CallOption) (*DescribeInstancesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeInstancesResponse)
+	err := c.cc.Invoke(ctx, EC2_DescribeInstances_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DescribeInstanceStatus(ctx context.Context, in *DescribeInstanceStatusRequest, opts ...grpc.CallOption) (*DescribeInstanceStatusResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeInstanceStatusResponse)
+	err := c.cc.Invoke(ctx, EC2_DescribeInstanceStatus_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DescribeInstanceAttribute(ctx context.Context, in *DescribeInstanceAttributeRequest, opts ...grpc.CallOption) (*DescribeInstanceAttributeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeInstanceAttributeResponse)
+	err := c.cc.Invoke(ctx, EC2_DescribeInstanceAttribute_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) ModifyInstanceAttribute(ctx context.Context, in *ModifyInstanceAttributeRequest, opts ...grpc.CallOption) (*ModifyInstanceAttributeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ModifyInstanceAttributeResponse)
+	err := c.cc.Invoke(ctx, EC2_ModifyInstanceAttribute_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) ModifyInstanceMetadataOptions(ctx context.Context, in *ModifyInstanceMetadataOptionsRequest, opts ...grpc.CallOption) (*ModifyInstanceMetadataOptionsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ModifyInstanceMetadataOptionsResponse)
+	err := c.cc.Invoke(ctx, EC2_ModifyInstanceMetadataOptions_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) MonitorInstances(ctx context.Context, in *MonitorInstancesRequest, opts ...grpc.CallOption) (*MonitorInstancesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(MonitorInstancesResponse)
+	err := c.cc.Invoke(ctx, EC2_MonitorInstances_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) UnmonitorInstances(ctx context.Context, in *UnmonitorInstancesRequest, opts ...grpc.CallOption) (*UnmonitorInstancesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UnmonitorInstancesResponse)
+	err := c.cc.Invoke(ctx, EC2_UnmonitorInstances_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DescribeInstanceCreditSpecifications(ctx context.Context, in *DescribeInstanceCreditSpecificationsRequest, opts ...grpc.CallOption) (*DescribeInstanceCreditSpecificationsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeInstanceCreditSpecificationsResponse)
+	err := c.cc.Invoke(ctx, EC2_DescribeInstanceCreditSpecifications_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) ModifyInstanceCreditSpecification(ctx context.Context, in *ModifyInstanceCreditSpecificationRequest, opts ...grpc.CallOption) (*ModifyInstanceCreditSpecificationResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ModifyInstanceCreditSpecificationResponse)
+	err := c.cc.Invoke(ctx, EC2_ModifyInstanceCreditSpecification_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) AssociateIamInstanceProfile(ctx context.Context, in *AssociateIamInstanceProfileRequest, opts ...grpc.CallOption) (*AssociateIamInstanceProfileResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AssociateIamInstanceProfileResponse)
+	err := c.cc.Invoke(ctx, EC2_AssociateIamInstanceProfile_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) ReplaceIamInstanceProfileAssociation(ctx context.Context, in *ReplaceIamInstanceProfileAssociationRequest, opts ...grpc.CallOption) (*ReplaceIamInstanceProfileAssociationResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReplaceIamInstanceProfileAssociationResponse)
+	err := c.cc.Invoke(ctx, EC2_ReplaceIamInstanceProfileAssociation_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DisassociateIamInstanceProfile(ctx context.Context, in *DisassociateIamInstanceProfileRequest, opts ...grpc.CallOption) (*DisassociateIamInstanceProfileResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DisassociateIamInstanceProfileResponse)
+	err := c.cc.Invoke(ctx, EC2_DisassociateIamInstanceProfile_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DescribeIamInstanceProfileAssociations(ctx context.Context, in *DescribeIamInstanceProfileAssociationsRequest, opts ...grpc.CallOption) (*DescribeIamInstanceProfileAssociationsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeIamInstanceProfileAssociationsResponse)
+	err := c.cc.Invoke(ctx, EC2_DescribeIamInstanceProfileAssociations_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DescribeInstanceTypes(ctx context.Context, in *DescribeInstanceTypesRequest, opts ...grpc.CallOption) (*DescribeInstanceTypesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeInstanceTypesResponse)
+	err := c.cc.Invoke(ctx, EC2_DescribeInstanceTypes_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DescribeVolumes(ctx context.Context, in *DescribeVolumesRequest, opts ...grpc.CallOption) (*DescribeVolumesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeVolumesResponse)
+	err := c.cc.Invoke(ctx, EC2_DescribeVolumes_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DescribeImages(ctx context.Context, in *DescribeImagesRequest, opts ...grpc.CallOption) (*DescribeImagesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeImagesResponse)
+	err := c.cc.Invoke(ctx, EC2_DescribeImages_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) CreateLaunchTemplate(ctx context.Context, in *CreateLaunchTemplateRequest, opts ...grpc.CallOption) (*CreateLaunchTemplateResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateLaunchTemplateResponse)
+	err := c.cc.Invoke(ctx, EC2_CreateLaunchTemplate_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) CreateLaunchTemplateVersion(ctx context.Context, in *CreateLaunchTemplateVersionRequest, opts ...grpc.CallOption) (*CreateLaunchTemplateVersionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateLaunchTemplateVersionResponse)
+	err := c.cc.Invoke(ctx, EC2_CreateLaunchTemplateVersion_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) ModifyLaunchTemplate(ctx context.Context, in *ModifyLaunchTemplateRequest, opts ...grpc.CallOption) (*ModifyLaunchTemplateResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ModifyLaunchTemplateResponse)
+	err := c.cc.Invoke(ctx, EC2_ModifyLaunchTemplate_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DeleteLaunchTemplate(ctx context.Context, in *DeleteLaunchTemplateRequest, opts ...grpc.CallOption) (*DeleteLaunchTemplateResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteLaunchTemplateResponse)
+	err := c.cc.Invoke(ctx, EC2_DeleteLaunchTemplate_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DescribeLaunchTemplates(ctx context.Context, in *DescribeLaunchTemplatesRequest, opts ...grpc.CallOption) (*DescribeLaunchTemplatesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeLaunchTemplatesResponse)
+	err := c.cc.Invoke(ctx, EC2_DescribeLaunchTemplates_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DescribeLaunchTemplateVersions(ctx context.Context, in *DescribeLaunchTemplateVersionsRequest, opts ...grpc.CallOption) (*DescribeLaunchTemplateVersionsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeLaunchTemplateVersionsResponse)
+	err := c.cc.Invoke(ctx, EC2_DescribeLaunchTemplateVersions_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) CreateKeyPair(ctx context.Context, in *CreateKeyPairRequest, opts ...grpc.CallOption) (*CreateKeyPairResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateKeyPairResponse)
+	err := c.cc.Invoke(ctx, EC2_CreateKeyPair_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) ImportKeyPair(ctx context.Context, in *ImportKeyPairRequest, opts ...grpc.CallOption) (*ImportKeyPairResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ImportKeyPairResponse)
+	err := c.cc.Invoke(ctx, EC2_ImportKeyPair_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DeleteKeyPair(ctx context.Context, in *DeleteKeyPairRequest, opts ...grpc.CallOption) (*DeleteKeyPairResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteKeyPairResponse)
+	err := c.cc.Invoke(ctx, EC2_DeleteKeyPair_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DescribeKeyPairs(ctx context.Context, in *DescribeKeyPairsRequest, opts ...grpc.CallOption) (*DescribeKeyPairsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeKeyPairsResponse)
+	err := c.cc.Invoke(ctx, EC2_DescribeKeyPairs_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) CreateInstanceConnectEndpoint(ctx context.Context, in *CreateInstanceConnectEndpointRequest, opts ...grpc.CallOption) (*CreateInstanceConnectEndpointResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateInstanceConnectEndpointResponse)
+	err := c.cc.Invoke(ctx, EC2_CreateInstanceConnectEndpoint_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DeleteInstanceConnectEndpoint(ctx context.Context, in *DeleteInstanceConnectEndpointRequest, opts ...grpc.CallOption) (*DeleteInstanceConnectEndpointResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteInstanceConnectEndpointResponse)
+	err := c.cc.Invoke(ctx, EC2_DeleteInstanceConnectEndpoint_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DescribeInstanceConnectEndpoints(ctx context.Context, in *DescribeInstanceConnectEndpointsRequest, opts ...grpc.CallOption) (*DescribeInstanceConnectEndpointsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeInstanceConnectEndpointsResponse)
+	err := c.cc.Invoke(ctx, EC2_DescribeInstanceConnectEndpoints_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // EC2Server is the server API for EC2 service.
 // All implementations must embed UnimplementedEC2Server
 // for forward compatibility.
@@ -1536,6 +2244,65 @@ type EC2Server interface {
 	CreateCustomerGateway(context.Context, *CreateCustomerGatewayRequest) (*CreateCustomerGatewayResponse, error)
 	DeleteCustomerGateway(context.Context, *DeleteCustomerGatewayRequest) (*DeleteCustomerGatewayResponse, error)
 	DescribeCustomerGateways(context.Context, *DescribeCustomerGatewaysRequest) (*DescribeCustomerGatewaysResponse, error)
+	CreateTransitGateway(context.Context, *CreateTransitGatewayRequest) (*CreateTransitGatewayResponse, error)
+	ModifyTransitGateway(context.Context, *ModifyTransitGatewayRequest) (*ModifyTransitGatewayResponse, error)
+	DeleteTransitGateway(context.Context, *DeleteTransitGatewayRequest) (*DeleteTransitGatewayResponse, error)
+	DescribeTransitGateways(context.Context, *DescribeTransitGatewaysRequest) (*DescribeTransitGatewaysResponse, error)
+	CreateTransitGatewayVpcAttachment(context.Context, *CreateTransitGatewayVpcAttachmentRequest) (*CreateTransitGatewayVpcAttachmentResponse, error)
+	AcceptTransitGatewayVpcAttachment(context.Context, *AcceptTransitGatewayVpcAttachmentRequest) (*AcceptTransitGatewayVpcAttachmentResponse, error)
+	RejectTransitGatewayVpcAttachment(context.Context, *RejectTransitGatewayVpcAttachmentRequest) (*RejectTransitGatewayVpcAttachmentResponse, error)
+	ModifyTransitGatewayVpcAttachment(context.Context, *ModifyTransitGatewayVpcAttachmentRequest) (*ModifyTransitGatewayVpcAttachmentResponse, error)
+	DeleteTransitGatewayVpcAttachment(context.Context, *DeleteTransitGatewayVpcAttachmentRequest) (*DeleteTransitGatewayVpcAttachmentResponse, error)
+	DescribeTransitGatewayVpcAttachments(context.Context, *DescribeTransitGatewayVpcAttachmentsRequest) (*DescribeTransitGatewayVpcAttachmentsResponse, error)
+	DescribeTransitGatewayAttachments(context.Context, *DescribeTransitGatewayAttachmentsRequest) (*DescribeTransitGatewayAttachmentsResponse, error)
+	CreateTransitGatewayRouteTable(context.Context, *CreateTransitGatewayRouteTableRequest) (*CreateTransitGatewayRouteTableResponse, error)
+	DeleteTransitGatewayRouteTable(context.Context, *DeleteTransitGatewayRouteTableRequest) (*DeleteTransitGatewayRouteTableResponse, error)
+	DescribeTransitGatewayRouteTables(context.Context, *DescribeTransitGatewayRouteTablesRequest) (*DescribeTransitGatewayRouteTablesResponse, error)
+	AssociateTransitGatewayRouteTable(context.Context, *AssociateTransitGatewayRouteTableRequest) (*AssociateTransitGatewayRouteTableResponse, error)
+	DisassociateTransitGatewayRouteTable(context.Context, *DisassociateTransitGatewayRouteTableRequest) (*DisassociateTransitGatewayRouteTableResponse, error)
+	GetTransitGatewayRouteTableAssociations(context.Context, *GetTransitGatewayRouteTableAssociationsRequest) (*GetTransitGatewayRouteTableAssociationsResponse, error)
+	EnableTransitGatewayRouteTablePropagation(context.Context, *EnableTransitGatewayRouteTablePropagationRequest) (*EnableTransitGatewayRouteTablePropagationResponse, error)
+	DisableTransitGatewayRouteTablePropagation(context.Context, *DisableTransitGatewayRouteTablePropagationRequest) (*DisableTransitGatewayRouteTablePropagationResponse, error)
+	GetTransitGatewayRouteTablePropagations(context.Context, *GetTransitGatewayRouteTablePropagationsRequest) (*GetTransitGatewayRouteTablePropagationsResponse, error)
+	GetTransitGatewayAttachmentPropagations(context.Context, *GetTransitGatewayAttachmentPropagationsRequest) (*GetTransitGatewayAttachmentPropagationsResponse, error)
+	CreateTransitGatewayRoute(context.Context, *CreateTransitGatewayRouteRequest) (*CreateTransitGatewayRouteResponse, error)
+	ReplaceTransitGatewayRoute(context.Context, *ReplaceTransitGatewayRouteRequest) (*ReplaceTransitGatewayRouteResponse, error)
+	DeleteTransitGatewayRoute(context.Context, *DeleteTransitGatewayRouteRequest) (*DeleteTransitGatewayRouteResponse, error)
+	SearchTransitGatewayRoutes(context.Context, *SearchTransitGatewayRoutesRequest) (*SearchTransitGatewayRoutesResponse, error)
+	RunInstances(context.Context, *RunInstancesRequest) (*RunInstancesResponse, error)
+	StartInstances(context.Context, *StartInstancesRequest) (*StartInstancesResponse, error)
+	StopInstances(context.Context, *StopInstancesRequest) (*StopInstancesResponse, error)
+	RebootInstances(context.Context, *RebootInstancesRequest) (*RebootInstancesResponse, error)
+	TerminateInstances(context.Context, *TerminateInstancesRequest) (*TerminateInstancesResponse, error)
+	DescribeInstances(context.Context, *DescribeInstancesRequest) (*DescribeInstancesResponse, error)
+	DescribeInstanceStatus(context.Context, *DescribeInstanceStatusRequest) (*DescribeInstanceStatusResponse, error)
+	DescribeInstanceAttribute(context.Context, *DescribeInstanceAttributeRequest) (*DescribeInstanceAttributeResponse, error)
+	ModifyInstanceAttribute(context.Context, *ModifyInstanceAttributeRequest) (*ModifyInstanceAttributeResponse, error)
+	ModifyInstanceMetadataOptions(context.Context, *ModifyInstanceMetadataOptionsRequest) (*ModifyInstanceMetadataOptionsResponse, error)
+	MonitorInstances(context.Context, *MonitorInstancesRequest) (*MonitorInstancesResponse, error)
+	UnmonitorInstances(context.Context, *UnmonitorInstancesRequest) (*UnmonitorInstancesResponse, error)
+	DescribeInstanceCreditSpecifications(context.Context, *DescribeInstanceCreditSpecificationsRequest) (*DescribeInstanceCreditSpecificationsResponse, error)
+	ModifyInstanceCreditSpecification(context.Context, *ModifyInstanceCreditSpecificationRequest) (*ModifyInstanceCreditSpecificationResponse, error)
+	AssociateIamInstanceProfile(context.Context, *AssociateIamInstanceProfileRequest) (*AssociateIamInstanceProfileResponse, error)
+	ReplaceIamInstanceProfileAssociation(context.Context, *ReplaceIamInstanceProfileAssociationRequest) (*ReplaceIamInstanceProfileAssociationResponse, error)
+	DisassociateIamInstanceProfile(context.Context, *DisassociateIamInstanceProfileRequest) (*DisassociateIamInstanceProfileResponse, error)
+	DescribeIamInstanceProfileAssociations(context.Context, *DescribeIamInstanceProfileAssociationsRequest) (*DescribeIamInstanceProfileAssociationsResponse, error)
+	DescribeInstanceTypes(context.Context, *DescribeInstanceTypesRequest) (*DescribeInstanceTypesResponse, error)
+	DescribeVolumes(context.Context, *DescribeVolumesRequest) (*DescribeVolumesResponse, error)
+	DescribeImages(context.Context, *DescribeImagesRequest) (*DescribeImagesResponse, error)
+	CreateLaunchTemplate(context.Context, *CreateLaunchTemplateRequest) (*CreateLaunchTemplateResponse, error)
+	CreateLaunchTemplateVersion(context.Context, *CreateLaunchTemplateVersionRequest) (*CreateLaunchTemplateVersionResponse, error)
+	ModifyLaunchTemplate(context.Context, *ModifyLaunchTemplateRequest) (*ModifyLaunchTemplateResponse, error)
+	DeleteLaunchTemplate(context.Context, *DeleteLaunchTemplateRequest) (*DeleteLaunchTemplateResponse, error)
+	DescribeLaunchTemplates(context.Context, *DescribeLaunchTemplatesRequest) (*DescribeLaunchTemplatesResponse, error)
+	DescribeLaunchTemplateVersions(context.Context, *DescribeLaunchTemplateVersionsRequest) (*DescribeLaunchTemplateVersionsResponse, error)
+	CreateKeyPair(context.Context, *CreateKeyPairRequest) (*CreateKeyPairResponse, error)
+	ImportKeyPair(context.Context, *ImportKeyPairRequest) (*ImportKeyPairResponse, error)
+	DeleteKeyPair(context.Context, *DeleteKeyPairRequest) (*DeleteKeyPairResponse, error)
+	DescribeKeyPairs(context.Context, *DescribeKeyPairsRequest) (*DescribeKeyPairsResponse, error)
+	CreateInstanceConnectEndpoint(context.Context, *CreateInstanceConnectEndpointRequest) (*CreateInstanceConnectEndpointResponse, error)
+	DeleteInstanceConnectEndpoint(context.Context, *DeleteInstanceConnectEndpointRequest) (*DeleteInstanceConnectEndpointResponse, error)
+	DescribeInstanceConnectEndpoints(context.Context, *DescribeInstanceConnectEndpointsRequest) (*DescribeInstanceConnectEndpointsResponse, error)
 	mustEmbedUnimplementedEC2Server()
 }
 
@@ -1890,6 +2657,183 @@ func (UnimplementedEC2Server) DeleteCustomerGateway(context.Context, *DeleteCust
 }
 func (UnimplementedEC2Server) DescribeCustomerGateways(context.Context, *DescribeCustomerGatewaysRequest) (*DescribeCustomerGatewaysResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DescribeCustomerGateways not implemented")
+}
+func (UnimplementedEC2Server) CreateTransitGateway(context.Context, *CreateTransitGatewayRequest) (*CreateTransitGatewayResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateTransitGateway not implemented")
+}
+func (UnimplementedEC2Server) ModifyTransitGateway(context.Context, *ModifyTransitGatewayRequest) (*ModifyTransitGatewayResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ModifyTransitGateway not implemented")
+}
+func (UnimplementedEC2Server) DeleteTransitGateway(context.Context, *DeleteTransitGatewayRequest) (*DeleteTransitGatewayResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteTransitGateway not implemented")
+}
+func (UnimplementedEC2Server) DescribeTransitGateways(context.Context, *DescribeTransitGatewaysRequest) (*DescribeTransitGatewaysResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeTransitGateways not implemented")
+}
+func (UnimplementedEC2Server) CreateTransitGatewayVpcAttachment(context.Context, *CreateTransitGatewayVpcAttachmentRequest) (*CreateTransitGatewayVpcAttachmentResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateTransitGatewayVpcAttachment not implemented")
+}
+func (UnimplementedEC2Server) AcceptTransitGatewayVpcAttachment(context.Context, *AcceptTransitGatewayVpcAttachmentRequest) (*AcceptTransitGatewayVpcAttachmentResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AcceptTransitGatewayVpcAttachment not implemented")
+}
+func (UnimplementedEC2Server) RejectTransitGatewayVpcAttachment(context.Context, *RejectTransitGatewayVpcAttachmentRequest) (*RejectTransitGatewayVpcAttachmentResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RejectTransitGatewayVpcAttachment not implemented")
+}
+func (UnimplementedEC2Server) ModifyTransitGatewayVpcAttachment(context.Context, *ModifyTransitGatewayVpcAttachmentRequest) (*ModifyTransitGatewayVpcAttachmentResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ModifyTransitGatewayVpcAttachment not implemented")
+}
+func (UnimplementedEC2Server) DeleteTransitGatewayVpcAttachment(context.Context, *DeleteTransitGatewayVpcAttachmentRequest) (*DeleteTransitGatewayVpcAttachmentResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteTransitGatewayVpcAttachment not implemented")
+}
+func (UnimplementedEC2Server) DescribeTransitGatewayVpcAttachments(context.Context, *DescribeTransitGatewayVpcAttachmentsRequest) (*DescribeTransitGatewayVpcAttachmentsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeTransitGatewayVpcAttachments not implemented")
+}
+func (UnimplementedEC2Server) DescribeTransitGatewayAttachments(context.Context, *DescribeTransitGatewayAttachmentsRequest) (*DescribeTransitGatewayAttachmentsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeTransitGatewayAttachments not implemented")
+}
+func (UnimplementedEC2Server) CreateTransitGatewayRouteTable(context.Context, *CreateTransitGatewayRouteTableRequest) (*CreateTransitGatewayRouteTableResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateTransitGatewayRouteTable not implemented")
+}
+func (UnimplementedEC2Server) DeleteTransitGatewayRouteTable(context.Context, *DeleteTransitGatewayRouteTableRequest) (*DeleteTransitGatewayRouteTableResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteTransitGatewayRouteTable not implemented")
+}
+func (UnimplementedEC2Server) DescribeTransitGatewayRouteTables(context.Context, *DescribeTransitGatewayRouteTablesRequest) (*DescribeTransitGatewayRouteTablesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeTransitGatewayRouteTables not implemented")
+}
+func (UnimplementedEC2Server) AssociateTransitGatewayRouteTable(context.Context, *AssociateTransitGatewayRouteTableRequest) (*AssociateTransitGatewayRouteTableResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AssociateTransitGatewayRouteTable not implemented")
+}
+func (UnimplementedEC2Server) DisassociateTransitGatewayRouteTable(context.Context, *DisassociateTransitGatewayRouteTableRequest) (*DisassociateTransitGatewayRouteTableResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DisassociateTransitGatewayRouteTable not implemented")
+}
+func (UnimplementedEC2Server) GetTransitGatewayRouteTableAssociations(context.Context, *GetTransitGatewayRouteTableAssociationsRequest) (*GetTransitGatewayRouteTableAssociationsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetTransitGatewayRouteTableAssociations not implemented")
+}
+func (UnimplementedEC2Server) EnableTransitGatewayRouteTablePropagation(context.Context, *EnableTransitGatewayRouteTablePropagationRequest) (*EnableTransitGatewayRouteTablePropagationResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method EnableTransitGatewayRouteTablePropagation not implemented")
+}
+func (UnimplementedEC2Server) DisableTransitGatewayRouteTablePropagation(context.Context, *DisableTransitGatewayRouteTablePropagationRequest) (*DisableTransitGatewayRouteTablePropagationResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DisableTransitGatewayRouteTablePropagation not implemented")
+}
+func (UnimplementedEC2Server) GetTransitGatewayRouteTablePropagations(context.Context, *GetTransitGatewayRouteTablePropagationsRequest) (*GetTransitGatewayRouteTablePropagationsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetTransitGatewayRouteTablePropagations not implemented")
+}
+func (UnimplementedEC2Server) GetTransitGatewayAttachmentPropagations(context.Context, *GetTransitGatewayAttachmentPropagationsRequest) (*GetTransitGatewayAttachmentPropagationsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetTransitGatewayAttachmentPropagations not implemented")
+}
+func (UnimplementedEC2Server) CreateTransitGatewayRoute(context.Context, *CreateTransitGatewayRouteRequest) (*CreateTransitGatewayRouteResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateTransitGatewayRoute not implemented")
+}
+func (UnimplementedEC2Server) ReplaceTransitGatewayRoute(context.Context, *ReplaceTransitGatewayRouteRequest) (*ReplaceTransitGatewayRouteResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReplaceTransitGatewayRoute not implemented")
+}
+func (UnimplementedEC2Server) DeleteTransitGatewayRoute(context.Context, *DeleteTransitGatewayRouteRequest) (*DeleteTransitGatewayRouteResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteTransitGatewayRoute not implemented")
+}
+func (UnimplementedEC2Server) SearchTransitGatewayRoutes(context.Context, *SearchTransitGatewayRoutesRequest) (*SearchTransitGatewayRoutesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SearchTransitGatewayRoutes not implemented")
+}
+func (UnimplementedEC2Server) RunInstances(context.Context, *RunInstancesRequest) (*RunInstancesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RunInstances not implemented")
+}
+func (UnimplementedEC2Server) StartInstances(context.Context, *StartInstancesRequest) (*StartInstancesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method StartInstances not implemented")
+}
+func (UnimplementedEC2Server) StopInstances(context.Context, *StopInstancesRequest) (*StopInstancesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method StopInstances not implemented")
+}
+func (UnimplementedEC2Server) RebootInstances(context.Context, *RebootInstancesRequest) (*RebootInstancesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RebootInstances not implemented")
+}
+func (UnimplementedEC2Server) TerminateInstances(context.Context, *TerminateInstancesRequest) (*TerminateInstancesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method TerminateInstances not implemented")
+}
+func (UnimplementedEC2Server) DescribeInstances(context.Context, *DescribeInstancesRequest) (*DescribeInstancesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeInstances not implemented")
+}
+func (UnimplementedEC2Server) DescribeInstanceStatus(context.Context, *DescribeInstanceStatusRequest) (*DescribeInstanceStatusResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeInstanceStatus not implemented")
+}
+func (UnimplementedEC2Server) DescribeInstanceAttribute(context.Context, *DescribeInstanceAttributeRequest) (*DescribeInstanceAttributeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeInstanceAttribute not implemented")
+}
+func (UnimplementedEC2Server) ModifyInstanceAttribute(context.Context, *ModifyInstanceAttributeRequest) (*ModifyInstanceAttributeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ModifyInstanceAttribute not implemented")
+}
+func (UnimplementedEC2Server) ModifyInstanceMetadataOptions(context.Context, *ModifyInstanceMetadataOptionsRequest) (*ModifyInstanceMetadataOptionsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ModifyInstanceMetadataOptions not implemented")
+}
+func (UnimplementedEC2Server) MonitorInstances(context.Context, *MonitorInstancesRequest) (*MonitorInstancesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method MonitorInstances not implemented")
+}
+func (UnimplementedEC2Server) UnmonitorInstances(context.Context, *UnmonitorInstancesRequest) (*UnmonitorInstancesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method UnmonitorInstances not implemented")
+}
+func (UnimplementedEC2Server) DescribeInstanceCreditSpecifications(context.Context, *DescribeInstanceCreditSpecificationsRequest) (*DescribeInstanceCreditSpecificationsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeInstanceCreditSpecifications not implemented")
+}
+func (UnimplementedEC2Server) ModifyInstanceCreditSpecification(context.Context, *ModifyInstanceCreditSpecificationRequest) (*ModifyInstanceCreditSpecificationResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ModifyInstanceCreditSpecification not implemented")
+}
+func (UnimplementedEC2Server) AssociateIamInstanceProfile(context.Context, *AssociateIamInstanceProfileRequest) (*AssociateIamInstanceProfileResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AssociateIamInstanceProfile not implemented")
+}
+func (UnimplementedEC2Server) ReplaceIamInstanceProfileAssociation(context.Context, *ReplaceIamInstanceProfileAssociationRequest) (*ReplaceIamInstanceProfileAssociationResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReplaceIamInstanceProfileAssociation not implemented")
+}
+func (UnimplementedEC2Server) DisassociateIamInstanceProfile(context.Context, *DisassociateIamInstanceProfileRequest) (*DisassociateIamInstanceProfileResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DisassociateIamInstanceProfile not implemented")
+}
+func (UnimplementedEC2Server) DescribeIamInstanceProfileAssociations(context.Context, *DescribeIamInstanceProfileAssociationsRequest) (*DescribeIamInstanceProfileAssociationsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeIamInstanceProfileAssociations not implemented")
+}
+func (UnimplementedEC2Server) DescribeInstanceTypes(context.Context, *DescribeInstanceTypesRequest) (*DescribeInstanceTypesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeInstanceTypes not implemented")
+}
+func (UnimplementedEC2Server) DescribeVolumes(context.Context, *DescribeVolumesRequest) (*DescribeVolumesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeVolumes not implemented")
+}
+func (UnimplementedEC2Server) DescribeImages(context.Context, *DescribeImagesRequest) (*DescribeImagesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeImages not implemented")
+}
+func (UnimplementedEC2Server) CreateLaunchTemplate(context.Context, *CreateLaunchTemplateRequest) (*CreateLaunchTemplateResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateLaunchTemplate not implemented")
+}
+func (UnimplementedEC2Server) CreateLaunchTemplateVersion(context.Context, *CreateLaunchTemplateVersionRequest) (*CreateLaunchTemplateVersionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateLaunchTemplateVersion not implemented")
+}
+func (UnimplementedEC2Server) ModifyLaunchTemplate(context.Context, *ModifyLaunchTemplateRequest) (*ModifyLaunchTemplateResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ModifyLaunchTemplate not implemented")
+}
+func (UnimplementedEC2Server) DeleteLaunchTemplate(context.Context, *DeleteLaunchTemplateRequest) (*DeleteLaunchTemplateResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteLaunchTemplate not implemented")
+}
+func (UnimplementedEC2Server) DescribeLaunchTemplates(context.Context, *DescribeLaunchTemplatesRequest) (*DescribeLaunchTemplatesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeLaunchTemplates not implemented")
+}
+func (UnimplementedEC2Server) DescribeLaunchTemplateVersions(context.Context, *DescribeLaunchTemplateVersionsRequest) (*DescribeLaunchTemplateVersionsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeLaunchTemplateVersions not implemented")
+}
+func (UnimplementedEC2Server) CreateKeyPair(context.Context, *CreateKeyPairRequest) (*CreateKeyPairResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateKeyPair not implemented")
+}
+func (UnimplementedEC2Server) ImportKeyPair(context.Context, *ImportKeyPairRequest) (*ImportKeyPairResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ImportKeyPair not implemented")
+}
+func (UnimplementedEC2Server) DeleteKeyPair(context.Context, *DeleteKeyPairRequest) (*DeleteKeyPairResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteKeyPair not implemented")
+}
+func (UnimplementedEC2Server) DescribeKeyPairs(context.Context, *DescribeKeyPairsRequest) (*DescribeKeyPairsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeKeyPairs not implemented")
+}
+func (UnimplementedEC2Server) CreateInstanceConnectEndpoint(context.Context, *CreateInstanceConnectEndpointRequest) (*CreateInstanceConnectEndpointResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateInstanceConnectEndpoint not implemented")
+}
+func (UnimplementedEC2Server) DeleteInstanceConnectEndpoint(context.Context, *DeleteInstanceConnectEndpointRequest) (*DeleteInstanceConnectEndpointResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteInstanceConnectEndpoint not implemented")
+}
+func (UnimplementedEC2Server) DescribeInstanceConnectEndpoints(context.Context, *DescribeInstanceConnectEndpointsRequest) (*DescribeInstanceConnectEndpointsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeInstanceConnectEndpoints not implemented")
 }
 func (UnimplementedEC2Server) mustEmbedUnimplementedEC2Server() {}
 func (UnimplementedEC2Server) testEmbeddedByValue()             {}
@@ -3982,6 +4926,1068 @@ func _EC2_DescribeCustomerGateways_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
+func _EC2_CreateTransitGateway_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateTransitGatewayRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).CreateTransitGateway(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_CreateTransitGateway_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).CreateTransitGateway(ctx, req.(*CreateTransitGatewayRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_ModifyTransitGateway_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ModifyTransitGatewayRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).ModifyTransitGateway(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_ModifyTransitGateway_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).ModifyTransitGateway(ctx, req.(*ModifyTransitGatewayRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DeleteTransitGateway_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteTransitGatewayRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DeleteTransitGateway(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DeleteTransitGateway_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DeleteTransitGateway(ctx, req.(*DeleteTransitGatewayRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DescribeTransitGateways_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeTransitGatewaysRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DescribeTransitGateways(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DescribeTransitGateways_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DescribeTransitGateways(ctx, req.(*DescribeTransitGatewaysRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_CreateTransitGatewayVpcAttachment_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateTransitGatewayVpcAttachmentRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).CreateTransitGatewayVpcAttachment(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_CreateTransitGatewayVpcAttachment_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).CreateTransitGatewayVpcAttachment(ctx, req.(*CreateTransitGatewayVpcAttachmentRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_AcceptTransitGatewayVpcAttachment_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AcceptTransitGatewayVpcAttachmentRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).AcceptTransitGatewayVpcAttachment(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_AcceptTransitGatewayVpcAttachment_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).AcceptTransitGatewayVpcAttachment(ctx, req.(*AcceptTransitGatewayVpcAttachmentRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_RejectTransitGatewayVpcAttachment_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RejectTransitGatewayVpcAttachmentRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).RejectTransitGatewayVpcAttachment(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_RejectTransitGatewayVpcAttachment_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).RejectTransitGatewayVpcAttachment(ctx, req.(*RejectTransitGatewayVpcAttachmentRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_ModifyTransitGatewayVpcAttachment_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ModifyTransitGatewayVpcAttachmentRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).ModifyTransitGatewayVpcAttachment(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_ModifyTransitGatewayVpcAttachment_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).ModifyTransitGatewayVpcAttachment(ctx, req.(*ModifyTransitGatewayVpcAttachmentRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DeleteTransitGatewayVpcAttachment_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteTransitGatewayVpcAttachmentRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DeleteTransitGatewayVpcAttachment(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DeleteTransitGatewayVpcAttachment_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DeleteTransitGatewayVpcAttachment(ctx, req.(*DeleteTransitGatewayVpcAttachmentRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DescribeTransitGatewayVpcAttachments_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeTransitGatewayVpcAttachmentsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DescribeTransitGatewayVpcAttachments(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DescribeTransitGatewayVpcAttachments_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DescribeTransitGatewayVpcAttachments(ctx, req.(*DescribeTransitGatewayVpcAttachmentsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DescribeTransitGatewayAttachments_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeTransitGatewayAttachmentsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DescribeTransitGatewayAttachments(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DescribeTransitGatewayAttachments_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DescribeTransitGatewayAttachments(ctx, req.(*DescribeTransitGatewayAttachmentsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_CreateTransitGatewayRouteTable_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateTransitGatewayRouteTableRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).CreateTransitGatewayRouteTable(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_CreateTransitGatewayRouteTable_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).CreateTransitGatewayRouteTable(ctx, req.(*CreateTransitGatewayRouteTableRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DeleteTransitGatewayRouteTable_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteTransitGatewayRouteTableRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DeleteTransitGatewayRouteTable(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DeleteTransitGatewayRouteTable_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DeleteTransitGatewayRouteTable(ctx, req.(*DeleteTransitGatewayRouteTableRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DescribeTransitGatewayRouteTables_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeTransitGatewayRouteTablesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DescribeTransitGatewayRouteTables(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DescribeTransitGatewayRouteTables_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DescribeTransitGatewayRouteTables(ctx, req.(*DescribeTransitGatewayRouteTablesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_AssociateTransitGatewayRouteTable_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AssociateTransitGatewayRouteTableRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).AssociateTransitGatewayRouteTable(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_AssociateTransitGatewayRouteTable_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).AssociateTransitGatewayRouteTable(ctx, req.(*AssociateTransitGatewayRouteTableRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DisassociateTransitGatewayRouteTable_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DisassociateTransitGatewayRouteTableRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DisassociateTransitGatewayRouteTable(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DisassociateTransitGatewayRouteTable_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DisassociateTransitGatewayRouteTable(ctx, req.(*DisassociateTransitGatewayRouteTableRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_GetTransitGatewayRouteTableAssociations_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetTransitGatewayRouteTableAssociationsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).GetTransitGatewayRouteTableAssociations(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_GetTransitGatewayRouteTableAssociations_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).GetTransitGatewayRouteTableAssociations(ctx, req.(*GetTransitGatewayRouteTableAssociationsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_EnableTransitGatewayRouteTablePropagation_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EnableTransitGatewayRouteTablePropagationRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).EnableTransitGatewayRouteTablePropagation(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_EnableTransitGatewayRouteTablePropagation_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).EnableTransitGatewayRouteTablePropagation(ctx, req.(*EnableTransitGatewayRouteTablePropagationRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DisableTransitGatewayRouteTablePropagation_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DisableTransitGatewayRouteTablePropagationRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DisableTransitGatewayRouteTablePropagation(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DisableTransitGatewayRouteTablePropagation_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DisableTransitGatewayRouteTablePropagation(ctx, req.(*DisableTransitGatewayRouteTablePropagationRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_GetTransitGatewayRouteTablePropagations_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetTransitGatewayRouteTablePropagationsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).GetTransitGatewayRouteTablePropagations(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_GetTransitGatewayRouteTablePropagations_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).GetTransitGatewayRouteTablePropagations(ctx, req.(*GetTransitGatewayRouteTablePropagationsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_GetTransitGatewayAttachmentPropagations_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetTransitGatewayAttachmentPropagationsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).GetTransitGatewayAttachmentPropagations(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_GetTransitGatewayAttachmentPropagations_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).GetTransitGatewayAttachmentPropagations(ctx, req.(*GetTransitGatewayAttachmentPropagationsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_CreateTransitGatewayRoute_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateTransitGatewayRouteRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).CreateTransitGatewayRoute(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_CreateTransitGatewayRoute_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).CreateTransitGatewayRoute(ctx, req.(*CreateTransitGatewayRouteRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_ReplaceTransitGatewayRoute_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReplaceTransitGatewayRouteRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).ReplaceTransitGatewayRoute(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_ReplaceTransitGatewayRoute_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).ReplaceTransitGatewayRoute(ctx, req.(*ReplaceTransitGatewayRouteRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DeleteTransitGatewayRoute_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteTransitGatewayRouteRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DeleteTransitGatewayRoute(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DeleteTransitGatewayRoute_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DeleteTransitGatewayRoute(ctx, req.(*DeleteTransitGatewayRouteRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_SearchTransitGatewayRoutes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SearchTransitGatewayRoutesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).SearchTransitGatewayRoutes(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_SearchTransitGatewayRoutes_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).SearchTransitGatewayRoutes(ctx, req.(*SearchTransitGatewayRoutesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_RunInstances_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RunInstancesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).RunInstances(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_RunInstances_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).RunInstances(ctx, req.(*RunInstancesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_StartInstances_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StartInstancesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).StartInstances(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_StartInstances_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).StartInstances(ctx, req.(*StartInstancesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_StopInstances_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StopInstancesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).StopInstances(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_StopInstances_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).StopInstances(ctx, req.(*StopInstancesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_RebootInstances_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RebootInstancesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).RebootInstances(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_RebootInstances_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).RebootInstances(ctx, req.(*RebootInstancesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_TerminateInstances_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(TerminateInstancesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).TerminateInstances(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_TerminateInstances_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).TerminateInstances(ctx, req.(*TerminateInstancesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DescribeInstances_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeInstancesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DescribeInstances(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DescribeInstances_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DescribeInstances(ctx, req.(*DescribeInstancesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DescribeInstanceStatus_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeInstanceStatusRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DescribeInstanceStatus(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DescribeInstanceStatus_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DescribeInstanceStatus(ctx, req.(*DescribeInstanceStatusRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DescribeInstanceAttribute_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeInstanceAttributeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DescribeInstanceAttribute(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DescribeInstanceAttribute_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DescribeInstanceAttribute(ctx, req.(*DescribeInstanceAttributeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_ModifyInstanceAttribute_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ModifyInstanceAttributeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).ModifyInstanceAttribute(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_ModifyInstanceAttribute_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).ModifyInstanceAttribute(ctx, req.(*ModifyInstanceAttributeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_ModifyInstanceMetadataOptions_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ModifyInstanceMetadataOptionsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).ModifyInstanceMetadataOptions(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_ModifyInstanceMetadataOptions_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).ModifyInstanceMetadataOptions(ctx, req.(*ModifyInstanceMetadataOptionsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_MonitorInstances_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(MonitorInstancesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).MonitorInstances(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_MonitorInstances_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).MonitorInstances(ctx, req.(*MonitorInstancesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_UnmonitorInstances_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UnmonitorInstancesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).UnmonitorInstances(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_UnmonitorInstances_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).UnmonitorInstances(ctx, req.(*UnmonitorInstancesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DescribeInstanceCreditSpecifications_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeInstanceCreditSpecificationsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DescribeInstanceCreditSpecifications(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DescribeInstanceCreditSpecifications_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DescribeInstanceCreditSpecifications(ctx, req.(*DescribeInstanceCreditSpecificationsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_ModifyInstanceCreditSpecification_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ModifyInstanceCreditSpecificationRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).ModifyInstanceCreditSpecification(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_ModifyInstanceCreditSpecification_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).ModifyInstanceCreditSpecification(ctx, req.(*ModifyInstanceCreditSpecificationRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_AssociateIamInstanceProfile_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AssociateIamInstanceProfileRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).AssociateIamInstanceProfile(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_AssociateIamInstanceProfile_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).AssociateIamInstanceProfile(ctx, req.(*AssociateIamInstanceProfileRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_ReplaceIamInstanceProfileAssociation_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReplaceIamInstanceProfileAssociationRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).ReplaceIamInstanceProfileAssociation(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_ReplaceIamInstanceProfileAssociation_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).ReplaceIamInstanceProfileAssociation(ctx, req.(*ReplaceIamInstanceProfileAssociationRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DisassociateIamInstanceProfile_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DisassociateIamInstanceProfileRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DisassociateIamInstanceProfile(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DisassociateIamInstanceProfile_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DisassociateIamInstanceProfile(ctx, req.(*DisassociateIamInstanceProfileRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DescribeIamInstanceProfileAssociations_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeIamInstanceProfileAssociationsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DescribeIamInstanceProfileAssociations(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DescribeIamInstanceProfileAssociations_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DescribeIamInstanceProfileAssociations(ctx, req.(*DescribeIamInstanceProfileAssociationsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DescribeInstanceTypes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeInstanceTypesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DescribeInstanceTypes(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DescribeInstanceTypes_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DescribeInstanceTypes(ctx, req.(*DescribeInstanceTypesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DescribeVolumes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeVolumesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DescribeVolumes(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DescribeVolumes_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DescribeVolumes(ctx, req.(*DescribeVolumesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DescribeImages_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeImagesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DescribeImages(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DescribeImages_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DescribeImages(ctx, req.(*DescribeImagesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_CreateLaunchTemplate_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateLaunchTemplateRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).CreateLaunchTemplate(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_CreateLaunchTemplate_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).CreateLaunchTemplate(ctx, req.(*CreateLaunchTemplateRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_CreateLaunchTemplateVersion_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateLaunchTemplateVersionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).CreateLaunchTemplateVersion(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_CreateLaunchTemplateVersion_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).CreateLaunchTemplateVersion(ctx, req.(*CreateLaunchTemplateVersionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_ModifyLaunchTemplate_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ModifyLaunchTemplateRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).ModifyLaunchTemplate(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_ModifyLaunchTemplate_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).ModifyLaunchTemplate(ctx, req.(*ModifyLaunchTemplateRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DeleteLaunchTemplate_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteLaunchTemplateRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DeleteLaunchTemplate(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DeleteLaunchTemplate_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DeleteLaunchTemplate(ctx, req.(*DeleteLaunchTemplateRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DescribeLaunchTemplates_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeLaunchTemplatesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DescribeLaunchTemplates(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DescribeLaunchTemplates_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DescribeLaunchTemplates(ctx, req.(*DescribeLaunchTemplatesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DescribeLaunchTemplateVersions_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeLaunchTemplateVersionsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DescribeLaunchTemplateVersions(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DescribeLaunchTemplateVersions_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DescribeLaunchTemplateVersions(ctx, req.(*DescribeLaunchTemplateVersionsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_CreateKeyPair_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateKeyPairRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).CreateKeyPair(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_CreateKeyPair_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).CreateKeyPair(ctx, req.(*CreateKeyPairRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_ImportKeyPair_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ImportKeyPairRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).ImportKeyPair(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_ImportKeyPair_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).ImportKeyPair(ctx, req.(*ImportKeyPairRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DeleteKeyPair_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteKeyPairRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DeleteKeyPair(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DeleteKeyPair_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DeleteKeyPair(ctx, req.(*DeleteKeyPairRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DescribeKeyPairs_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeKeyPairsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DescribeKeyPairs(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DescribeKeyPairs_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DescribeKeyPairs(ctx, req.(*DescribeKeyPairsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_CreateInstanceConnectEndpoint_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateInstanceConnectEndpointRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).CreateInstanceConnectEndpoint(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_CreateInstanceConnectEndpoint_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).CreateInstanceConnectEndpoint(ctx, req.(*CreateInstanceConnectEndpointRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DeleteInstanceConnectEndpoint_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteInstanceConnectEndpointRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DeleteInstanceConnectEndpoint(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DeleteInstanceConnectEndpoint_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DeleteInstanceConnectEndpoint(ctx, req.(*DeleteInstanceConnectEndpointRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DescribeInstanceConnectEndpoints_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeInstanceConnectEndpointsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DescribeInstanceConnectEndpoints(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DescribeInstanceConnectEndpoints_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DescribeInstanceConnectEndpoints(ctx, req.(*DescribeInstanceConnectEndpointsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // EC2_ServiceDesc is the grpc.ServiceDesc for EC2 service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -4448,6 +6454,242 @@ var EC2_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DescribeCustomerGateways",
 			Handler:    _EC2_DescribeCustomerGateways_Handler,
+		},
+		{
+			MethodName: "CreateTransitGateway",
+			Handler:    _EC2_CreateTransitGateway_Handler,
+		},
+		{
+			MethodName: "ModifyTransitGateway",
+			Handler:    _EC2_ModifyTransitGateway_Handler,
+		},
+		{
+			MethodName: "DeleteTransitGateway",
+			Handler:    _EC2_DeleteTransitGateway_Handler,
+		},
+		{
+			MethodName: "DescribeTransitGateways",
+			Handler:    _EC2_DescribeTransitGateways_Handler,
+		},
+		{
+			MethodName: "CreateTransitGatewayVpcAttachment",
+			Handler:    _EC2_CreateTransitGatewayVpcAttachment_Handler,
+		},
+		{
+			MethodName: "AcceptTransitGatewayVpcAttachment",
+			Handler:    _EC2_AcceptTransitGatewayVpcAttachment_Handler,
+		},
+		{
+			MethodName: "RejectTransitGatewayVpcAttachment",
+			Handler:    _EC2_RejectTransitGatewayVpcAttachment_Handler,
+		},
+		{
+			MethodName: "ModifyTransitGatewayVpcAttachment",
+			Handler:    _EC2_ModifyTransitGatewayVpcAttachment_Handler,
+		},
+		{
+			MethodName: "DeleteTransitGatewayVpcAttachment",
+			Handler:    _EC2_DeleteTransitGatewayVpcAttachment_Handler,
+		},
+		{
+			MethodName: "DescribeTransitGatewayVpcAttachments",
+			Handler:    _EC2_DescribeTransitGatewayVpcAttachments_Handler,
+		},
+		{
+			MethodName: "DescribeTransitGatewayAttachments",
+			Handler:    _EC2_DescribeTransitGatewayAttachments_Handler,
+		},
+		{
+			MethodName: "CreateTransitGatewayRouteTable",
+			Handler:    _EC2_CreateTransitGatewayRouteTable_Handler,
+		},
+		{
+			MethodName: "DeleteTransitGatewayRouteTable",
+			Handler:    _EC2_DeleteTransitGatewayRouteTable_Handler,
+		},
+		{
+			MethodName: "DescribeTransitGatewayRouteTables",
+			Handler:    _EC2_DescribeTransitGatewayRouteTables_Handler,
+		},
+		{
+			MethodName: "AssociateTransitGatewayRouteTable",
+			Handler:    _EC2_AssociateTransitGatewayRouteTable_Handler,
+		},
+		{
+			MethodName: "DisassociateTransitGatewayRouteTable",
+			Handler:    _EC2_DisassociateTransitGatewayRouteTable_Handler,
+		},
+		{
+			MethodName: "GetTransitGatewayRouteTableAssociations",
+			Handler:    _EC2_GetTransitGatewayRouteTableAssociations_Handler,
+		},
+		{
+			MethodName: "EnableTransitGatewayRouteTablePropagation",
+			Handler:    _EC2_EnableTransitGatewayRouteTablePropagation_Handler,
+		},
+		{
+			MethodName: "DisableTransitGatewayRouteTablePropagation",
+			Handler:    _EC2_DisableTransitGatewayRouteTablePropagation_Handler,
+		},
+		{
+			MethodName: "GetTransitGatewayRouteTablePropagations",
+			Handler:    _EC2_GetTransitGatewayRouteTablePropagations_Handler,
+		},
+		{
+			MethodName: "GetTransitGatewayAttachmentPropagations",
+			Handler:    _EC2_GetTransitGatewayAttachmentPropagations_Handler,
+		},
+		{
+			MethodName: "CreateTransitGatewayRoute",
+			Handler:    _EC2_CreateTransitGatewayRoute_Handler,
+		},
+		{
+			MethodName: "ReplaceTransitGatewayRoute",
+			Handler:    _EC2_ReplaceTransitGatewayRoute_Handler,
+		},
+		{
+			MethodName: "DeleteTransitGatewayRoute",
+			Handler:    _EC2_DeleteTransitGatewayRoute_Handler,
+		},
+		{
+			MethodName: "SearchTransitGatewayRoutes",
+			Handler:    _EC2_SearchTransitGatewayRoutes_Handler,
+		},
+		{
+			MethodName: "RunInstances",
+			Handler:    _EC2_RunInstances_Handler,
+		},
+		{
+			MethodName: "StartInstances",
+			Handler:    _EC2_StartInstances_Handler,
+		},
+		{
+			MethodName: "StopInstances",
+			Handler:    _EC2_StopInstances_Handler,
+		},
+		{
+			MethodName: "RebootInstances",
+			Handler:    _EC2_RebootInstances_Handler,
+		},
+		{
+			MethodName: "TerminateInstances",
+			Handler:    _EC2_TerminateInstances_Handler,
+		},
+		{
+			MethodName: "DescribeInstances",
+			Handler:    _EC2_DescribeInstances_Handler,
+		},
+		{
+			MethodName: "DescribeInstanceStatus",
+			Handler:    _EC2_DescribeInstanceStatus_Handler,
+		},
+		{
+			MethodName: "DescribeInstanceAttribute",
+			Handler:    _EC2_DescribeInstanceAttribute_Handler,
+		},
+		{
+			MethodName: "ModifyInstanceAttribute",
+			Handler:    _EC2_ModifyInstanceAttribute_Handler,
+		},
+		{
+			MethodName: "ModifyInstanceMetadataOptions",
+			Handler:    _EC2_ModifyInstanceMetadataOptions_Handler,
+		},
+		{
+			MethodName: "MonitorInstances",
+			Handler:    _EC2_MonitorInstances_Handler,
+		},
+		{
+			MethodName: "UnmonitorInstances",
+			Handler:    _EC2_UnmonitorInstances_Handler,
+		},
+		{
+			MethodName: "DescribeInstanceCreditSpecifications",
+			Handler:    _EC2_DescribeInstanceCreditSpecifications_Handler,
+		},
+		{
+			MethodName: "ModifyInstanceCreditSpecification",
+			Handler:    _EC2_ModifyInstanceCreditSpecification_Handler,
+		},
+		{
+			MethodName: "AssociateIamInstanceProfile",
+			Handler:    _EC2_AssociateIamInstanceProfile_Handler,
+		},
+		{
+			MethodName: "ReplaceIamInstanceProfileAssociation",
+			Handler:    _EC2_ReplaceIamInstanceProfileAssociation_Handler,
+		},
+		{
+			MethodName: "DisassociateIamInstanceProfile",
+			Handler:    _EC2_DisassociateIamInstanceProfile_Handler,
+		},
+		{
+			MethodName: "DescribeIamInstanceProfileAssociations",
+			Handler:    _EC2_DescribeIamInstanceProfileAssociations_Handler,
+		},
+		{
+			MethodName: "DescribeInstanceTypes",
+			Handler:    _EC2_DescribeInstanceTypes_Handler,
+		},
+		{
+			MethodName: "DescribeVolumes",
+			Handler:    _EC2_DescribeVolumes_Handler,
+		},
+		{
+			MethodName: "DescribeImages",
+			Handler:    _EC2_DescribeImages_Handler,
+		},
+		{
+			MethodName: "CreateLaunchTemplate",
+			Handler:    _EC2_CreateLaunchTemplate_Handler,
+		},
+		{
+			MethodName: "CreateLaunchTemplateVersion",
+			Handler:    _EC2_CreateLaunchTemplateVersion_Handler,
+		},
+		{
+			MethodName: "ModifyLaunchTemplate",
+			Handler:    _EC2_ModifyLaunchTemplate_Handler,
+		},
+		{
+			MethodName: "DeleteLaunchTemplate",
+			Handler:    _EC2_DeleteLaunchTemplate_Handler,
+		},
+		{
+			MethodName: "DescribeLaunchTemplates",
+			Handler:    _EC2_DescribeLaunchTemplates_Handler,
+		},
+		{
+			MethodName: "DescribeLaunchTemplateVersions",
+			Handler:    _EC2_DescribeLaunchTemplateVersions_Handler,
+		},
+		{
+			MethodName: "CreateKeyPair",
+			Handler:    _EC2_CreateKeyPair_Handler,
+		},
+		{
+			MethodName: "ImportKeyPair",
+			Handler:    _EC2_ImportKeyPair_Handler,
+		},
+		{
+			MethodName: "DeleteKeyPair",
+			Handler:    _EC2_DeleteKeyPair_Handler,
+		},
+		{
+			MethodName: "DescribeKeyPairs",
+			Handler:    _EC2_DescribeKeyPairs_Handler,
+		},
+		{
+			MethodName: "CreateInstanceConnectEndpoint",
+			Handler:    _EC2_CreateInstanceConnectEndpoint_Handler,
+		},
+		{
+			MethodName: "DeleteInstanceConnectEndpoint",
+			Handler:    _EC2_DeleteInstanceConnectEndpoint_Handler,
+		},
+		{
+			MethodName: "DescribeInstanceConnectEndpoints",
+			Handler:    _EC2_DescribeInstanceConnectEndpoints_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

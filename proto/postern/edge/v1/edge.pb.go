@@ -1178,6 +1178,9 @@ type Settings struct {
 	AccountLimit string            `protobuf:"bytes,6,opt,name=account_limit,json=accountLimit,proto3" json:"account_limit,omitempty"` // RATE:BURST, none
 	// Maps a load balancer's name, ARN or a pattern of them to the balancer's addresses.
 	LoadBalancers map[string]string `protobuf:"bytes,7,rep,name=load_balancers,json=loadBalancers,proto3" json:"load_balancers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Maps an account id, or * for all other accounts, to the account's path in an organization, such as
+	// o-a1b2c3d4e5/r-ab12/ou-ab12-11111111/.
+	Organizations map[string]string `protobuf:"bytes,130,rep,name=organizations,proto3" json:"organizations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The addresses that the cluster has assigned. Edges never connect to them on a real network.
 	AssignedAddresses []string `protobuf:"bytes,8,rep,name=assigned_addresses,json=assignedAddresses,proto3" json:"assigned_addresses,omitempty"`
 	// Whether the documented leniencies are turned into AWS's behaviour.
@@ -1261,6 +1264,13 @@ func (x *Settings) GetAccountLimit() string {
 func (x *Settings) GetLoadBalancers() map[string]string {
 	if x != nil {
 		return x.LoadBalancers
+	}
+	return nil
+}
+
+func (x *Settings) GetOrganizations() map[string]string {
+	if x != nil {
+		return x.Organizations
 	}
 	return nil
 }
@@ -2218,7 +2228,7 @@ const file_postern_edge_v1_edge_proto_rawDesc = "" +
 	"\rSecurityGroup\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x15\n" +
 	"\x06vpc_id\x18\x02 \x01(\tR\x05vpcId\x12)\n" +
-	"\x10member_addresses\x18\x03 \x03(\tR\x0fmemberAddresses\"\xfc\x04\n" +
+	"\x10member_addresses\x18\x03 \x03(\tR\x0fmemberAddresses\"\x93\x06\n" +
 	"\bSettings\x12\x17\n" +
 	"\atls_max\x18\x01 \x01(\tR\x06tlsMax\x12\x1f\n" +
 	"\vdeny_detail\x18\x02 \x01(\tR\n" +
@@ -2227,7 +2237,8 @@ const file_postern_edge_v1_edge_proto_rawDesc = "" +
 	"\tfunctions\x18\x04 \x03(\v2(.postern.edge.v1.Settings.FunctionsEntryR\tfunctions\x12@\n" +
 	"\aissuers\x18\x05 \x03(\v2&.postern.edge.v1.Settings.IssuersEntryR\aissuers\x12#\n" +
 	"\raccount_limit\x18\x06 \x01(\tR\faccountLimit\x12S\n" +
-	"\x0eload_balancers\x18\a \x03(\v2,.postern.edge.v1.Settings.LoadBalancersEntryR\rloadBalancers\x12-\n" +
+	"\x0eload_balancers\x18\a \x03(\v2,.postern.edge.v1.Settings.LoadBalancersEntryR\rloadBalancers\x12S\n" +
+	"\rorganizations\x18\x82\x01 \x03(\v2,.postern.edge.v1.Settings.OrganizationsEntryR\rorganizations\x12-\n" +
 	"\x12assigned_addresses\x18\b \x03(\tR\x11assignedAddresses\x12\x16\n" +
 	"\x06strict\x18d \x01(\bR\x06strict\x1a<\n" +
 	"\x0eFunctionsEntry\x12\x10\n" +
@@ -2237,6 +2248,9 @@ const file_postern_edge_v1_edge_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a@\n" +
 	"\x12LoadBalancersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a@\n" +
+	"\x12OrganizationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xda\x03\n" +
 	"\tAccessKey\x12\x0e\n" +
@@ -2328,7 +2342,7 @@ func file_postern_edge_v1_edge_proto_rawDescGZIP() []byte {
 	return file_postern_edge_v1_edge_proto_rawDescData
 }
 
-var file_postern_edge_v1_edge_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_postern_edge_v1_edge_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_postern_edge_v1_edge_proto_goTypes = []any{
 	(*Api)(nil),                   // 0: postern.edge.v1.Api
 	(*Stage)(nil),                 // 1: postern.edge.v1.Stage
@@ -2359,33 +2373,34 @@ var file_postern_edge_v1_edge_proto_goTypes = []any{
 	nil,                           // 26: postern.edge.v1.Settings.FunctionsEntry
 	nil,                           // 27: postern.edge.v1.Settings.IssuersEntry
 	nil,                           // 28: postern.edge.v1.Settings.LoadBalancersEntry
-	nil,                           // 29: postern.edge.v1.AccessKey.TagsEntry
-	(*v1.StringMap)(nil),          // 30: postern.aws.v1.StringMap
-	(*v11.RequestValidator)(nil),  // 31: postern.apigateway.v1.RequestValidator
-	(*v11.Model)(nil),             // 32: postern.apigateway.v1.Model
-	(*v11.Authorizer)(nil),        // 33: postern.apigateway.v1.Authorizer
-	(*v11.GatewayResponse)(nil),   // 34: postern.apigateway.v1.GatewayResponse
-	(*v11.AccessLogSettings)(nil), // 35: postern.apigateway.v1.AccessLogSettings
-	(*v11.Method)(nil),            // 36: postern.apigateway.v1.Method
-	(*v11.ApiStage)(nil),          // 37: postern.apigateway.v1.ApiStage
-	(*v11.ThrottleSettings)(nil),  // 38: postern.apigateway.v1.ThrottleSettings
-	(*v11.QuotaSettings)(nil),     // 39: postern.apigateway.v1.QuotaSettings
-	(*v11.BasePathMapping)(nil),   // 40: postern.apigateway.v1.BasePathMapping
-	(*v11.MethodSetting)(nil),     // 41: postern.apigateway.v1.MethodSetting
+	nil,                           // 29: postern.edge.v1.Settings.OrganizationsEntry
+	nil,                           // 30: postern.edge.v1.AccessKey.TagsEntry
+	(*v1.StringMap)(nil),          // 31: postern.aws.v1.StringMap
+	(*v11.RequestValidator)(nil),  // 32: postern.apigateway.v1.RequestValidator
+	(*v11.Model)(nil),             // 33: postern.apigateway.v1.Model
+	(*v11.Authorizer)(nil),        // 34: postern.apigateway.v1.Authorizer
+	(*v11.GatewayResponse)(nil),   // 35: postern.apigateway.v1.GatewayResponse
+	(*v11.AccessLogSettings)(nil), // 36: postern.apigateway.v1.AccessLogSettings
+	(*v11.Method)(nil),            // 37: postern.apigateway.v1.Method
+	(*v11.ApiStage)(nil),          // 38: postern.apigateway.v1.ApiStage
+	(*v11.ThrottleSettings)(nil),  // 39: postern.apigateway.v1.ThrottleSettings
+	(*v11.QuotaSettings)(nil),     // 40: postern.apigateway.v1.QuotaSettings
+	(*v11.BasePathMapping)(nil),   // 41: postern.apigateway.v1.BasePathMapping
+	(*v11.MethodSetting)(nil),     // 42: postern.apigateway.v1.MethodSetting
 }
 var file_postern_edge_v1_edge_proto_depIdxs = []int32{
 	4,  // 0: postern.edge.v1.Stage.routes:type_name -> postern.edge.v1.Route
-	30, // 1: postern.edge.v1.Stage.variables:type_name -> postern.aws.v1.StringMap
-	31, // 2: postern.edge.v1.Stage.request_validators:type_name -> postern.apigateway.v1.RequestValidator
-	32, // 3: postern.edge.v1.Stage.models:type_name -> postern.apigateway.v1.Model
+	31, // 1: postern.edge.v1.Stage.variables:type_name -> postern.aws.v1.StringMap
+	32, // 2: postern.edge.v1.Stage.request_validators:type_name -> postern.apigateway.v1.RequestValidator
+	33, // 3: postern.edge.v1.Stage.models:type_name -> postern.apigateway.v1.Model
 	25, // 4: postern.edge.v1.Stage.method_settings:type_name -> postern.edge.v1.Stage.MethodSettingsEntry
 	3,  // 5: postern.edge.v1.Stage.canary:type_name -> postern.edge.v1.Canary
-	33, // 6: postern.edge.v1.Stage.authorizers:type_name -> postern.apigateway.v1.Authorizer
-	34, // 7: postern.edge.v1.Stage.gateway_responses:type_name -> postern.apigateway.v1.GatewayResponse
-	35, // 8: postern.edge.v1.Stage.access_log_settings:type_name -> postern.apigateway.v1.AccessLogSettings
+	34, // 6: postern.edge.v1.Stage.authorizers:type_name -> postern.apigateway.v1.Authorizer
+	35, // 7: postern.edge.v1.Stage.gateway_responses:type_name -> postern.apigateway.v1.GatewayResponse
+	36, // 8: postern.edge.v1.Stage.access_log_settings:type_name -> postern.apigateway.v1.AccessLogSettings
 	2,  // 9: postern.edge.v1.Stage.client_certificate:type_name -> postern.edge.v1.ClientCertificate
 	1,  // 10: postern.edge.v1.Canary.stage:type_name -> postern.edge.v1.Stage
-	36, // 11: postern.edge.v1.Route.method:type_name -> postern.apigateway.v1.Method
+	37, // 11: postern.edge.v1.Route.method:type_name -> postern.apigateway.v1.Method
 	6,  // 12: postern.edge.v1.VpcEndpoint.enis:type_name -> postern.edge.v1.Eni
 	7,  // 13: postern.edge.v1.Eni.filters:type_name -> postern.edge.v1.PacketFilter
 	8,  // 14: postern.edge.v1.PacketFilter.rules:type_name -> postern.edge.v1.PacketRule
@@ -2395,23 +2410,24 @@ var file_postern_edge_v1_edge_proto_depIdxs = []int32{
 	26, // 18: postern.edge.v1.Settings.functions:type_name -> postern.edge.v1.Settings.FunctionsEntry
 	27, // 19: postern.edge.v1.Settings.issuers:type_name -> postern.edge.v1.Settings.IssuersEntry
 	28, // 20: postern.edge.v1.Settings.load_balancers:type_name -> postern.edge.v1.Settings.LoadBalancersEntry
-	29, // 21: postern.edge.v1.AccessKey.tags:type_name -> postern.edge.v1.AccessKey.TagsEntry
-	16, // 22: postern.edge.v1.AccessKey.session:type_name -> postern.edge.v1.AccessSession
-	17, // 23: postern.edge.v1.AccessKey.signing_keys:type_name -> postern.edge.v1.SigningKeys
-	19, // 24: postern.edge.v1.AccessSession.policies:type_name -> postern.edge.v1.NamedPolicy
-	19, // 25: postern.edge.v1.Principal.policies:type_name -> postern.edge.v1.NamedPolicy
-	19, // 26: postern.edge.v1.Principal.boundary:type_name -> postern.edge.v1.NamedPolicy
-	37, // 27: postern.edge.v1.UsagePlan.api_stages:type_name -> postern.apigateway.v1.ApiStage
-	38, // 28: postern.edge.v1.UsagePlan.throttle:type_name -> postern.apigateway.v1.ThrottleSettings
-	39, // 29: postern.edge.v1.UsagePlan.quota:type_name -> postern.apigateway.v1.QuotaSettings
-	23, // 30: postern.edge.v1.UsagePlanKey.quota_use:type_name -> postern.edge.v1.QuotaUse
-	40, // 31: postern.edge.v1.Domain.mappings:type_name -> postern.apigateway.v1.BasePathMapping
-	41, // 32: postern.edge.v1.Stage.MethodSettingsEntry.value:type_name -> postern.apigateway.v1.MethodSetting
-	33, // [33:33] is the sub-list for method output_type
-	33, // [33:33] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	29, // 21: postern.edge.v1.Settings.organizations:type_name -> postern.edge.v1.Settings.OrganizationsEntry
+	30, // 22: postern.edge.v1.AccessKey.tags:type_name -> postern.edge.v1.AccessKey.TagsEntry
+	16, // 23: postern.edge.v1.AccessKey.session:type_name -> postern.edge.v1.AccessSession
+	17, // 24: postern.edge.v1.AccessKey.signing_keys:type_name -> postern.edge.v1.SigningKeys
+	19, // 25: postern.edge.v1.AccessSession.policies:type_name -> postern.edge.v1.NamedPolicy
+	19, // 26: postern.edge.v1.Principal.policies:type_name -> postern.edge.v1.NamedPolicy
+	19, // 27: postern.edge.v1.Principal.boundary:type_name -> postern.edge.v1.NamedPolicy
+	38, // 28: postern.edge.v1.UsagePlan.api_stages:type_name -> postern.apigateway.v1.ApiStage
+	39, // 29: postern.edge.v1.UsagePlan.throttle:type_name -> postern.apigateway.v1.ThrottleSettings
+	40, // 30: postern.edge.v1.UsagePlan.quota:type_name -> postern.apigateway.v1.QuotaSettings
+	23, // 31: postern.edge.v1.UsagePlanKey.quota_use:type_name -> postern.edge.v1.QuotaUse
+	41, // 32: postern.edge.v1.Domain.mappings:type_name -> postern.apigateway.v1.BasePathMapping
+	42, // 33: postern.edge.v1.Stage.MethodSettingsEntry.value:type_name -> postern.apigateway.v1.MethodSetting
+	34, // [34:34] is the sub-list for method output_type
+	34, // [34:34] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_postern_edge_v1_edge_proto_init() }
@@ -2426,7 +2442,7 @@ func file_postern_edge_v1_edge_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_edge_v1_edge_proto_rawDesc), len(file_postern_edge_v1_edge_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   30,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

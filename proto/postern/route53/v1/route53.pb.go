@@ -1378,6 +1378,7 @@ func (x *HostedZoneSummary) GetOwner() *HostedZoneOwner {
 type HostedZoneOwner struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	OwningAccount *string                `protobuf:"bytes,1,opt,name=owning_account,json=owningAccount,proto3,oneof" json:"owning_account,omitempty"`
+	OwningService *string                `protobuf:"bytes,2,opt,name=owning_service,json=owningService,proto3,oneof" json:"owning_service,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1415,6 +1416,13 @@ func (*HostedZoneOwner) Descriptor() ([]byte, []int) {
 func (x *HostedZoneOwner) GetOwningAccount() string {
 	if x != nil && x.OwningAccount != nil {
 		return *x.OwningAccount
+	}
+	return ""
+}
+
+func (x *HostedZoneOwner) GetOwningService() string {
+	if x != nil && x.OwningService != nil {
+		return *x.OwningService
 	}
 	return ""
 }
@@ -1848,6 +1856,318 @@ func (x *DisassociateVPCFromHostedZoneResponse) GetChangeInfo() *ChangeInfo {
 	return nil
 }
 
+type CreateVPCAssociationAuthorizationRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Vpc           *VPC                   `protobuf:"bytes,2,opt,name=vpc,proto3" json:"vpc,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateVPCAssociationAuthorizationRequest) Reset() {
+	*x = CreateVPCAssociationAuthorizationRequest{}
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateVPCAssociationAuthorizationRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateVPCAssociationAuthorizationRequest) ProtoMessage() {}
+
+func (x *CreateVPCAssociationAuthorizationRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateVPCAssociationAuthorizationRequest.ProtoReflect.Descriptor instead.
+func (*CreateVPCAssociationAuthorizationRequest) Descriptor() ([]byte, []int) {
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *CreateVPCAssociationAuthorizationRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *CreateVPCAssociationAuthorizationRequest) GetVpc() *VPC {
+	if x != nil {
+		return x.Vpc
+	}
+	return nil
+}
+
+type CreateVPCAssociationAuthorizationResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	HostedZoneId  *string                `protobuf:"bytes,1,opt,name=hosted_zone_id,json=hostedZoneId,proto3,oneof" json:"hosted_zone_id,omitempty"`
+	Vpc           *VPC                   `protobuf:"bytes,2,opt,name=vpc,proto3" json:"vpc,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateVPCAssociationAuthorizationResponse) Reset() {
+	*x = CreateVPCAssociationAuthorizationResponse{}
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateVPCAssociationAuthorizationResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateVPCAssociationAuthorizationResponse) ProtoMessage() {}
+
+func (x *CreateVPCAssociationAuthorizationResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateVPCAssociationAuthorizationResponse.ProtoReflect.Descriptor instead.
+func (*CreateVPCAssociationAuthorizationResponse) Descriptor() ([]byte, []int) {
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *CreateVPCAssociationAuthorizationResponse) GetHostedZoneId() string {
+	if x != nil && x.HostedZoneId != nil {
+		return *x.HostedZoneId
+	}
+	return ""
+}
+
+func (x *CreateVPCAssociationAuthorizationResponse) GetVpc() *VPC {
+	if x != nil {
+		return x.Vpc
+	}
+	return nil
+}
+
+type DeleteVPCAssociationAuthorizationRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Vpc           *VPC                   `protobuf:"bytes,2,opt,name=vpc,proto3" json:"vpc,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteVPCAssociationAuthorizationRequest) Reset() {
+	*x = DeleteVPCAssociationAuthorizationRequest{}
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteVPCAssociationAuthorizationRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteVPCAssociationAuthorizationRequest) ProtoMessage() {}
+
+func (x *DeleteVPCAssociationAuthorizationRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteVPCAssociationAuthorizationRequest.ProtoReflect.Descriptor instead.
+func (*DeleteVPCAssociationAuthorizationRequest) Descriptor() ([]byte, []int) {
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *DeleteVPCAssociationAuthorizationRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *DeleteVPCAssociationAuthorizationRequest) GetVpc() *VPC {
+	if x != nil {
+		return x.Vpc
+	}
+	return nil
+}
+
+type DeleteVPCAssociationAuthorizationResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteVPCAssociationAuthorizationResponse) Reset() {
+	*x = DeleteVPCAssociationAuthorizationResponse{}
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteVPCAssociationAuthorizationResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteVPCAssociationAuthorizationResponse) ProtoMessage() {}
+
+func (x *DeleteVPCAssociationAuthorizationResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteVPCAssociationAuthorizationResponse.ProtoReflect.Descriptor instead.
+func (*DeleteVPCAssociationAuthorizationResponse) Descriptor() ([]byte, []int) {
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{36}
+}
+
+type ListVPCAssociationAuthorizationsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Nexttoken     *string                `protobuf:"bytes,2,opt,name=nexttoken,proto3,oneof" json:"nexttoken,omitempty"`
+	Maxresults    *string                `protobuf:"bytes,3,opt,name=maxresults,proto3,oneof" json:"maxresults,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListVPCAssociationAuthorizationsRequest) Reset() {
+	*x = ListVPCAssociationAuthorizationsRequest{}
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListVPCAssociationAuthorizationsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListVPCAssociationAuthorizationsRequest) ProtoMessage() {}
+
+func (x *ListVPCAssociationAuthorizationsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListVPCAssociationAuthorizationsRequest.ProtoReflect.Descriptor instead.
+func (*ListVPCAssociationAuthorizationsRequest) Descriptor() ([]byte, []int) {
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *ListVPCAssociationAuthorizationsRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ListVPCAssociationAuthorizationsRequest) GetNexttoken() string {
+	if x != nil && x.Nexttoken != nil {
+		return *x.Nexttoken
+	}
+	return ""
+}
+
+func (x *ListVPCAssociationAuthorizationsRequest) GetMaxresults() string {
+	if x != nil && x.Maxresults != nil {
+		return *x.Maxresults
+	}
+	return ""
+}
+
+type ListVPCAssociationAuthorizationsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	HostedZoneId  *string                `protobuf:"bytes,1,opt,name=hosted_zone_id,json=hostedZoneId,proto3,oneof" json:"hosted_zone_id,omitempty"`
+	NextToken     *string                `protobuf:"bytes,2,opt,name=next_token,json=nextToken,proto3,oneof" json:"next_token,omitempty"`
+	Vpcs          *VPCs                  `protobuf:"bytes,3,opt,name=vpcs,proto3" json:"vpcs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListVPCAssociationAuthorizationsResponse) Reset() {
+	*x = ListVPCAssociationAuthorizationsResponse{}
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListVPCAssociationAuthorizationsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListVPCAssociationAuthorizationsResponse) ProtoMessage() {}
+
+func (x *ListVPCAssociationAuthorizationsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListVPCAssociationAuthorizationsResponse.ProtoReflect.Descriptor instead.
+func (*ListVPCAssociationAuthorizationsResponse) Descriptor() ([]byte, []int) {
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *ListVPCAssociationAuthorizationsResponse) GetHostedZoneId() string {
+	if x != nil && x.HostedZoneId != nil {
+		return *x.HostedZoneId
+	}
+	return ""
+}
+
+func (x *ListVPCAssociationAuthorizationsResponse) GetNextToken() string {
+	if x != nil && x.NextToken != nil {
+		return *x.NextToken
+	}
+	return ""
+}
+
+func (x *ListVPCAssociationAuthorizationsResponse) GetVpcs() *VPCs {
+	if x != nil {
+		return x.Vpcs
+	}
+	return nil
+}
+
 type ChangeResourceRecordSetsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1858,7 +2178,7 @@ type ChangeResourceRecordSetsRequest struct {
 
 func (x *ChangeResourceRecordSetsRequest) Reset() {
 	*x = ChangeResourceRecordSetsRequest{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[33]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1870,7 +2190,7 @@ func (x *ChangeResourceRecordSetsRequest) String() string {
 func (*ChangeResourceRecordSetsRequest) ProtoMessage() {}
 
 func (x *ChangeResourceRecordSetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[33]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1883,7 +2203,7 @@ func (x *ChangeResourceRecordSetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeResourceRecordSetsRequest.ProtoReflect.Descriptor instead.
 func (*ChangeResourceRecordSetsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{33}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ChangeResourceRecordSetsRequest) GetId() string {
@@ -1909,7 +2229,7 @@ type ChangeResourceRecordSetsResponse struct {
 
 func (x *ChangeResourceRecordSetsResponse) Reset() {
 	*x = ChangeResourceRecordSetsResponse{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[34]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1921,7 +2241,7 @@ func (x *ChangeResourceRecordSetsResponse) String() string {
 func (*ChangeResourceRecordSetsResponse) ProtoMessage() {}
 
 func (x *ChangeResourceRecordSetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[34]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1934,7 +2254,7 @@ func (x *ChangeResourceRecordSetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeResourceRecordSetsResponse.ProtoReflect.Descriptor instead.
 func (*ChangeResourceRecordSetsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{34}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ChangeResourceRecordSetsResponse) GetChangeInfo() *ChangeInfo {
@@ -1954,7 +2274,7 @@ type ChangeBatch struct {
 
 func (x *ChangeBatch) Reset() {
 	*x = ChangeBatch{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[35]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1966,7 +2286,7 @@ func (x *ChangeBatch) String() string {
 func (*ChangeBatch) ProtoMessage() {}
 
 func (x *ChangeBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[35]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1979,7 +2299,7 @@ func (x *ChangeBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeBatch.ProtoReflect.Descriptor instead.
 func (*ChangeBatch) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{35}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ChangeBatch) GetComment() string {
@@ -2006,7 +2326,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[36]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2018,7 +2338,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[36]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2031,7 +2351,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{36}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Change) GetAction() string {
@@ -2073,7 +2393,7 @@ type ResourceRecordSet struct {
 
 func (x *ResourceRecordSet) Reset() {
 	*x = ResourceRecordSet{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[37]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2085,7 +2405,7 @@ func (x *ResourceRecordSet) String() string {
 func (*ResourceRecordSet) ProtoMessage() {}
 
 func (x *ResourceRecordSet) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[37]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2098,7 +2418,7 @@ func (x *ResourceRecordSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRecordSet.ProtoReflect.Descriptor instead.
 func (*ResourceRecordSet) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{37}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ResourceRecordSet) GetName() string {
@@ -2216,7 +2536,7 @@ type ResourceRecords struct {
 
 func (x *ResourceRecords) Reset() {
 	*x = ResourceRecords{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[38]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2228,7 +2548,7 @@ func (x *ResourceRecords) String() string {
 func (*ResourceRecords) ProtoMessage() {}
 
 func (x *ResourceRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[38]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2241,7 +2561,7 @@ func (x *ResourceRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRecords.ProtoReflect.Descriptor instead.
 func (*ResourceRecords) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{38}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ResourceRecords) GetValues() []*ResourceRecord {
@@ -2260,7 +2580,7 @@ type ResourceRecord struct {
 
 func (x *ResourceRecord) Reset() {
 	*x = ResourceRecord{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[39]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2272,7 +2592,7 @@ func (x *ResourceRecord) String() string {
 func (*ResourceRecord) ProtoMessage() {}
 
 func (x *ResourceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[39]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2285,7 +2605,7 @@ func (x *ResourceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRecord.ProtoReflect.Descriptor instead.
 func (*ResourceRecord) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{39}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ResourceRecord) GetValue() string {
@@ -2306,7 +2626,7 @@ type AliasTarget struct {
 
 func (x *AliasTarget) Reset() {
 	*x = AliasTarget{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[40]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2318,7 +2638,7 @@ func (x *AliasTarget) String() string {
 func (*AliasTarget) ProtoMessage() {}
 
 func (x *AliasTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[40]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2331,7 +2651,7 @@ func (x *AliasTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AliasTarget.ProtoReflect.Descriptor instead.
 func (*AliasTarget) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{40}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AliasTarget) GetHostedZoneId() string {
@@ -2366,7 +2686,7 @@ type GeoLocation struct {
 
 func (x *GeoLocation) Reset() {
 	*x = GeoLocation{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[41]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2378,7 +2698,7 @@ func (x *GeoLocation) String() string {
 func (*GeoLocation) ProtoMessage() {}
 
 func (x *GeoLocation) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[41]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2391,7 +2711,7 @@ func (x *GeoLocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GeoLocation.ProtoReflect.Descriptor instead.
 func (*GeoLocation) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{41}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *GeoLocation) GetContinentCode() string {
@@ -2428,7 +2748,7 @@ type ListResourceRecordSetsRequest struct {
 
 func (x *ListResourceRecordSetsRequest) Reset() {
 	*x = ListResourceRecordSetsRequest{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[42]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2440,7 +2760,7 @@ func (x *ListResourceRecordSetsRequest) String() string {
 func (*ListResourceRecordSetsRequest) ProtoMessage() {}
 
 func (x *ListResourceRecordSetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[42]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2453,7 +2773,7 @@ func (x *ListResourceRecordSetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResourceRecordSetsRequest.ProtoReflect.Descriptor instead.
 func (*ListResourceRecordSetsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{42}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListResourceRecordSetsRequest) GetId() string {
@@ -2505,7 +2825,7 @@ type ListResourceRecordSetsResponse struct {
 
 func (x *ListResourceRecordSetsResponse) Reset() {
 	*x = ListResourceRecordSetsResponse{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[43]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2517,7 +2837,7 @@ func (x *ListResourceRecordSetsResponse) String() string {
 func (*ListResourceRecordSetsResponse) ProtoMessage() {}
 
 func (x *ListResourceRecordSetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[43]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2530,7 +2850,7 @@ func (x *ListResourceRecordSetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResourceRecordSetsResponse.ProtoReflect.Descriptor instead.
 func (*ListResourceRecordSetsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{43}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ListResourceRecordSetsResponse) GetResourceRecordSets() []*ResourceRecordSet {
@@ -2589,7 +2909,7 @@ type TestDNSAnswerRequest struct {
 
 func (x *TestDNSAnswerRequest) Reset() {
 	*x = TestDNSAnswerRequest{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[44]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2601,7 +2921,7 @@ func (x *TestDNSAnswerRequest) String() string {
 func (*TestDNSAnswerRequest) ProtoMessage() {}
 
 func (x *TestDNSAnswerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[44]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2614,7 +2934,7 @@ func (x *TestDNSAnswerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestDNSAnswerRequest.ProtoReflect.Descriptor instead.
 func (*TestDNSAnswerRequest) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{44}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *TestDNSAnswerRequest) GetHostedzoneid() string {
@@ -2673,7 +2993,7 @@ type TestDNSAnswerResponse struct {
 
 func (x *TestDNSAnswerResponse) Reset() {
 	*x = TestDNSAnswerResponse{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[45]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2685,7 +3005,7 @@ func (x *TestDNSAnswerResponse) String() string {
 func (*TestDNSAnswerResponse) ProtoMessage() {}
 
 func (x *TestDNSAnswerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[45]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2698,7 +3018,7 @@ func (x *TestDNSAnswerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestDNSAnswerResponse.ProtoReflect.Descriptor instead.
 func (*TestDNSAnswerResponse) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{45}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *TestDNSAnswerResponse) GetNameserver() string {
@@ -2755,7 +3075,7 @@ type ChangeTagsForResourceRequest struct {
 
 func (x *ChangeTagsForResourceRequest) Reset() {
 	*x = ChangeTagsForResourceRequest{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[46]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2767,7 +3087,7 @@ func (x *ChangeTagsForResourceRequest) String() string {
 func (*ChangeTagsForResourceRequest) ProtoMessage() {}
 
 func (x *ChangeTagsForResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[46]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2780,7 +3100,7 @@ func (x *ChangeTagsForResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTagsForResourceRequest.ProtoReflect.Descriptor instead.
 func (*ChangeTagsForResourceRequest) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{46}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ChangeTagsForResourceRequest) GetResourceType() string {
@@ -2819,7 +3139,7 @@ type ChangeTagsForResourceResponse struct {
 
 func (x *ChangeTagsForResourceResponse) Reset() {
 	*x = ChangeTagsForResourceResponse{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[47]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2831,7 +3151,7 @@ func (x *ChangeTagsForResourceResponse) String() string {
 func (*ChangeTagsForResourceResponse) ProtoMessage() {}
 
 func (x *ChangeTagsForResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[47]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2844,7 +3164,7 @@ func (x *ChangeTagsForResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTagsForResourceResponse.ProtoReflect.Descriptor instead.
 func (*ChangeTagsForResourceResponse) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{47}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{53}
 }
 
 type Tag struct {
@@ -2857,7 +3177,7 @@ type Tag struct {
 
 func (x *Tag) Reset() {
 	*x = Tag{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[48]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2869,7 +3189,7 @@ func (x *Tag) String() string {
 func (*Tag) ProtoMessage() {}
 
 func (x *Tag) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[48]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2882,7 +3202,7 @@ func (x *Tag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tag.ProtoReflect.Descriptor instead.
 func (*Tag) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{48}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Tag) GetKey() string {
@@ -2909,7 +3229,7 @@ type ListTagsForResourceRequest struct {
 
 func (x *ListTagsForResourceRequest) Reset() {
 	*x = ListTagsForResourceRequest{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[49]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2921,7 +3241,7 @@ func (x *ListTagsForResourceRequest) String() string {
 func (*ListTagsForResourceRequest) ProtoMessage() {}
 
 func (x *ListTagsForResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[49]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2934,7 +3254,7 @@ func (x *ListTagsForResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTagsForResourceRequest.ProtoReflect.Descriptor instead.
 func (*ListTagsForResourceRequest) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{49}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ListTagsForResourceRequest) GetResourceType() string {
@@ -2960,7 +3280,7 @@ type ListTagsForResourceResponse struct {
 
 func (x *ListTagsForResourceResponse) Reset() {
 	*x = ListTagsForResourceResponse{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[50]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2972,7 +3292,7 @@ func (x *ListTagsForResourceResponse) String() string {
 func (*ListTagsForResourceResponse) ProtoMessage() {}
 
 func (x *ListTagsForResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[50]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2985,7 +3305,7 @@ func (x *ListTagsForResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTagsForResourceResponse.ProtoReflect.Descriptor instead.
 func (*ListTagsForResourceResponse) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{50}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ListTagsForResourceResponse) GetResourceTagSet() *ResourceTagSet {
@@ -3006,7 +3326,7 @@ type ResourceTagSet struct {
 
 func (x *ResourceTagSet) Reset() {
 	*x = ResourceTagSet{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[51]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3018,7 +3338,7 @@ func (x *ResourceTagSet) String() string {
 func (*ResourceTagSet) ProtoMessage() {}
 
 func (x *ResourceTagSet) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[51]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3031,7 +3351,7 @@ func (x *ResourceTagSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceTagSet.ProtoReflect.Descriptor instead.
 func (*ResourceTagSet) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{51}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ResourceTagSet) GetResourceType() string {
@@ -3065,7 +3385,7 @@ type ListTagsForResourcesRequest struct {
 
 func (x *ListTagsForResourcesRequest) Reset() {
 	*x = ListTagsForResourcesRequest{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[52]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3077,7 +3397,7 @@ func (x *ListTagsForResourcesRequest) String() string {
 func (*ListTagsForResourcesRequest) ProtoMessage() {}
 
 func (x *ListTagsForResourcesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[52]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3090,7 +3410,7 @@ func (x *ListTagsForResourcesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTagsForResourcesRequest.ProtoReflect.Descriptor instead.
 func (*ListTagsForResourcesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{52}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListTagsForResourcesRequest) GetResourceType() string {
@@ -3116,7 +3436,7 @@ type ListTagsForResourcesResponse struct {
 
 func (x *ListTagsForResourcesResponse) Reset() {
 	*x = ListTagsForResourcesResponse{}
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[53]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3128,7 +3448,7 @@ func (x *ListTagsForResourcesResponse) String() string {
 func (*ListTagsForResourcesResponse) ProtoMessage() {}
 
 func (x *ListTagsForResourcesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_route53_v1_route53_proto_msgTypes[53]
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3141,7 +3461,7 @@ func (x *ListTagsForResourcesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTagsForResourcesResponse.ProtoReflect.Descriptor instead.
 func (*ListTagsForResourcesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{53}
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ListTagsForResourcesResponse) GetResourceTagSets() []*ResourceTagSet {
@@ -3323,10 +3643,12 @@ const file_postern_route53_v1_route53_proto_rawDesc = "" +
 	"\xaa\xbb\x18\x06\x12\x04NameH\x01R\x04name\x88\x01\x01\x12F\n" +
 	"\x05owner\x18\x03 \x01(\v2#.postern.route53.v1.HostedZoneOwnerB\v\xaa\xbb\x18\a\x12\x05OwnerR\x05ownerB\x11\n" +
 	"\x0f_hosted_zone_idB\a\n" +
-	"\x05_name\"e\n" +
+	"\x05_name\"\xb9\x01\n" +
 	"\x0fHostedZoneOwner\x12?\n" +
-	"\x0eowning_account\x18\x01 \x01(\tB\x13\xaa\xbb\x18\x0f\x12\rOwningAccountH\x00R\rowningAccount\x88\x01\x01B\x11\n" +
-	"\x0f_owning_account\"\x1b\n" +
+	"\x0eowning_account\x18\x01 \x01(\tB\x13\xaa\xbb\x18\x0f\x12\rOwningAccountH\x00R\rowningAccount\x88\x01\x01\x12?\n" +
+	"\x0eowning_service\x18\x02 \x01(\tB\x13\xaa\xbb\x18\x0f\x12\rOwningServiceH\x01R\rowningService\x88\x01\x01B\x11\n" +
+	"\x0f_owning_accountB\x11\n" +
+	"\x0f_owning_service\"\x1b\n" +
 	"\x19GetHostedZoneCountRequest\"z\n" +
 	"\x1aGetHostedZoneCountResponse\x12F\n" +
 	"\x11hosted_zone_count\x18\x01 \x01(\x03B\x15\xaa\xbb\x18\x11\x12\x0fHostedZoneCountH\x00R\x0fhostedZoneCount\x88\x01\x01B\x14\n" +
@@ -3358,7 +3680,35 @@ const file_postern_route53_v1_route53_proto_rawDesc = "" +
 	"%DisassociateVPCFromHostedZoneResponse\x12Q\n" +
 	"\vchange_info\x18\x01 \x01(\v2\x1e.postern.route53.v1.ChangeInfoB\x10\xaa\xbb\x18\f\x12\n" +
 	"ChangeInfoR\n" +
-	"changeInfo\"\x92\x01\n" +
+	"changeInfo\"z\n" +
+	"(CreateVPCAssociationAuthorizationRequest\x12\x18\n" +
+	"\x02id\x18\x01 \x01(\tB\b\xaa\xbb\x18\x04\x12\x02IdR\x02id\x124\n" +
+	"\x03vpc\x18\x02 \x01(\v2\x17.postern.route53.v1.VPCB\t\xaa\xbb\x18\x05\x12\x03VPCR\x03vpc\"\xb3\x01\n" +
+	")CreateVPCAssociationAuthorizationResponse\x12=\n" +
+	"\x0ehosted_zone_id\x18\x01 \x01(\tB\x12\xaa\xbb\x18\x0e\x12\fHostedZoneIdH\x00R\fhostedZoneId\x88\x01\x01\x124\n" +
+	"\x03vpc\x18\x02 \x01(\v2\x17.postern.route53.v1.VPCB\t\xaa\xbb\x18\x05\x12\x03VPCR\x03vpcB\x11\n" +
+	"\x0f_hosted_zone_id\"z\n" +
+	"(DeleteVPCAssociationAuthorizationRequest\x12\x18\n" +
+	"\x02id\x18\x01 \x01(\tB\b\xaa\xbb\x18\x04\x12\x02IdR\x02id\x124\n" +
+	"\x03vpc\x18\x02 \x01(\v2\x17.postern.route53.v1.VPCB\t\xaa\xbb\x18\x05\x12\x03VPCR\x03vpc\"+\n" +
+	")DeleteVPCAssociationAuthorizationResponse\"\x9e\x01\n" +
+	"'ListVPCAssociationAuthorizationsRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
+	"\tnexttoken\x18\x02 \x01(\tH\x00R\tnexttoken\x88\x01\x01\x12#\n" +
+	"\n" +
+	"maxresults\x18\x03 \x01(\tH\x01R\n" +
+	"maxresults\x88\x01\x01B\f\n" +
+	"\n" +
+	"_nexttokenB\r\n" +
+	"\v_maxresults\"\xfa\x01\n" +
+	"(ListVPCAssociationAuthorizationsResponse\x12=\n" +
+	"\x0ehosted_zone_id\x18\x01 \x01(\tB\x12\xaa\xbb\x18\x0e\x12\fHostedZoneIdH\x00R\fhostedZoneId\x88\x01\x01\x123\n" +
+	"\n" +
+	"next_token\x18\x02 \x01(\tB\x0f\xaa\xbb\x18\v\x12\tNextTokenH\x01R\tnextToken\x88\x01\x01\x128\n" +
+	"\x04vpcs\x18\x03 \x01(\v2\x18.postern.route53.v1.VPCsB\n" +
+	"\xaa\xbb\x18\x06\x12\x04VPCsR\x04vpcsB\x11\n" +
+	"\x0f_hosted_zone_idB\r\n" +
+	"\v_next_token\"\x92\x01\n" +
 	"\x1fChangeResourceRecordSetsRequest\x12\x18\n" +
 	"\x02id\x18\x01 \x01(\tB\b\xaa\xbb\x18\x04\x12\x02IdR\x02id\x12U\n" +
 	"\fchange_batch\x18\x02 \x01(\v2\x1f.postern.route53.v1.ChangeBatchB\x11\xaa\xbb\x18\r\x12\vChangeBatchR\vchangeBatch\"u\n" +
@@ -3526,7 +3876,7 @@ const file_postern_route53_v1_route53_proto_rawDesc = "" +
 	"\fresource_ids\x18\x02 \x03(\tB\x1d\xaa\xbb\x18\x19\x12\vResourceIds\x1a\n" +
 	"ResourceIdR\vresourceIds\"\x95\x01\n" +
 	"\x1cListTagsForResourcesResponse\x12u\n" +
-	"\x11resource_tag_sets\x18\x01 \x03(\v2\".postern.route53.v1.ResourceTagSetB%\xaa\xbb\x18!\x12\x0fResourceTagSets\x1a\x0eResourceTagSetR\x0fresourceTagSets2\xee\x17\n" +
+	"\x11resource_tag_sets\x18\x01 \x03(\v2\".postern.route53.v1.ResourceTagSetB%\xaa\xbb\x18!\x12\x0fResourceTagSets\x1a\x0eResourceTagSetR\x0fresourceTagSets2\x9f\x1d\n" +
 	"\aRoute53\x12\x99\x01\n" +
 	"\x10CreateHostedZone\x12+.postern.route53.v1.CreateHostedZoneRequest\x1a,.postern.route53.v1.CreateHostedZoneResponse\"*\xa2\xbb\x18\x05\b\xc9\x01\x10\x01\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/2013-04-01/hostedzone\x12\x89\x01\n" +
 	"\rGetHostedZone\x12(.postern.route53.v1.GetHostedZoneRequest\x1a).postern.route53.v1.GetHostedZoneResponse\"#\x82\xd3\xe4\x93\x02\x1d\x12\x1b/2013-04-01/hostedzone/{id}\x12\xb0\x01\n" +
@@ -3538,7 +3888,10 @@ const file_postern_route53_v1_route53_proto_rawDesc = "" +
 	"\x12GetHostedZoneCount\x12-.postern.route53.v1.GetHostedZoneCountRequest\x1a..postern.route53.v1.GetHostedZoneCountResponse\"#\x82\xd3\xe4\x93\x02\x1d\x12\x1b/2013-04-01/hostedzonecount\x12\x84\x01\n" +
 	"\tGetDNSSEC\x12$.postern.route53.v1.GetDNSSECRequest\x1a%.postern.route53.v1.GetDNSSECResponse\"*\x82\xd3\xe4\x93\x02$\x12\"/2013-04-01/hostedzone/{id}/dnssec\x12\xc6\x01\n" +
 	"\x1aAssociateVPCWithHostedZone\x125.postern.route53.v1.AssociateVPCWithHostedZoneRequest\x1a6.postern.route53.v1.AssociateVPCWithHostedZoneResponse\"9\xa2\xbb\x18\x02\x10\x01\x82\xd3\xe4\x93\x02-:\x01*\"(/2013-04-01/hostedzone/{id}/associatevpc\x12\xd2\x01\n" +
-	"\x1dDisassociateVPCFromHostedZone\x128.postern.route53.v1.DisassociateVPCFromHostedZoneRequest\x1a9.postern.route53.v1.DisassociateVPCFromHostedZoneResponse\"<\xa2\xbb\x18\x02\x10\x01\x82\xd3\xe4\x93\x020:\x01*\"+/2013-04-01/hostedzone/{id}/disassociatevpc\x12\xb9\x01\n" +
+	"\x1dDisassociateVPCFromHostedZone\x128.postern.route53.v1.DisassociateVPCFromHostedZoneRequest\x1a9.postern.route53.v1.DisassociateVPCFromHostedZoneResponse\"<\xa2\xbb\x18\x02\x10\x01\x82\xd3\xe4\x93\x020:\x01*\"+/2013-04-01/hostedzone/{id}/disassociatevpc\x12\xe6\x01\n" +
+	"!CreateVPCAssociationAuthorization\x12<.postern.route53.v1.CreateVPCAssociationAuthorizationRequest\x1a=.postern.route53.v1.CreateVPCAssociationAuthorizationResponse\"D\xa2\xbb\x18\x02\x10\x01\x82\xd3\xe4\x93\x028:\x01*\"3/2013-04-01/hostedzone/{id}/authorizevpcassociation\x12\xe8\x01\n" +
+	"!DeleteVPCAssociationAuthorization\x12<.postern.route53.v1.DeleteVPCAssociationAuthorizationRequest\x1a=.postern.route53.v1.DeleteVPCAssociationAuthorizationResponse\"F\xa2\xbb\x18\x02\x10\x01\x82\xd3\xe4\x93\x02::\x01*\"5/2013-04-01/hostedzone/{id}/deauthorizevpcassociation\x12\xda\x01\n" +
+	" ListVPCAssociationAuthorizations\x12;.postern.route53.v1.ListVPCAssociationAuthorizationsRequest\x1a<.postern.route53.v1.ListVPCAssociationAuthorizationsResponse\";\x82\xd3\xe4\x93\x025\x123/2013-04-01/hostedzone/{id}/authorizevpcassociation\x12\xb9\x01\n" +
 	"\x18ChangeResourceRecordSets\x123.postern.route53.v1.ChangeResourceRecordSetsRequest\x1a4.postern.route53.v1.ChangeResourceRecordSetsResponse\"2\xa2\xbb\x18\x02\x10\x01\x82\xd3\xe4\x93\x02&:\x01*\"!/2013-04-01/hostedzone/{id}/rrset\x12\xaa\x01\n" +
 	"\x16ListResourceRecordSets\x121.postern.route53.v1.ListResourceRecordSetsRequest\x1a2.postern.route53.v1.ListResourceRecordSetsResponse\")\x82\xd3\xe4\x93\x02#\x12!/2013-04-01/hostedzone/{id}/rrset\x12\x87\x01\n" +
 	"\rTestDNSAnswer\x12(.postern.route53.v1.TestDNSAnswerRequest\x1a).postern.route53.v1.TestDNSAnswerResponse\"!\x82\xd3\xe4\x93\x02\x1b\x12\x19/2013-04-01/testdnsanswer\x12y\n" +
@@ -3560,62 +3913,68 @@ func file_postern_route53_v1_route53_proto_rawDescGZIP() []byte {
 	return file_postern_route53_v1_route53_proto_rawDescData
 }
 
-var file_postern_route53_v1_route53_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_postern_route53_v1_route53_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
 var file_postern_route53_v1_route53_proto_goTypes = []any{
-	(*GetChangeRequest)(nil),                      // 0: postern.route53.v1.GetChangeRequest
-	(*GetChangeResponse)(nil),                     // 1: postern.route53.v1.GetChangeResponse
-	(*ChangeInfo)(nil),                            // 2: postern.route53.v1.ChangeInfo
-	(*CreateHostedZoneRequest)(nil),               // 3: postern.route53.v1.CreateHostedZoneRequest
-	(*CreateHostedZoneResponse)(nil),              // 4: postern.route53.v1.CreateHostedZoneResponse
-	(*HostedZone)(nil),                            // 5: postern.route53.v1.HostedZone
-	(*HostedZoneConfig)(nil),                      // 6: postern.route53.v1.HostedZoneConfig
-	(*DelegationSet)(nil),                         // 7: postern.route53.v1.DelegationSet
-	(*VPC)(nil),                                   // 8: postern.route53.v1.VPC
-	(*VPCs)(nil),                                  // 9: postern.route53.v1.VPCs
-	(*GetHostedZoneRequest)(nil),                  // 10: postern.route53.v1.GetHostedZoneRequest
-	(*GetHostedZoneResponse)(nil),                 // 11: postern.route53.v1.GetHostedZoneResponse
-	(*UpdateHostedZoneCommentRequest)(nil),        // 12: postern.route53.v1.UpdateHostedZoneCommentRequest
-	(*UpdateHostedZoneCommentResponse)(nil),       // 13: postern.route53.v1.UpdateHostedZoneCommentResponse
-	(*DeleteHostedZoneRequest)(nil),               // 14: postern.route53.v1.DeleteHostedZoneRequest
-	(*DeleteHostedZoneResponse)(nil),              // 15: postern.route53.v1.DeleteHostedZoneResponse
-	(*ListHostedZonesRequest)(nil),                // 16: postern.route53.v1.ListHostedZonesRequest
-	(*ListHostedZonesResponse)(nil),               // 17: postern.route53.v1.ListHostedZonesResponse
-	(*ListHostedZonesByNameRequest)(nil),          // 18: postern.route53.v1.ListHostedZonesByNameRequest
-	(*ListHostedZonesByNameResponse)(nil),         // 19: postern.route53.v1.ListHostedZonesByNameResponse
-	(*ListHostedZonesByVPCRequest)(nil),           // 20: postern.route53.v1.ListHostedZonesByVPCRequest
-	(*ListHostedZonesByVPCResponse)(nil),          // 21: postern.route53.v1.ListHostedZonesByVPCResponse
-	(*HostedZoneSummary)(nil),                     // 22: postern.route53.v1.HostedZoneSummary
-	(*HostedZoneOwner)(nil),                       // 23: postern.route53.v1.HostedZoneOwner
-	(*GetHostedZoneCountRequest)(nil),             // 24: postern.route53.v1.GetHostedZoneCountRequest
-	(*GetHostedZoneCountResponse)(nil),            // 25: postern.route53.v1.GetHostedZoneCountResponse
-	(*GetDNSSECRequest)(nil),                      // 26: postern.route53.v1.GetDNSSECRequest
-	(*GetDNSSECResponse)(nil),                     // 27: postern.route53.v1.GetDNSSECResponse
-	(*DNSSECStatus)(nil),                          // 28: postern.route53.v1.DNSSECStatus
-	(*AssociateVPCWithHostedZoneRequest)(nil),     // 29: postern.route53.v1.AssociateVPCWithHostedZoneRequest
-	(*AssociateVPCWithHostedZoneResponse)(nil),    // 30: postern.route53.v1.AssociateVPCWithHostedZoneResponse
-	(*DisassociateVPCFromHostedZoneRequest)(nil),  // 31: postern.route53.v1.DisassociateVPCFromHostedZoneRequest
-	(*DisassociateVPCFromHostedZoneResponse)(nil), // 32: postern.route53.v1.DisassociateVPCFromHostedZoneResponse
-	(*ChangeResourceRecordSetsRequest)(nil),       // 33: postern.route53.v1.ChangeResourceRecordSetsRequest
-	(*ChangeResourceRecordSetsResponse)(nil),      // 34: postern.route53.v1.ChangeResourceRecordSetsResponse
-	(*ChangeBatch)(nil),                           // 35: postern.route53.v1.ChangeBatch
-	(*Change)(nil),                                // 36: postern.route53.v1.Change
-	(*ResourceRecordSet)(nil),                     // 37: postern.route53.v1.ResourceRecordSet
-	(*ResourceRecords)(nil),                       // 38: postern.route53.v1.ResourceRecords
-	(*ResourceRecord)(nil),                        // 39: postern.route53.v1.ResourceRecord
-	(*AliasTarget)(nil),                           // 40: postern.route53.v1.AliasTarget
-	(*GeoLocation)(nil),                           // 41: postern.route53.v1.GeoLocation
-	(*ListResourceRecordSetsRequest)(nil),         // 42: postern.route53.v1.ListResourceRecordSetsRequest
-	(*ListResourceRecordSetsResponse)(nil),        // 43: postern.route53.v1.ListResourceRecordSetsResponse
-	(*TestDNSAnswerRequest)(nil),                  // 44: postern.route53.v1.TestDNSAnswerRequest
-	(*TestDNSAnswerResponse)(nil),                 // 45: postern.route53.v1.TestDNSAnswerResponse
-	(*ChangeTagsForResourceRequest)(nil),          // 46: postern.route53.v1.ChangeTagsForResourceRequest
-	(*ChangeTagsForResourceResponse)(nil),         // 47: postern.route53.v1.ChangeTagsForResourceResponse
-	(*Tag)(nil),                                   // 48: postern.route53.v1.Tag
-	(*ListTagsForResourceRequest)(nil),            // 49: postern.route53.v1.ListTagsForResourceRequest
-	(*ListTagsForResourceResponse)(nil),           // 50: postern.route53.v1.ListTagsForResourceResponse
-	(*ResourceTagSet)(nil),                        // 51: postern.route53.v1.ResourceTagSet
-	(*ListTagsForResourcesRequest)(nil),           // 52: postern.route53.v1.ListTagsForResourcesRequest
-	(*ListTagsForResourcesResponse)(nil),          // 53: postern.route53.v1.ListTagsForResourcesResponse
+	(*GetChangeRequest)(nil),                          // 0: postern.route53.v1.GetChangeRequest
+	(*GetChangeResponse)(nil),                         // 1: postern.route53.v1.GetChangeResponse
+	(*ChangeInfo)(nil),                                // 2: postern.route53.v1.ChangeInfo
+	(*CreateHostedZoneRequest)(nil),                   // 3: postern.route53.v1.CreateHostedZoneRequest
+	(*CreateHostedZoneResponse)(nil),                  // 4: postern.route53.v1.CreateHostedZoneResponse
+	(*HostedZone)(nil),                                // 5: postern.route53.v1.HostedZone
+	(*HostedZoneConfig)(nil),                          // 6: postern.route53.v1.HostedZoneConfig
+	(*DelegationSet)(nil),                             // 7: postern.route53.v1.DelegationSet
+	(*VPC)(nil),                                       // 8: postern.route53.v1.VPC
+	(*VPCs)(nil),                                      // 9: postern.route53.v1.VPCs
+	(*GetHostedZoneRequest)(nil),                      // 10: postern.route53.v1.GetHostedZoneRequest
+	(*GetHostedZoneResponse)(nil),                     // 11: postern.route53.v1.GetHostedZoneResponse
+	(*UpdateHostedZoneCommentRequest)(nil),            // 12: postern.route53.v1.UpdateHostedZoneCommentRequest
+	(*UpdateHostedZoneCommentResponse)(nil),           // 13: postern.route53.v1.UpdateHostedZoneCommentResponse
+	(*DeleteHostedZoneRequest)(nil),                   // 14: postern.route53.v1.DeleteHostedZoneRequest
+	(*DeleteHostedZoneResponse)(nil),                  // 15: postern.route53.v1.DeleteHostedZoneResponse
+	(*ListHostedZonesRequest)(nil),                    // 16: postern.route53.v1.ListHostedZonesRequest
+	(*ListHostedZonesResponse)(nil),                   // 17: postern.route53.v1.ListHostedZonesResponse
+	(*ListHostedZonesByNameRequest)(nil),              // 18: postern.route53.v1.ListHostedZonesByNameRequest
+	(*ListHostedZonesByNameResponse)(nil),             // 19: postern.route53.v1.ListHostedZonesByNameResponse
+	(*ListHostedZonesByVPCRequest)(nil),               // 20: postern.route53.v1.ListHostedZonesByVPCRequest
+	(*ListHostedZonesByVPCResponse)(nil),              // 21: postern.route53.v1.ListHostedZonesByVPCResponse
+	(*HostedZoneSummary)(nil),                         // 22: postern.route53.v1.HostedZoneSummary
+	(*HostedZoneOwner)(nil),                           // 23: postern.route53.v1.HostedZoneOwner
+	(*GetHostedZoneCountRequest)(nil),                 // 24: postern.route53.v1.GetHostedZoneCountRequest
+	(*GetHostedZoneCountResponse)(nil),                // 25: postern.route53.v1.GetHostedZoneCountResponse
+	(*GetDNSSECRequest)(nil),                          // 26: postern.route53.v1.GetDNSSECRequest
+	(*GetDNSSECResponse)(nil),                         // 27: postern.route53.v1.GetDNSSECResponse
+	(*DNSSECStatus)(nil),                              // 28: postern.route53.v1.DNSSECStatus
+	(*AssociateVPCWithHostedZoneRequest)(nil),         // 29: postern.route53.v1.AssociateVPCWithHostedZoneRequest
+	(*AssociateVPCWithHostedZoneResponse)(nil),        // 30: postern.route53.v1.AssociateVPCWithHostedZoneResponse
+	(*DisassociateVPCFromHostedZoneRequest)(nil),      // 31: postern.route53.v1.DisassociateVPCFromHostedZoneRequest
+	(*DisassociateVPCFromHostedZoneResponse)(nil),     // 32: postern.route53.v1.DisassociateVPCFromHostedZoneResponse
+	(*CreateVPCAssociationAuthorizationRequest)(nil),  // 33: postern.route53.v1.CreateVPCAssociationAuthorizationRequest
+	(*CreateVPCAssociationAuthorizationResponse)(nil), // 34: postern.route53.v1.CreateVPCAssociationAuthorizationResponse
+	(*DeleteVPCAssociationAuthorizationRequest)(nil),  // 35: postern.route53.v1.DeleteVPCAssociationAuthorizationRequest
+	(*DeleteVPCAssociationAuthorizationResponse)(nil), // 36: postern.route53.v1.DeleteVPCAssociationAuthorizationResponse
+	(*ListVPCAssociationAuthorizationsRequest)(nil),   // 37: postern.route53.v1.ListVPCAssociationAuthorizationsRequest
+	(*ListVPCAssociationAuthorizationsResponse)(nil),  // 38: postern.route53.v1.ListVPCAssociationAuthorizationsResponse
+	(*ChangeResourceRecordSetsRequest)(nil),           // 39: postern.route53.v1.ChangeResourceRecordSetsRequest
+	(*ChangeResourceRecordSetsResponse)(nil),          // 40: postern.route53.v1.ChangeResourceRecordSetsResponse
+	(*ChangeBatch)(nil),                               // 41: postern.route53.v1.ChangeBatch
+	(*Change)(nil),                                    // 42: postern.route53.v1.Change
+	(*ResourceRecordSet)(nil),                         // 43: postern.route53.v1.ResourceRecordSet
+	(*ResourceRecords)(nil),                           // 44: postern.route53.v1.ResourceRecords
+	(*ResourceRecord)(nil),                            // 45: postern.route53.v1.ResourceRecord
+	(*AliasTarget)(nil),                               // 46: postern.route53.v1.AliasTarget
+	(*GeoLocation)(nil),                               // 47: postern.route53.v1.GeoLocation
+	(*ListResourceRecordSetsRequest)(nil),             // 48: postern.route53.v1.ListResourceRecordSetsRequest
+	(*ListResourceRecordSetsResponse)(nil),            // 49: postern.route53.v1.ListResourceRecordSetsResponse
+	(*TestDNSAnswerRequest)(nil),                      // 50: postern.route53.v1.TestDNSAnswerRequest
+	(*TestDNSAnswerResponse)(nil),                     // 51: postern.route53.v1.TestDNSAnswerResponse
+	(*ChangeTagsForResourceRequest)(nil),              // 52: postern.route53.v1.ChangeTagsForResourceRequest
+	(*ChangeTagsForResourceResponse)(nil),             // 53: postern.route53.v1.ChangeTagsForResourceResponse
+	(*Tag)(nil),                                       // 54: postern.route53.v1.Tag
+	(*ListTagsForResourceRequest)(nil),                // 55: postern.route53.v1.ListTagsForResourceRequest
+	(*ListTagsForResourceResponse)(nil),               // 56: postern.route53.v1.ListTagsForResourceResponse
+	(*ResourceTagSet)(nil),                            // 57: postern.route53.v1.ResourceTagSet
+	(*ListTagsForResourcesRequest)(nil),               // 58: postern.route53.v1.ListTagsForResourcesRequest
+	(*ListTagsForResourcesResponse)(nil),              // 59: postern.route53.v1.ListTagsForResourcesResponse
 }
 var file_postern_route53_v1_route53_proto_depIdxs = []int32{
 	2,  // 0: postern.route53.v1.GetChangeResponse.change_info:type_name -> postern.route53.v1.ChangeInfo
@@ -3641,60 +4000,70 @@ var file_postern_route53_v1_route53_proto_depIdxs = []int32{
 	2,  // 20: postern.route53.v1.AssociateVPCWithHostedZoneResponse.change_info:type_name -> postern.route53.v1.ChangeInfo
 	8,  // 21: postern.route53.v1.DisassociateVPCFromHostedZoneRequest.vpc:type_name -> postern.route53.v1.VPC
 	2,  // 22: postern.route53.v1.DisassociateVPCFromHostedZoneResponse.change_info:type_name -> postern.route53.v1.ChangeInfo
-	35, // 23: postern.route53.v1.ChangeResourceRecordSetsRequest.change_batch:type_name -> postern.route53.v1.ChangeBatch
-	2,  // 24: postern.route53.v1.ChangeResourceRecordSetsResponse.change_info:type_name -> postern.route53.v1.ChangeInfo
-	36, // 25: postern.route53.v1.ChangeBatch.changes:type_name -> postern.route53.v1.Change
-	37, // 26: postern.route53.v1.Change.resource_record_set:type_name -> postern.route53.v1.ResourceRecordSet
-	41, // 27: postern.route53.v1.ResourceRecordSet.geo_location:type_name -> postern.route53.v1.GeoLocation
-	38, // 28: postern.route53.v1.ResourceRecordSet.resource_records:type_name -> postern.route53.v1.ResourceRecords
-	40, // 29: postern.route53.v1.ResourceRecordSet.alias_target:type_name -> postern.route53.v1.AliasTarget
-	39, // 30: postern.route53.v1.ResourceRecords.values:type_name -> postern.route53.v1.ResourceRecord
-	37, // 31: postern.route53.v1.ListResourceRecordSetsResponse.resource_record_sets:type_name -> postern.route53.v1.ResourceRecordSet
-	48, // 32: postern.route53.v1.ChangeTagsForResourceRequest.add_tags:type_name -> postern.route53.v1.Tag
-	51, // 33: postern.route53.v1.ListTagsForResourceResponse.resource_tag_set:type_name -> postern.route53.v1.ResourceTagSet
-	48, // 34: postern.route53.v1.ResourceTagSet.tags:type_name -> postern.route53.v1.Tag
-	51, // 35: postern.route53.v1.ListTagsForResourcesResponse.resource_tag_sets:type_name -> postern.route53.v1.ResourceTagSet
-	3,  // 36: postern.route53.v1.Route53.CreateHostedZone:input_type -> postern.route53.v1.CreateHostedZoneRequest
-	10, // 37: postern.route53.v1.Route53.GetHostedZone:input_type -> postern.route53.v1.GetHostedZoneRequest
-	12, // 38: postern.route53.v1.Route53.UpdateHostedZoneComment:input_type -> postern.route53.v1.UpdateHostedZoneCommentRequest
-	14, // 39: postern.route53.v1.Route53.DeleteHostedZone:input_type -> postern.route53.v1.DeleteHostedZoneRequest
-	16, // 40: postern.route53.v1.Route53.ListHostedZones:input_type -> postern.route53.v1.ListHostedZonesRequest
-	18, // 41: postern.route53.v1.Route53.ListHostedZonesByName:input_type -> postern.route53.v1.ListHostedZonesByNameRequest
-	20, // 42: postern.route53.v1.Route53.ListHostedZonesByVPC:input_type -> postern.route53.v1.ListHostedZonesByVPCRequest
-	24, // 43: postern.route53.v1.Route53.GetHostedZoneCount:input_type -> postern.route53.v1.GetHostedZoneCountRequest
-	26, // 44: postern.route53.v1.Route53.GetDNSSEC:input_type -> postern.route53.v1.GetDNSSECRequest
-	29, // 45: postern.route53.v1.Route53.AssociateVPCWithHostedZone:input_type -> postern.route53.v1.AssociateVPCWithHostedZoneRequest
-	31, // 46: postern.route53.v1.Route53.DisassociateVPCFromHostedZone:input_type -> postern.route53.v1.DisassociateVPCFromHostedZoneRequest
-	33, // 47: postern.route53.v1.Route53.ChangeResourceRecordSets:input_type -> postern.route53.v1.ChangeResourceRecordSetsRequest
-	42, // 48: postern.route53.v1.Route53.ListResourceRecordSets:input_type -> postern.route53.v1.ListResourceRecordSetsRequest
-	44, // 49: postern.route53.v1.Route53.TestDNSAnswer:input_type -> postern.route53.v1.TestDNSAnswerRequest
-	0,  // 50: postern.route53.v1.Route53.GetChange:input_type -> postern.route53.v1.GetChangeRequest
-	46, // 51: postern.route53.v1.Route53.ChangeTagsForResource:input_type -> postern.route53.v1.ChangeTagsForResourceRequest
-	49, // 52: postern.route53.v1.Route53.ListTagsForResource:input_type -> postern.route53.v1.ListTagsForResourceRequest
-	52, // 53: postern.route53.v1.Route53.ListTagsForResources:input_type -> postern.route53.v1.ListTagsForResourcesRequest
-	4,  // 54: postern.route53.v1.Route53.CreateHostedZone:output_type -> postern.route53.v1.CreateHostedZoneResponse
-	11, // 55: postern.route53.v1.Route53.GetHostedZone:output_type -> postern.route53.v1.GetHostedZoneResponse
-	13, // 56: postern.route53.v1.Route53.UpdateHostedZoneComment:output_type -> postern.route53.v1.UpdateHostedZoneCommentResponse
-	15, // 57: postern.route53.v1.Route53.DeleteHostedZone:output_type -> postern.route53.v1.DeleteHostedZoneResponse
-	17, // 58: postern.route53.v1.Route53.ListHostedZones:output_type -> postern.route53.v1.ListHostedZonesResponse
-	19, // 59: postern.route53.v1.Route53.ListHostedZonesByName:output_type -> postern.route53.v1.ListHostedZonesByNameResponse
-	21, // 60: postern.route53.v1.Route53.ListHostedZonesByVPC:output_type -> postern.route53.v1.ListHostedZonesByVPCResponse
-	25, // 61: postern.route53.v1.Route53.GetHostedZoneCount:output_type -> postern.route53.v1.GetHostedZoneCountResponse
-	27, // 62: postern.route53.v1.Route53.GetDNSSEC:output_type -> postern.route53.v1.GetDNSSECResponse
-	30, // 63: postern.route53.v1.Route53.AssociateVPCWithHostedZone:output_type -> postern.route53.v1.AssociateVPCWithHostedZoneResponse
-	32, // 64: postern.route53.v1.Route53.DisassociateVPCFromHostedZone:output_type -> postern.route53.v1.DisassociateVPCFromHostedZoneResponse
-	34, // 65: postern.route53.v1.Route53.ChangeResourceRecordSets:output_type -> postern.route53.v1.ChangeResourceRecordSetsResponse
-	43, // 66: postern.route53.v1.Route53.ListResourceRecordSets:output_type -> postern.route53.v1.ListResourceRecordSetsResponse
-	45, // 67: postern.route53.v1.Route53.TestDNSAnswer:output_type -> postern.route53.v1.TestDNSAnswerResponse
-	1,  // 68: postern.route53.v1.Route53.GetChange:output_type -> postern.route53.v1.GetChangeResponse
-	47, // 69: postern.route53.v1.Route53.ChangeTagsForResource:output_type -> postern.route53.v1.ChangeTagsForResourceResponse
-	50, // 70: postern.route53.v1.Route53.ListTagsForResource:output_type -> postern.route53.v1.ListTagsForResourceResponse
-	53, // 71: postern.route53.v1.Route53.ListTagsForResources:output_type -> postern.route53.v1.ListTagsForResourcesResponse
-	54, // [54:72] is the sub-list for method output_type
-	36, // [36:54] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	8,  // 23: postern.route53.v1.CreateVPCAssociationAuthorizationRequest.vpc:type_name -> postern.route53.v1.VPC
+	8,  // 24: postern.route53.v1.CreateVPCAssociationAuthorizationResponse.vpc:type_name -> postern.route53.v1.VPC
+	8,  // 25: postern.route53.v1.DeleteVPCAssociationAuthorizationRequest.vpc:type_name -> postern.route53.v1.VPC
+	9,  // 26: postern.route53.v1.ListVPCAssociationAuthorizationsResponse.vpcs:type_name -> postern.route53.v1.VPCs
+	41, // 27: postern.route53.v1.ChangeResourceRecordSetsRequest.change_batch:type_name -> postern.route53.v1.ChangeBatch
+	2,  // 28: postern.route53.v1.ChangeResourceRecordSetsResponse.change_info:type_name -> postern.route53.v1.ChangeInfo
+	42, // 29: postern.route53.v1.ChangeBatch.changes:type_name -> postern.route53.v1.Change
+	43, // 30: postern.route53.v1.Change.resource_record_set:type_name -> postern.route53.v1.ResourceRecordSet
+	47, // 31: postern.route53.v1.ResourceRecordSet.geo_location:type_name -> postern.route53.v1.GeoLocation
+	44, // 32: postern.route53.v1.ResourceRecordSet.resource_records:type_name -> postern.route53.v1.ResourceRecords
+	46, // 33: postern.route53.v1.ResourceRecordSet.alias_target:type_name -> postern.route53.v1.AliasTarget
+	45, // 34: postern.route53.v1.ResourceRecords.values:type_name -> postern.route53.v1.ResourceRecord
+	43, // 35: postern.route53.v1.ListResourceRecordSetsResponse.resource_record_sets:type_name -> postern.route53.v1.ResourceRecordSet
+	54, // 36: postern.route53.v1.ChangeTagsForResourceRequest.add_tags:type_name -> postern.route53.v1.Tag
+	57, // 37: postern.route53.v1.ListTagsForResourceResponse.resource_tag_set:type_name -> postern.route53.v1.ResourceTagSet
+	54, // 38: postern.route53.v1.ResourceTagSet.tags:type_name -> postern.route53.v1.Tag
+	57, // 39: postern.route53.v1.ListTagsForResourcesResponse.resource_tag_sets:type_name -> postern.route53.v1.ResourceTagSet
+	3,  // 40: postern.route53.v1.Route53.CreateHostedZone:input_type -> postern.route53.v1.CreateHostedZoneRequest
+	10, // 41: postern.route53.v1.Route53.GetHostedZone:input_type -> postern.route53.v1.GetHostedZoneRequest
+	12, // 42: postern.route53.v1.Route53.UpdateHostedZoneComment:input_type -> postern.route53.v1.UpdateHostedZoneCommentRequest
+	14, // 43: postern.route53.v1.Route53.DeleteHostedZone:input_type -> postern.route53.v1.DeleteHostedZoneRequest
+	16, // 44: postern.route53.v1.Route53.ListHostedZones:input_type -> postern.route53.v1.ListHostedZonesRequest
+	18, // 45: postern.route53.v1.Route53.ListHostedZonesByName:input_type -> postern.route53.v1.ListHostedZonesByNameRequest
+	20, // 46: postern.route53.v1.Route53.ListHostedZonesByVPC:input_type -> postern.route53.v1.ListHostedZonesByVPCRequest
+	24, // 47: postern.route53.v1.Route53.GetHostedZoneCount:input_type -> postern.route53.v1.GetHostedZoneCountRequest
+	26, // 48: postern.route53.v1.Route53.GetDNSSEC:input_type -> postern.route53.v1.GetDNSSECRequest
+	29, // 49: postern.route53.v1.Route53.AssociateVPCWithHostedZone:input_type -> postern.route53.v1.AssociateVPCWithHostedZoneRequest
+	31, // 50: postern.route53.v1.Route53.DisassociateVPCFromHostedZone:input_type -> postern.route53.v1.DisassociateVPCFromHostedZoneRequest
+	33, // 51: postern.route53.v1.Route53.CreateVPCAssociationAuthorization:input_type -> postern.route53.v1.CreateVPCAssociationAuthorizationRequest
+	35, // 52: postern.route53.v1.Route53.DeleteVPCAssociationAuthorization:input_type -> postern.route53.v1.DeleteVPCAssociationAuthorizationRequest
+	37, // 53: postern.route53.v1.Route53.ListVPCAssociationAuthorizations:input_type -> postern.route53.v1.ListVPCAssociationAuthorizationsRequest
+	39, // 54: postern.route53.v1.Route53.ChangeResourceRecordSets:input_type -> postern.route53.v1.ChangeResourceRecordSetsRequest
+	48, // 55: postern.route53.v1.Route53.ListResourceRecordSets:input_type -> postern.route53.v1.ListResourceRecordSetsRequest
+	50, // 56: postern.route53.v1.Route53.TestDNSAnswer:input_type -> postern.route53.v1.TestDNSAnswerRequest
+	0,  // 57: postern.route53.v1.Route53.GetChange:input_type -> postern.route53.v1.GetChangeRequest
+	52, // 58: postern.route53.v1.Route53.ChangeTagsForResource:input_type -> postern.route53.v1.ChangeTagsForResourceRequest
+	55, // 59: postern.route53.v1.Route53.ListTagsForResource:input_type -> postern.route53.v1.ListTagsForResourceRequest
+	58, // 60: postern.route53.v1.Route53.ListTagsForResources:input_type -> postern.route53.v1.ListTagsForResourcesRequest
+	4,  // 61: postern.route53.v1.Route53.CreateHostedZone:output_type -> postern.route53.v1.CreateHostedZoneResponse
+	11, // 62: postern.route53.v1.Route53.GetHostedZone:output_type -> postern.route53.v1.GetHostedZoneResponse
+	13, // 63: postern.route53.v1.Route53.UpdateHostedZoneComment:output_type -> postern.route53.v1.UpdateHostedZoneCommentResponse
+	15, // 64: postern.route53.v1.Route53.DeleteHostedZone:output_type -> postern.route53.v1.DeleteHostedZoneResponse
+	17, // 65: postern.route53.v1.Route53.ListHostedZones:output_type -> postern.route53.v1.ListHostedZonesResponse
+	19, // 66: postern.route53.v1.Route53.ListHostedZonesByName:output_type -> postern.route53.v1.ListHostedZonesByNameResponse
+	21, // 67: postern.route53.v1.Route53.ListHostedZonesByVPC:output_type -> postern.route53.v1.ListHostedZonesByVPCResponse
+	25, // 68: postern.route53.v1.Route53.GetHostedZoneCount:output_type -> postern.route53.v1.GetHostedZoneCountResponse
+	27, // 69: postern.route53.v1.Route53.GetDNSSEC:output_type -> postern.route53.v1.GetDNSSECResponse
+	30, // 70: postern.route53.v1.Route53.AssociateVPCWithHostedZone:output_type -> postern.route53.v1.AssociateVPCWithHostedZoneResponse
+	32, // 71: postern.route53.v1.Route53.DisassociateVPCFromHostedZone:output_type -> postern.route53.v1.DisassociateVPCFromHostedZoneResponse
+	34, // 72: postern.route53.v1.Route53.CreateVPCAssociationAuthorization:output_type -> postern.route53.v1.CreateVPCAssociationAuthorizationResponse
+	36, // 73: postern.route53.v1.Route53.DeleteVPCAssociationAuthorization:output_type -> postern.route53.v1.DeleteVPCAssociationAuthorizationResponse
+	38, // 74: postern.route53.v1.Route53.ListVPCAssociationAuthorizations:output_type -> postern.route53.v1.ListVPCAssociationAuthorizationsResponse
+	40, // 75: postern.route53.v1.Route53.ChangeResourceRecordSets:output_type -> postern.route53.v1.ChangeResourceRecordSetsResponse
+	49, // 76: postern.route53.v1.Route53.ListResourceRecordSets:output_type -> postern.route53.v1.ListResourceRecordSetsResponse
+	51, // 77: postern.route53.v1.Route53.TestDNSAnswer:output_type -> postern.route53.v1.TestDNSAnswerResponse
+	1,  // 78: postern.route53.v1.Route53.GetChange:output_type -> postern.route53.v1.GetChangeResponse
+	53, // 79: postern.route53.v1.Route53.ChangeTagsForResource:output_type -> postern.route53.v1.ChangeTagsForResourceResponse
+	56, // 80: postern.route53.v1.Route53.ListTagsForResource:output_type -> postern.route53.v1.ListTagsForResourceResponse
+	59, // 81: postern.route53.v1.Route53.ListTagsForResources:output_type -> postern.route53.v1.ListTagsForResourcesResponse
+	61, // [61:82] is the sub-list for method output_type
+	40, // [40:61] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_postern_route53_v1_route53_proto_init() }
@@ -3721,25 +4090,28 @@ func file_postern_route53_v1_route53_proto_init() {
 	file_postern_route53_v1_route53_proto_msgTypes[28].OneofWrappers = []any{}
 	file_postern_route53_v1_route53_proto_msgTypes[29].OneofWrappers = []any{}
 	file_postern_route53_v1_route53_proto_msgTypes[31].OneofWrappers = []any{}
-	file_postern_route53_v1_route53_proto_msgTypes[35].OneofWrappers = []any{}
-	file_postern_route53_v1_route53_proto_msgTypes[36].OneofWrappers = []any{}
+	file_postern_route53_v1_route53_proto_msgTypes[34].OneofWrappers = []any{}
 	file_postern_route53_v1_route53_proto_msgTypes[37].OneofWrappers = []any{}
-	file_postern_route53_v1_route53_proto_msgTypes[39].OneofWrappers = []any{}
-	file_postern_route53_v1_route53_proto_msgTypes[40].OneofWrappers = []any{}
+	file_postern_route53_v1_route53_proto_msgTypes[38].OneofWrappers = []any{}
 	file_postern_route53_v1_route53_proto_msgTypes[41].OneofWrappers = []any{}
 	file_postern_route53_v1_route53_proto_msgTypes[42].OneofWrappers = []any{}
 	file_postern_route53_v1_route53_proto_msgTypes[43].OneofWrappers = []any{}
-	file_postern_route53_v1_route53_proto_msgTypes[44].OneofWrappers = []any{}
 	file_postern_route53_v1_route53_proto_msgTypes[45].OneofWrappers = []any{}
+	file_postern_route53_v1_route53_proto_msgTypes[46].OneofWrappers = []any{}
+	file_postern_route53_v1_route53_proto_msgTypes[47].OneofWrappers = []any{}
 	file_postern_route53_v1_route53_proto_msgTypes[48].OneofWrappers = []any{}
+	file_postern_route53_v1_route53_proto_msgTypes[49].OneofWrappers = []any{}
+	file_postern_route53_v1_route53_proto_msgTypes[50].OneofWrappers = []any{}
 	file_postern_route53_v1_route53_proto_msgTypes[51].OneofWrappers = []any{}
+	file_postern_route53_v1_route53_proto_msgTypes[54].OneofWrappers = []any{}
+	file_postern_route53_v1_route53_proto_msgTypes[57].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_route53_v1_route53_proto_rawDesc), len(file_postern_route53_v1_route53_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   54,
+			NumMessages:   60,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,24 +21,27 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Route53_CreateHostedZone_FullMethodName              = "/postern.route53.v1.Route53/CreateHostedZone"
-	Route53_GetHostedZone_FullMethodName                 = "/postern.route53.v1.Route53/GetHostedZone"
-	Route53_UpdateHostedZoneComment_FullMethodName       = "/postern.route53.v1.Route53/UpdateHostedZoneComment"
-	Route53_DeleteHostedZone_FullMethodName              = "/postern.route53.v1.Route53/DeleteHostedZone"
-	Route53_ListHostedZones_FullMethodName               = "/postern.route53.v1.Route53/ListHostedZones"
-	Route53_ListHostedZonesByName_FullMethodName         = "/postern.route53.v1.Route53/ListHostedZonesByName"
-	Route53_ListHostedZonesByVPC_FullMethodName          = "/postern.route53.v1.Route53/ListHostedZonesByVPC"
-	Route53_GetHostedZoneCount_FullMethodName            = "/postern.route53.v1.Route53/GetHostedZoneCount"
-	Route53_GetDNSSEC_FullMethodName                     = "/postern.route53.v1.Route53/GetDNSSEC"
-	Route53_AssociateVPCWithHostedZone_FullMethodName    = "/postern.route53.v1.Route53/AssociateVPCWithHostedZone"
-	Route53_DisassociateVPCFromHostedZone_FullMethodName = "/postern.route53.v1.Route53/DisassociateVPCFromHostedZone"
-	Route53_ChangeResourceRecordSets_FullMethodName      = "/postern.route53.v1.Route53/ChangeResourceRecordSets"
-	Route53_ListResourceRecordSets_FullMethodName        = "/postern.route53.v1.Route53/ListResourceRecordSets"
-	Route53_TestDNSAnswer_FullMethodName                 = "/postern.route53.v1.Route53/TestDNSAnswer"
-	Route53_GetChange_FullMethodName                     = "/postern.route53.v1.Route53/GetChange"
-	Route53_ChangeTagsForResource_FullMethodName         = "/postern.route53.v1.Route53/ChangeTagsForResource"
-	Route53_ListTagsForResource_FullMethodName           = "/postern.route53.v1.Route53/ListTagsForResource"
-	Route53_ListTagsForResources_FullMethodName          = "/postern.route53.v1.Route53/ListTagsForResources"
+	Route53_CreateHostedZone_FullMethodName                  = "/postern.route53.v1.Route53/CreateHostedZone"
+	Route53_GetHostedZone_FullMethodName                     = "/postern.route53.v1.Route53/GetHostedZone"
+	Route53_UpdateHostedZoneComment_FullMethodName           = "/postern.route53.v1.Route53/UpdateHostedZoneComment"
+	Route53_DeleteHostedZone_FullMethodName                  = "/postern.route53.v1.Route53/DeleteHostedZone"
+	Route53_ListHostedZones_FullMethodName                   = "/postern.route53.v1.Route53/ListHostedZones"
+	Route53_ListHostedZonesByName_FullMethodName             = "/postern.route53.v1.Route53/ListHostedZonesByName"
+	Route53_ListHostedZonesByVPC_FullMethodName              = "/postern.route53.v1.Route53/ListHostedZonesByVPC"
+	Route53_GetHostedZoneCount_FullMethodName                = "/postern.route53.v1.Route53/GetHostedZoneCount"
+	Route53_GetDNSSEC_FullMethodName                         = "/postern.route53.v1.Route53/GetDNSSEC"
+	Route53_AssociateVPCWithHostedZone_FullMethodName        = "/postern.route53.v1.Route53/AssociateVPCWithHostedZone"
+	Route53_DisassociateVPCFromHostedZone_FullMethodName     = "/postern.route53.v1.Route53/DisassociateVPCFromHostedZone"
+	Route53_CreateVPCAssociationAuthorization_FullMethodName = "/postern.route53.v1.Route53/CreateVPCAssociationAuthorization"
+	Route53_DeleteVPCAssociationAuthorization_FullMethodName = "/postern.route53.v1.Route53/DeleteVPCAssociationAuthorization"
+	Route53_ListVPCAssociationAuthorizations_FullMethodName  = "/postern.route53.v1.Route53/ListVPCAssociationAuthorizations"
+	Route53_ChangeResourceRecordSets_FullMethodName          = "/postern.route53.v1.Route53/ChangeResourceRecordSets"
+	Route53_ListResourceRecordSets_FullMethodName            = "/postern.route53.v1.Route53/ListResourceRecordSets"
+	Route53_TestDNSAnswer_FullMethodName                     = "/postern.route53.v1.Route53/TestDNSAnswer"
+	Route53_GetChange_FullMethodName                         = "/postern.route53.v1.Route53/GetChange"
+	Route53_ChangeTagsForResource_FullMethodName             = "/postern.route53.v1.Route53/ChangeTagsForResource"
+	Route53_ListTagsForResource_FullMethodName               = "/postern.route53.v1.Route53/ListTagsForResource"
+	Route53_ListTagsForResources_FullMethodName              = "/postern.route53.v1.Route53/ListTagsForResources"
 )
 
 // Route53Client is the client API for Route53 service.
@@ -56,6 +59,9 @@ type Route53Client interface {
 	GetDNSSEC(ctx context.Context, in *GetDNSSECRequest, opts ...grpc.CallOption) (*GetDNSSECResponse, error)
 	AssociateVPCWithHostedZone(ctx context.Context, in *AssociateVPCWithHostedZoneRequest, opts ...grpc.CallOption) (*AssociateVPCWithHostedZoneResponse, error)
 	DisassociateVPCFromHostedZone(ctx context.Context, in *DisassociateVPCFromHostedZoneRequest, opts ...grpc.CallOption) (*DisassociateVPCFromHostedZoneResponse, error)
+	CreateVPCAssociationAuthorization(ctx context.Context, in *CreateVPCAssociationAuthorizationRequest, opts ...grpc.CallOption) (*CreateVPCAssociationAuthorizationResponse, error)
+	DeleteVPCAssociationAuthorization(ctx context.Context, in *DeleteVPCAssociationAuthorizationRequest, opts ...grpc.CallOption) (*DeleteVPCAssociationAuthorizationResponse, error)
+	ListVPCAssociationAuthorizations(ctx context.Context, in *ListVPCAssociationAuthorizationsRequest, opts ...grpc.CallOption) (*ListVPCAssociationAuthorizationsResponse, error)
 	ChangeResourceRecordSets(ctx context.Context, in *ChangeResourceRecordSetsRequest, opts ...grpc.CallOption) (*ChangeResourceRecordSetsResponse, error)
 	ListResourceRecordSets(ctx context.Context, in *ListResourceRecordSetsRequest, opts ...grpc.CallOption) (*ListResourceRecordSetsResponse, error)
 	TestDNSAnswer(ctx context.Context, in *TestDNSAnswerRequest, opts ...grpc.CallOption) (*TestDNSAnswerResponse, error)
@@ -187,6 +193,36 @@ func (c *route53Client) DisassociateVPCFromHostedZone(ctx context.Context, in *D
 	return out, nil
 }
 
+func (c *route53Client) CreateVPCAssociationAuthorization(ctx context.Context, in *CreateVPCAssociationAuthorizationRequest, opts ...grpc.CallOption) (*CreateVPCAssociationAuthorizationResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateVPCAssociationAuthorizationResponse)
+	err := c.cc.Invoke(ctx, Route53_CreateVPCAssociationAuthorization_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *route53Client) DeleteVPCAssociationAuthorization(ctx context.Context, in *DeleteVPCAssociationAuthorizationRequest, opts ...grpc.CallOption) (*DeleteVPCAssociationAuthorizationResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteVPCAssociationAuthorizationResponse)
+	err := c.cc.Invoke(ctx, Route53_DeleteVPCAssociationAuthorization_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *route53Client) ListVPCAssociationAuthorizations(ctx context.Context, in *ListVPCAssociationAuthorizationsRequest, opts ...grpc.CallOption) (*ListVPCAssociationAuthorizationsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListVPCAssociationAuthorizationsResponse)
+	err := c.cc.Invoke(ctx, Route53_ListVPCAssociationAuthorizations_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *route53Client) ChangeResourceRecordSets(ctx context.Context, in *ChangeResourceRecordSetsRequest, opts ...grpc.CallOption) (*ChangeResourceRecordSetsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ChangeResourceRecordSetsResponse)
@@ -272,6 +308,9 @@ type Route53Server interface {
 	GetDNSSEC(context.Context, *GetDNSSECRequest) (*GetDNSSECResponse, error)
 	AssociateVPCWithHostedZone(context.Context, *AssociateVPCWithHostedZoneRequest) (*AssociateVPCWithHostedZoneResponse, error)
 	DisassociateVPCFromHostedZone(context.Context, *DisassociateVPCFromHostedZoneRequest) (*DisassociateVPCFromHostedZoneResponse, error)
+	CreateVPCAssociationAuthorization(context.Context, *CreateVPCAssociationAuthorizationRequest) (*CreateVPCAssociationAuthorizationResponse, error)
+	DeleteVPCAssociationAuthorization(context.Context, *DeleteVPCAssociationAuthorizationRequest) (*DeleteVPCAssociationAuthorizationResponse, error)
+	ListVPCAssociationAuthorizations(context.Context, *ListVPCAssociationAuthorizationsRequest) (*ListVPCAssociationAuthorizationsResponse, error)
 	ChangeResourceRecordSets(context.Context, *ChangeResourceRecordSetsRequest) (*ChangeResourceRecordSetsResponse, error)
 	ListResourceRecordSets(context.Context, *ListResourceRecordSetsRequest) (*ListResourceRecordSetsResponse, error)
 	TestDNSAnswer(context.Context, *TestDNSAnswerRequest) (*TestDNSAnswerResponse, error)
@@ -325,6 +364,15 @@ func (UnimplementedRoute53Server) AssociateVPCWithHostedZone(context.Context, *A
 }
 func (UnimplementedRoute53Server) DisassociateVPCFromHostedZone(context.Context, *DisassociateVPCFromHostedZoneRequest) (*DisassociateVPCFromHostedZoneResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DisassociateVPCFromHostedZone not implemented")
+}
+func (UnimplementedRoute53Server) CreateVPCAssociationAuthorization(context.Context, *CreateVPCAssociationAuthorizationRequest) (*CreateVPCAssociationAuthorizationResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateVPCAssociationAuthorization not implemented")
+}
+func (UnimplementedRoute53Server) DeleteVPCAssociationAuthorization(context.Context, *DeleteVPCAssociationAuthorizationRequest) (*DeleteVPCAssociationAuthorizationResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteVPCAssociationAuthorization not implemented")
+}
+func (UnimplementedRoute53Server) ListVPCAssociationAuthorizations(context.Context, *ListVPCAssociationAuthorizationsRequest) (*ListVPCAssociationAuthorizationsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListVPCAssociationAuthorizations not implemented")
 }
 func (UnimplementedRoute53Server) ChangeResourceRecordSets(context.Context, *ChangeResourceRecordSetsRequest) (*ChangeResourceRecordSetsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ChangeResourceRecordSets not implemented")
@@ -566,6 +614,60 @@ func _Route53_DisassociateVPCFromHostedZone_Handler(srv interface{}, ctx context
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Route53_CreateVPCAssociationAuthorization_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateVPCAssociationAuthorizationRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(Route53Server).CreateVPCAssociationAuthorization(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Route53_CreateVPCAssociationAuthorization_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(Route53Server).CreateVPCAssociationAuthorization(ctx, req.(*CreateVPCAssociationAuthorizationRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Route53_DeleteVPCAssociationAuthorization_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteVPCAssociationAuthorizationRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(Route53Server).DeleteVPCAssociationAuthorization(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Route53_DeleteVPCAssociationAuthorization_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(Route53Server).DeleteVPCAssociationAuthorization(ctx, req.(*DeleteVPCAssociationAuthorizationRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Route53_ListVPCAssociationAuthorizations_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListVPCAssociationAuthorizationsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(Route53Server).ListVPCAssociationAuthorizations(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Route53_ListVPCAssociationAuthorizations_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(Route53Server).ListVPCAssociationAuthorizations(ctx, req.(*ListVPCAssociationAuthorizationsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Route53_ChangeResourceRecordSets_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ChangeResourceRecordSetsRequest)
 	if err := dec(in); err != nil {
@@ -742,6 +844,18 @@ var Route53_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DisassociateVPCFromHostedZone",
 			Handler:    _Route53_DisassociateVPCFromHostedZone_Handler,
+		},
+		{
+			MethodName: "CreateVPCAssociationAuthorization",
+			Handler:    _Route53_CreateVPCAssociationAuthorization_Handler,
+		},
+		{
+			MethodName: "DeleteVPCAssociationAuthorization",
+			Handler:    _Route53_DeleteVPCAssociationAuthorization_Handler,
+		},
+		{
+			MethodName: "ListVPCAssociationAuthorizations",
+			Handler:    _Route53_ListVPCAssociationAuthorizations_Handler,
 		},
 		{
 			MethodName: "ChangeResourceRecordSets",

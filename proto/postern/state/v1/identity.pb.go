@@ -568,8 +568,7 @@ func (x *Role) GetKnownAt() int64 {
 	return 0
 }
 
-// InstanceProfile passes a role to instances. Postern has no instances, and stores profiles only
-// because configurations create them.
+// InstanceProfile passes a role to EC2 instances.
 type InstanceProfile struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Name      string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`

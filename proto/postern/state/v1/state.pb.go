@@ -111,23 +111,33 @@ const (
 	Type_TYPE_SAML_PROVIDER                     Type = 76  // id: name; region empty
 	Type_TYPE_VPC_BLOCK_PUBLIC_ACCESS_OPTIONS   Type = 77  // id: "options"
 	Type_TYPE_VPC_BLOCK_PUBLIC_ACCESS_EXCLUSION Type = 78  // id: vpcbpa-exclude-...
-	Type_TYPE_PARAMETER                         Type = 80  // id: name
-	Type_TYPE_PARAMETER_VERSION                 Type = 81  // id: name ":" version, 10 digits
-	Type_TYPE_BUCKET                            Type = 82  // id: name; account and region empty
-	Type_TYPE_OBJECT                            Type = 83  // id: bucket "/" key; account and region empty
-	Type_TYPE_UPLOAD                            Type = 84  // id: bucket "/" upload id; account and region empty
-	Type_TYPE_LOG_GROUP                         Type = 85  // id: name
-	Type_TYPE_IMAGE_REPOSITORY                  Type = 86  // id: name
-	Type_TYPE_STACK                             Type = 90  // id: name "/" UUID
-	Type_TYPE_STACK_RESOURCE                    Type = 91  // id: UUID of the stack "/" logical id
-	Type_TYPE_STACK_EVENT                       Type = 92  // id: UUID of the stack "/" time in milliseconds, 15 digits
-	Type_TYPE_CHANGE_SET                        Type = 93  // id: UUID of the stack "/" name "/" UUID
-	Type_TYPE_STACK_UNDO                        Type = 94  // id: UUID of the stack "/" hash of setting and key
-	Type_TYPE_FUNCTION                          Type = 95  // id: name
-	Type_TYPE_FUNCTION_VERSION                  Type = 96  // id: name ":" version, 10 digits
-	Type_TYPE_LAYER_VERSION                     Type = 97  // id: name ":" version, 10 digits
-	Type_TYPE_LAST_VERSION                      Type = 150 // id: "function:" or "layer:", followed by the name
-	Type_TYPE_SEALING                           Type = 98  // id: "sealing"; account and region empty
+	Type_TYPE_TRANSIT_GATEWAY                   Type = 130 // id: tgw-...
+	// id: tgw-... "/" tgw-attach-...; a record in the account of the VPC, and one in that of the gateway
+	Type_TYPE_TRANSIT_GATEWAY_ATTACHMENT  Type = 131
+	Type_TYPE_TRANSIT_GATEWAY_ROUTE_TABLE Type = 132 // id: tgw-... "/" tgw-rtb-...
+	Type_TYPE_RESOURCE_SHARE              Type = 133 // id: the UUID in the share's ARN
+	Type_TYPE_INSTANCE                    Type = 134 // id: i-...
+	Type_TYPE_VOLUME                      Type = 135 // id: vol-...
+	Type_TYPE_LAUNCH_TEMPLATE             Type = 136 // id: lt-...
+	Type_TYPE_KEY_PAIR                    Type = 137 // id: key-...
+	Type_TYPE_INSTANCE_CONNECT_ENDPOINT   Type = 138 // id: VPC id "/" eice-...
+	Type_TYPE_PARAMETER                   Type = 80  // id: name
+	Type_TYPE_PARAMETER_VERSION           Type = 81  // id: name ":" version, 10 digits
+	Type_TYPE_BUCKET                      Type = 82  // id: name; account and region empty
+	Type_TYPE_OBJECT                      Type = 83  // id: bucket "/" key; account and region empty
+	Type_TYPE_UPLOAD                      Type = 84  // id: bucket "/" upload id; account and region empty
+	Type_TYPE_LOG_GROUP                   Type = 85  // id: name
+	Type_TYPE_IMAGE_REPOSITORY            Type = 86  // id: name
+	Type_TYPE_STACK                       Type = 90  // id: name "/" UUID
+	Type_TYPE_STACK_RESOURCE              Type = 91  // id: UUID of the stack "/" logical id
+	Type_TYPE_STACK_EVENT                 Type = 92  // id: UUID of the stack "/" time in milliseconds, 15 digits
+	Type_TYPE_CHANGE_SET                  Type = 93  // id: UUID of the stack "/" name "/" UUID
+	Type_TYPE_STACK_UNDO                  Type = 94  // id: UUID of the stack "/" hash of setting and key
+	Type_TYPE_FUNCTION                    Type = 95  // id: name
+	Type_TYPE_FUNCTION_VERSION            Type = 96  // id: name ":" version, 10 digits
+	Type_TYPE_LAYER_VERSION               Type = 97  // id: name ":" version, 10 digits
+	Type_TYPE_LAST_VERSION                Type = 150 // id: "function:" or "layer:", followed by the name
+	Type_TYPE_SEALING                     Type = 98  // id: "sealing"; account and region empty
 )
 
 // Enum value maps for Type.
@@ -199,6 +209,15 @@ var (
 		76:  "TYPE_SAML_PROVIDER",
 		77:  "TYPE_VPC_BLOCK_PUBLIC_ACCESS_OPTIONS",
 		78:  "TYPE_VPC_BLOCK_PUBLIC_ACCESS_EXCLUSION",
+		130: "TYPE_TRANSIT_GATEWAY",
+		131: "TYPE_TRANSIT_GATEWAY_ATTACHMENT",
+		132: "TYPE_TRANSIT_GATEWAY_ROUTE_TABLE",
+		133: "TYPE_RESOURCE_SHARE",
+		134: "TYPE_INSTANCE",
+		135: "TYPE_VOLUME",
+		136: "TYPE_LAUNCH_TEMPLATE",
+		137: "TYPE_KEY_PAIR",
+		138: "TYPE_INSTANCE_CONNECT_ENDPOINT",
 		80:  "TYPE_PARAMETER",
 		81:  "TYPE_PARAMETER_VERSION",
 		82:  "TYPE_BUCKET",
@@ -284,6 +303,15 @@ var (
 		"TYPE_SAML_PROVIDER":                     76,
 		"TYPE_VPC_BLOCK_PUBLIC_ACCESS_OPTIONS":   77,
 		"TYPE_VPC_BLOCK_PUBLIC_ACCESS_EXCLUSION": 78,
+		"TYPE_TRANSIT_GATEWAY":                   130,
+		"TYPE_TRANSIT_GATEWAY_ATTACHMENT":        131,
+		"TYPE_TRANSIT_GATEWAY_ROUTE_TABLE":       132,
+		"TYPE_RESOURCE_SHARE":                    133,
+		"TYPE_INSTANCE":                          134,
+		"TYPE_VOLUME":                            135,
+		"TYPE_LAUNCH_TEMPLATE":                   136,
+		"TYPE_KEY_PAIR":                          137,
+		"TYPE_INSTANCE_CONNECT_ENDPOINT":         138,
 		"TYPE_PARAMETER":                         80,
 		"TYPE_PARAMETER_VERSION":                 81,
 		"TYPE_BUCKET":                            82,
@@ -479,6 +507,15 @@ type Record struct {
 	//	*Record_SamlProvider
 	//	*Record_VpcBlockPublicAccessOptions
 	//	*Record_VpcBlockPublicAccessExclusion
+	//	*Record_TransitGateway
+	//	*Record_TransitGatewayAttachment
+	//	*Record_TransitGatewayRouteTable
+	//	*Record_ResourceShare
+	//	*Record_Instance
+	//	*Record_Volume
+	//	*Record_LaunchTemplate
+	//	*Record_KeyPair
+	//	*Record_InstanceConnectEndpoint
 	//	*Record_Parameter
 	//	*Record_Bucket
 	//	*Record_Object
@@ -1158,6 +1195,87 @@ func (x *Record) GetVpcBlockPublicAccessExclusion() *v11.VpcBlockPublicAccessExc
 	return nil
 }
 
+func (x *Record) GetTransitGateway() *v11.TransitGateway {
+	if x != nil {
+		if x, ok := x.Value.(*Record_TransitGateway); ok {
+			return x.TransitGateway
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetTransitGatewayAttachment() *v11.TransitGatewayVpcAttachment {
+	if x != nil {
+		if x, ok := x.Value.(*Record_TransitGatewayAttachment); ok {
+			return x.TransitGatewayAttachment
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetTransitGatewayRouteTable() *TransitGatewayRouteTable {
+	if x != nil {
+		if x, ok := x.Value.(*Record_TransitGatewayRouteTable); ok {
+			return x.TransitGatewayRouteTable
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetResourceShare() *ResourceShare {
+	if x != nil {
+		if x, ok := x.Value.(*Record_ResourceShare); ok {
+			return x.ResourceShare
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetInstance() *Instance {
+	if x != nil {
+		if x, ok := x.Value.(*Record_Instance); ok {
+			return x.Instance
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetVolume() *v11.Volume {
+	if x != nil {
+		if x, ok := x.Value.(*Record_Volume); ok {
+			return x.Volume
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetLaunchTemplate() *LaunchTemplate {
+	if x != nil {
+		if x, ok := x.Value.(*Record_LaunchTemplate); ok {
+			return x.LaunchTemplate
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetKeyPair() *v11.KeyPairInfo {
+	if x != nil {
+		if x, ok := x.Value.(*Record_KeyPair); ok {
+			return x.KeyPair
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetInstanceConnectEndpoint() *v11.InstanceConnectEndpoint {
+	if x != nil {
+		if x, ok := x.Value.(*Record_InstanceConnectEndpoint); ok {
+			return x.InstanceConnectEndpoint
+		}
+	}
+	return nil
+}
+
 func (x *Record) GetParameter() *Parameter {
 	if x != nil {
 		if x, ok := x.Value.(*Record_Parameter); ok {
@@ -1563,6 +1681,42 @@ type Record_VpcBlockPublicAccessExclusion struct {
 	VpcBlockPublicAccessExclusion *v11.VpcBlockPublicAccessExclusion `protobuf:"bytes,89,opt,name=vpc_block_public_access_exclusion,json=vpcBlockPublicAccessExclusion,proto3,oneof"`
 }
 
+type Record_TransitGateway struct {
+	TransitGateway *v11.TransitGateway `protobuf:"bytes,230,opt,name=transit_gateway,json=transitGateway,proto3,oneof"`
+}
+
+type Record_TransitGatewayAttachment struct {
+	TransitGatewayAttachment *v11.TransitGatewayVpcAttachment `protobuf:"bytes,231,opt,name=transit_gateway_attachment,json=transitGatewayAttachment,proto3,oneof"`
+}
+
+type Record_TransitGatewayRouteTable struct {
+	TransitGatewayRouteTable *TransitGatewayRouteTable `protobuf:"bytes,232,opt,name=transit_gateway_route_table,json=transitGatewayRouteTable,proto3,oneof"`
+}
+
+type Record_ResourceShare struct {
+	ResourceShare *ResourceShare `protobuf:"bytes,233,opt,name=resource_share,json=resourceShare,proto3,oneof"`
+}
+
+type Record_Instance struct {
+	Instance *Instance `protobuf:"bytes,234,opt,name=instance,proto3,oneof"`
+}
+
+type Record_Volume struct {
+	Volume *v11.Volume `protobuf:"bytes,235,opt,name=volume,proto3,oneof"`
+}
+
+type Record_LaunchTemplate struct {
+	LaunchTemplate *LaunchTemplate `protobuf:"bytes,236,opt,name=launch_template,json=launchTemplate,proto3,oneof"`
+}
+
+type Record_KeyPair struct {
+	KeyPair *v11.KeyPairInfo `protobuf:"bytes,237,opt,name=key_pair,json=keyPair,proto3,oneof"`
+}
+
+type Record_InstanceConnectEndpoint struct {
+	InstanceConnectEndpoint *v11.InstanceConnectEndpoint `protobuf:"bytes,238,opt,name=instance_connect_endpoint,json=instanceConnectEndpoint,proto3,oneof"`
+}
+
 type Record_Parameter struct {
 	// The current version of a parameter, or an earlier version.
 	Parameter *Parameter `protobuf:"bytes,90,opt,name=parameter,proto3,oneof"`
@@ -1756,6 +1910,24 @@ func (*Record_SamlProvider) isRecord_Value() {}
 func (*Record_VpcBlockPublicAccessOptions) isRecord_Value() {}
 
 func (*Record_VpcBlockPublicAccessExclusion) isRecord_Value() {}
+
+func (*Record_TransitGateway) isRecord_Value() {}
+
+func (*Record_TransitGatewayAttachment) isRecord_Value() {}
+
+func (*Record_TransitGatewayRouteTable) isRecord_Value() {}
+
+func (*Record_ResourceShare) isRecord_Value() {}
+
+func (*Record_Instance) isRecord_Value() {}
+
+func (*Record_Volume) isRecord_Value() {}
+
+func (*Record_LaunchTemplate) isRecord_Value() {}
+
+func (*Record_KeyPair) isRecord_Value() {}
+
+func (*Record_InstanceConnectEndpoint) isRecord_Value() {}
 
 func (*Record_Parameter) isRecord_Value() {}
 
@@ -4271,7 +4443,10 @@ type Settings struct {
 	Issuers      map[string]string `protobuf:"bytes,11,rep,name=issuers,proto3" json:"issuers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	AccountLimit string            `protobuf:"bytes,12,opt,name=account_limit,json=accountLimit,proto3" json:"account_limit,omitempty"` // RATE:BURST, none
 	// Maps a load balancer's name, ARN or a pattern of them to the balancer's addresses.
-	LoadBalancers      map[string]string `protobuf:"bytes,13,rep,name=load_balancers,json=loadBalancers,proto3" json:"load_balancers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	LoadBalancers map[string]string `protobuf:"bytes,13,rep,name=load_balancers,json=loadBalancers,proto3" json:"load_balancers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Maps an account id, or * for all other accounts, to the account's path in an organization, such as
+	// o-a1b2c3d4e5/r-ab12/ou-ab12-11111111/.
+	Organizations      map[string]string `protobuf:"bytes,130,rep,name=organizations,proto3" json:"organizations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	PrivateDomainNames string            `protobuf:"bytes,48,opt,name=private_domain_names,json=privateDomainNames,proto3" json:"private_domain_names,omitempty"` // on, off
 	ResourcesPerApi    uint32            `protobuf:"varint,49,opt,name=resources_per_api,json=resourcesPerApi,proto3" json:"resources_per_api,omitempty"`
 	// The URL at which deployed functions are invoked, unless the field functions has an entry for them.
@@ -4403,6 +4578,13 @@ func (x *Settings) GetAccountLimit() string {
 func (x *Settings) GetLoadBalancers() map[string]string {
 	if x != nil {
 		return x.LoadBalancers
+	}
+	return nil
+}
+
+func (x *Settings) GetOrganizations() map[string]string {
+	if x != nil {
+		return x.Organizations
 	}
 	return nil
 }
@@ -5014,11 +5196,13 @@ type HostedZone struct {
 	Comment         string                 `protobuf:"bytes,4,opt,name=comment,proto3" json:"comment,omitempty"`
 	Private         bool                   `protobuf:"varint,5,opt,name=private,proto3" json:"private,omitempty"`
 	// For a private zone, at least one.
-	Vpcs          []*ZoneVpc        `protobuf:"bytes,6,rep,name=vpcs,proto3" json:"vpcs,omitempty"`
-	Rrsets        uint32            `protobuf:"varint,7,opt,name=rrsets,proto3" json:"rrsets,omitempty"` // number of record sets
-	Tags          map[string]string `protobuf:"bytes,8,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Vpcs   []*ZoneVpc        `protobuf:"bytes,6,rep,name=vpcs,proto3" json:"vpcs,omitempty"`
+	Rrsets uint32            `protobuf:"varint,7,opt,name=rrsets,proto3" json:"rrsets,omitempty"` // number of record sets
+	Tags   map[string]string `protobuf:"bytes,8,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The VPCs of other accounts whose owners may associate them with the zone. Their field from is not set.
+	AuthorizedVpcs []*ZoneVpc `protobuf:"bytes,9,rep,name=authorized_vpcs,json=authorizedVpcs,proto3" json:"authorized_vpcs,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *HostedZone) Reset() {
@@ -5103,6 +5287,13 @@ func (x *HostedZone) GetRrsets() uint32 {
 func (x *HostedZone) GetTags() map[string]string {
 	if x != nil {
 		return x.Tags
+	}
+	return nil
+}
+
+func (x *HostedZone) GetAuthorizedVpcs() []*ZoneVpc {
+	if x != nil {
+		return x.AuthorizedVpcs
 	}
 	return nil
 }
@@ -6004,12 +6195,12 @@ var File_postern_state_v1_state_proto protoreflect.FileDescriptor
 
 const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\n" +
-	"\x1cpostern/state/v1/state.proto\x12\x10postern.state.v1\x1a&postern/apigateway/v1/domainname.proto\x1a!postern/apigateway/v1/types.proto\x1a.postern/cloudformation/v1/cloudformation.proto\x1a&postern/ec2/v1/blockpublicaccess.proto\x1a postern/ec2/v1/dhcpoptions.proto\x1a\x1cpostern/ec2/v1/flowlog.proto\x1a\x1cpostern/ec2/v1/gateway.proto\x1a\x1cpostern/ec2/v1/peering.proto\x1a\x1fpostern/ec2/v1/prefixlist.proto\x1a\x1apostern/ec2/v1/types.proto\x1a\x1fpostern/ec2/v1/vpngateway.proto\x1a\x18postern/ecr/v1/ecr.proto\x1a\x1epostern/lambda/v1/lambda.proto\x1a\x1apostern/logs/v1/logs.proto\x1a0postern/route53resolver/v1/route53resolver.proto\x1a\x16postern/s3/v1/s3.proto\x1a\x18postern/ssm/v1/ssm.proto\x1a\x1fpostern/state/v1/identity.proto\x1a\x1cpostern/state/v1/stack.proto\"s\n" +
+	"\x1cpostern/state/v1/state.proto\x12\x10postern.state.v1\x1a&postern/apigateway/v1/domainname.proto\x1a!postern/apigateway/v1/types.proto\x1a.postern/cloudformation/v1/cloudformation.proto\x1a&postern/ec2/v1/blockpublicaccess.proto\x1a postern/ec2/v1/dhcpoptions.proto\x1a\x1cpostern/ec2/v1/flowlog.proto\x1a\x1cpostern/ec2/v1/gateway.proto\x1a\x1dpostern/ec2/v1/instance.proto\x1a\x1cpostern/ec2/v1/peering.proto\x1a\x1fpostern/ec2/v1/prefixlist.proto\x1a#postern/ec2/v1/transitgateway.proto\x1a\x1apostern/ec2/v1/types.proto\x1a\x1fpostern/ec2/v1/vpngateway.proto\x1a\x18postern/ecr/v1/ecr.proto\x1a\x1epostern/lambda/v1/lambda.proto\x1a\x1apostern/logs/v1/logs.proto\x1a0postern/route53resolver/v1/route53resolver.proto\x1a\x16postern/s3/v1/s3.proto\x1a\x18postern/ssm/v1/ssm.proto\x1a\x1apostern/state/v1/hub.proto\x1a\x1fpostern/state/v1/identity.proto\x1a\x1fpostern/state/v1/instance.proto\x1a\x1cpostern/state/v1/stack.proto\"s\n" +
 	"\x03Key\x12*\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x16.postern.state.v1.TypeR\x04type\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x16\n" +
 	"\x06region\x18\x03 \x01(\tR\x06region\x12\x0e\n" +
-	"\x02id\x18\x04 \x01(\tR\x02id\"\xfe+\n" +
+	"\x02id\x18\x04 \x01(\tR\x02id\"\xd01\n" +
 	"\x06Record\x12'\n" +
 	"\x03key\x18\x01 \x01(\v2\x15.postern.state.v1.KeyR\x03key\x12!\n" +
 	"\fcreate_index\x18\x02 \x01(\x04R\vcreateIndex\x12!\n" +
@@ -6100,7 +6291,16 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x10customer_gateway\x18V \x01(\v2\x1f.postern.ec2.v1.CustomerGatewayH\x00R\x0fcustomerGateway\x12E\n" +
 	"\rsaml_provider\x18W \x01(\v2\x1e.postern.state.v1.SamlProviderH\x00R\fsamlProvider\x12s\n" +
 	"\x1fvpc_block_public_access_options\x18X \x01(\v2+.postern.ec2.v1.VpcBlockPublicAccessOptionsH\x00R\x1bvpcBlockPublicAccessOptions\x12y\n" +
-	"!vpc_block_public_access_exclusion\x18Y \x01(\v2-.postern.ec2.v1.VpcBlockPublicAccessExclusionH\x00R\x1dvpcBlockPublicAccessExclusion\x12;\n" +
+	"!vpc_block_public_access_exclusion\x18Y \x01(\v2-.postern.ec2.v1.VpcBlockPublicAccessExclusionH\x00R\x1dvpcBlockPublicAccessExclusion\x12J\n" +
+	"\x0ftransit_gateway\x18\xe6\x01 \x01(\v2\x1e.postern.ec2.v1.TransitGatewayH\x00R\x0etransitGateway\x12l\n" +
+	"\x1atransit_gateway_attachment\x18\xe7\x01 \x01(\v2+.postern.ec2.v1.TransitGatewayVpcAttachmentH\x00R\x18transitGatewayAttachment\x12l\n" +
+	"\x1btransit_gateway_route_table\x18\xe8\x01 \x01(\v2*.postern.state.v1.TransitGatewayRouteTableH\x00R\x18transitGatewayRouteTable\x12I\n" +
+	"\x0eresource_share\x18\xe9\x01 \x01(\v2\x1f.postern.state.v1.ResourceShareH\x00R\rresourceShare\x129\n" +
+	"\binstance\x18\xea\x01 \x01(\v2\x1a.postern.state.v1.InstanceH\x00R\binstance\x121\n" +
+	"\x06volume\x18\xeb\x01 \x01(\v2\x16.postern.ec2.v1.VolumeH\x00R\x06volume\x12L\n" +
+	"\x0flaunch_template\x18\xec\x01 \x01(\v2 .postern.state.v1.LaunchTemplateH\x00R\x0elaunchTemplate\x129\n" +
+	"\bkey_pair\x18\xed\x01 \x01(\v2\x1b.postern.ec2.v1.KeyPairInfoH\x00R\akeyPair\x12f\n" +
+	"\x19instance_connect_endpoint\x18\xee\x01 \x01(\v2'.postern.ec2.v1.InstanceConnectEndpointH\x00R\x17instanceConnectEndpoint\x12;\n" +
 	"\tparameter\x18Z \x01(\v2\x1b.postern.state.v1.ParameterH\x00R\tparameter\x12/\n" +
 	"\x06bucket\x18[ \x01(\v2\x15.postern.s3.v1.BucketH\x00R\x06bucket\x12/\n" +
 	"\x06object\x18\\ \x01(\v2\x15.postern.s3.v1.ObjectH\x00R\x06object\x12/\n" +
@@ -6306,7 +6506,8 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\bDnsClock\x12\x19\n" +
 	"\bdns_time\x18\x01 \x01(\x03R\adnsTime\x12\x1b\n" +
 	"\twall_time\x18\x02 \x01(\x03R\bwallTime\x12\x14\n" +
-	"\x05speed\x18\x03 \x01(\x01R\x05speed\"\x8b\t\n" +
+	"\x05speed\x18\x03 \x01(\x01R\x05speed\"\xa3\n" +
+	"\n" +
 	"\bSettings\x12\x1f\n" +
 	"\vdns_profile\x18\x01 \x01(\tR\n" +
 	"dnsProfile\x12\x19\n" +
@@ -6323,7 +6524,8 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	" \x03(\v2).postern.state.v1.Settings.FunctionsEntryR\tfunctions\x12A\n" +
 	"\aissuers\x18\v \x03(\v2'.postern.state.v1.Settings.IssuersEntryR\aissuers\x12#\n" +
 	"\raccount_limit\x18\f \x01(\tR\faccountLimit\x12T\n" +
-	"\x0eload_balancers\x18\r \x03(\v2-.postern.state.v1.Settings.LoadBalancersEntryR\rloadBalancers\x120\n" +
+	"\x0eload_balancers\x18\r \x03(\v2-.postern.state.v1.Settings.LoadBalancersEntryR\rloadBalancers\x12T\n" +
+	"\rorganizations\x18\x82\x01 \x03(\v2-.postern.state.v1.Settings.OrganizationsEntryR\rorganizations\x120\n" +
 	"\x14private_domain_names\x180 \x01(\tR\x12privateDomainNames\x12*\n" +
 	"\x11resources_per_api\x181 \x01(\rR\x0fresourcesPerApi\x12-\n" +
 	"\x12deployed_functions\x182 \x01(\tR\x11deployedFunctions\x12!\n" +
@@ -6337,6 +6539,9 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a@\n" +
 	"\x12LoadBalancersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a@\n" +
+	"\x12OrganizationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fRevokedEntry\x12\x10\n" +
@@ -6387,7 +6592,7 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\aZoneRef\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
-	"\aprivate\x18\x03 \x01(\bR\aprivate\"\xcb\x02\n" +
+	"\aprivate\x18\x03 \x01(\bR\aprivate\"\x8f\x03\n" +
 	"\n" +
 	"HostedZone\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
@@ -6397,7 +6602,8 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\aprivate\x18\x05 \x01(\bR\aprivate\x12-\n" +
 	"\x04vpcs\x18\x06 \x03(\v2\x19.postern.state.v1.ZoneVpcR\x04vpcs\x12\x16\n" +
 	"\x06rrsets\x18\a \x01(\rR\x06rrsets\x12:\n" +
-	"\x04tags\x18\b \x03(\v2&.postern.state.v1.HostedZone.TagsEntryR\x04tags\x1a7\n" +
+	"\x04tags\x18\b \x03(\v2&.postern.state.v1.HostedZone.TagsEntryR\x04tags\x12B\n" +
+	"\x0fauthorized_vpcs\x18\t \x03(\v2\x19.postern.state.v1.ZoneVpcR\x0eauthorizedVpcs\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"L\n" +
@@ -6476,7 +6682,7 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\tParameter\x12:\n" +
 	"\aversion\x18\x01 \x01(\v2 .postern.ssm.v1.ParameterHistoryR\aversion\x120\n" +
 	"\x06secret\x18\x02 \x01(\v2\x18.postern.state.v1.SealedR\x06secret\x12'\n" +
-	"\x04tags\x18\x03 \x03(\v2\x13.postern.ssm.v1.TagR\x04tags*\xdd\x0e\n" +
+	"\x04tags\x18\x03 \x03(\v2\x13.postern.ssm.v1.TagR\x04tags*\xd9\x10\n" +
 	"\x04Type\x12\x14\n" +
 	"\x10TYPE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rTYPE_REST_API\x10\x01\x12\x11\n" +
@@ -6551,7 +6757,16 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x15TYPE_CUSTOMER_GATEWAY\x10K\x12\x16\n" +
 	"\x12TYPE_SAML_PROVIDER\x10L\x12(\n" +
 	"$TYPE_VPC_BLOCK_PUBLIC_ACCESS_OPTIONS\x10M\x12*\n" +
-	"&TYPE_VPC_BLOCK_PUBLIC_ACCESS_EXCLUSION\x10N\x12\x12\n" +
+	"&TYPE_VPC_BLOCK_PUBLIC_ACCESS_EXCLUSION\x10N\x12\x19\n" +
+	"\x14TYPE_TRANSIT_GATEWAY\x10\x82\x01\x12$\n" +
+	"\x1fTYPE_TRANSIT_GATEWAY_ATTACHMENT\x10\x83\x01\x12%\n" +
+	" TYPE_TRANSIT_GATEWAY_ROUTE_TABLE\x10\x84\x01\x12\x18\n" +
+	"\x13TYPE_RESOURCE_SHARE\x10\x85\x01\x12\x12\n" +
+	"\rTYPE_INSTANCE\x10\x86\x01\x12\x10\n" +
+	"\vTYPE_VOLUME\x10\x87\x01\x12\x19\n" +
+	"\x14TYPE_LAUNCH_TEMPLATE\x10\x88\x01\x12\x12\n" +
+	"\rTYPE_KEY_PAIR\x10\x89\x01\x12#\n" +
+	"\x1eTYPE_INSTANCE_CONNECT_ENDPOINT\x10\x8a\x01\x12\x12\n" +
 	"\x0eTYPE_PARAMETER\x10P\x12\x1a\n" +
 	"\x16TYPE_PARAMETER_VERSION\x10Q\x12\x0f\n" +
 	"\vTYPE_BUCKET\x10R\x12\x0f\n" +
@@ -6584,183 +6799,193 @@ func file_postern_state_v1_state_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_state_v1_state_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_postern_state_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 65)
+var file_postern_state_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 66)
 var file_postern_state_v1_state_proto_goTypes = []any{
-	(Type)(0),                                 // 0: postern.state.v1.Type
-	(*Key)(nil),                               // 1: postern.state.v1.Key
-	(*Record)(nil),                            // 2: postern.state.v1.Record
-	(*Sealing)(nil),                           // 3: postern.state.v1.Sealing
-	(*Guard)(nil),                             // 4: postern.state.v1.Guard
-	(*Txn)(nil),                               // 5: postern.state.v1.Txn
-	(*Receipt)(nil),                           // 6: postern.state.v1.Receipt
-	(*Entry)(nil),                             // 7: postern.state.v1.Entry
-	(*RaftSnapshotFrame)(nil),                 // 8: postern.state.v1.RaftSnapshotFrame
-	(*RaftSnapshotHeader)(nil),                // 9: postern.state.v1.RaftSnapshotHeader
-	(*RaftSnapshotRecords)(nil),               // 10: postern.state.v1.RaftSnapshotRecords
-	(*RaftSnapshotTrailer)(nil),               // 11: postern.state.v1.RaftSnapshotTrailer
-	(*EncodedFrame)(nil),                      // 12: postern.state.v1.EncodedFrame
-	(*EncodedRecords)(nil),                    // 13: postern.state.v1.EncodedRecords
-	(*Function)(nil),                          // 14: postern.state.v1.Function
-	(*LastVersion)(nil),                       // 15: postern.state.v1.LastVersion
-	(*QualifierSettings)(nil),                 // 16: postern.state.v1.QualifierSettings
-	(*Permission)(nil),                        // 17: postern.state.v1.Permission
-	(*Deployment)(nil),                        // 18: postern.state.v1.Deployment
-	(*DocumentationVersion)(nil),              // 19: postern.state.v1.DocumentationVersion
-	(*ClientCertificate)(nil),                 // 20: postern.state.v1.ClientCertificate
-	(*ApiKey)(nil),                            // 21: postern.state.v1.ApiKey
-	(*ApiKeyValue)(nil),                       // 22: postern.state.v1.ApiKeyValue
-	(*UsagePlanKey)(nil),                      // 23: postern.state.v1.UsagePlanKey
-	(*Usage)(nil),                             // 24: postern.state.v1.Usage
-	(*UsageReport)(nil),                       // 25: postern.state.v1.UsageReport
-	(*UsageDay)(nil),                          // 26: postern.state.v1.UsageDay
-	(*DomainName)(nil),                        // 27: postern.state.v1.DomainName
-	(*DomainNameAccessAssociation)(nil),       // 28: postern.state.v1.DomainNameAccessAssociation
-	(*Certificate)(nil),                       // 29: postern.state.v1.Certificate
-	(*Vpc)(nil),                               // 30: postern.state.v1.Vpc
-	(*SecurityGroup)(nil),                     // 31: postern.state.v1.SecurityGroup
-	(*PrefixList)(nil),                        // 32: postern.state.v1.PrefixList
-	(*VpcEndpoint)(nil),                       // 33: postern.state.v1.VpcEndpoint
-	(*LateInterface)(nil),                     // 34: postern.state.v1.LateInterface
-	(*ResolverEndpoint)(nil),                  // 35: postern.state.v1.ResolverEndpoint
-	(*ResolverRule)(nil),                      // 36: postern.state.v1.ResolverRule
-	(*ResolverRuleAssociation)(nil),           // 37: postern.state.v1.ResolverRuleAssociation
-	(*Token)(nil),                             // 38: postern.state.v1.Token
-	(*DnsClock)(nil),                          // 39: postern.state.v1.DnsClock
-	(*Settings)(nil),                          // 40: postern.state.v1.Settings
-	(*Place)(nil),                             // 41: postern.state.v1.Place
-	(*RRset)(nil),                             // 42: postern.state.v1.RRset
-	(*RecordChange)(nil),                      // 43: postern.state.v1.RecordChange
-	(*DnsChange)(nil),                         // 44: postern.state.v1.DnsChange
-	(*DnsHistory)(nil),                        // 45: postern.state.v1.DnsHistory
-	(*ZoneRef)(nil),                           // 46: postern.state.v1.ZoneRef
-	(*HostedZone)(nil),                        // 47: postern.state.v1.HostedZone
-	(*ZoneVpc)(nil),                           // 48: postern.state.v1.ZoneVpc
-	(*ResourceRecordSet)(nil),                 // 49: postern.state.v1.ResourceRecordSet
-	(*ZoneAlias)(nil),                         // 50: postern.state.v1.ZoneAlias
-	(*DnsFault)(nil),                          // 51: postern.state.v1.DnsFault
-	(*DnsProfile)(nil),                        // 52: postern.state.v1.DnsProfile
-	(*DelayDistribution)(nil),                 // 53: postern.state.v1.DelayDistribution
-	(*AuditEvent)(nil),                        // 54: postern.state.v1.AuditEvent
-	(*AuditChange)(nil),                       // 55: postern.state.v1.AuditChange
-	(*Server)(nil),                            // 56: postern.state.v1.Server
-	(*ServerPort)(nil),                        // 57: postern.state.v1.ServerPort
-	(*Parameter)(nil),                         // 58: postern.state.v1.Parameter
-	nil,                                       // 59: postern.state.v1.Function.TagsEntry
-	nil,                                       // 60: postern.state.v1.Function.LayerCodeEntry
-	nil,                                       // 61: postern.state.v1.Settings.FunctionsEntry
-	nil,                                       // 62: postern.state.v1.Settings.IssuersEntry
-	nil,                                       // 63: postern.state.v1.Settings.LoadBalancersEntry
-	nil,                                       // 64: postern.state.v1.Settings.RevokedEntry
-	nil,                                       // 65: postern.state.v1.HostedZone.TagsEntry
-	(*Sealed)(nil),                            // 66: postern.state.v1.Sealed
-	(*v1.RestApi)(nil),                        // 67: postern.apigateway.v1.RestApi
-	(*v1.Resource)(nil),                       // 68: postern.apigateway.v1.Resource
-	(*v1.Stage)(nil),                          // 69: postern.apigateway.v1.Stage
-	(*v1.Account)(nil),                        // 70: postern.apigateway.v1.Account
-	(*v1.Model)(nil),                          // 71: postern.apigateway.v1.Model
-	(*v1.RequestValidator)(nil),               // 72: postern.apigateway.v1.RequestValidator
-	(*v1.Authorizer)(nil),                     // 73: postern.apigateway.v1.Authorizer
-	(*v1.GatewayResponse)(nil),                // 74: postern.apigateway.v1.GatewayResponse
-	(*v1.UsagePlan)(nil),                      // 75: postern.apigateway.v1.UsagePlan
-	(*v11.Subnet)(nil),                        // 76: postern.ec2.v1.Subnet
-	(*v11.NetworkInterface)(nil),              // 77: postern.ec2.v1.NetworkInterface
-	(*v11.NetworkAcl)(nil),                    // 78: postern.ec2.v1.NetworkAcl
-	(*v11.DhcpOptions)(nil),                   // 79: postern.ec2.v1.DhcpOptions
-	(*v11.RouteTable)(nil),                    // 80: postern.ec2.v1.RouteTable
-	(*v11.InternetGateway)(nil),               // 81: postern.ec2.v1.InternetGateway
-	(*v11.Address)(nil),                       // 82: postern.ec2.v1.Address
-	(*v11.NatGateway)(nil),                    // 83: postern.ec2.v1.NatGateway
-	(*v11.VpcPeeringConnection)(nil),          // 84: postern.ec2.v1.VpcPeeringConnection
-	(*v1.BasePathMapping)(nil),                // 85: postern.apigateway.v1.BasePathMapping
-	(*v1.DocumentationPart)(nil),              // 86: postern.apigateway.v1.DocumentationPart
-	(*v1.VpcLink)(nil),                        // 87: postern.apigateway.v1.VpcLink
-	(*IamAccount)(nil),                        // 88: postern.state.v1.IamAccount
-	(*AccountAlias)(nil),                      // 89: postern.state.v1.AccountAlias
-	(*User)(nil),                              // 90: postern.state.v1.User
-	(*Role)(nil),                              // 91: postern.state.v1.Role
-	(*ManagedPolicy)(nil),                     // 92: postern.state.v1.ManagedPolicy
-	(*AccessKey)(nil),                         // 93: postern.state.v1.AccessKey
-	(*Session)(nil),                           // 94: postern.state.v1.Session
-	(*SigningDay)(nil),                        // 95: postern.state.v1.SigningDay
-	(*Group)(nil),                             // 96: postern.state.v1.Group
-	(*MfaDevice)(nil),                         // 97: postern.state.v1.MfaDevice
-	(*SessionCount)(nil),                      // 98: postern.state.v1.SessionCount
-	(*InstanceProfile)(nil),                   // 99: postern.state.v1.InstanceProfile
-	(*OidcProvider)(nil),                      // 100: postern.state.v1.OidcProvider
-	(*v11.FlowLog)(nil),                       // 101: postern.ec2.v1.FlowLog
-	(*v11.VpnGateway)(nil),                    // 102: postern.ec2.v1.VpnGateway
-	(*v11.CustomerGateway)(nil),               // 103: postern.ec2.v1.CustomerGateway
-	(*SamlProvider)(nil),                      // 104: postern.state.v1.SamlProvider
-	(*v11.VpcBlockPublicAccessOptions)(nil),   // 105: postern.ec2.v1.VpcBlockPublicAccessOptions
-	(*v11.VpcBlockPublicAccessExclusion)(nil), // 106: postern.ec2.v1.VpcBlockPublicAccessExclusion
-	(*v12.Bucket)(nil),                        // 107: postern.s3.v1.Bucket
-	(*v12.Object)(nil),                        // 108: postern.s3.v1.Object
-	(*v12.Upload)(nil),                        // 109: postern.s3.v1.Upload
-	(*v13.LogGroup)(nil),                      // 110: postern.logs.v1.LogGroup
-	(*v14.Repository)(nil),                    // 111: postern.ecr.v1.Repository
-	(*Stack)(nil),                             // 112: postern.state.v1.Stack
-	(*StackResource)(nil),                     // 113: postern.state.v1.StackResource
-	(*v15.StackEvent)(nil),                    // 114: postern.cloudformation.v1.StackEvent
-	(*ChangeSet)(nil),                         // 115: postern.state.v1.ChangeSet
-	(*StackUndo)(nil),                         // 116: postern.state.v1.StackUndo
-	(*v16.LayerVersion)(nil),                  // 117: postern.lambda.v1.LayerVersion
-	(*v16.FunctionConfiguration)(nil),         // 118: postern.lambda.v1.FunctionConfiguration
-	(*v16.AliasConfiguration)(nil),            // 119: postern.lambda.v1.AliasConfiguration
-	(*v16.FunctionUrlConfig)(nil),             // 120: postern.lambda.v1.FunctionUrlConfig
-	(*v16.FunctionEventInvokeConfig)(nil),     // 121: postern.lambda.v1.FunctionEventInvokeConfig
-	(*v16.ProvisionedConcurrencyConfig)(nil),  // 122: postern.lambda.v1.ProvisionedConcurrencyConfig
-	(*v1.Deployment)(nil),                     // 123: postern.apigateway.v1.Deployment
-	(*v1.DocumentationVersion)(nil),           // 124: postern.apigateway.v1.DocumentationVersion
-	(*v1.ClientCertificate)(nil),              // 125: postern.apigateway.v1.ClientCertificate
-	(*v1.ApiKey)(nil),                         // 126: postern.apigateway.v1.ApiKey
-	(*v1.DomainName)(nil),                     // 127: postern.apigateway.v1.DomainName
-	(*v1.DomainNameAccessAssociation)(nil),    // 128: postern.apigateway.v1.DomainNameAccessAssociation
-	(*v11.Vpc)(nil),                           // 129: postern.ec2.v1.Vpc
-	(*v11.SecurityGroup)(nil),                 // 130: postern.ec2.v1.SecurityGroup
-	(*v11.SecurityGroupRule)(nil),             // 131: postern.ec2.v1.SecurityGroupRule
-	(*v11.ManagedPrefixList)(nil),             // 132: postern.ec2.v1.ManagedPrefixList
-	(*v11.PrefixListEntry)(nil),               // 133: postern.ec2.v1.PrefixListEntry
-	(*v11.VpcEndpoint)(nil),                   // 134: postern.ec2.v1.VpcEndpoint
-	(*v17.ResolverEndpoint)(nil),              // 135: postern.route53resolver.v1.ResolverEndpoint
-	(*v17.IpAddressResponse)(nil),             // 136: postern.route53resolver.v1.IpAddressResponse
-	(*v17.Tag)(nil),                           // 137: postern.route53resolver.v1.Tag
-	(*v17.ResolverRule)(nil),                  // 138: postern.route53resolver.v1.ResolverRule
-	(*v17.ResolverRuleAssociation)(nil),       // 139: postern.route53resolver.v1.ResolverRuleAssociation
-	(*v18.ParameterHistory)(nil),              // 140: postern.ssm.v1.ParameterHistory
-	(*v18.Tag)(nil),                           // 141: postern.ssm.v1.Tag
+	(Type)(0),                               // 0: postern.state.v1.Type
+	(*Key)(nil),                             // 1: postern.state.v1.Key
+	(*Record)(nil),                          // 2: postern.state.v1.Record
+	(*Sealing)(nil),                         // 3: postern.state.v1.Sealing
+	(*Guard)(nil),                           // 4: postern.state.v1.Guard
+	(*Txn)(nil),                             // 5: postern.state.v1.Txn
+	(*Receipt)(nil),                         // 6: postern.state.v1.Receipt
+	(*Entry)(nil),                           // 7: postern.state.v1.Entry
+	(*RaftSnapshotFrame)(nil),               // 8: postern.state.v1.RaftSnapshotFrame
+	(*RaftSnapshotHeader)(nil),              // 9: postern.state.v1.RaftSnapshotHeader
+	(*RaftSnapshotRecords)(nil),             // 10: postern.state.v1.RaftSnapshotRecords
+	(*RaftSnapshotTrailer)(nil),             // 11: postern.state.v1.RaftSnapshotTrailer
+	(*EncodedFrame)(nil),                    // 12: postern.state.v1.EncodedFrame
+	(*EncodedRecords)(nil),                  // 13: postern.state.v1.EncodedRecords
+	(*Function)(nil),                        // 14: postern.state.v1.Function
+	(*LastVersion)(nil),                     // 15: postern.state.v1.LastVersion
+	(*QualifierSettings)(nil),               // 16: postern.state.v1.QualifierSettings
+	(*Permission)(nil),                      // 17: postern.state.v1.Permission
+	(*Deployment)(nil),                      // 18: postern.state.v1.Deployment
+	(*DocumentationVersion)(nil),            // 19: postern.state.v1.DocumentationVersion
+	(*ClientCertificate)(nil),               // 20: postern.state.v1.ClientCertificate
+	(*ApiKey)(nil),                          // 21: postern.state.v1.ApiKey
+	(*ApiKeyValue)(nil),                     // 22: postern.state.v1.ApiKeyValue
+	(*UsagePlanKey)(nil),                    // 23: postern.state.v1.UsagePlanKey
+	(*Usage)(nil),                           // 24: postern.state.v1.Usage
+	(*UsageReport)(nil),                     // 25: postern.state.v1.UsageReport
+	(*UsageDay)(nil),                        // 26: postern.state.v1.UsageDay
+	(*DomainName)(nil),                      // 27: postern.state.v1.DomainName
+	(*DomainNameAccessAssociation)(nil),     // 28: postern.state.v1.DomainNameAccessAssociation
+	(*Certificate)(nil),                     // 29: postern.state.v1.Certificate
+	(*Vpc)(nil),                             // 30: postern.state.v1.Vpc
+	(*SecurityGroup)(nil),                   // 31: postern.state.v1.SecurityGroup
+	(*PrefixList)(nil),                      // 32: postern.state.v1.PrefixList
+	(*VpcEndpoint)(nil),                     // 33: postern.state.v1.VpcEndpoint
+	(*LateInterface)(nil),                   // 34: postern.state.v1.LateInterface
+	(*ResolverEndpoint)(nil),                // 35: postern.state.v1.ResolverEndpoint
+	(*ResolverRule)(nil),                    // 36: postern.state.v1.ResolverRule
+	(*ResolverRuleAssociation)(nil),         // 37: postern.state.v1.ResolverRuleAssociation
+	(*Token)(nil),                           // 38: postern.state.v1.Token
+	(*DnsClock)(nil),                        // 39: postern.state.v1.DnsClock
+	(*Settings)(nil),                        // 40: postern.state.v1.Settings
+	(*Place)(nil),                           // 41: postern.state.v1.Place
+	(*RRset)(nil),                           // 42: postern.state.v1.RRset
+	(*RecordChange)(nil),                    // 43: postern.state.v1.RecordChange
+	(*DnsChange)(nil),                       // 44: postern.state.v1.DnsChange
+	(*DnsHistory)(nil),                      // 45: postern.state.v1.DnsHistory
+	(*ZoneRef)(nil),                         // 46: postern.state.v1.ZoneRef
+	(*HostedZone)(nil),                      // 47: postern.state.v1.HostedZone
+	(*ZoneVpc)(nil),                         // 48: postern.state.v1.ZoneVpc
+	(*ResourceRecordSet)(nil),               // 49: postern.state.v1.ResourceRecordSet
+	(*ZoneAlias)(nil),                       // 50: postern.state.v1.ZoneAlias
+	(*DnsFault)(nil),                        // 51: postern.state.v1.DnsFault
+	(*DnsProfile)(nil),                      // 52: postern.state.v1.DnsProfile
+	(*DelayDistribution)(nil),               // 53: postern.state.v1.DelayDistribution
+	(*AuditEvent)(nil),                      // 54: postern.state.v1.AuditEvent
+	(*AuditChange)(nil),                     // 55: postern.state.v1.AuditChange
+	(*Server)(nil),                          // 56: postern.state.v1.Server
+	(*ServerPort)(nil),                      // 57: postern.state.v1.ServerPort
+	(*Parameter)(nil),                       // 58: postern.state.v1.Parameter
+	nil,                                     // 59: postern.state.v1.Function.TagsEntry
+	nil,                                     // 60: postern.state.v1.Function.LayerCodeEntry
+	nil,                                     // 61: postern.state.v1.Settings.FunctionsEntry
+	nil,                                     // 62: postern.state.v1.Settings.IssuersEntry
+	nil,                                     // 63: postern.state.v1.Settings.LoadBalancersEntry
+	nil,                                     // 64: postern.state.v1.Settings.OrganizationsEntry
+	nil,                                     // 65: postern.state.v1.Settings.RevokedEntry
+	nil,                                     // 66: postern.state.v1.HostedZone.TagsEntry
+	(*Sealed)(nil),                          // 67: postern.state.v1.Sealed
+	(*v1.RestApi)(nil),                      // 68: postern.apigateway.v1.RestApi
+	(*v1.Resource)(nil),                     // 69: postern.apigateway.v1.Resource
+	(*v1.Stage)(nil),                        // 70: postern.apigateway.v1.Stage
+	(*v1.Account)(nil),                      // 71: postern.apigateway.v1.Account
+	(*v1.Model)(nil),                        // 72: postern.apigateway.v1.Model
+	(*v1.RequestValidator)(nil),             // 73: postern.apigateway.v1.RequestValidator
+	(*v1.Authorizer)(nil),                   // 74: postern.apigateway.v1.Authorizer
+	(*v1.GatewayResponse)(nil),              // 75: postern.apigateway.v1.GatewayResponse
+	(*v1.UsagePlan)(nil),                    // 76: postern.apigateway.v1.UsagePlan
+	(*v11.Subnet)(nil),                      // 77: postern.ec2.v1.Subnet
+	(*v11.NetworkInterface)(nil),            // 78: postern.ec2.v1.NetworkInterface
+	(*v11.NetworkAcl)(nil),                  // 79: postern.ec2.v1.NetworkAcl
+	(*v11.DhcpOptions)(nil),                 // 80: postern.ec2.v1.DhcpOptions
+	(*v11.RouteTable)(nil),                  // 81: postern.ec2.v1.RouteTable
+	(*v11.InternetGateway)(nil),             // 82: postern.ec2.v1.InternetGateway
+	(*v11.Address)(nil),                     // 83: postern.ec2.v1.Address
+	(*v11.NatGateway)(nil),                  // 84: postern.ec2.v1.NatGateway
+	(*v11.VpcPeeringConnection)(nil),        // 85: postern.ec2.v1.VpcPeeringConnection
+	(*v1.BasePathMapping)(nil),              // 86: postern.apigateway.v1.BasePathMapping
+	(*v1.DocumentationPart)(nil),            // 87: postern.apigateway.v1.DocumentationPart
+	(*v1.VpcLink)(nil),                      // 88: postern.apigateway.v1.VpcLink
+	(*IamAccount)(nil),                      // 89: postern.state.v1.IamAccount
+	(*AccountAlias)(nil),                    // 90: postern.state.v1.AccountAlias
+	(*User)(nil),                            // 91: postern.state.v1.User
+	(*Role)(nil),                            // 92: postern.state.v1.Role
+	(*ManagedPolicy)(nil),                   // 93: postern.state.v1.ManagedPolicy
+	(*AccessKey)(nil),                       // 94: postern.state.v1.AccessKey
+	(*Session)(nil),                         // 95: postern.state.v1.Session
+	(*SigningDay)(nil),                      // 96: postern.state.v1.SigningDay
+	(*Group)(nil),                           // 97: postern.state.v1.Group
+	(*MfaDevice)(nil),                       // 98: postern.state.v1.MfaDevice
+	(*SessionCount)(nil),                    // 99: postern.state.v1.SessionCount
+	(*InstanceProfile)(nil),                 // 100: postern.state.v1.InstanceProfile
+	(*OidcProvider)(nil),                    // 101: postern.state.v1.OidcProvider
+	(*v11.FlowLog)(nil),                     // 102: postern.ec2.v1.FlowLog
+	(*v11.VpnGateway)(nil),                  // 103: postern.ec2.v1.VpnGateway
+	(*v11.CustomerGateway)(nil),             // 104: postern.ec2.v1.CustomerGateway
+	(*SamlProvider)(nil),                    // 105: postern.state.v1.SamlProvider
+	(*v11.VpcBlockPublicAccessOptions)(nil), // 106: postern.ec2.v1.VpcBlockPublicAccessOptions
+	(*v11.VpcBlockPublicAccessExclusion)(nil), // 107: postern.ec2.v1.VpcBlockPublicAccessExclusion
+	(*v11.TransitGateway)(nil),                // 108: postern.ec2.v1.TransitGateway
+	(*v11.TransitGatewayVpcAttachment)(nil),   // 109: postern.ec2.v1.TransitGatewayVpcAttachment
+	(*TransitGatewayRouteTable)(nil),          // 110: postern.state.v1.TransitGatewayRouteTable
+	(*ResourceShare)(nil),                     // 111: postern.state.v1.ResourceShare
+	(*Instance)(nil),                          // 112: postern.state.v1.Instance
+	(*v11.Volume)(nil),                        // 113: postern.ec2.v1.Volume
+	(*LaunchTemplate)(nil),                    // 114: postern.state.v1.LaunchTemplate
+	(*v11.KeyPairInfo)(nil),                   // 115: postern.ec2.v1.KeyPairInfo
+	(*v11.InstanceConnectEndpoint)(nil),       // 116: postern.ec2.v1.InstanceConnectEndpoint
+	(*v12.Bucket)(nil),                        // 117: postern.s3.v1.Bucket
+	(*v12.Object)(nil),                        // 118: postern.s3.v1.Object
+	(*v12.Upload)(nil),                        // 119: postern.s3.v1.Upload
+	(*v13.LogGroup)(nil),                      // 120: postern.logs.v1.LogGroup
+	(*v14.Repository)(nil),                    // 121: postern.ecr.v1.Repository
+	(*Stack)(nil),                             // 122: postern.state.v1.Stack
+	(*StackResource)(nil),                     // 123: postern.state.v1.StackResource
+	(*v15.StackEvent)(nil),                    // 124: postern.cloudformation.v1.StackEvent
+	(*ChangeSet)(nil),                         // 125: postern.state.v1.ChangeSet
+	(*StackUndo)(nil),                         // 126: postern.state.v1.StackUndo
+	(*v16.LayerVersion)(nil),                  // 127: postern.lambda.v1.LayerVersion
+	(*v16.FunctionConfiguration)(nil),         // 128: postern.lambda.v1.FunctionConfiguration
+	(*v16.AliasConfiguration)(nil),            // 129: postern.lambda.v1.AliasConfiguration
+	(*v16.FunctionUrlConfig)(nil),             // 130: postern.lambda.v1.FunctionUrlConfig
+	(*v16.FunctionEventInvokeConfig)(nil),     // 131: postern.lambda.v1.FunctionEventInvokeConfig
+	(*v16.ProvisionedConcurrencyConfig)(nil),  // 132: postern.lambda.v1.ProvisionedConcurrencyConfig
+	(*v1.Deployment)(nil),                     // 133: postern.apigateway.v1.Deployment
+	(*v1.DocumentationVersion)(nil),           // 134: postern.apigateway.v1.DocumentationVersion
+	(*v1.ClientCertificate)(nil),              // 135: postern.apigateway.v1.ClientCertificate
+	(*v1.ApiKey)(nil),                         // 136: postern.apigateway.v1.ApiKey
+	(*v1.DomainName)(nil),                     // 137: postern.apigateway.v1.DomainName
+	(*v1.DomainNameAccessAssociation)(nil),    // 138: postern.apigateway.v1.DomainNameAccessAssociation
+	(*v11.Vpc)(nil),                           // 139: postern.ec2.v1.Vpc
+	(*v11.SecurityGroup)(nil),                 // 140: postern.ec2.v1.SecurityGroup
+	(*v11.SecurityGroupRule)(nil),             // 141: postern.ec2.v1.SecurityGroupRule
+	(*v11.ManagedPrefixList)(nil),             // 142: postern.ec2.v1.ManagedPrefixList
+	(*v11.PrefixListEntry)(nil),               // 143: postern.ec2.v1.PrefixListEntry
+	(*v11.VpcEndpoint)(nil),                   // 144: postern.ec2.v1.VpcEndpoint
+	(*v17.ResolverEndpoint)(nil),              // 145: postern.route53resolver.v1.ResolverEndpoint
+	(*v17.IpAddressResponse)(nil),             // 146: postern.route53resolver.v1.IpAddressResponse
+	(*v17.Tag)(nil),                           // 147: postern.route53resolver.v1.Tag
+	(*v17.ResolverRule)(nil),                  // 148: postern.route53resolver.v1.ResolverRule
+	(*v17.ResolverRuleAssociation)(nil),       // 149: postern.route53resolver.v1.ResolverRuleAssociation
+	(*v18.ParameterHistory)(nil),              // 150: postern.ssm.v1.ParameterHistory
+	(*v18.Tag)(nil),                           // 151: postern.ssm.v1.Tag
 }
 var file_postern_state_v1_state_proto_depIdxs = []int32{
 	0,   // 0: postern.state.v1.Key.type:type_name -> postern.state.v1.Type
 	1,   // 1: postern.state.v1.Record.key:type_name -> postern.state.v1.Key
-	66,  // 2: postern.state.v1.Record.sealed:type_name -> postern.state.v1.Sealed
-	67,  // 3: postern.state.v1.Record.rest_api:type_name -> postern.apigateway.v1.RestApi
-	68,  // 4: postern.state.v1.Record.resource:type_name -> postern.apigateway.v1.Resource
+	67,  // 2: postern.state.v1.Record.sealed:type_name -> postern.state.v1.Sealed
+	68,  // 3: postern.state.v1.Record.rest_api:type_name -> postern.apigateway.v1.RestApi
+	69,  // 4: postern.state.v1.Record.resource:type_name -> postern.apigateway.v1.Resource
 	18,  // 5: postern.state.v1.Record.deployment:type_name -> postern.state.v1.Deployment
-	69,  // 6: postern.state.v1.Record.stage:type_name -> postern.apigateway.v1.Stage
-	70,  // 7: postern.state.v1.Record.account:type_name -> postern.apigateway.v1.Account
-	71,  // 8: postern.state.v1.Record.model:type_name -> postern.apigateway.v1.Model
-	72,  // 9: postern.state.v1.Record.request_validator:type_name -> postern.apigateway.v1.RequestValidator
-	73,  // 10: postern.state.v1.Record.authorizer:type_name -> postern.apigateway.v1.Authorizer
-	74,  // 11: postern.state.v1.Record.gateway_response:type_name -> postern.apigateway.v1.GatewayResponse
+	70,  // 6: postern.state.v1.Record.stage:type_name -> postern.apigateway.v1.Stage
+	71,  // 7: postern.state.v1.Record.account:type_name -> postern.apigateway.v1.Account
+	72,  // 8: postern.state.v1.Record.model:type_name -> postern.apigateway.v1.Model
+	73,  // 9: postern.state.v1.Record.request_validator:type_name -> postern.apigateway.v1.RequestValidator
+	74,  // 10: postern.state.v1.Record.authorizer:type_name -> postern.apigateway.v1.Authorizer
+	75,  // 11: postern.state.v1.Record.gateway_response:type_name -> postern.apigateway.v1.GatewayResponse
 	21,  // 12: postern.state.v1.Record.api_key:type_name -> postern.state.v1.ApiKey
 	22,  // 13: postern.state.v1.Record.api_key_value:type_name -> postern.state.v1.ApiKeyValue
-	75,  // 14: postern.state.v1.Record.usage_plan:type_name -> postern.apigateway.v1.UsagePlan
+	76,  // 14: postern.state.v1.Record.usage_plan:type_name -> postern.apigateway.v1.UsagePlan
 	23,  // 15: postern.state.v1.Record.usage_plan_key:type_name -> postern.state.v1.UsagePlanKey
 	24,  // 16: postern.state.v1.Record.usage:type_name -> postern.state.v1.Usage
 	30,  // 17: postern.state.v1.Record.vpc:type_name -> postern.state.v1.Vpc
-	76,  // 18: postern.state.v1.Record.subnet:type_name -> postern.ec2.v1.Subnet
+	77,  // 18: postern.state.v1.Record.subnet:type_name -> postern.ec2.v1.Subnet
 	31,  // 19: postern.state.v1.Record.security_group:type_name -> postern.state.v1.SecurityGroup
 	33,  // 20: postern.state.v1.Record.vpc_endpoint:type_name -> postern.state.v1.VpcEndpoint
-	77,  // 21: postern.state.v1.Record.network_interface:type_name -> postern.ec2.v1.NetworkInterface
+	78,  // 21: postern.state.v1.Record.network_interface:type_name -> postern.ec2.v1.NetworkInterface
 	56,  // 22: postern.state.v1.Record.server:type_name -> postern.state.v1.Server
-	78,  // 23: postern.state.v1.Record.network_acl:type_name -> postern.ec2.v1.NetworkAcl
-	79,  // 24: postern.state.v1.Record.dhcp_options:type_name -> postern.ec2.v1.DhcpOptions
+	79,  // 23: postern.state.v1.Record.network_acl:type_name -> postern.ec2.v1.NetworkAcl
+	80,  // 24: postern.state.v1.Record.dhcp_options:type_name -> postern.ec2.v1.DhcpOptions
 	32,  // 25: postern.state.v1.Record.prefix_list:type_name -> postern.state.v1.PrefixList
-	80,  // 26: postern.state.v1.Record.route_table:type_name -> postern.ec2.v1.RouteTable
-	81,  // 27: postern.state.v1.Record.internet_gateway:type_name -> postern.ec2.v1.InternetGateway
-	82,  // 28: postern.state.v1.Record.address:type_name -> postern.ec2.v1.Address
-	83,  // 29: postern.state.v1.Record.nat_gateway:type_name -> postern.ec2.v1.NatGateway
-	84,  // 30: postern.state.v1.Record.vpc_peering_connection:type_name -> postern.ec2.v1.VpcPeeringConnection
+	81,  // 26: postern.state.v1.Record.route_table:type_name -> postern.ec2.v1.RouteTable
+	82,  // 27: postern.state.v1.Record.internet_gateway:type_name -> postern.ec2.v1.InternetGateway
+	83,  // 28: postern.state.v1.Record.address:type_name -> postern.ec2.v1.Address
+	84,  // 29: postern.state.v1.Record.nat_gateway:type_name -> postern.ec2.v1.NatGateway
+	85,  // 30: postern.state.v1.Record.vpc_peering_connection:type_name -> postern.ec2.v1.VpcPeeringConnection
 	38,  // 31: postern.state.v1.Record.token:type_name -> postern.state.v1.Token
 	40,  // 32: postern.state.v1.Record.settings:type_name -> postern.state.v1.Settings
 	41,  // 33: postern.state.v1.Record.place:type_name -> postern.state.v1.Place
@@ -6768,139 +6993,150 @@ var file_postern_state_v1_state_proto_depIdxs = []int32{
 	47,  // 35: postern.state.v1.Record.hosted_zone:type_name -> postern.state.v1.HostedZone
 	49,  // 36: postern.state.v1.Record.rrset:type_name -> postern.state.v1.ResourceRecordSet
 	27,  // 37: postern.state.v1.Record.domain_name:type_name -> postern.state.v1.DomainName
-	85,  // 38: postern.state.v1.Record.base_path_mapping:type_name -> postern.apigateway.v1.BasePathMapping
+	86,  // 38: postern.state.v1.Record.base_path_mapping:type_name -> postern.apigateway.v1.BasePathMapping
 	28,  // 39: postern.state.v1.Record.domain_name_access_association:type_name -> postern.state.v1.DomainNameAccessAssociation
 	51,  // 40: postern.state.v1.Record.dns_fault:type_name -> postern.state.v1.DnsFault
-	86,  // 41: postern.state.v1.Record.documentation_part:type_name -> postern.apigateway.v1.DocumentationPart
+	87,  // 41: postern.state.v1.Record.documentation_part:type_name -> postern.apigateway.v1.DocumentationPart
 	19,  // 42: postern.state.v1.Record.documentation_version:type_name -> postern.state.v1.DocumentationVersion
 	20,  // 43: postern.state.v1.Record.client_certificate:type_name -> postern.state.v1.ClientCertificate
-	87,  // 44: postern.state.v1.Record.vpc_link:type_name -> postern.apigateway.v1.VpcLink
+	88,  // 44: postern.state.v1.Record.vpc_link:type_name -> postern.apigateway.v1.VpcLink
 	35,  // 45: postern.state.v1.Record.resolver_endpoint:type_name -> postern.state.v1.ResolverEndpoint
 	36,  // 46: postern.state.v1.Record.resolver_rule:type_name -> postern.state.v1.ResolverRule
 	37,  // 47: postern.state.v1.Record.resolver_rule_association:type_name -> postern.state.v1.ResolverRuleAssociation
 	54,  // 48: postern.state.v1.Record.audit_event:type_name -> postern.state.v1.AuditEvent
-	88,  // 49: postern.state.v1.Record.iam_account:type_name -> postern.state.v1.IamAccount
-	89,  // 50: postern.state.v1.Record.account_alias:type_name -> postern.state.v1.AccountAlias
-	90,  // 51: postern.state.v1.Record.user:type_name -> postern.state.v1.User
-	91,  // 52: postern.state.v1.Record.role:type_name -> postern.state.v1.Role
-	92,  // 53: postern.state.v1.Record.managed_policy:type_name -> postern.state.v1.ManagedPolicy
-	93,  // 54: postern.state.v1.Record.access_key:type_name -> postern.state.v1.AccessKey
-	94,  // 55: postern.state.v1.Record.session:type_name -> postern.state.v1.Session
-	95,  // 56: postern.state.v1.Record.signing_day:type_name -> postern.state.v1.SigningDay
-	96,  // 57: postern.state.v1.Record.group:type_name -> postern.state.v1.Group
-	97,  // 58: postern.state.v1.Record.mfa_device:type_name -> postern.state.v1.MfaDevice
-	98,  // 59: postern.state.v1.Record.session_count:type_name -> postern.state.v1.SessionCount
+	89,  // 49: postern.state.v1.Record.iam_account:type_name -> postern.state.v1.IamAccount
+	90,  // 50: postern.state.v1.Record.account_alias:type_name -> postern.state.v1.AccountAlias
+	91,  // 51: postern.state.v1.Record.user:type_name -> postern.state.v1.User
+	92,  // 52: postern.state.v1.Record.role:type_name -> postern.state.v1.Role
+	93,  // 53: postern.state.v1.Record.managed_policy:type_name -> postern.state.v1.ManagedPolicy
+	94,  // 54: postern.state.v1.Record.access_key:type_name -> postern.state.v1.AccessKey
+	95,  // 55: postern.state.v1.Record.session:type_name -> postern.state.v1.Session
+	96,  // 56: postern.state.v1.Record.signing_day:type_name -> postern.state.v1.SigningDay
+	97,  // 57: postern.state.v1.Record.group:type_name -> postern.state.v1.Group
+	98,  // 58: postern.state.v1.Record.mfa_device:type_name -> postern.state.v1.MfaDevice
+	99,  // 59: postern.state.v1.Record.session_count:type_name -> postern.state.v1.SessionCount
 	45,  // 60: postern.state.v1.Record.dns_history:type_name -> postern.state.v1.DnsHistory
-	99,  // 61: postern.state.v1.Record.instance_profile:type_name -> postern.state.v1.InstanceProfile
-	100, // 62: postern.state.v1.Record.oidc_provider:type_name -> postern.state.v1.OidcProvider
-	101, // 63: postern.state.v1.Record.flow_log:type_name -> postern.ec2.v1.FlowLog
-	102, // 64: postern.state.v1.Record.vpn_gateway:type_name -> postern.ec2.v1.VpnGateway
-	103, // 65: postern.state.v1.Record.customer_gateway:type_name -> postern.ec2.v1.CustomerGateway
-	104, // 66: postern.state.v1.Record.saml_provider:type_name -> postern.state.v1.SamlProvider
-	105, // 67: postern.state.v1.Record.vpc_block_public_access_options:type_name -> postern.ec2.v1.VpcBlockPublicAccessOptions
-	106, // 68: postern.state.v1.Record.vpc_block_public_access_exclusion:type_name -> postern.ec2.v1.VpcBlockPublicAccessExclusion
-	58,  // 69: postern.state.v1.Record.parameter:type_name -> postern.state.v1.Parameter
-	107, // 70: postern.state.v1.Record.bucket:type_name -> postern.s3.v1.Bucket
-	108, // 71: postern.state.v1.Record.object:type_name -> postern.s3.v1.Object
-	109, // 72: postern.state.v1.Record.upload:type_name -> postern.s3.v1.Upload
-	110, // 73: postern.state.v1.Record.log_group:type_name -> postern.logs.v1.LogGroup
-	111, // 74: postern.state.v1.Record.image_repository:type_name -> postern.ecr.v1.Repository
-	112, // 75: postern.state.v1.Record.stack:type_name -> postern.state.v1.Stack
-	113, // 76: postern.state.v1.Record.stack_resource:type_name -> postern.state.v1.StackResource
-	114, // 77: postern.state.v1.Record.stack_event:type_name -> postern.cloudformation.v1.StackEvent
-	115, // 78: postern.state.v1.Record.change_set:type_name -> postern.state.v1.ChangeSet
-	116, // 79: postern.state.v1.Record.stack_undo:type_name -> postern.state.v1.StackUndo
-	14,  // 80: postern.state.v1.Record.function:type_name -> postern.state.v1.Function
-	117, // 81: postern.state.v1.Record.layer_version:type_name -> postern.lambda.v1.LayerVersion
-	15,  // 82: postern.state.v1.Record.last_version:type_name -> postern.state.v1.LastVersion
-	3,   // 83: postern.state.v1.Record.sealing:type_name -> postern.state.v1.Sealing
-	1,   // 84: postern.state.v1.Guard.key:type_name -> postern.state.v1.Key
-	4,   // 85: postern.state.v1.Txn.guards:type_name -> postern.state.v1.Guard
-	2,   // 86: postern.state.v1.Txn.puts:type_name -> postern.state.v1.Record
-	1,   // 87: postern.state.v1.Txn.deletes:type_name -> postern.state.v1.Key
-	0,   // 88: postern.state.v1.Txn.wipe_keeps:type_name -> postern.state.v1.Type
-	54,  // 89: postern.state.v1.Txn.audit:type_name -> postern.state.v1.AuditEvent
-	6,   // 90: postern.state.v1.Txn.receipt:type_name -> postern.state.v1.Receipt
-	38,  // 91: postern.state.v1.Receipt.answer:type_name -> postern.state.v1.Token
-	5,   // 92: postern.state.v1.Entry.txns:type_name -> postern.state.v1.Txn
-	9,   // 93: postern.state.v1.RaftSnapshotFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
-	10,  // 94: postern.state.v1.RaftSnapshotFrame.records:type_name -> postern.state.v1.RaftSnapshotRecords
-	11,  // 95: postern.state.v1.RaftSnapshotFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
-	2,   // 96: postern.state.v1.RaftSnapshotRecords.records:type_name -> postern.state.v1.Record
-	9,   // 97: postern.state.v1.EncodedFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
-	13,  // 98: postern.state.v1.EncodedFrame.records:type_name -> postern.state.v1.EncodedRecords
-	11,  // 99: postern.state.v1.EncodedFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
-	118, // 100: postern.state.v1.Function.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
-	66,  // 101: postern.state.v1.Function.environment:type_name -> postern.state.v1.Sealed
-	59,  // 102: postern.state.v1.Function.tags:type_name -> postern.state.v1.Function.TagsEntry
-	119, // 103: postern.state.v1.Function.aliases:type_name -> postern.lambda.v1.AliasConfiguration
-	17,  // 104: postern.state.v1.Function.permissions:type_name -> postern.state.v1.Permission
-	16,  // 105: postern.state.v1.Function.settings:type_name -> postern.state.v1.QualifierSettings
-	60,  // 106: postern.state.v1.Function.layer_code:type_name -> postern.state.v1.Function.LayerCodeEntry
-	120, // 107: postern.state.v1.QualifierSettings.url:type_name -> postern.lambda.v1.FunctionUrlConfig
-	121, // 108: postern.state.v1.QualifierSettings.events:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
-	122, // 109: postern.state.v1.QualifierSettings.provisioned:type_name -> postern.lambda.v1.ProvisionedConcurrencyConfig
-	123, // 110: postern.state.v1.Deployment.deployment:type_name -> postern.apigateway.v1.Deployment
-	67,  // 111: postern.state.v1.Deployment.rest_api:type_name -> postern.apigateway.v1.RestApi
-	68,  // 112: postern.state.v1.Deployment.resources:type_name -> postern.apigateway.v1.Resource
-	71,  // 113: postern.state.v1.Deployment.models:type_name -> postern.apigateway.v1.Model
-	72,  // 114: postern.state.v1.Deployment.request_validators:type_name -> postern.apigateway.v1.RequestValidator
-	73,  // 115: postern.state.v1.Deployment.authorizers:type_name -> postern.apigateway.v1.Authorizer
-	74,  // 116: postern.state.v1.Deployment.gateway_responses:type_name -> postern.apigateway.v1.GatewayResponse
-	124, // 117: postern.state.v1.DocumentationVersion.version:type_name -> postern.apigateway.v1.DocumentationVersion
-	86,  // 118: postern.state.v1.DocumentationVersion.parts:type_name -> postern.apigateway.v1.DocumentationPart
-	125, // 119: postern.state.v1.ClientCertificate.certificate:type_name -> postern.apigateway.v1.ClientCertificate
-	66,  // 120: postern.state.v1.ClientCertificate.private_key:type_name -> postern.state.v1.Sealed
-	126, // 121: postern.state.v1.ApiKey.key:type_name -> postern.apigateway.v1.ApiKey
-	66,  // 122: postern.state.v1.ApiKey.sealed:type_name -> postern.state.v1.Sealed
-	26,  // 123: postern.state.v1.Usage.days:type_name -> postern.state.v1.UsageDay
-	25,  // 124: postern.state.v1.Usage.last_report:type_name -> postern.state.v1.UsageReport
-	127, // 125: postern.state.v1.DomainName.domain:type_name -> postern.apigateway.v1.DomainName
-	29,  // 126: postern.state.v1.DomainName.certificate:type_name -> postern.state.v1.Certificate
-	128, // 127: postern.state.v1.DomainNameAccessAssociation.association:type_name -> postern.apigateway.v1.DomainNameAccessAssociation
-	66,  // 128: postern.state.v1.Certificate.private_key:type_name -> postern.state.v1.Sealed
-	129, // 129: postern.state.v1.Vpc.vpc:type_name -> postern.ec2.v1.Vpc
-	130, // 130: postern.state.v1.SecurityGroup.group:type_name -> postern.ec2.v1.SecurityGroup
-	131, // 131: postern.state.v1.SecurityGroup.rules:type_name -> postern.ec2.v1.SecurityGroupRule
-	132, // 132: postern.state.v1.PrefixList.list:type_name -> postern.ec2.v1.ManagedPrefixList
-	133, // 133: postern.state.v1.PrefixList.entries:type_name -> postern.ec2.v1.PrefixListEntry
-	134, // 134: postern.state.v1.VpcEndpoint.endpoint:type_name -> postern.ec2.v1.VpcEndpoint
-	34,  // 135: postern.state.v1.VpcEndpoint.late:type_name -> postern.state.v1.LateInterface
-	135, // 136: postern.state.v1.ResolverEndpoint.endpoint:type_name -> postern.route53resolver.v1.ResolverEndpoint
-	136, // 137: postern.state.v1.ResolverEndpoint.addresses:type_name -> postern.route53resolver.v1.IpAddressResponse
-	137, // 138: postern.state.v1.ResolverEndpoint.tags:type_name -> postern.route53resolver.v1.Tag
-	138, // 139: postern.state.v1.ResolverRule.rule:type_name -> postern.route53resolver.v1.ResolverRule
-	137, // 140: postern.state.v1.ResolverRule.tags:type_name -> postern.route53resolver.v1.Tag
-	139, // 141: postern.state.v1.ResolverRuleAssociation.association:type_name -> postern.route53resolver.v1.ResolverRuleAssociation
-	39,  // 142: postern.state.v1.Settings.dns_clock:type_name -> postern.state.v1.DnsClock
-	52,  // 143: postern.state.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
-	61,  // 144: postern.state.v1.Settings.functions:type_name -> postern.state.v1.Settings.FunctionsEntry
-	62,  // 145: postern.state.v1.Settings.issuers:type_name -> postern.state.v1.Settings.IssuersEntry
-	63,  // 146: postern.state.v1.Settings.load_balancers:type_name -> postern.state.v1.Settings.LoadBalancersEntry
-	64,  // 147: postern.state.v1.Settings.revoked:type_name -> postern.state.v1.Settings.RevokedEntry
-	42,  // 148: postern.state.v1.RecordChange.before:type_name -> postern.state.v1.RRset
-	42,  // 149: postern.state.v1.RecordChange.after:type_name -> postern.state.v1.RRset
-	43,  // 150: postern.state.v1.DnsChange.records:type_name -> postern.state.v1.RecordChange
-	52,  // 151: postern.state.v1.DnsChange.custom_profile:type_name -> postern.state.v1.DnsProfile
-	46,  // 152: postern.state.v1.DnsChange.zone:type_name -> postern.state.v1.ZoneRef
-	48,  // 153: postern.state.v1.HostedZone.vpcs:type_name -> postern.state.v1.ZoneVpc
-	65,  // 154: postern.state.v1.HostedZone.tags:type_name -> postern.state.v1.HostedZone.TagsEntry
-	50,  // 155: postern.state.v1.ResourceRecordSet.alias:type_name -> postern.state.v1.ZoneAlias
-	53,  // 156: postern.state.v1.DnsProfile.enqueue:type_name -> postern.state.v1.DelayDistribution
-	53,  // 157: postern.state.v1.DnsProfile.sync:type_name -> postern.state.v1.DelayDistribution
-	53,  // 158: postern.state.v1.DnsProfile.endpoint:type_name -> postern.state.v1.DelayDistribution
-	53,  // 159: postern.state.v1.DnsProfile.principal:type_name -> postern.state.v1.DelayDistribution
-	55,  // 160: postern.state.v1.AuditEvent.changes:type_name -> postern.state.v1.AuditChange
-	1,   // 161: postern.state.v1.AuditChange.key:type_name -> postern.state.v1.Key
-	57,  // 162: postern.state.v1.Server.ports:type_name -> postern.state.v1.ServerPort
-	140, // 163: postern.state.v1.Parameter.version:type_name -> postern.ssm.v1.ParameterHistory
-	66,  // 164: postern.state.v1.Parameter.secret:type_name -> postern.state.v1.Sealed
-	141, // 165: postern.state.v1.Parameter.tags:type_name -> postern.ssm.v1.Tag
-	166, // [166:166] is the sub-list for method output_type
-	166, // [166:166] is the sub-list for method input_type
-	166, // [166:166] is the sub-list for extension type_name
-	166, // [166:166] is the sub-list for extension extendee
-	0,   // [0:166] is the sub-list for field type_name
+	100, // 61: postern.state.v1.Record.instance_profile:type_name -> postern.state.v1.InstanceProfile
+	101, // 62: postern.state.v1.Record.oidc_provider:type_name -> postern.state.v1.OidcProvider
+	102, // 63: postern.state.v1.Record.flow_log:type_name -> postern.ec2.v1.FlowLog
+	103, // 64: postern.state.v1.Record.vpn_gateway:type_name -> postern.ec2.v1.VpnGateway
+	104, // 65: postern.state.v1.Record.customer_gateway:type_name -> postern.ec2.v1.CustomerGateway
+	105, // 66: postern.state.v1.Record.saml_provider:type_name -> postern.state.v1.SamlProvider
+	106, // 67: postern.state.v1.Record.vpc_block_public_access_options:type_name -> postern.ec2.v1.VpcBlockPublicAccessOptions
+	107, // 68: postern.state.v1.Record.vpc_block_public_access_exclusion:type_name -> postern.ec2.v1.VpcBlockPublicAccessExclusion
+	108, // 69: postern.state.v1.Record.transit_gateway:type_name -> postern.ec2.v1.TransitGateway
+	109, // 70: postern.state.v1.Record.transit_gateway_attachment:type_name -> postern.ec2.v1.TransitGatewayVpcAttachment
+	110, // 71: postern.state.v1.Record.transit_gateway_route_table:type_name -> postern.state.v1.TransitGatewayRouteTable
+	111, // 72: postern.state.v1.Record.resource_share:type_name -> postern.state.v1.ResourceShare
+	112, // 73: postern.state.v1.Record.instance:type_name -> postern.state.v1.Instance
+	113, // 74: postern.state.v1.Record.volume:type_name -> postern.ec2.v1.Volume
+	114, // 75: postern.state.v1.Record.launch_template:type_name -> postern.state.v1.LaunchTemplate
+	115, // 76: postern.state.v1.Record.key_pair:type_name -> postern.ec2.v1.KeyPairInfo
+	116, // 77: postern.state.v1.Record.instance_connect_endpoint:type_name -> postern.ec2.v1.InstanceConnectEndpoint
+	58,  // 78: postern.state.v1.Record.parameter:type_name -> postern.state.v1.Parameter
+	117, // 79: postern.state.v1.Record.bucket:type_name -> postern.s3.v1.Bucket
+	118, // 80: postern.state.v1.Record.object:type_name -> postern.s3.v1.Object
+	119, // 81: postern.state.v1.Record.upload:type_name -> postern.s3.v1.Upload
+	120, // 82: postern.state.v1.Record.log_group:type_name -> postern.logs.v1.LogGroup
+	121, // 83: postern.state.v1.Record.image_repository:type_name -> postern.ecr.v1.Repository
+	122, // 84: postern.state.v1.Record.stack:type_name -> postern.state.v1.Stack
+	123, // 85: postern.state.v1.Record.stack_resource:type_name -> postern.state.v1.StackResource
+	124, // 86: postern.state.v1.Record.stack_event:type_name -> postern.cloudformation.v1.StackEvent
+	125, // 87: postern.state.v1.Record.change_set:type_name -> postern.state.v1.ChangeSet
+	126, // 88: postern.state.v1.Record.stack_undo:type_name -> postern.state.v1.StackUndo
+	14,  // 89: postern.state.v1.Record.function:type_name -> postern.state.v1.Function
+	127, // 90: postern.state.v1.Record.layer_version:type_name -> postern.lambda.v1.LayerVersion
+	15,  // 91: postern.state.v1.Record.last_version:type_name -> postern.state.v1.LastVersion
+	3,   // 92: postern.state.v1.Record.sealing:type_name -> postern.state.v1.Sealing
+	1,   // 93: postern.state.v1.Guard.key:type_name -> postern.state.v1.Key
+	4,   // 94: postern.state.v1.Txn.guards:type_name -> postern.state.v1.Guard
+	2,   // 95: postern.state.v1.Txn.puts:type_name -> postern.state.v1.Record
+	1,   // 96: postern.state.v1.Txn.deletes:type_name -> postern.state.v1.Key
+	0,   // 97: postern.state.v1.Txn.wipe_keeps:type_name -> postern.state.v1.Type
+	54,  // 98: postern.state.v1.Txn.audit:type_name -> postern.state.v1.AuditEvent
+	6,   // 99: postern.state.v1.Txn.receipt:type_name -> postern.state.v1.Receipt
+	38,  // 100: postern.state.v1.Receipt.answer:type_name -> postern.state.v1.Token
+	5,   // 101: postern.state.v1.Entry.txns:type_name -> postern.state.v1.Txn
+	9,   // 102: postern.state.v1.RaftSnapshotFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
+	10,  // 103: postern.state.v1.RaftSnapshotFrame.records:type_name -> postern.state.v1.RaftSnapshotRecords
+	11,  // 104: postern.state.v1.RaftSnapshotFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
+	2,   // 105: postern.state.v1.RaftSnapshotRecords.records:type_name -> postern.state.v1.Record
+	9,   // 106: postern.state.v1.EncodedFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
+	13,  // 107: postern.state.v1.EncodedFrame.records:type_name -> postern.state.v1.EncodedRecords
+	11,  // 108: postern.state.v1.EncodedFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
+	128, // 109: postern.state.v1.Function.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
+	67,  // 110: postern.state.v1.Function.environment:type_name -> postern.state.v1.Sealed
+	59,  // 111: postern.state.v1.Function.tags:type_name -> postern.state.v1.Function.TagsEntry
+	129, // 112: postern.state.v1.Function.aliases:type_name -> postern.lambda.v1.AliasConfiguration
+	17,  // 113: postern.state.v1.Function.permissions:type_name -> postern.state.v1.Permission
+	16,  // 114: postern.state.v1.Function.settings:type_name -> postern.state.v1.QualifierSettings
+	60,  // 115: postern.state.v1.Function.layer_code:type_name -> postern.state.v1.Function.LayerCodeEntry
+	130, // 116: postern.state.v1.QualifierSettings.url:type_name -> postern.lambda.v1.FunctionUrlConfig
+	131, // 117: postern.state.v1.QualifierSettings.events:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
+	132, // 118: postern.state.v1.QualifierSettings.provisioned:type_name -> postern.lambda.v1.ProvisionedConcurrencyConfig
+	133, // 119: postern.state.v1.Deployment.deployment:type_name -> postern.apigateway.v1.Deployment
+	68,  // 120: postern.state.v1.Deployment.rest_api:type_name -> postern.apigateway.v1.RestApi
+	69,  // 121: postern.state.v1.Deployment.resources:type_name -> postern.apigateway.v1.Resource
+	72,  // 122: postern.state.v1.Deployment.models:type_name -> postern.apigateway.v1.Model
+	73,  // 123: postern.state.v1.Deployment.request_validators:type_name -> postern.apigateway.v1.RequestValidator
+	74,  // 124: postern.state.v1.Deployment.authorizers:type_name -> postern.apigateway.v1.Authorizer
+	75,  // 125: postern.state.v1.Deployment.gateway_responses:type_name -> postern.apigateway.v1.GatewayResponse
+	134, // 126: postern.state.v1.DocumentationVersion.version:type_name -> postern.apigateway.v1.DocumentationVersion
+	87,  // 127: postern.state.v1.DocumentationVersion.parts:type_name -> postern.apigateway.v1.DocumentationPart
+	135, // 128: postern.state.v1.ClientCertificate.certificate:type_name -> postern.apigateway.v1.ClientCertificate
+	67,  // 129: postern.state.v1.ClientCertificate.private_key:type_name -> postern.state.v1.Sealed
+	136, // 130: postern.state.v1.ApiKey.key:type_name -> postern.apigateway.v1.ApiKey
+	67,  // 131: postern.state.v1.ApiKey.sealed:type_name -> postern.state.v1.Sealed
+	26,  // 132: postern.state.v1.Usage.days:type_name -> postern.state.v1.UsageDay
+	25,  // 133: postern.state.v1.Usage.last_report:type_name -> postern.state.v1.UsageReport
+	137, // 134: postern.state.v1.DomainName.domain:type_name -> postern.apigateway.v1.DomainName
+	29,  // 135: postern.state.v1.DomainName.certificate:type_name -> postern.state.v1.Certificate
+	138, // 136: postern.state.v1.DomainNameAccessAssociation.association:type_name -> postern.apigateway.v1.DomainNameAccessAssociation
+	67,  // 137: postern.state.v1.Certificate.private_key:type_name -> postern.state.v1.Sealed
+	139, // 138: postern.state.v1.Vpc.vpc:type_name -> postern.ec2.v1.Vpc
+	140, // 139: postern.state.v1.SecurityGroup.group:type_name -> postern.ec2.v1.SecurityGroup
+	141, // 140: postern.state.v1.SecurityGroup.rules:type_name -> postern.ec2.v1.SecurityGroupRule
+	142, // 141: postern.state.v1.PrefixList.list:type_name -> postern.ec2.v1.ManagedPrefixList
+	143, // 142: postern.state.v1.PrefixList.entries:type_name -> postern.ec2.v1.PrefixListEntry
+	144, // 143: postern.state.v1.VpcEndpoint.endpoint:type_name -> postern.ec2.v1.VpcEndpoint
+	34,  // 144: postern.state.v1.VpcEndpoint.late:type_name -> postern.state.v1.LateInterface
+	145, // 145: postern.state.v1.ResolverEndpoint.endpoint:type_name -> postern.route53resolver.v1.ResolverEndpoint
+	146, // 146: postern.state.v1.ResolverEndpoint.addresses:type_name -> postern.route53resolver.v1.IpAddressResponse
+	147, // 147: postern.state.v1.ResolverEndpoint.tags:type_name -> postern.route53resolver.v1.Tag
+	148, // 148: postern.state.v1.ResolverRule.rule:type_name -> postern.route53resolver.v1.ResolverRule
+	147, // 149: postern.state.v1.ResolverRule.tags:type_name -> postern.route53resolver.v1.Tag
+	149, // 150: postern.state.v1.ResolverRuleAssociation.association:type_name -> postern.route53resolver.v1.ResolverRuleAssociation
+	39,  // 151: postern.state.v1.Settings.dns_clock:type_name -> postern.state.v1.DnsClock
+	52,  // 152: postern.state.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	61,  // 153: postern.state.v1.Settings.functions:type_name -> postern.state.v1.Settings.FunctionsEntry
+	62,  // 154: postern.state.v1.Settings.issuers:type_name -> postern.state.v1.Settings.IssuersEntry
+	63,  // 155: postern.state.v1.Settings.load_balancers:type_name -> postern.state.v1.Settings.LoadBalancersEntry
+	64,  // 156: postern.state.v1.Settings.organizations:type_name -> postern.state.v1.Settings.OrganizationsEntry
+	65,  // 157: postern.state.v1.Settings.revoked:type_name -> postern.state.v1.Settings.RevokedEntry
+	42,  // 158: postern.state.v1.RecordChange.before:type_name -> postern.state.v1.RRset
+	42,  // 159: postern.state.v1.RecordChange.after:type_name -> postern.state.v1.RRset
+	43,  // 160: postern.state.v1.DnsChange.records:type_name -> postern.state.v1.RecordChange
+	52,  // 161: postern.state.v1.DnsChange.custom_profile:type_name -> postern.state.v1.DnsProfile
+	46,  // 162: postern.state.v1.DnsChange.zone:type_name -> postern.state.v1.ZoneRef
+	48,  // 163: postern.state.v1.HostedZone.vpcs:type_name -> postern.state.v1.ZoneVpc
+	66,  // 164: postern.state.v1.HostedZone.tags:type_name -> postern.state.v1.HostedZone.TagsEntry
+	48,  // 165: postern.state.v1.HostedZone.authorized_vpcs:type_name -> postern.state.v1.ZoneVpc
+	50,  // 166: postern.state.v1.ResourceRecordSet.alias:type_name -> postern.state.v1.ZoneAlias
+	53,  // 167: postern.state.v1.DnsProfile.enqueue:type_name -> postern.state.v1.DelayDistribution
+	53,  // 168: postern.state.v1.DnsProfile.sync:type_name -> postern.state.v1.DelayDistribution
+	53,  // 169: postern.state.v1.DnsProfile.endpoint:type_name -> postern.state.v1.DelayDistribution
+	53,  // 170: postern.state.v1.DnsProfile.principal:type_name -> postern.state.v1.DelayDistribution
+	55,  // 171: postern.state.v1.AuditEvent.changes:type_name -> postern.state.v1.AuditChange
+	1,   // 172: postern.state.v1.AuditChange.key:type_name -> postern.state.v1.Key
+	57,  // 173: postern.state.v1.Server.ports:type_name -> postern.state.v1.ServerPort
+	150, // 174: postern.state.v1.Parameter.version:type_name -> postern.ssm.v1.ParameterHistory
+	67,  // 175: postern.state.v1.Parameter.secret:type_name -> postern.state.v1.Sealed
+	151, // 176: postern.state.v1.Parameter.tags:type_name -> postern.ssm.v1.Tag
+	177, // [177:177] is the sub-list for method output_type
+	177, // [177:177] is the sub-list for method input_type
+	177, // [177:177] is the sub-list for extension type_name
+	177, // [177:177] is the sub-list for extension extendee
+	0,   // [0:177] is the sub-list for field type_name
 }
 
 func init() { file_postern_state_v1_state_proto_init() }
@@ -6908,7 +7144,9 @@ func file_postern_state_v1_state_proto_init() {
 	if File_postern_state_v1_state_proto != nil {
 		return
 	}
+	file_postern_state_v1_hub_proto_init()
 	file_postern_state_v1_identity_proto_init()
+	file_postern_state_v1_instance_proto_init()
 	file_postern_state_v1_stack_proto_init()
 	file_postern_state_v1_state_proto_msgTypes[1].OneofWrappers = []any{
 		(*Record_RestApi)(nil),
@@ -6977,6 +7215,15 @@ func file_postern_state_v1_state_proto_init() {
 		(*Record_SamlProvider)(nil),
 		(*Record_VpcBlockPublicAccessOptions)(nil),
 		(*Record_VpcBlockPublicAccessExclusion)(nil),
+		(*Record_TransitGateway)(nil),
+		(*Record_TransitGatewayAttachment)(nil),
+		(*Record_TransitGatewayRouteTable)(nil),
+		(*Record_ResourceShare)(nil),
+		(*Record_Instance)(nil),
+		(*Record_Volume)(nil),
+		(*Record_LaunchTemplate)(nil),
+		(*Record_KeyPair)(nil),
+		(*Record_InstanceConnectEndpoint)(nil),
 		(*Record_Parameter)(nil),
 		(*Record_Bucket)(nil),
 		(*Record_Object)(nil),
@@ -7011,7 +7258,7 @@ func file_postern_state_v1_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_state_v1_state_proto_rawDesc), len(file_postern_state_v1_state_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   65,
+			NumMessages:   66,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
