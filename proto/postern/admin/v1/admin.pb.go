@@ -2944,8 +2944,11 @@ type EnsureClientResponse struct {
 	// The addresses that the cluster has assigned in all accounts, without their owners. Clients
 	// must not connect to them on a real network. The list is empty with --addresses=as-is.
 	AssignedAddresses []string `protobuf:"bytes,13,rep,name=assigned_addresses,json=assignedAddresses,proto3" json:"assigned_addresses,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The addresses and ports of load balancers. The field address of each socket is a public address,
+	// or a VPC address that is already translated to its loopback range.
+	BalancerSockets []*v11.BalancerSocket `protobuf:"bytes,110,rep,name=balancer_sockets,json=balancerSockets,proto3" json:"balancer_sockets,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *EnsureClientResponse) Reset() {
@@ -3072,6 +3075,13 @@ func (x *EnsureClientResponse) GetDnsPorts() []uint32 {
 func (x *EnsureClientResponse) GetAssignedAddresses() []string {
 	if x != nil {
 		return x.AssignedAddresses
+	}
+	return nil
+}
+
+func (x *EnsureClientResponse) GetBalancerSockets() []*v11.BalancerSocket {
+	if x != nil {
+		return x.BalancerSockets
 	}
 	return nil
 }
@@ -6326,7 +6336,7 @@ var File_postern_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1cpostern/admin/v1/admin.proto\x12\x10postern.admin.v1\x1a\x1cpostern/aws/v1/options.proto\x1a\x1cpostern/dns/v1/explain.proto\x1a\x1cpostern/edge/v1/canary.proto\x1a\x1epostern/edge/v1/decision.proto\x1a\x19postern/edge/v1/log.proto\x1a\x1cpostern/state/v1/state.proto\x1a\x1apostern/sync/v1/sync.proto\"\x0f\n" +
+	"\x1cpostern/admin/v1/admin.proto\x12\x10postern.admin.v1\x1a\x1cpostern/aws/v1/options.proto\x1a\x1cpostern/dns/v1/explain.proto\x1a\x1cpostern/edge/v1/canary.proto\x1a\x1epostern/edge/v1/decision.proto\x1a\x19postern/edge/v1/log.proto\x1a\x1fpostern/state/v1/balancer.proto\x1a\x1cpostern/state/v1/state.proto\x1a\x1apostern/sync/v1/sync.proto\"\x0f\n" +
 	"\rStatusRequest\"\xdf\x01\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
@@ -6568,7 +6578,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x06subnet\x18\x04 \x01(\tR\x06subnet\x12'\n" +
 	"\x0fsecurity_groups\x18\x05 \x03(\tR\x0esecurityGroups\x12\x16\n" +
 	"\x06routes\x18\x06 \x03(\tR\x06routes\x12\x17\n" +
-	"\x06lambda\x18\x96\x01 \x01(\bR\x06lambda\"\xf7\x03\n" +
+	"\x06lambda\x18\x96\x01 \x01(\bR\x06lambda\"\xc4\x04\n" +
 	"\x14EnsureClientResponse\x120\n" +
 	"\x14network_interface_id\x18\x01 \x01(\tR\x12networkInterfaceId\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +
@@ -6585,7 +6595,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	" \x01(\tR\x05stack\x122\n" +
 	"\aservers\x18\v \x03(\v2\x18.postern.state.v1.ServerR\aservers\x12\x1b\n" +
 	"\tdns_ports\x18\f \x03(\rR\bdnsPorts\x12-\n" +
-	"\x12assigned_addresses\x18\r \x03(\tR\x11assignedAddresses\"\x81\x01\n" +
+	"\x12assigned_addresses\x18\r \x03(\tR\x11assignedAddresses\x12K\n" +
+	"\x10balancer_sockets\x18n \x03(\v2 .postern.state.v1.BalancerSocketR\x0fbalancerSockets\"\x81\x01\n" +
 	"\x1cEnsureFunctionSessionRequest\x12#\n" +
 	"\rfunction_name\x18\x01 \x01(\tR\ffunctionName\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\"\n" +
@@ -7008,18 +7019,19 @@ var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(*v1.Certificate)(nil),                // 114: postern.sync.v1.Certificate
 	(*v11.DnsProfile)(nil),                // 115: postern.state.v1.DnsProfile
 	(*v11.Server)(nil),                    // 116: postern.state.v1.Server
-	(*v11.ServerPort)(nil),                // 117: postern.state.v1.ServerPort
-	(*v12.Decision)(nil),                  // 118: postern.edge.v1.Decision
-	(*v12.DecisionQuery)(nil),             // 119: postern.edge.v1.DecisionQuery
-	(*v12.PolicyTrial)(nil),               // 120: postern.edge.v1.PolicyTrial
-	(*v12.TrialResult)(nil),               // 121: postern.edge.v1.TrialResult
-	(*v12.CanaryQuery)(nil),               // 122: postern.edge.v1.CanaryQuery
-	(*v12.LogQuery)(nil),                  // 123: postern.edge.v1.LogQuery
-	(*v13.Question)(nil),                  // 124: postern.dns.v1.Question
-	(*v13.Explanation)(nil),               // 125: postern.dns.v1.Explanation
-	(*v13.Progress)(nil),                  // 126: postern.dns.v1.Progress
-	(*v12.CanaryCounts)(nil),              // 127: postern.edge.v1.CanaryCounts
-	(*v12.LogPage)(nil),                   // 128: postern.edge.v1.LogPage
+	(*v11.BalancerSocket)(nil),            // 117: postern.state.v1.BalancerSocket
+	(*v11.ServerPort)(nil),                // 118: postern.state.v1.ServerPort
+	(*v12.Decision)(nil),                  // 119: postern.edge.v1.Decision
+	(*v12.DecisionQuery)(nil),             // 120: postern.edge.v1.DecisionQuery
+	(*v12.PolicyTrial)(nil),               // 121: postern.edge.v1.PolicyTrial
+	(*v12.TrialResult)(nil),               // 122: postern.edge.v1.TrialResult
+	(*v12.CanaryQuery)(nil),               // 123: postern.edge.v1.CanaryQuery
+	(*v12.LogQuery)(nil),                  // 124: postern.edge.v1.LogQuery
+	(*v13.Question)(nil),                  // 125: postern.dns.v1.Question
+	(*v13.Explanation)(nil),               // 126: postern.dns.v1.Explanation
+	(*v13.Progress)(nil),                  // 127: postern.dns.v1.Progress
+	(*v12.CanaryCounts)(nil),              // 128: postern.edge.v1.CanaryCounts
+	(*v12.LogPage)(nil),                   // 129: postern.edge.v1.LogPage
 }
 var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	3,   // 0: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
@@ -7049,130 +7061,131 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	37,  // 24: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
 	50,  // 25: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
 	116, // 26: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
-	117, // 27: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
-	116, // 28: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
-	54,  // 29: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
-	50,  // 30: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
-	53,  // 31: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
-	116, // 32: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
-	118, // 33: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
-	119, // 34: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
-	118, // 35: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
-	105, // 36: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	120, // 37: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
-	121, // 38: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
-	106, // 39: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	122, // 40: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
-	107, // 41: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	108, // 42: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	123, // 43: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
-	109, // 44: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
-	110, // 45: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	124, // 46: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
-	71,  // 47: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
-	111, // 48: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	125, // 49: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
-	112, // 50: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	74,  // 51: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
-	75,  // 52: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
-	118, // 53: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
-	78,  // 54: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
-	34,  // 55: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	81,  // 56: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
-	113, // 57: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	3,   // 58: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	126, // 59: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
-	86,  // 60: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
-	87,  // 61: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
-	96,  // 62: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
-	96,  // 63: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
-	127, // 64: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
-	128, // 65: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
-	0,   // 66: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
-	6,   // 67: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
-	8,   // 68: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
-	10,  // 69: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
-	12,  // 70: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
-	14,  // 71: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
-	17,  // 72: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
-	19,  // 73: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
-	21,  // 74: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
-	23,  // 75: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
-	27,  // 76: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
-	29,  // 77: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
-	31,  // 78: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
-	33,  // 79: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
-	38,  // 80: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
-	40,  // 81: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
-	42,  // 82: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
-	44,  // 83: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
-	46,  // 84: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
-	48,  // 85: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
-	51,  // 86: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
-	55,  // 87: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
-	57,  // 88: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
-	59,  // 89: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
-	61,  // 90: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
-	63,  // 91: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
-	65,  // 92: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
-	67,  // 93: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	69,  // 94: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	72,  // 95: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	76,  // 96: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	79,  // 97: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	84,  // 98: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	88,  // 99: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	94,  // 100: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	90,  // 101: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	92,  // 102: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	99,  // 103: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	97,  // 104: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	82,  // 105: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	5,   // 106: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	7,   // 107: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	9,   // 108: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	11,  // 109: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	13,  // 110: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	15,  // 111: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	18,  // 112: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	20,  // 113: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	22,  // 114: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	24,  // 115: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	28,  // 116: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	30,  // 117: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	32,  // 118: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	36,  // 119: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	39,  // 120: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	41,  // 121: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	43,  // 122: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	45,  // 123: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	47,  // 124: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	49,  // 125: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
-	52,  // 126: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	56,  // 127: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	58,  // 128: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	60,  // 129: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	62,  // 130: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	64,  // 131: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	66,  // 132: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	68,  // 133: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	70,  // 134: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	73,  // 135: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	77,  // 136: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	80,  // 137: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	85,  // 138: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	89,  // 139: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	95,  // 140: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	91,  // 141: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	93,  // 142: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	100, // 143: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	98,  // 144: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	83,  // 145: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	106, // [106:146] is the sub-list for method output_type
-	66,  // [66:106] is the sub-list for method input_type
-	66,  // [66:66] is the sub-list for extension type_name
-	66,  // [66:66] is the sub-list for extension extendee
-	0,   // [0:66] is the sub-list for field type_name
+	117, // 27: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
+	118, // 28: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
+	116, // 29: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
+	54,  // 30: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
+	50,  // 31: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
+	53,  // 32: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
+	116, // 33: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
+	119, // 34: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
+	120, // 35: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
+	119, // 36: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
+	105, // 37: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	121, // 38: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
+	122, // 39: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
+	106, // 40: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	123, // 41: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
+	107, // 42: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	108, // 43: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	124, // 44: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
+	109, // 45: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
+	110, // 46: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	125, // 47: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
+	71,  // 48: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
+	111, // 49: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	126, // 50: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
+	112, // 51: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	74,  // 52: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
+	75,  // 53: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
+	119, // 54: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
+	78,  // 55: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
+	34,  // 56: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	81,  // 57: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
+	113, // 58: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	3,   // 59: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	127, // 60: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
+	86,  // 61: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
+	87,  // 62: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
+	96,  // 63: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
+	96,  // 64: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
+	128, // 65: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
+	129, // 66: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
+	0,   // 67: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
+	6,   // 68: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
+	8,   // 69: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
+	10,  // 70: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
+	12,  // 71: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
+	14,  // 72: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
+	17,  // 73: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
+	19,  // 74: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
+	21,  // 75: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
+	23,  // 76: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
+	27,  // 77: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
+	29,  // 78: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
+	31,  // 79: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
+	33,  // 80: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
+	38,  // 81: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
+	40,  // 82: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
+	42,  // 83: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
+	44,  // 84: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
+	46,  // 85: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
+	48,  // 86: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
+	51,  // 87: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
+	55,  // 88: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
+	57,  // 89: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
+	59,  // 90: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
+	61,  // 91: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
+	63,  // 92: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
+	65,  // 93: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
+	67,  // 94: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	69,  // 95: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	72,  // 96: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	76,  // 97: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	79,  // 98: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	84,  // 99: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	88,  // 100: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	94,  // 101: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	90,  // 102: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	92,  // 103: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	99,  // 104: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	97,  // 105: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	82,  // 106: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	5,   // 107: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	7,   // 108: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	9,   // 109: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	11,  // 110: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	13,  // 111: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	15,  // 112: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	18,  // 113: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	20,  // 114: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	22,  // 115: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	24,  // 116: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	28,  // 117: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	30,  // 118: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	32,  // 119: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	36,  // 120: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	39,  // 121: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	41,  // 122: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	43,  // 123: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	45,  // 124: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	47,  // 125: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	49,  // 126: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	52,  // 127: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	56,  // 128: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	58,  // 129: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	60,  // 130: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	62,  // 131: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	64,  // 132: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	66,  // 133: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	68,  // 134: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	70,  // 135: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	73,  // 136: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	77,  // 137: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	80,  // 138: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	85,  // 139: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	89,  // 140: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	95,  // 141: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	91,  // 142: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	93,  // 143: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	100, // 144: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	98,  // 145: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	83,  // 146: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	107, // [107:147] is the sub-list for method output_type
+	67,  // [67:107] is the sub-list for method input_type
+	67,  // [67:67] is the sub-list for extension type_name
+	67,  // [67:67] is the sub-list for extension extendee
+	0,   // [0:67] is the sub-list for field type_name
 }
 
 func init() { file_postern_admin_v1_admin_proto_init() }

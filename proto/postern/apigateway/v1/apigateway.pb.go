@@ -8908,7 +8908,7 @@ const file_postern_apigateway_v1_apigateway_proto_rawDesc = "" +
 	"\x0fGetTagsResponse\x12-\n" +
 	"\x04tags\x18\x01 \x01(\v2\x19.postern.aws.v1.StringMapR\x04tags\x12\x1f\n" +
 	"\bposition\x18\x02 \x01(\tH\x00R\bposition\x88\x01\x01B\v\n" +
-	"\t_position\"\xaa\n" +
+	"\t_position\"\xa2\n" +
 	"\n" +
 	"\x15PutIntegrationRequest\x12\x1e\n" +
 	"\vrest_api_id\x18\x01 \x01(\tR\trestApiId\x12\x1f\n" +
@@ -8934,8 +8934,8 @@ const file_postern_apigateway_v1_apigateway_proto_rawDesc = "" +
 	"\n" +
 	"tls_config\x18\x11 \x01(\v2 .postern.apigateway.v1.TlsConfigR\ttlsConfig\x12Q\n" +
 	"\x16response_transfer_mode\x18\x12 \x01(\tB\x16\xaa\xbb\x18\x12*\bBUFFERED*\x06STREAMH\n" +
-	"R\x14responseTransferMode\x88\x01\x01\x12:\n" +
-	"\x12integration_target\x18\x13 \x01(\tB\x06\xaa\xbb\x18\x02x\x01H\vR\x11integrationTarget\x88\x01\x01B\a\n" +
+	"R\x14responseTransferMode\x88\x01\x01\x122\n" +
+	"\x12integration_target\x18\x13 \x01(\tH\vR\x11integrationTarget\x88\x01\x01B\a\n" +
 	"\x05_typeB\x0e\n" +
 	"\f_http_methodB\x06\n" +
 	"\x04_uriB\x12\n" +

@@ -579,8 +579,10 @@ type Integration struct {
 	IntegrationResponses map[string]*IntegrationResponse `protobuf:"bytes,14,rep,name=integration_responses,json=integrationResponses,proto3" json:"integration_responses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	TlsConfig            *TlsConfig                      `protobuf:"bytes,15,opt,name=tls_config,json=tlsConfig,proto3" json:"tls_config,omitempty"`
 	ResponseTransferMode *string                         `protobuf:"bytes,16,opt,name=response_transfer_mode,json=responseTransferMode,proto3,oneof" json:"response_transfer_mode,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// The ARN of the load balancer to call through a VPC link of version 2.
+	IntegrationTarget *string `protobuf:"bytes,110,opt,name=integration_target,json=integrationTarget,proto3,oneof" json:"integration_target,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Integration) Reset() {
@@ -721,6 +723,13 @@ func (x *Integration) GetTlsConfig() *TlsConfig {
 func (x *Integration) GetResponseTransferMode() string {
 	if x != nil && x.ResponseTransferMode != nil {
 		return *x.ResponseTransferMode
+	}
+	return ""
+}
+
+func (x *Integration) GetIntegrationTarget() string {
+	if x != nil && x.IntegrationTarget != nil {
+		return *x.IntegrationTarget
 	}
 	return ""
 }
@@ -3072,7 +3081,8 @@ const file_postern_apigateway_v1_types_proto_rawDesc = "" +
 	"\f_status_code\"m\n" +
 	"\tTlsConfig\x12A\n" +
 	"\x1ainsecure_skip_verification\x18\x01 \x01(\bH\x00R\x18insecureSkipVerification\x88\x01\x01B\x1d\n" +
-	"\x1b_insecure_skip_verification\"\xed\t\n" +
+	"\x1b_insecure_skip_verification\"\xb8\n" +
+	"\n" +
 	"\vIntegration\x12E\n" +
 	"\x04type\x18\x01 \x01(\tB,\xaa\xbb\x18(*\x04HTTP*\x04MOCK*\tAWS_PROXY*\n" +
 	"HTTP_PROXY*\x03AWSH\x00R\x04type\x88\x01\x01\x12$\n" +
@@ -3094,7 +3104,8 @@ const file_postern_apigateway_v1_types_proto_rawDesc = "" +
 	"\n" +
 	"tls_config\x18\x0f \x01(\v2 .postern.apigateway.v1.TlsConfigR\ttlsConfig\x129\n" +
 	"\x16response_transfer_mode\x18\x10 \x01(\tH\n" +
-	"R\x14responseTransferMode\x88\x01\x01\x1as\n" +
+	"R\x14responseTransferMode\x88\x01\x01\x122\n" +
+	"\x12integration_target\x18n \x01(\tH\vR\x11integrationTarget\x88\x01\x01\x1as\n" +
 	"\x19IntegrationResponsesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12@\n" +
 	"\x05value\x18\x02 \x01(\v2*.postern.apigateway.v1.IntegrationResponseR\x05value:\x028\x01B\a\n" +
@@ -3108,7 +3119,8 @@ const file_postern_apigateway_v1_types_proto_rawDesc = "" +
 	"\x11_content_handlingB\x14\n" +
 	"\x12_timeout_in_millisB\x12\n" +
 	"\x10_cache_namespaceB\x19\n" +
-	"\x17_response_transfer_mode\"\xf6\x02\n" +
+	"\x17_response_transfer_modeB\x15\n" +
+	"\x13_integration_target\"\xf6\x02\n" +
 	"\x13IntegrationResponse\x12$\n" +
 	"\vstatus_code\x18\x01 \x01(\tH\x00R\n" +
 	"statusCode\x88\x01\x01\x120\n" +

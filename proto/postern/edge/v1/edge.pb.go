@@ -1690,11 +1690,15 @@ func (x *NamedPolicy) GetDocument() string {
 
 // VpcLink (vpclink/{id}) connects the integrations of an account to load balancers.
 type VpcLink struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Account       string                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`
-	Region        string                 `protobuf:"bytes,3,opt,name=region,proto3" json:"region,omitempty"`
-	TargetArns    []string               `protobuf:"bytes,4,rep,name=target_arns,json=targetArns,proto3" json:"target_arns,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Id         string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Account    string                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`
+	Region     string                 `protobuf:"bytes,3,opt,name=region,proto3" json:"region,omitempty"`
+	TargetArns []string               `protobuf:"bytes,4,rep,name=target_arns,json=targetArns,proto3" json:"target_arns,omitempty"`
+	// The listeners of simulated load balancers that the link can name.
+	Routes []*LinkRoute `protobuf:"bytes,110,rep,name=routes,proto3" json:"routes,omitempty"`
+	// Set for a link of version 2. Such a link has no target_arns, because each integration names its load balancer.
+	V2            bool `protobuf:"varint,111,opt,name=v2,proto3" json:"v2,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1755,6 +1759,20 @@ func (x *VpcLink) GetTargetArns() []string {
 		return x.TargetArns
 	}
 	return nil
+}
+
+func (x *VpcLink) GetRoutes() []*LinkRoute {
+	if x != nil {
+		return x.Routes
+	}
+	return nil
+}
+
+func (x *VpcLink) GetV2() bool {
+	if x != nil {
+		return x.V2
+	}
+	return false
 }
 
 // UsagePlan (usageplan/{id}) holds the limits for the stages that its API keys give access to.
@@ -2128,7 +2146,7 @@ var File_postern_edge_v1_edge_proto protoreflect.FileDescriptor
 
 const file_postern_edge_v1_edge_proto_rawDesc = "" +
 	"\n" +
-	"\x1apostern/edge/v1/edge.proto\x12\x0fpostern.edge.v1\x1a&postern/apigateway/v1/domainname.proto\x1a!postern/apigateway/v1/types.proto\x1a\x1bpostern/aws/v1/shapes.proto\"\xba\x01\n" +
+	"\x1apostern/edge/v1/edge.proto\x12\x0fpostern.edge.v1\x1a&postern/apigateway/v1/domainname.proto\x1a!postern/apigateway/v1/types.proto\x1a\x1bpostern/aws/v1/shapes.proto\x1a\x1epostern/edge/v1/balancer.proto\"\xba\x01\n" +
 	"\x03Api\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x16\n" +
@@ -2288,13 +2306,15 @@ const file_postern_edge_v1_edge_proto_rawDesc = "" +
 	"\bboundary\x18\x03 \x01(\v2\x1c.postern.edge.v1.NamedPolicyR\bboundary\"=\n" +
 	"\vNamedPolicy\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
-	"\bdocument\x18\x02 \x01(\tR\bdocument\"l\n" +
+	"\bdocument\x18\x02 \x01(\tR\bdocument\"\xb0\x01\n" +
 	"\aVpcLink\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x16\n" +
 	"\x06region\x18\x03 \x01(\tR\x06region\x12\x1f\n" +
 	"\vtarget_arns\x18\x04 \x03(\tR\n" +
-	"targetArns\"\x8e\x02\n" +
+	"targetArns\x122\n" +
+	"\x06routes\x18n \x03(\v2\x1a.postern.edge.v1.LinkRouteR\x06routes\x12\x0e\n" +
+	"\x02v2\x18o \x01(\bR\x02v2\"\x8e\x02\n" +
 	"\tUsagePlan\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x16\n" +
@@ -2382,11 +2402,12 @@ var file_postern_edge_v1_edge_proto_goTypes = []any{
 	(*v11.GatewayResponse)(nil),   // 35: postern.apigateway.v1.GatewayResponse
 	(*v11.AccessLogSettings)(nil), // 36: postern.apigateway.v1.AccessLogSettings
 	(*v11.Method)(nil),            // 37: postern.apigateway.v1.Method
-	(*v11.ApiStage)(nil),          // 38: postern.apigateway.v1.ApiStage
-	(*v11.ThrottleSettings)(nil),  // 39: postern.apigateway.v1.ThrottleSettings
-	(*v11.QuotaSettings)(nil),     // 40: postern.apigateway.v1.QuotaSettings
-	(*v11.BasePathMapping)(nil),   // 41: postern.apigateway.v1.BasePathMapping
-	(*v11.MethodSetting)(nil),     // 42: postern.apigateway.v1.MethodSetting
+	(*LinkRoute)(nil),             // 38: postern.edge.v1.LinkRoute
+	(*v11.ApiStage)(nil),          // 39: postern.apigateway.v1.ApiStage
+	(*v11.ThrottleSettings)(nil),  // 40: postern.apigateway.v1.ThrottleSettings
+	(*v11.QuotaSettings)(nil),     // 41: postern.apigateway.v1.QuotaSettings
+	(*v11.BasePathMapping)(nil),   // 42: postern.apigateway.v1.BasePathMapping
+	(*v11.MethodSetting)(nil),     // 43: postern.apigateway.v1.MethodSetting
 }
 var file_postern_edge_v1_edge_proto_depIdxs = []int32{
 	4,  // 0: postern.edge.v1.Stage.routes:type_name -> postern.edge.v1.Route
@@ -2417,17 +2438,18 @@ var file_postern_edge_v1_edge_proto_depIdxs = []int32{
 	19, // 25: postern.edge.v1.AccessSession.policies:type_name -> postern.edge.v1.NamedPolicy
 	19, // 26: postern.edge.v1.Principal.policies:type_name -> postern.edge.v1.NamedPolicy
 	19, // 27: postern.edge.v1.Principal.boundary:type_name -> postern.edge.v1.NamedPolicy
-	38, // 28: postern.edge.v1.UsagePlan.api_stages:type_name -> postern.apigateway.v1.ApiStage
-	39, // 29: postern.edge.v1.UsagePlan.throttle:type_name -> postern.apigateway.v1.ThrottleSettings
-	40, // 30: postern.edge.v1.UsagePlan.quota:type_name -> postern.apigateway.v1.QuotaSettings
-	23, // 31: postern.edge.v1.UsagePlanKey.quota_use:type_name -> postern.edge.v1.QuotaUse
-	41, // 32: postern.edge.v1.Domain.mappings:type_name -> postern.apigateway.v1.BasePathMapping
-	42, // 33: postern.edge.v1.Stage.MethodSettingsEntry.value:type_name -> postern.apigateway.v1.MethodSetting
-	34, // [34:34] is the sub-list for method output_type
-	34, // [34:34] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	38, // 28: postern.edge.v1.VpcLink.routes:type_name -> postern.edge.v1.LinkRoute
+	39, // 29: postern.edge.v1.UsagePlan.api_stages:type_name -> postern.apigateway.v1.ApiStage
+	40, // 30: postern.edge.v1.UsagePlan.throttle:type_name -> postern.apigateway.v1.ThrottleSettings
+	41, // 31: postern.edge.v1.UsagePlan.quota:type_name -> postern.apigateway.v1.QuotaSettings
+	23, // 32: postern.edge.v1.UsagePlanKey.quota_use:type_name -> postern.edge.v1.QuotaUse
+	42, // 33: postern.edge.v1.Domain.mappings:type_name -> postern.apigateway.v1.BasePathMapping
+	43, // 34: postern.edge.v1.Stage.MethodSettingsEntry.value:type_name -> postern.apigateway.v1.MethodSetting
+	35, // [35:35] is the sub-list for method output_type
+	35, // [35:35] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_postern_edge_v1_edge_proto_init() }
@@ -2435,6 +2457,7 @@ func file_postern_edge_v1_edge_proto_init() {
 	if File_postern_edge_v1_edge_proto != nil {
 		return
 	}
+	file_postern_edge_v1_balancer_proto_init()
 	file_postern_edge_v1_edge_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

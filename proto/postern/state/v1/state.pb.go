@@ -138,6 +138,10 @@ const (
 	Type_TYPE_LAYER_VERSION               Type = 97  // id: name ":" version, 10 digits
 	Type_TYPE_LAST_VERSION                Type = 150 // id: "function:" or "layer:", followed by the name
 	Type_TYPE_SEALING                     Type = 98  // id: "sealing"; account and region empty
+	Type_TYPE_LOAD_BALANCER               Type = 110 // id: name
+	Type_TYPE_TARGET_GROUP                Type = 111 // id: name
+	Type_TYPE_VPC_LINK_V2                 Type = 112 // id: VPC link id
+	Type_TYPE_ACM_CERTIFICATE             Type = 113 // id: UUID
 )
 
 // Enum value maps for Type.
@@ -235,6 +239,10 @@ var (
 		97:  "TYPE_LAYER_VERSION",
 		150: "TYPE_LAST_VERSION",
 		98:  "TYPE_SEALING",
+		110: "TYPE_LOAD_BALANCER",
+		111: "TYPE_TARGET_GROUP",
+		112: "TYPE_VPC_LINK_V2",
+		113: "TYPE_ACM_CERTIFICATE",
 	}
 	Type_value = map[string]int32{
 		"TYPE_UNSPECIFIED":                       0,
@@ -329,6 +337,10 @@ var (
 		"TYPE_LAYER_VERSION":                     97,
 		"TYPE_LAST_VERSION":                      150,
 		"TYPE_SEALING":                           98,
+		"TYPE_LOAD_BALANCER":                     110,
+		"TYPE_TARGET_GROUP":                      111,
+		"TYPE_VPC_LINK_V2":                       112,
+		"TYPE_ACM_CERTIFICATE":                   113,
 	}
 )
 
@@ -531,6 +543,10 @@ type Record struct {
 	//	*Record_LayerVersion
 	//	*Record_LastVersion
 	//	*Record_Sealing
+	//	*Record_LoadBalancer
+	//	*Record_TargetGroup
+	//	*Record_VpcLinkV2
+	//	*Record_AcmCertificate
 	Value         isRecord_Value `protobuf_oneof:"value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1411,6 +1427,42 @@ func (x *Record) GetSealing() *Sealing {
 	return nil
 }
 
+func (x *Record) GetLoadBalancer() *LoadBalancer {
+	if x != nil {
+		if x, ok := x.Value.(*Record_LoadBalancer); ok {
+			return x.LoadBalancer
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetTargetGroup() *TargetGroup {
+	if x != nil {
+		if x, ok := x.Value.(*Record_TargetGroup); ok {
+			return x.TargetGroup
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetVpcLinkV2() *VpcLinkV2 {
+	if x != nil {
+		if x, ok := x.Value.(*Record_VpcLinkV2); ok {
+			return x.VpcLinkV2
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetAcmCertificate() *AcmCertificate {
+	if x != nil {
+		if x, ok := x.Value.(*Record_AcmCertificate); ok {
+			return x.AcmCertificate
+		}
+	}
+	return nil
+}
+
 type isRecord_Value interface {
 	isRecord_Value()
 }
@@ -1779,6 +1831,22 @@ type Record_Sealing struct {
 	Sealing *Sealing `protobuf:"bytes,107,opt,name=sealing,proto3,oneof"`
 }
 
+type Record_LoadBalancer struct {
+	LoadBalancer *LoadBalancer `protobuf:"bytes,210,opt,name=load_balancer,json=loadBalancer,proto3,oneof"`
+}
+
+type Record_TargetGroup struct {
+	TargetGroup *TargetGroup `protobuf:"bytes,211,opt,name=target_group,json=targetGroup,proto3,oneof"`
+}
+
+type Record_VpcLinkV2 struct {
+	VpcLinkV2 *VpcLinkV2 `protobuf:"bytes,212,opt,name=vpc_link_v2,json=vpcLinkV2,proto3,oneof"`
+}
+
+type Record_AcmCertificate struct {
+	AcmCertificate *AcmCertificate `protobuf:"bytes,213,opt,name=acm_certificate,json=acmCertificate,proto3,oneof"`
+}
+
 func (*Record_RestApi) isRecord_Value() {}
 
 func (*Record_Resource) isRecord_Value() {}
@@ -1958,6 +2026,14 @@ func (*Record_LayerVersion) isRecord_Value() {}
 func (*Record_LastVersion) isRecord_Value() {}
 
 func (*Record_Sealing) isRecord_Value() {}
+
+func (*Record_LoadBalancer) isRecord_Value() {}
+
+func (*Record_TargetGroup) isRecord_Value() {}
+
+func (*Record_VpcLinkV2) isRecord_Value() {}
+
+func (*Record_AcmCertificate) isRecord_Value() {}
 
 // Sealing exists in a cluster that seals whole records. It is committed before the first sealed
 // record, so that a node which can't open such records stops at its unknown type.
@@ -6195,12 +6271,12 @@ var File_postern_state_v1_state_proto protoreflect.FileDescriptor
 
 const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\n" +
-	"\x1cpostern/state/v1/state.proto\x12\x10postern.state.v1\x1a&postern/apigateway/v1/domainname.proto\x1a!postern/apigateway/v1/types.proto\x1a.postern/cloudformation/v1/cloudformation.proto\x1a&postern/ec2/v1/blockpublicaccess.proto\x1a postern/ec2/v1/dhcpoptions.proto\x1a\x1cpostern/ec2/v1/flowlog.proto\x1a\x1cpostern/ec2/v1/gateway.proto\x1a\x1dpostern/ec2/v1/instance.proto\x1a\x1cpostern/ec2/v1/peering.proto\x1a\x1fpostern/ec2/v1/prefixlist.proto\x1a#postern/ec2/v1/transitgateway.proto\x1a\x1apostern/ec2/v1/types.proto\x1a\x1fpostern/ec2/v1/vpngateway.proto\x1a\x18postern/ecr/v1/ecr.proto\x1a\x1epostern/lambda/v1/lambda.proto\x1a\x1apostern/logs/v1/logs.proto\x1a0postern/route53resolver/v1/route53resolver.proto\x1a\x16postern/s3/v1/s3.proto\x1a\x18postern/ssm/v1/ssm.proto\x1a\x1apostern/state/v1/hub.proto\x1a\x1fpostern/state/v1/identity.proto\x1a\x1fpostern/state/v1/instance.proto\x1a\x1cpostern/state/v1/stack.proto\"s\n" +
+	"\x1cpostern/state/v1/state.proto\x12\x10postern.state.v1\x1a&postern/apigateway/v1/domainname.proto\x1a!postern/apigateway/v1/types.proto\x1a.postern/cloudformation/v1/cloudformation.proto\x1a&postern/ec2/v1/blockpublicaccess.proto\x1a postern/ec2/v1/dhcpoptions.proto\x1a\x1cpostern/ec2/v1/flowlog.proto\x1a\x1cpostern/ec2/v1/gateway.proto\x1a\x1dpostern/ec2/v1/instance.proto\x1a\x1cpostern/ec2/v1/peering.proto\x1a\x1fpostern/ec2/v1/prefixlist.proto\x1a#postern/ec2/v1/transitgateway.proto\x1a\x1apostern/ec2/v1/types.proto\x1a\x1fpostern/ec2/v1/vpngateway.proto\x1a\x18postern/ecr/v1/ecr.proto\x1a\x1epostern/lambda/v1/lambda.proto\x1a\x1apostern/logs/v1/logs.proto\x1a0postern/route53resolver/v1/route53resolver.proto\x1a\x16postern/s3/v1/s3.proto\x1a\x18postern/ssm/v1/ssm.proto\x1a\x1fpostern/state/v1/balancer.proto\x1a\x1apostern/state/v1/hub.proto\x1a\x1fpostern/state/v1/identity.proto\x1a\x1fpostern/state/v1/instance.proto\x1a\x1cpostern/state/v1/stack.proto\"s\n" +
 	"\x03Key\x12*\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x16.postern.state.v1.TypeR\x04type\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x16\n" +
 	"\x06region\x18\x03 \x01(\tR\x06region\x12\x0e\n" +
-	"\x02id\x18\x04 \x01(\tR\x02id\"\xd01\n" +
+	"\x02id\x18\x04 \x01(\tR\x02id\"\xeb3\n" +
 	"\x06Record\x12'\n" +
 	"\x03key\x18\x01 \x01(\v2\x15.postern.state.v1.KeyR\x03key\x12!\n" +
 	"\fcreate_index\x18\x02 \x01(\x04R\vcreateIndex\x12!\n" +
@@ -6318,7 +6394,11 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\bfunction\x18i \x01(\v2\x1a.postern.state.v1.FunctionH\x00R\bfunction\x12F\n" +
 	"\rlayer_version\x18j \x01(\v2\x1f.postern.lambda.v1.LayerVersionH\x00R\flayerVersion\x12C\n" +
 	"\flast_version\x18\xfa\x01 \x01(\v2\x1d.postern.state.v1.LastVersionH\x00R\vlastVersion\x125\n" +
-	"\asealing\x18k \x01(\v2\x19.postern.state.v1.SealingH\x00R\asealingB\a\n" +
+	"\asealing\x18k \x01(\v2\x19.postern.state.v1.SealingH\x00R\asealing\x12F\n" +
+	"\rload_balancer\x18\xd2\x01 \x01(\v2\x1e.postern.state.v1.LoadBalancerH\x00R\floadBalancer\x12C\n" +
+	"\ftarget_group\x18\xd3\x01 \x01(\v2\x1d.postern.state.v1.TargetGroupH\x00R\vtargetGroup\x12>\n" +
+	"\vvpc_link_v2\x18\xd4\x01 \x01(\v2\x1b.postern.state.v1.VpcLinkV2H\x00R\tvpcLinkV2\x12L\n" +
+	"\x0facm_certificate\x18\xd5\x01 \x01(\v2 .postern.state.v1.AcmCertificateH\x00R\x0eacmCertificateB\a\n" +
 	"\x05value\" \n" +
 	"\aSealing\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\"S\n" +
@@ -6682,7 +6762,7 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\tParameter\x12:\n" +
 	"\aversion\x18\x01 \x01(\v2 .postern.ssm.v1.ParameterHistoryR\aversion\x120\n" +
 	"\x06secret\x18\x02 \x01(\v2\x18.postern.state.v1.SealedR\x06secret\x12'\n" +
-	"\x04tags\x18\x03 \x03(\v2\x13.postern.ssm.v1.TagR\x04tags*\xd9\x10\n" +
+	"\x04tags\x18\x03 \x03(\v2\x13.postern.ssm.v1.TagR\x04tags*\xb8\x11\n" +
 	"\x04Type\x12\x14\n" +
 	"\x10TYPE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rTYPE_REST_API\x10\x01\x12\x11\n" +
@@ -6784,7 +6864,11 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x15TYPE_FUNCTION_VERSION\x10`\x12\x16\n" +
 	"\x12TYPE_LAYER_VERSION\x10a\x12\x16\n" +
 	"\x11TYPE_LAST_VERSION\x10\x96\x01\x12\x10\n" +
-	"\fTYPE_SEALING\x10bB=Z;github.com/posternhq/postern/proto/postern/state/v1;statev1b\x06proto3"
+	"\fTYPE_SEALING\x10b\x12\x16\n" +
+	"\x12TYPE_LOAD_BALANCER\x10n\x12\x15\n" +
+	"\x11TYPE_TARGET_GROUP\x10o\x12\x14\n" +
+	"\x10TYPE_VPC_LINK_V2\x10p\x12\x18\n" +
+	"\x14TYPE_ACM_CERTIFICATE\x10qB=Z;github.com/posternhq/postern/proto/postern/state/v1;statev1b\x06proto3"
 
 var (
 	file_postern_state_v1_state_proto_rawDescOnce sync.Once
@@ -6929,30 +7013,34 @@ var file_postern_state_v1_state_proto_goTypes = []any{
 	(*ChangeSet)(nil),                         // 125: postern.state.v1.ChangeSet
 	(*StackUndo)(nil),                         // 126: postern.state.v1.StackUndo
 	(*v16.LayerVersion)(nil),                  // 127: postern.lambda.v1.LayerVersion
-	(*v16.FunctionConfiguration)(nil),         // 128: postern.lambda.v1.FunctionConfiguration
-	(*v16.AliasConfiguration)(nil),            // 129: postern.lambda.v1.AliasConfiguration
-	(*v16.FunctionUrlConfig)(nil),             // 130: postern.lambda.v1.FunctionUrlConfig
-	(*v16.FunctionEventInvokeConfig)(nil),     // 131: postern.lambda.v1.FunctionEventInvokeConfig
-	(*v16.ProvisionedConcurrencyConfig)(nil),  // 132: postern.lambda.v1.ProvisionedConcurrencyConfig
-	(*v1.Deployment)(nil),                     // 133: postern.apigateway.v1.Deployment
-	(*v1.DocumentationVersion)(nil),           // 134: postern.apigateway.v1.DocumentationVersion
-	(*v1.ClientCertificate)(nil),              // 135: postern.apigateway.v1.ClientCertificate
-	(*v1.ApiKey)(nil),                         // 136: postern.apigateway.v1.ApiKey
-	(*v1.DomainName)(nil),                     // 137: postern.apigateway.v1.DomainName
-	(*v1.DomainNameAccessAssociation)(nil),    // 138: postern.apigateway.v1.DomainNameAccessAssociation
-	(*v11.Vpc)(nil),                           // 139: postern.ec2.v1.Vpc
-	(*v11.SecurityGroup)(nil),                 // 140: postern.ec2.v1.SecurityGroup
-	(*v11.SecurityGroupRule)(nil),             // 141: postern.ec2.v1.SecurityGroupRule
-	(*v11.ManagedPrefixList)(nil),             // 142: postern.ec2.v1.ManagedPrefixList
-	(*v11.PrefixListEntry)(nil),               // 143: postern.ec2.v1.PrefixListEntry
-	(*v11.VpcEndpoint)(nil),                   // 144: postern.ec2.v1.VpcEndpoint
-	(*v17.ResolverEndpoint)(nil),              // 145: postern.route53resolver.v1.ResolverEndpoint
-	(*v17.IpAddressResponse)(nil),             // 146: postern.route53resolver.v1.IpAddressResponse
-	(*v17.Tag)(nil),                           // 147: postern.route53resolver.v1.Tag
-	(*v17.ResolverRule)(nil),                  // 148: postern.route53resolver.v1.ResolverRule
-	(*v17.ResolverRuleAssociation)(nil),       // 149: postern.route53resolver.v1.ResolverRuleAssociation
-	(*v18.ParameterHistory)(nil),              // 150: postern.ssm.v1.ParameterHistory
-	(*v18.Tag)(nil),                           // 151: postern.ssm.v1.Tag
+	(*LoadBalancer)(nil),                      // 128: postern.state.v1.LoadBalancer
+	(*TargetGroup)(nil),                       // 129: postern.state.v1.TargetGroup
+	(*VpcLinkV2)(nil),                         // 130: postern.state.v1.VpcLinkV2
+	(*AcmCertificate)(nil),                    // 131: postern.state.v1.AcmCertificate
+	(*v16.FunctionConfiguration)(nil),         // 132: postern.lambda.v1.FunctionConfiguration
+	(*v16.AliasConfiguration)(nil),            // 133: postern.lambda.v1.AliasConfiguration
+	(*v16.FunctionUrlConfig)(nil),             // 134: postern.lambda.v1.FunctionUrlConfig
+	(*v16.FunctionEventInvokeConfig)(nil),     // 135: postern.lambda.v1.FunctionEventInvokeConfig
+	(*v16.ProvisionedConcurrencyConfig)(nil),  // 136: postern.lambda.v1.ProvisionedConcurrencyConfig
+	(*v1.Deployment)(nil),                     // 137: postern.apigateway.v1.Deployment
+	(*v1.DocumentationVersion)(nil),           // 138: postern.apigateway.v1.DocumentationVersion
+	(*v1.ClientCertificate)(nil),              // 139: postern.apigateway.v1.ClientCertificate
+	(*v1.ApiKey)(nil),                         // 140: postern.apigateway.v1.ApiKey
+	(*v1.DomainName)(nil),                     // 141: postern.apigateway.v1.DomainName
+	(*v1.DomainNameAccessAssociation)(nil),    // 142: postern.apigateway.v1.DomainNameAccessAssociation
+	(*v11.Vpc)(nil),                           // 143: postern.ec2.v1.Vpc
+	(*v11.SecurityGroup)(nil),                 // 144: postern.ec2.v1.SecurityGroup
+	(*v11.SecurityGroupRule)(nil),             // 145: postern.ec2.v1.SecurityGroupRule
+	(*v11.ManagedPrefixList)(nil),             // 146: postern.ec2.v1.ManagedPrefixList
+	(*v11.PrefixListEntry)(nil),               // 147: postern.ec2.v1.PrefixListEntry
+	(*v11.VpcEndpoint)(nil),                   // 148: postern.ec2.v1.VpcEndpoint
+	(*v17.ResolverEndpoint)(nil),              // 149: postern.route53resolver.v1.ResolverEndpoint
+	(*v17.IpAddressResponse)(nil),             // 150: postern.route53resolver.v1.IpAddressResponse
+	(*v17.Tag)(nil),                           // 151: postern.route53resolver.v1.Tag
+	(*v17.ResolverRule)(nil),                  // 152: postern.route53resolver.v1.ResolverRule
+	(*v17.ResolverRuleAssociation)(nil),       // 153: postern.route53resolver.v1.ResolverRuleAssociation
+	(*v18.ParameterHistory)(nil),              // 154: postern.ssm.v1.ParameterHistory
+	(*v18.Tag)(nil),                           // 155: postern.ssm.v1.Tag
 }
 var file_postern_state_v1_state_proto_depIdxs = []int32{
 	0,   // 0: postern.state.v1.Key.type:type_name -> postern.state.v1.Type
@@ -7048,95 +7136,99 @@ var file_postern_state_v1_state_proto_depIdxs = []int32{
 	127, // 90: postern.state.v1.Record.layer_version:type_name -> postern.lambda.v1.LayerVersion
 	15,  // 91: postern.state.v1.Record.last_version:type_name -> postern.state.v1.LastVersion
 	3,   // 92: postern.state.v1.Record.sealing:type_name -> postern.state.v1.Sealing
-	1,   // 93: postern.state.v1.Guard.key:type_name -> postern.state.v1.Key
-	4,   // 94: postern.state.v1.Txn.guards:type_name -> postern.state.v1.Guard
-	2,   // 95: postern.state.v1.Txn.puts:type_name -> postern.state.v1.Record
-	1,   // 96: postern.state.v1.Txn.deletes:type_name -> postern.state.v1.Key
-	0,   // 97: postern.state.v1.Txn.wipe_keeps:type_name -> postern.state.v1.Type
-	54,  // 98: postern.state.v1.Txn.audit:type_name -> postern.state.v1.AuditEvent
-	6,   // 99: postern.state.v1.Txn.receipt:type_name -> postern.state.v1.Receipt
-	38,  // 100: postern.state.v1.Receipt.answer:type_name -> postern.state.v1.Token
-	5,   // 101: postern.state.v1.Entry.txns:type_name -> postern.state.v1.Txn
-	9,   // 102: postern.state.v1.RaftSnapshotFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
-	10,  // 103: postern.state.v1.RaftSnapshotFrame.records:type_name -> postern.state.v1.RaftSnapshotRecords
-	11,  // 104: postern.state.v1.RaftSnapshotFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
-	2,   // 105: postern.state.v1.RaftSnapshotRecords.records:type_name -> postern.state.v1.Record
-	9,   // 106: postern.state.v1.EncodedFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
-	13,  // 107: postern.state.v1.EncodedFrame.records:type_name -> postern.state.v1.EncodedRecords
-	11,  // 108: postern.state.v1.EncodedFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
-	128, // 109: postern.state.v1.Function.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
-	67,  // 110: postern.state.v1.Function.environment:type_name -> postern.state.v1.Sealed
-	59,  // 111: postern.state.v1.Function.tags:type_name -> postern.state.v1.Function.TagsEntry
-	129, // 112: postern.state.v1.Function.aliases:type_name -> postern.lambda.v1.AliasConfiguration
-	17,  // 113: postern.state.v1.Function.permissions:type_name -> postern.state.v1.Permission
-	16,  // 114: postern.state.v1.Function.settings:type_name -> postern.state.v1.QualifierSettings
-	60,  // 115: postern.state.v1.Function.layer_code:type_name -> postern.state.v1.Function.LayerCodeEntry
-	130, // 116: postern.state.v1.QualifierSettings.url:type_name -> postern.lambda.v1.FunctionUrlConfig
-	131, // 117: postern.state.v1.QualifierSettings.events:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
-	132, // 118: postern.state.v1.QualifierSettings.provisioned:type_name -> postern.lambda.v1.ProvisionedConcurrencyConfig
-	133, // 119: postern.state.v1.Deployment.deployment:type_name -> postern.apigateway.v1.Deployment
-	68,  // 120: postern.state.v1.Deployment.rest_api:type_name -> postern.apigateway.v1.RestApi
-	69,  // 121: postern.state.v1.Deployment.resources:type_name -> postern.apigateway.v1.Resource
-	72,  // 122: postern.state.v1.Deployment.models:type_name -> postern.apigateway.v1.Model
-	73,  // 123: postern.state.v1.Deployment.request_validators:type_name -> postern.apigateway.v1.RequestValidator
-	74,  // 124: postern.state.v1.Deployment.authorizers:type_name -> postern.apigateway.v1.Authorizer
-	75,  // 125: postern.state.v1.Deployment.gateway_responses:type_name -> postern.apigateway.v1.GatewayResponse
-	134, // 126: postern.state.v1.DocumentationVersion.version:type_name -> postern.apigateway.v1.DocumentationVersion
-	87,  // 127: postern.state.v1.DocumentationVersion.parts:type_name -> postern.apigateway.v1.DocumentationPart
-	135, // 128: postern.state.v1.ClientCertificate.certificate:type_name -> postern.apigateway.v1.ClientCertificate
-	67,  // 129: postern.state.v1.ClientCertificate.private_key:type_name -> postern.state.v1.Sealed
-	136, // 130: postern.state.v1.ApiKey.key:type_name -> postern.apigateway.v1.ApiKey
-	67,  // 131: postern.state.v1.ApiKey.sealed:type_name -> postern.state.v1.Sealed
-	26,  // 132: postern.state.v1.Usage.days:type_name -> postern.state.v1.UsageDay
-	25,  // 133: postern.state.v1.Usage.last_report:type_name -> postern.state.v1.UsageReport
-	137, // 134: postern.state.v1.DomainName.domain:type_name -> postern.apigateway.v1.DomainName
-	29,  // 135: postern.state.v1.DomainName.certificate:type_name -> postern.state.v1.Certificate
-	138, // 136: postern.state.v1.DomainNameAccessAssociation.association:type_name -> postern.apigateway.v1.DomainNameAccessAssociation
-	67,  // 137: postern.state.v1.Certificate.private_key:type_name -> postern.state.v1.Sealed
-	139, // 138: postern.state.v1.Vpc.vpc:type_name -> postern.ec2.v1.Vpc
-	140, // 139: postern.state.v1.SecurityGroup.group:type_name -> postern.ec2.v1.SecurityGroup
-	141, // 140: postern.state.v1.SecurityGroup.rules:type_name -> postern.ec2.v1.SecurityGroupRule
-	142, // 141: postern.state.v1.PrefixList.list:type_name -> postern.ec2.v1.ManagedPrefixList
-	143, // 142: postern.state.v1.PrefixList.entries:type_name -> postern.ec2.v1.PrefixListEntry
-	144, // 143: postern.state.v1.VpcEndpoint.endpoint:type_name -> postern.ec2.v1.VpcEndpoint
-	34,  // 144: postern.state.v1.VpcEndpoint.late:type_name -> postern.state.v1.LateInterface
-	145, // 145: postern.state.v1.ResolverEndpoint.endpoint:type_name -> postern.route53resolver.v1.ResolverEndpoint
-	146, // 146: postern.state.v1.ResolverEndpoint.addresses:type_name -> postern.route53resolver.v1.IpAddressResponse
-	147, // 147: postern.state.v1.ResolverEndpoint.tags:type_name -> postern.route53resolver.v1.Tag
-	148, // 148: postern.state.v1.ResolverRule.rule:type_name -> postern.route53resolver.v1.ResolverRule
-	147, // 149: postern.state.v1.ResolverRule.tags:type_name -> postern.route53resolver.v1.Tag
-	149, // 150: postern.state.v1.ResolverRuleAssociation.association:type_name -> postern.route53resolver.v1.ResolverRuleAssociation
-	39,  // 151: postern.state.v1.Settings.dns_clock:type_name -> postern.state.v1.DnsClock
-	52,  // 152: postern.state.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
-	61,  // 153: postern.state.v1.Settings.functions:type_name -> postern.state.v1.Settings.FunctionsEntry
-	62,  // 154: postern.state.v1.Settings.issuers:type_name -> postern.state.v1.Settings.IssuersEntry
-	63,  // 155: postern.state.v1.Settings.load_balancers:type_name -> postern.state.v1.Settings.LoadBalancersEntry
-	64,  // 156: postern.state.v1.Settings.organizations:type_name -> postern.state.v1.Settings.OrganizationsEntry
-	65,  // 157: postern.state.v1.Settings.revoked:type_name -> postern.state.v1.Settings.RevokedEntry
-	42,  // 158: postern.state.v1.RecordChange.before:type_name -> postern.state.v1.RRset
-	42,  // 159: postern.state.v1.RecordChange.after:type_name -> postern.state.v1.RRset
-	43,  // 160: postern.state.v1.DnsChange.records:type_name -> postern.state.v1.RecordChange
-	52,  // 161: postern.state.v1.DnsChange.custom_profile:type_name -> postern.state.v1.DnsProfile
-	46,  // 162: postern.state.v1.DnsChange.zone:type_name -> postern.state.v1.ZoneRef
-	48,  // 163: postern.state.v1.HostedZone.vpcs:type_name -> postern.state.v1.ZoneVpc
-	66,  // 164: postern.state.v1.HostedZone.tags:type_name -> postern.state.v1.HostedZone.TagsEntry
-	48,  // 165: postern.state.v1.HostedZone.authorized_vpcs:type_name -> postern.state.v1.ZoneVpc
-	50,  // 166: postern.state.v1.ResourceRecordSet.alias:type_name -> postern.state.v1.ZoneAlias
-	53,  // 167: postern.state.v1.DnsProfile.enqueue:type_name -> postern.state.v1.DelayDistribution
-	53,  // 168: postern.state.v1.DnsProfile.sync:type_name -> postern.state.v1.DelayDistribution
-	53,  // 169: postern.state.v1.DnsProfile.endpoint:type_name -> postern.state.v1.DelayDistribution
-	53,  // 170: postern.state.v1.DnsProfile.principal:type_name -> postern.state.v1.DelayDistribution
-	55,  // 171: postern.state.v1.AuditEvent.changes:type_name -> postern.state.v1.AuditChange
-	1,   // 172: postern.state.v1.AuditChange.key:type_name -> postern.state.v1.Key
-	57,  // 173: postern.state.v1.Server.ports:type_name -> postern.state.v1.ServerPort
-	150, // 174: postern.state.v1.Parameter.version:type_name -> postern.ssm.v1.ParameterHistory
-	67,  // 175: postern.state.v1.Parameter.secret:type_name -> postern.state.v1.Sealed
-	151, // 176: postern.state.v1.Parameter.tags:type_name -> postern.ssm.v1.Tag
-	177, // [177:177] is the sub-list for method output_type
-	177, // [177:177] is the sub-list for method input_type
-	177, // [177:177] is the sub-list for extension type_name
-	177, // [177:177] is the sub-list for extension extendee
-	0,   // [0:177] is the sub-list for field type_name
+	128, // 93: postern.state.v1.Record.load_balancer:type_name -> postern.state.v1.LoadBalancer
+	129, // 94: postern.state.v1.Record.target_group:type_name -> postern.state.v1.TargetGroup
+	130, // 95: postern.state.v1.Record.vpc_link_v2:type_name -> postern.state.v1.VpcLinkV2
+	131, // 96: postern.state.v1.Record.acm_certificate:type_name -> postern.state.v1.AcmCertificate
+	1,   // 97: postern.state.v1.Guard.key:type_name -> postern.state.v1.Key
+	4,   // 98: postern.state.v1.Txn.guards:type_name -> postern.state.v1.Guard
+	2,   // 99: postern.state.v1.Txn.puts:type_name -> postern.state.v1.Record
+	1,   // 100: postern.state.v1.Txn.deletes:type_name -> postern.state.v1.Key
+	0,   // 101: postern.state.v1.Txn.wipe_keeps:type_name -> postern.state.v1.Type
+	54,  // 102: postern.state.v1.Txn.audit:type_name -> postern.state.v1.AuditEvent
+	6,   // 103: postern.state.v1.Txn.receipt:type_name -> postern.state.v1.Receipt
+	38,  // 104: postern.state.v1.Receipt.answer:type_name -> postern.state.v1.Token
+	5,   // 105: postern.state.v1.Entry.txns:type_name -> postern.state.v1.Txn
+	9,   // 106: postern.state.v1.RaftSnapshotFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
+	10,  // 107: postern.state.v1.RaftSnapshotFrame.records:type_name -> postern.state.v1.RaftSnapshotRecords
+	11,  // 108: postern.state.v1.RaftSnapshotFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
+	2,   // 109: postern.state.v1.RaftSnapshotRecords.records:type_name -> postern.state.v1.Record
+	9,   // 110: postern.state.v1.EncodedFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
+	13,  // 111: postern.state.v1.EncodedFrame.records:type_name -> postern.state.v1.EncodedRecords
+	11,  // 112: postern.state.v1.EncodedFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
+	132, // 113: postern.state.v1.Function.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
+	67,  // 114: postern.state.v1.Function.environment:type_name -> postern.state.v1.Sealed
+	59,  // 115: postern.state.v1.Function.tags:type_name -> postern.state.v1.Function.TagsEntry
+	133, // 116: postern.state.v1.Function.aliases:type_name -> postern.lambda.v1.AliasConfiguration
+	17,  // 117: postern.state.v1.Function.permissions:type_name -> postern.state.v1.Permission
+	16,  // 118: postern.state.v1.Function.settings:type_name -> postern.state.v1.QualifierSettings
+	60,  // 119: postern.state.v1.Function.layer_code:type_name -> postern.state.v1.Function.LayerCodeEntry
+	134, // 120: postern.state.v1.QualifierSettings.url:type_name -> postern.lambda.v1.FunctionUrlConfig
+	135, // 121: postern.state.v1.QualifierSettings.events:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
+	136, // 122: postern.state.v1.QualifierSettings.provisioned:type_name -> postern.lambda.v1.ProvisionedConcurrencyConfig
+	137, // 123: postern.state.v1.Deployment.deployment:type_name -> postern.apigateway.v1.Deployment
+	68,  // 124: postern.state.v1.Deployment.rest_api:type_name -> postern.apigateway.v1.RestApi
+	69,  // 125: postern.state.v1.Deployment.resources:type_name -> postern.apigateway.v1.Resource
+	72,  // 126: postern.state.v1.Deployment.models:type_name -> postern.apigateway.v1.Model
+	73,  // 127: postern.state.v1.Deployment.request_validators:type_name -> postern.apigateway.v1.RequestValidator
+	74,  // 128: postern.state.v1.Deployment.authorizers:type_name -> postern.apigateway.v1.Authorizer
+	75,  // 129: postern.state.v1.Deployment.gateway_responses:type_name -> postern.apigateway.v1.GatewayResponse
+	138, // 130: postern.state.v1.DocumentationVersion.version:type_name -> postern.apigateway.v1.DocumentationVersion
+	87,  // 131: postern.state.v1.DocumentationVersion.parts:type_name -> postern.apigateway.v1.DocumentationPart
+	139, // 132: postern.state.v1.ClientCertificate.certificate:type_name -> postern.apigateway.v1.ClientCertificate
+	67,  // 133: postern.state.v1.ClientCertificate.private_key:type_name -> postern.state.v1.Sealed
+	140, // 134: postern.state.v1.ApiKey.key:type_name -> postern.apigateway.v1.ApiKey
+	67,  // 135: postern.state.v1.ApiKey.sealed:type_name -> postern.state.v1.Sealed
+	26,  // 136: postern.state.v1.Usage.days:type_name -> postern.state.v1.UsageDay
+	25,  // 137: postern.state.v1.Usage.last_report:type_name -> postern.state.v1.UsageReport
+	141, // 138: postern.state.v1.DomainName.domain:type_name -> postern.apigateway.v1.DomainName
+	29,  // 139: postern.state.v1.DomainName.certificate:type_name -> postern.state.v1.Certificate
+	142, // 140: postern.state.v1.DomainNameAccessAssociation.association:type_name -> postern.apigateway.v1.DomainNameAccessAssociation
+	67,  // 141: postern.state.v1.Certificate.private_key:type_name -> postern.state.v1.Sealed
+	143, // 142: postern.state.v1.Vpc.vpc:type_name -> postern.ec2.v1.Vpc
+	144, // 143: postern.state.v1.SecurityGroup.group:type_name -> postern.ec2.v1.SecurityGroup
+	145, // 144: postern.state.v1.SecurityGroup.rules:type_name -> postern.ec2.v1.SecurityGroupRule
+	146, // 145: postern.state.v1.PrefixList.list:type_name -> postern.ec2.v1.ManagedPrefixList
+	147, // 146: postern.state.v1.PrefixList.entries:type_name -> postern.ec2.v1.PrefixListEntry
+	148, // 147: postern.state.v1.VpcEndpoint.endpoint:type_name -> postern.ec2.v1.VpcEndpoint
+	34,  // 148: postern.state.v1.VpcEndpoint.late:type_name -> postern.state.v1.LateInterface
+	149, // 149: postern.state.v1.ResolverEndpoint.endpoint:type_name -> postern.route53resolver.v1.ResolverEndpoint
+	150, // 150: postern.state.v1.ResolverEndpoint.addresses:type_name -> postern.route53resolver.v1.IpAddressResponse
+	151, // 151: postern.state.v1.ResolverEndpoint.tags:type_name -> postern.route53resolver.v1.Tag
+	152, // 152: postern.state.v1.ResolverRule.rule:type_name -> postern.route53resolver.v1.ResolverRule
+	151, // 153: postern.state.v1.ResolverRule.tags:type_name -> postern.route53resolver.v1.Tag
+	153, // 154: postern.state.v1.ResolverRuleAssociation.association:type_name -> postern.route53resolver.v1.ResolverRuleAssociation
+	39,  // 155: postern.state.v1.Settings.dns_clock:type_name -> postern.state.v1.DnsClock
+	52,  // 156: postern.state.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	61,  // 157: postern.state.v1.Settings.functions:type_name -> postern.state.v1.Settings.FunctionsEntry
+	62,  // 158: postern.state.v1.Settings.issuers:type_name -> postern.state.v1.Settings.IssuersEntry
+	63,  // 159: postern.state.v1.Settings.load_balancers:type_name -> postern.state.v1.Settings.LoadBalancersEntry
+	64,  // 160: postern.state.v1.Settings.organizations:type_name -> postern.state.v1.Settings.OrganizationsEntry
+	65,  // 161: postern.state.v1.Settings.revoked:type_name -> postern.state.v1.Settings.RevokedEntry
+	42,  // 162: postern.state.v1.RecordChange.before:type_name -> postern.state.v1.RRset
+	42,  // 163: postern.state.v1.RecordChange.after:type_name -> postern.state.v1.RRset
+	43,  // 164: postern.state.v1.DnsChange.records:type_name -> postern.state.v1.RecordChange
+	52,  // 165: postern.state.v1.DnsChange.custom_profile:type_name -> postern.state.v1.DnsProfile
+	46,  // 166: postern.state.v1.DnsChange.zone:type_name -> postern.state.v1.ZoneRef
+	48,  // 167: postern.state.v1.HostedZone.vpcs:type_name -> postern.state.v1.ZoneVpc
+	66,  // 168: postern.state.v1.HostedZone.tags:type_name -> postern.state.v1.HostedZone.TagsEntry
+	48,  // 169: postern.state.v1.HostedZone.authorized_vpcs:type_name -> postern.state.v1.ZoneVpc
+	50,  // 170: postern.state.v1.ResourceRecordSet.alias:type_name -> postern.state.v1.ZoneAlias
+	53,  // 171: postern.state.v1.DnsProfile.enqueue:type_name -> postern.state.v1.DelayDistribution
+	53,  // 172: postern.state.v1.DnsProfile.sync:type_name -> postern.state.v1.DelayDistribution
+	53,  // 173: postern.state.v1.DnsProfile.endpoint:type_name -> postern.state.v1.DelayDistribution
+	53,  // 174: postern.state.v1.DnsProfile.principal:type_name -> postern.state.v1.DelayDistribution
+	55,  // 175: postern.state.v1.AuditEvent.changes:type_name -> postern.state.v1.AuditChange
+	1,   // 176: postern.state.v1.AuditChange.key:type_name -> postern.state.v1.Key
+	57,  // 177: postern.state.v1.Server.ports:type_name -> postern.state.v1.ServerPort
+	154, // 178: postern.state.v1.Parameter.version:type_name -> postern.ssm.v1.ParameterHistory
+	67,  // 179: postern.state.v1.Parameter.secret:type_name -> postern.state.v1.Sealed
+	155, // 180: postern.state.v1.Parameter.tags:type_name -> postern.ssm.v1.Tag
+	181, // [181:181] is the sub-list for method output_type
+	181, // [181:181] is the sub-list for method input_type
+	181, // [181:181] is the sub-list for extension type_name
+	181, // [181:181] is the sub-list for extension extendee
+	0,   // [0:181] is the sub-list for field type_name
 }
 
 func init() { file_postern_state_v1_state_proto_init() }
@@ -7144,6 +7236,7 @@ func file_postern_state_v1_state_proto_init() {
 	if File_postern_state_v1_state_proto != nil {
 		return
 	}
+	file_postern_state_v1_balancer_proto_init()
 	file_postern_state_v1_hub_proto_init()
 	file_postern_state_v1_identity_proto_init()
 	file_postern_state_v1_instance_proto_init()
@@ -7239,6 +7332,10 @@ func file_postern_state_v1_state_proto_init() {
 		(*Record_LayerVersion)(nil),
 		(*Record_LastVersion)(nil),
 		(*Record_Sealing)(nil),
+		(*Record_LoadBalancer)(nil),
+		(*Record_TargetGroup)(nil),
+		(*Record_VpcLinkV2)(nil),
+		(*Record_AcmCertificate)(nil),
 	}
 	file_postern_state_v1_state_proto_msgTypes[7].OneofWrappers = []any{
 		(*RaftSnapshotFrame_Header)(nil),
