@@ -1184,9 +1184,11 @@ type Settings struct {
 	// The addresses that the cluster has assigned. Edges never connect to them on a real network.
 	AssignedAddresses []string `protobuf:"bytes,8,rep,name=assigned_addresses,json=assignedAddresses,proto3" json:"assigned_addresses,omitempty"`
 	// Whether the documented leniencies are turned into AWS's behaviour.
-	Strict        bool `protobuf:"varint,100,opt,name=strict,proto3" json:"strict,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Strict bool `protobuf:"varint,100,opt,name=strict,proto3" json:"strict,omitempty"`
+	// The addresses, on this host, of the clients in VPCs whose egress rules keep them from public APIs.
+	OfflineClients []string `protobuf:"bytes,101,rep,name=offline_clients,json=offlineClients,proto3" json:"offline_clients,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Settings) Reset() {
@@ -1287,6 +1289,13 @@ func (x *Settings) GetStrict() bool {
 		return x.Strict
 	}
 	return false
+}
+
+func (x *Settings) GetOfflineClients() []string {
+	if x != nil {
+		return x.OfflineClients
+	}
+	return nil
 }
 
 // AccessKey (key/{id}) is a valid access key with its owner. It contains
@@ -2246,7 +2255,7 @@ const file_postern_edge_v1_edge_proto_rawDesc = "" +
 	"\rSecurityGroup\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x15\n" +
 	"\x06vpc_id\x18\x02 \x01(\tR\x05vpcId\x12)\n" +
-	"\x10member_addresses\x18\x03 \x03(\tR\x0fmemberAddresses\"\x93\x06\n" +
+	"\x10member_addresses\x18\x03 \x03(\tR\x0fmemberAddresses\"\xbc\x06\n" +
 	"\bSettings\x12\x17\n" +
 	"\atls_max\x18\x01 \x01(\tR\x06tlsMax\x12\x1f\n" +
 	"\vdeny_detail\x18\x02 \x01(\tR\n" +
@@ -2258,7 +2267,8 @@ const file_postern_edge_v1_edge_proto_rawDesc = "" +
 	"\x0eload_balancers\x18\a \x03(\v2,.postern.edge.v1.Settings.LoadBalancersEntryR\rloadBalancers\x12S\n" +
 	"\rorganizations\x18\x82\x01 \x03(\v2,.postern.edge.v1.Settings.OrganizationsEntryR\rorganizations\x12-\n" +
 	"\x12assigned_addresses\x18\b \x03(\tR\x11assignedAddresses\x12\x16\n" +
-	"\x06strict\x18d \x01(\bR\x06strict\x1a<\n" +
+	"\x06strict\x18d \x01(\bR\x06strict\x12'\n" +
+	"\x0foffline_clients\x18e \x03(\tR\x0eofflineClients\x1a<\n" +
 	"\x0eFunctionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
