@@ -38,17 +38,15 @@ type CallServiceRequest struct {
 	Credentials string `protobuf:"bytes,6,opt,name=credentials,proto3" json:"credentials,omitempty"`
 	// The access key that signed the client's request. It is set only if the caller's credentials are used.
 	CallerAccessKeyId string `protobuf:"bytes,7,opt,name=caller_access_key_id,json=callerAccessKeyId,proto3" json:"caller_access_key_id,omitempty"`
-	// The ARN of the method, which is the value of aws:SourceArn.
-	SourceArn string `protobuf:"bytes,8,opt,name=source_arn,json=sourceArn,proto3" json:"source_arn,omitempty"`
 	// The region and the service from the integration's URI. The service may have a subdomain, as in
 	// BUCKET.s3.
-	Region  string `protobuf:"bytes,9,opt,name=region,proto3" json:"region,omitempty"`
-	Service string `protobuf:"bytes,10,opt,name=service,proto3" json:"service,omitempty"`
-	Method  string `protobuf:"bytes,11,opt,name=method,proto3" json:"method,omitempty"`
+	Region  string `protobuf:"bytes,8,opt,name=region,proto3" json:"region,omitempty"`
+	Service string `protobuf:"bytes,9,opt,name=service,proto3" json:"service,omitempty"`
+	Method  string `protobuf:"bytes,10,opt,name=method,proto3" json:"method,omitempty"`
 	// The escaped path, followed by the query string if there is one.
-	Target        string    `protobuf:"bytes,12,opt,name=target,proto3" json:"target,omitempty"`
-	Headers       []*Header `protobuf:"bytes,13,rep,name=headers,proto3" json:"headers,omitempty"`
-	Body          []byte    `protobuf:"bytes,14,opt,name=body,proto3" json:"body,omitempty"`
+	Target        string    `protobuf:"bytes,11,opt,name=target,proto3" json:"target,omitempty"`
+	Headers       []*Header `protobuf:"bytes,12,rep,name=headers,proto3" json:"headers,omitempty"`
+	Body          []byte    `protobuf:"bytes,13,opt,name=body,proto3" json:"body,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -128,13 +126,6 @@ func (x *CallServiceRequest) GetCredentials() string {
 func (x *CallServiceRequest) GetCallerAccessKeyId() string {
 	if x != nil {
 		return x.CallerAccessKeyId
-	}
-	return ""
-}
-
-func (x *CallServiceRequest) GetSourceArn() string {
-	if x != nil {
-		return x.SourceArn
 	}
 	return ""
 }
@@ -298,7 +289,7 @@ var File_postern_sync_v1_relay_proto protoreflect.FileDescriptor
 
 const file_postern_sync_v1_relay_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpostern/sync/v1/relay.proto\x12\x0fpostern.sync.v1\"\xba\x03\n" +
+	"\x1bpostern/sync/v1/relay.proto\x12\x0fpostern.sync.v1\"\x9b\x03\n" +
 	"\x12CallServiceRequest\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1d\n" +
 	"\n" +
@@ -307,16 +298,14 @@ const file_postern_sync_v1_relay_proto_rawDesc = "" +
 	"\x05stage\x18\x04 \x01(\tR\x05stage\x12#\n" +
 	"\rdeployment_id\x18\x05 \x01(\tR\fdeploymentId\x12 \n" +
 	"\vcredentials\x18\x06 \x01(\tR\vcredentials\x12/\n" +
-	"\x14caller_access_key_id\x18\a \x01(\tR\x11callerAccessKeyId\x12\x1d\n" +
-	"\n" +
-	"source_arn\x18\b \x01(\tR\tsourceArn\x12\x16\n" +
-	"\x06region\x18\t \x01(\tR\x06region\x12\x18\n" +
-	"\aservice\x18\n" +
-	" \x01(\tR\aservice\x12\x16\n" +
-	"\x06method\x18\v \x01(\tR\x06method\x12\x16\n" +
-	"\x06target\x18\f \x01(\tR\x06target\x121\n" +
-	"\aheaders\x18\r \x03(\v2\x17.postern.sync.v1.HeaderR\aheaders\x12\x12\n" +
-	"\x04body\x18\x0e \x01(\fR\x04body\"t\n" +
+	"\x14caller_access_key_id\x18\a \x01(\tR\x11callerAccessKeyId\x12\x16\n" +
+	"\x06region\x18\b \x01(\tR\x06region\x12\x18\n" +
+	"\aservice\x18\t \x01(\tR\aservice\x12\x16\n" +
+	"\x06method\x18\n" +
+	" \x01(\tR\x06method\x12\x16\n" +
+	"\x06target\x18\v \x01(\tR\x06target\x121\n" +
+	"\aheaders\x18\f \x03(\v2\x17.postern.sync.v1.HeaderR\aheaders\x12\x12\n" +
+	"\x04body\x18\r \x01(\fR\x04body\"t\n" +
 	"\x13CallServiceResponse\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\x05R\x06status\x121\n" +
 	"\aheaders\x18\x02 \x03(\v2\x17.postern.sync.v1.HeaderR\aheaders\x12\x12\n" +
