@@ -32,6 +32,8 @@ var restJSON = [kinds]answer{
 	KindExists:          {http.StatusConflict, "ConflictException"},
 	KindTargetTooLong:   {http.StatusRequestURITooLong, "RequestUriTooLongException"},
 	KindHeadersTooLarge: {http.StatusRequestHeaderFieldsTooLarge, "RequestHeaderFieldsTooLargeException"},
+	KindPrecondition:    {http.StatusPreconditionFailed, "PreconditionFailed"},
+	KindRange:           {http.StatusRequestedRangeNotSatisfiable, "InvalidRange"},
 }
 
 // ec2Query maps each Kind to EC2's HTTP status and error code. Most client errors are 400, including
@@ -55,6 +57,8 @@ var ec2Query = [kinds]answer{
 	KindExists:          {http.StatusBadRequest, "IncorrectState"},
 	KindTargetTooLong:   {http.StatusRequestURITooLong, "RequestUriTooLong"},
 	KindHeadersTooLarge: {http.StatusRequestHeaderFieldsTooLarge, "RequestHeaderFieldsTooLarge"},
+	KindPrecondition:    {http.StatusPreconditionFailed, "PreconditionFailed"},
+	KindRange:           {http.StatusRequestedRangeNotSatisfiable, "InvalidRange"},
 }
 
 // query maps each Kind to the HTTP status and error code of the AWS Query protocol (STS, IAM).
@@ -77,6 +81,8 @@ var query = [kinds]answer{
 	KindExists:          {http.StatusConflict, "EntityAlreadyExists"},
 	KindTargetTooLong:   {http.StatusRequestURITooLong, "RequestUriTooLong"},
 	KindHeadersTooLarge: {http.StatusRequestHeaderFieldsTooLarge, "RequestHeaderFieldsTooLarge"},
+	KindPrecondition:    {http.StatusPreconditionFailed, "PreconditionFailed"},
+	KindRange:           {http.StatusRequestedRangeNotSatisfiable, "InvalidRange"},
 }
 
 // restXML maps each Kind to Route 53's HTTP status and error code.
@@ -99,6 +105,8 @@ var restXML = [kinds]answer{
 	KindExists:          {http.StatusConflict, "HostedZoneAlreadyExists"},
 	KindTargetTooLong:   {http.StatusRequestURITooLong, "RequestUriTooLong"},
 	KindHeadersTooLarge: {http.StatusRequestHeaderFieldsTooLarge, "RequestHeaderFieldsTooLarge"},
+	KindPrecondition:    {http.StatusPreconditionFailed, "PreconditionFailed"},
+	KindRange:           {http.StatusRequestedRangeNotSatisfiable, "InvalidRange"},
 }
 
 // json maps each Kind to Route 53 Resolver's HTTP status and exception name. All client errors are 400.
@@ -121,6 +129,8 @@ var json = [kinds]answer{
 	KindExists:          {http.StatusBadRequest, "ResourceExistsException"},
 	KindTargetTooLong:   {http.StatusRequestURITooLong, "RequestUriTooLongException"},
 	KindHeadersTooLarge: {http.StatusRequestHeaderFieldsTooLarge, "RequestHeaderFieldsTooLargeException"},
+	KindPrecondition:    {http.StatusPreconditionFailed, "PreconditionFailed"},
+	KindRange:           {http.StatusRequestedRangeNotSatisfiable, "InvalidRange"},
 }
 
 // Answer returns the HTTP status and the exception name that a protocol uses

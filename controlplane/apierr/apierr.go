@@ -66,6 +66,10 @@ const (
 	KindTargetTooLong
 	// KindHeadersTooLarge is a request with headers above the limit.
 	KindHeadersTooLarge
+	// KindPrecondition is a conditional request whose condition does not hold.
+	KindPrecondition
+	// KindRange is a request for bytes beyond the end of an object.
+	KindRange
 
 	// kinds is the number of kinds.
 	kinds
@@ -74,7 +78,7 @@ const (
 var kindNames = [kinds]string{
 	"internal", "invalid", "validation", "serialization", "not_found", "conflict", "limit", "too_many",
 	"unauthenticated", "unauthorized", "access_denied", "too_large", "unavailable", "unsupported", "dry_run", "exists",
-	"target_too_long", "headers_too_large",
+	"target_too_long", "headers_too_large", "precondition", "range",
 }
 
 // String returns the kind's name, as the CLI prints it with `-o json`.
@@ -172,6 +176,8 @@ var grpcCodes = [kinds]codes.Code{
 	KindExists:          codes.AlreadyExists,
 	KindTargetTooLong:   codes.OutOfRange,
 	KindHeadersTooLarge: codes.OutOfRange,
+	KindPrecondition:    codes.FailedPrecondition,
+	KindRange:           codes.OutOfRange,
 }
 
 // GRPCStatus returns the status that grpc sends for the error.

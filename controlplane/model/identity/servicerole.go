@@ -29,6 +29,9 @@ type ServiceRole struct {
 	Account, Region string
 	// ARN is the ARN of the role.
 	ARN string
+	// OmitsSource is true if the service does not set aws:SourceAccount, so that a trust policy which
+	// requires the key does not match.
+	OmitsSource bool
 }
 
 // Assume returns the identity that the service has while it uses the role. It returns nil unless the role
@@ -60,7 +63,9 @@ func (s ServiceRole) isTrusted(role *statev1.Role, now time.Time) bool {
 	r := &policy.Request{Action: "sts:AssumeRole", Resource: []byte(s.ARN), Time: now}
 	r.SetContext("aws:PrincipalServiceName", s.Service)
 	r.SetContext("aws:PrincipalIsAWSService", "true")
-	r.SetContext("aws:SourceAccount", s.Account)
+	if !s.OmitsSource {
+		r.SetContext("aws:SourceAccount", s.Account)
+	}
 	r.SetContext("aws:RequestedRegion", s.Region)
 	r.SetContext("sts:RoleSessionName", s.Session)
 	return trust.Eval(r).Effect == policy.Allow

@@ -80,6 +80,9 @@ func parse(lines string) (all []operation) {
 	return all
 }
 
+// All returns all services. The caller must not modify the result.
+func All() []*Service { return services() }
+
 // Signed returns the services that use a signing name. The service of that same name comes first: Amazon
 // DocumentDB and Neptune, for example, are also signed as rds.
 func Signed(name string) []*Service {
@@ -140,6 +143,9 @@ func (s *Service) Operations() []string {
 // Targeted reports whether the value of an X-Amz-Target header begins with this service's prefix. It does
 // not check that the operation exists.
 func (s *Service) Targeted(target string) bool { return strings.HasPrefix(target, s.target+".") }
+
+// Target returns the X-Amz-Target header that selects an operation of a service with a JSON protocol.
+func (s *Service) Target(operation string) string { return s.target + "." + operation }
 
 // Match returns the operation of a REST request, "" if the service has none with its
 // method and path.
