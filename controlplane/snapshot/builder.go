@@ -117,8 +117,8 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 			apiID, _, _ := strings.Cut(c.Key.ID, "/")
 			stagesOf(c.Key, apiID)
 		// Changes to subnets, routes and network ACLs need no case here, because every change inside a VPC
-		// also rewrites the VPC's record.
-		case statev1.Type_TYPE_VPC,
+		// also rewrites the VPC's record. The same holds for the attachments and tables of a transit gateway.
+		case statev1.Type_TYPE_VPC, statev1.Type_TYPE_TRANSIT_GATEWAY,
 			statev1.Type_TYPE_NETWORK_INTERFACE, statev1.Type_TYPE_SERVER, statev1.Type_TYPE_VPC_PEERING_CONNECTION,
 			statev1.Type_TYPE_SECURITY_GROUP, statev1.Type_TYPE_PREFIX_LIST, statev1.Type_TYPE_VPC_ENDPOINT,
 			statev1.Type_TYPE_ADDRESS:

@@ -123,7 +123,7 @@ func (b *Builder) vpc(v *state.View, n *network, r *statev1.Record) {
 	for _, address := range n.routed[k.ID] {
 		m.RoutedClients = append(m.RoutedClients, &edgev1.Client{Address: address, BindAddress: b.bind(netx.OnPremOctet, address)})
 	}
-	// List the clients in peered VPCs only if addresses are simulated on loopback. With real addresses
+	// List the clients in other VPCs only if addresses are simulated on loopback. With real addresses
 	// (AsIs), the real network decides which of them get through.
 	if !b.AsIs {
 		for _, c := range reach.PeeredClients(v, r) {
@@ -188,7 +188,8 @@ func (b *Builder) endpoint(v *state.View, n *network, r *statev1.Record) {
 		}
 		for _, rule := range group.GetRules() {
 			peer := rule.GetReferencedGroupInfo()
-			if peer.GetVpcPeeringConnectionId() == "" || rule.GetIsEgress() || !reach.Covers(rule, httpsPort) {
+			if !isRemote(peer, vpcID) || rule.GetIsEgress() || !reach.Covers(rule, httpsPort) ||
+				!reach.SeesGroupsOf(v, vpc.GetKey(), peer.GetVpcId(), false) {
 				continue
 			}
 			far := state.Key{Account: peer.GetUserId(), Region: k.Region}
@@ -205,6 +206,11 @@ func (b *Builder) endpoint(v *state.View, n *network, r *statev1.Record) {
 	slices.Sort(m.IngressGroups)
 	m.IngressCidrs, m.IngressGroups = slices.Compact(m.IngressCidrs), slices.Compact(m.IngressGroups)
 	b.Offer("vpce/"+k.ID, vpcID, m)
+}
+
+// isRemote reports whether a rule of a security group in vpc refers to a group in another VPC.
+func isRemote(group *ec2v1.ReferencedSecurityGroup, vpc string) bool {
+	return group.GetVpcId() != "" && group.GetVpcId() != vpc
 }
 
 // packetFilters returns the filters that network ACLs impose on the clients of a network interface. ACLs
@@ -261,7 +267,7 @@ func admit(m *edgev1.VpcEndpoint, rules []*ec2v1.SecurityGroupRule, entries func
 				m.IngressCidrs = append(m.IngressCidrs, e.GetCidr())
 			}
 		}
-		if id := r.GetReferencedGroupInfo().GetGroupId(); id != "" && r.GetReferencedGroupInfo().GetVpcPeeringConnectionId() == "" {
+		if id := r.GetReferencedGroupInfo().GetGroupId(); id != "" && !isRemote(r.GetReferencedGroupInfo(), m.GetVpcId()) {
 			m.IngressGroups = append(m.IngressGroups, id)
 		}
 	}

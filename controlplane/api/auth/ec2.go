@@ -15,7 +15,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-var ec2ID = pattern.Lazy(`^[a-z]+-[0-9a-f]+$`)
+var ec2ID = pattern.Lazy(`^([a-z]+-)+[0-9a-f]+$`)
 
 // ec2Actions returns the IAM actions that an EC2 request needs: the operation itself and, if the request
 // tags the resource that it creates, ec2:CreateTags on that resource. See "Grant permission to tag

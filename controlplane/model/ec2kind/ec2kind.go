@@ -15,7 +15,7 @@ type Kind struct {
 	// Name is the kind's name in ARNs, tag specifications and the resource-type filter.
 	Name string
 	// Record is the type of the records that hold such resources. A record's key ends with the resource's
-	// ID, which for some kinds is preceded by the VPC's ID.
+	// ID, which for some kinds is preceded by the ID of its VPC or transit gateway.
 	Record statev1.Type
 	// Makers lists the operations that create a resource of this kind.
 	Makers []string
@@ -223,16 +223,121 @@ var (
 		Name: "customer-gateway", Record: statev1.Type_TYPE_CUSTOMER_GATEWAY, Makers: []string{"CreateCustomerGateway"},
 		tags: func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetCustomerGateway().Tags },
 	})
+	TransitGateway = row(Kind{
+		ID: ID{
+			"tgw-",
+			"InvalidTransitGatewayID.NotFound",
+			"InvalidTransitGatewayID.Malformed",
+			"transit gateway",
+			`Invalid id: "%s" (expecting "tgw-...")`,
+		},
+		Name:   "transit-gateway",
+		Record: statev1.Type_TYPE_TRANSIT_GATEWAY,
+		Makers: []string{"CreateTransitGateway"},
+		tags:   func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetTransitGateway().Tags },
+	})
+	TransitGatewayAttachment = row(Kind{
+		ID: ID{
+			"tgw-attach-",
+			"InvalidTransitGatewayAttachmentID.NotFound",
+			"InvalidTransitGatewayAttachmentID.Malformed",
+			"transit gateway attachment",
+			`Invalid id: "%s" (expecting "tgw-attach-...")`,
+		},
+		Name:   "transit-gateway-attachment",
+		Record: statev1.Type_TYPE_TRANSIT_GATEWAY_ATTACHMENT,
+		Makers: []string{"CreateTransitGatewayVpcAttachment"},
+		tags:   func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetTransitGatewayAttachment().Tags },
+	})
+	TransitGatewayRouteTable = row(Kind{
+		ID: ID{
+			"tgw-rtb-",
+			"InvalidRouteTableID.NotFound",
+			"InvalidRouteTableId.Malformed",
+			"transit gateway route table",
+			`Invalid id: "%s" (expecting "tgw-rtb-...")`,
+		},
+		Name:   "transit-gateway-route-table",
+		Record: statev1.Type_TYPE_TRANSIT_GATEWAY_ROUTE_TABLE,
+		Makers: []string{"CreateTransitGatewayRouteTable"},
+		tags:   func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetTransitGatewayRouteTable().Table.Tags },
+	})
+	Instance = row(Kind{
+		ID: ID{
+			"i-",
+			"InvalidInstanceID.NotFound",
+			"InvalidInstanceID.Malformed",
+			"instance ID",
+			`Invalid id: "%s" (expecting "i-...")`,
+		},
+		Name:   "instance",
+		Record: statev1.Type_TYPE_INSTANCE,
+		Makers: []string{"RunInstances"},
+		tags:   func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetInstance().Instance.Tags },
+	})
+	Volume = row(Kind{
+		ID: ID{
+			"vol-",
+			"InvalidVolume.NotFound",
+			"InvalidVolumeID.Malformed",
+			"volume",
+			`Invalid id: "%s" (expecting "vol-...")`,
+		},
+		Name:   "volume",
+		Record: statev1.Type_TYPE_VOLUME,
+		tags:   func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetVolume().Tags },
+	})
+	LaunchTemplate = row(Kind{
+		ID: ID{
+			"lt-",
+			"InvalidLaunchTemplateId.NotFound",
+			"InvalidLaunchTemplateId.Malformed",
+			"launch template ID",
+			`Invalid id: "%s" (expecting "lt-...")`,
+		},
+		Name:   "launch-template",
+		Record: statev1.Type_TYPE_LAUNCH_TEMPLATE,
+		Makers: []string{"CreateLaunchTemplate"},
+		tags:   func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetLaunchTemplate().Template.Tags },
+	})
+	KeyPair = row(Kind{
+		ID: ID{
+			"key-",
+			"InvalidKeyPair.NotFound",
+			"InvalidParameterValue",
+			"key pair",
+			`Invalid id: "%s" (expecting "key-...")`,
+		},
+		Name:   "key-pair",
+		Record: statev1.Type_TYPE_KEY_PAIR,
+		Makers: []string{"CreateKeyPair", "ImportKeyPair"},
+		tags:   func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetKeyPair().Tags },
+	})
+	InstanceConnectEndpoint = row(Kind{
+		ID: ID{
+			"eice-",
+			"InvalidInstanceConnectEndpointId.NotFound",
+			"InvalidInstanceConnectEndpointId.Malformed",
+			"Instance Connect endpoint",
+			`Invalid id: "%s" (expecting "eice-...")`,
+		},
+		Name:   "instance-connect-endpoint",
+		Record: statev1.Type_TYPE_INSTANCE_CONNECT_ENDPOINT,
+		Makers: []string{"CreateInstanceConnectEndpoint"},
+		tags:   func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetInstanceConnectEndpoint().Tags },
+	})
 )
 
 // Of returns the kind of the resource with an id, or nil if no kind has such ids.
 func Of(id string) *Kind {
+	var found *Kind
 	for _, k := range All {
-		if strings.HasPrefix(id, k.Prefix) {
-			return k
+		// The longest prefix wins, because "tgw-attach-" begins with "tgw-".
+		if strings.HasPrefix(id, k.Prefix) && (found == nil || len(k.Prefix) > len(found.Prefix)) {
+			found = k
 		}
 	}
-	return nil
+	return found
 }
 
 // Named returns the kind with a name, or nil.

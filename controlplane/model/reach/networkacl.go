@@ -173,7 +173,19 @@ func Filters(v *state.View, vpc *statev1.Record, subnet string, address netip.Ad
 	return all
 }
 
-// networkACLs checks whether the network ACLs of two subnets allow a connection, and returns the result as
+// aclCheck is the check of a packet by the inbound or the outbound rules of one ACL.
+type aclCheck struct {
+	acl    *ec2v1.NetworkAcl
+	egress bool
+	// The packet's destination port is in the range from first to last.
+	first, last int32
+	// other is the address that the rules match: the destination for outbound rules, else the source.
+	other netip.Addr
+	// what completes the phrase "does not let".
+	what string
+}
+
+// networkACLs checks whether the network ACLs along a path allow a connection, and returns the result as
 // one step (Hop) of the path. It returns false if both interfaces are in the same subnet, where ACLs do not
 // apply.
 func networkACLs(v *state.View, from, to Interface, port int32) (Hop, bool) {
@@ -181,18 +193,17 @@ func networkACLs(v *state.View, from, to Interface, port int32) (Hop, bool) {
 		return Hop{}, false
 	}
 	near, far := aclOf(NetworkACLs(v, from.vpc), from.subnet), aclOf(NetworkACLs(v, to.vpc), to.subnet)
-	for _, way := range []struct {
-		acl         *ec2v1.NetworkAcl
-		egress      bool
-		first, last int32
-		other       netip.Addr
-		what        string
-	}{
-		{near, true, port, port, to.address, "the request leave"},
-		{far, false, port, port, from.address, "the request enter"},
-		{far, true, firstClientPort, lastClientPort, from.address, "the answer leave"},
-		{near, false, firstClientPort, lastClientPort, to.address, "the answer enter"},
-	} {
+	checks := slices.Concat(
+		[]aclCheck{{near, true, port, port, to.address, "the request leave"}},
+		attachmentACLs(v, from, to, port, port, "request"),
+		[]aclCheck{
+			{far, false, port, port, from.address, "the request enter"},
+			{far, true, firstClientPort, lastClientPort, from.address, "the answer leave"},
+		},
+		attachmentACLs(v, to, from, firstClientPort, lastClientPort, "answer"),
+		[]aclCheck{{near, false, firstClientPort, lastClientPort, to.address, "the answer enter"}},
+	)
+	for _, way := range checks {
 		if rule := deciding(rules(way.acl, way.egress, way.first, way.last), way.other); !rule.Allow {
 			who := ""
 			if rule.number > 0 {

@@ -13,12 +13,14 @@ import (
 
 // These are the kinds of checks (hops) that a connection passes, in the order in which they apply.
 const (
-	KindRoute   = "route"
-	KindPeering = "peering"
-	KindBack    = "return route"
-	KindACL     = "network ACLs"
-	KindEgress  = "egress rules"
-	KindIngress = "ingress rules"
+	KindRoute       = "route"
+	KindPeering     = "peering"
+	KindGateway     = "transit gateway"
+	KindBack        = "return route"
+	KindGatewayBack = "transit gateway, return"
+	KindACL         = "network ACLs"
+	KindEgress      = "egress rules"
+	KindIngress     = "ingress rules"
 )
 
 // Hop is one check on the path from a client to an address.
@@ -88,55 +90,75 @@ func Path(v *state.View, from, to Interface, port int32) []Hop {
 			return hops
 		}
 	}
-	hops = append(hops, egress(v, from, to, port))
-	return append(hops, ingress(v, from, to, port))
+	hops = append(hops, egress(v, from, to.seenBy(v, from, true), port))
+	return append(hops, ingress(v, from.seenBy(v, to, false), to, port))
+}
+
+// seenBy returns the interface as the egress or ingress rules of another interface see it. It has no security
+// groups if those rules cannot refer to the groups of its VPC.
+func (i Interface) seenBy(v *state.View, other Interface, egress bool) Interface {
+	if !SeesGroupsOf(v, other.vpc.GetKey(), i.vpc.GetKey().GetId(), egress) {
+		i.groups = nil
+	}
+	return i
 }
 
 func stops(hops []Hop) bool { return !hops[len(hops)-1].Passes }
 
-// Network is like Path, but returns only the checks that do not depend on a port: routes and peering. Edges
-// enforce these checks for clients in peered VPCs.
+// Network is like Path, but returns only the checks that do not depend on a port: routes, peering connections
+// and transit gateways. Edges enforce these checks for clients in other VPCs.
 func Network(v *state.View, from, to Interface) []Hop {
-	there, connection := leads(v, KindRoute, from, to)
-	hops := []Hop{there}
-	if !there.Passes || connection == "" {
+	hops := oneWay(v, KindRoute, KindGateway, from, to)
+	if stops(hops) || from.vpc.GetKey().GetId() == to.vpc.GetKey().GetId() {
 		return hops
 	}
-	hops = append(hops, Hop{
-		Kind: KindPeering, Subject: connection, Passes: true,
-		Detail: fmt.Sprintf("active between %s and %s", from.vpc.GetKey().GetId(), to.vpc.GetKey().GetId()),
-	})
-	back, _ := leads(v, KindBack, to, from)
-	return append(hops, back)
+	if r, _ := choose(v, from, to.address); r.GetVpcPeeringConnectionId() != "" {
+		hops = append(hops, Hop{
+			Kind: KindPeering, Subject: r.GetVpcPeeringConnectionId(), Passes: true,
+			Detail: fmt.Sprintf("active between %s and %s", from.vpc.GetKey().GetId(), to.vpc.GetKey().GetId()),
+		})
+	}
+	return append(hops, oneWay(v, KindBack, KindGatewayBack, to, from)...)
 }
 
-// leads checks whether the route table of one end has a route to the other end. It also returns the peering
-// connection that the route uses, or "" within a VPC.
-func leads(v *state.View, kind string, from, to Interface) (Hop, string) {
+// oneWay checks the routes for the packets in one direction: the route table of the sender's subnet and, if
+// that table leads to a transit gateway, the gateway's route table.
+func oneWay(v *state.View, routeKind, gatewayKind string, from, to Interface) []Hop {
+	hops := []Hop{leads(v, routeKind, from, to)}
+	if g, ok := gatewayTo(v, from, to); ok && !stops(hops) {
+		hops = append(hops, g.forwards(gatewayKind, from, to))
+	}
+	return hops
+}
+
+// leads checks whether the route table of one end has a route to the other end, or to a transit gateway.
+func leads(v *state.View, kind string, from, to Interface) Hop {
 	hop := Hop{Kind: kind, Subject: from.table.GetRouteTableId()}
-	r, prefix := choose(from.table, to.address)
+	r, prefix := choose(v, from, to.address)
 	if r == nil {
 		hop.Detail = fmt.Sprintf("the table of %s has no route to %s", from.subnet, to.address)
-		return hop, ""
+		return hop
 	}
 	target := Target(r)
 	hop.Detail = fmt.Sprintf("%s → %s", prefix, target)
 	connection := r.GetVpcPeeringConnectionId()
 	same := state.KeyOf(from.vpc.GetKey()) == state.KeyOf(to.vpc.GetKey())
+	g, viaGateway := gatewayTo(v, from, to)
 	switch {
+	case r.GetState() != active && viaGateway:
+		hop.Detail += " is a blackhole: " + g.whyUnusable(from.vpc.GetKey().GetId())
 	case r.GetState() != active:
 		hop.Detail += " is a blackhole" + inactive(v, connection)
-	case target == Local && same:
+	case target == Local && same, viaGateway:
 		hop.Passes = true
 	case target == Local:
 		hop.Detail += fmt.Sprintf(" stays in %s", from.vpc.GetKey().GetId())
-	case connection != "" && other(Peering(v, connection), from.vpc) == to.vpc.GetKey().GetId():
+	case connection != "" && other(Peering(v, connection), from.vpc.GetKey()) == to.vpc.GetKey().GetId():
 		hop.Passes = true
-		return hop, connection
 	default:
 		hop.Detail += fmt.Sprintf(" does not lead to %s", to.vpc.GetKey().GetId())
 	}
-	return hop, ""
+	return hop
 }
 
 func inactive(v *state.View, connection string) string {
@@ -150,8 +172,8 @@ func inactive(v *state.View, connection string) string {
 }
 
 // other returns the VPC at the other end of a peering connection from vpc.
-func other(p *ec2v1.VpcPeeringConnection, vpc *statev1.Record) string {
-	switch vpc.GetKey().GetId() {
+func other(p *ec2v1.VpcPeeringConnection, vpc *statev1.Key) string {
+	switch vpc.GetId() {
 	case p.GetRequesterVpcInfo().GetVpcId():
 		return p.GetAccepterVpcInfo().GetVpcId()
 	case p.GetAccepterVpcInfo().GetVpcId():
@@ -176,12 +198,25 @@ func tableOf(tables []*ec2v1.RouteTable, subnet string) *ec2v1.RouteTable {
 	return main
 }
 
-// choose returns the route with the longest prefix that covers an address, or nil.
-func choose(t *ec2v1.RouteTable, to netip.Addr) (best *ec2v1.Route, prefix netip.Prefix) {
-	for _, r := range t.GetRoutes() {
-		p, err := netip.ParsePrefix(r.GetDestinationCidrBlock() + r.GetDestinationIpv6CidrBlock())
+// choose returns the route that an interface uses for an address, or nil if there is none. The longest prefix
+// wins. Among equal prefixes, a route to a range wins over a route to a prefix list.
+func choose(v *state.View, from Interface, to netip.Addr) (best *ec2v1.Route, prefix netip.Prefix) {
+	consider := func(r *ec2v1.Route, cidr string) {
+		p, err := netip.ParsePrefix(cidr)
 		if err == nil && p.Contains(to) && (best == nil || p.Bits() > prefix.Bits()) {
 			best, prefix = r, p
+		}
+	}
+	for _, r := range from.table.GetRoutes() {
+		consider(r, r.GetDestinationCidrBlock()+r.GetDestinationIpv6CidrBlock())
+	}
+	vpc := from.vpc.GetKey()
+	for _, r := range from.table.GetRoutes() {
+		if id := r.GetDestinationPrefixListId(); id != "" {
+			list := v.Get(state.Key{Type: statev1.Type_TYPE_PREFIX_LIST, Account: vpc.GetAccount(), Region: vpc.GetRegion(), ID: id})
+			for _, entry := range list.GetPrefixList().GetEntries() {
+				consider(r, entry.GetCidr())
+			}
 		}
 	}
 	return best, prefix
@@ -190,7 +225,7 @@ func choose(t *ec2v1.RouteTable, to netip.Addr) (best *ec2v1.Route, prefix netip
 // Target returns the id of a route's target.
 func Target(r *ec2v1.Route) string {
 	return r.GetGatewayId() + r.GetEgressOnlyInternetGatewayId() + r.GetNatGatewayId() + r.GetNetworkInterfaceId() +
-		r.GetVpcPeeringConnectionId()
+		r.GetVpcPeeringConnectionId() + r.GetTransitGatewayId()
 }
 
 // egress evaluates the egress rules of the client's security groups. Edges do not enforce these rules.

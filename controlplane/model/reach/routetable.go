@@ -124,6 +124,8 @@ func usable(v *state.View, vpc state.Key, r *ec2v1.Route) bool {
 		return get(statev1.Type_TYPE_NETWORK_INTERFACE, vpc.ID+"/"+r.GetNetworkInterfaceId()) != nil
 	case r.GetVpcPeeringConnectionId() != "":
 		return Peering(v, r.GetVpcPeeringConnectionId()).GetStatus().GetCode() == active
+	case r.GetTransitGatewayId() != "":
+		return FindGateway(v, vpc.Region, r.GetTransitGatewayId()).AttachmentOf(vpc.ID).GetState() == AttachmentAvailable
 	}
 	return false
 }

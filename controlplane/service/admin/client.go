@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service"
-	"github.com/posternhq/postern/controlplane/service/ec2"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/netx"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -58,26 +58,19 @@ func (a *server) EnsureClient(ctx context.Context, req *adminv1.EnsureClientRequ
 
 func (a *server) ensureInVPC(ctx context.Context, req *adminv1.EnsureClientRequest) (*adminv1.EnsureClientResponse, error) {
 	var (
-		eni  *ec2v1.NetworkInterface
-		vpc  *statev1.Vpc
-		seen *state.View
+		client namedClient
+		seen   *state.View
 	)
-	index, err := a.ensure(ctx, func(v *state.View) (*statev1.Txn, error) {
+	index, err := a.ensure(ctx, func(v *state.View) (_ *statev1.Txn, err error) {
 		seen = v
-		c := service.CallerOf(ctx)
-		r, err := a.findVPC(v, c, req.GetVpc())
-		if err != nil {
-			return nil, err
-		}
-		vpc = r.GetVpc()
-		c.Account, c.Region = r.GetKey().GetAccount(), r.GetKey().GetRegion()
-		var txn *statev1.Txn
-		eni, txn, err = ec2.ClientInterface(a.cfg.Config, v, c, vpc.GetVpc().GetVpcId(), req.GetSubnet(), req.GetSecurityGroups())
-		return txn, err
+		client, err = a.findClient(v, service.CallerOf(ctx), req.GetVpc(), req.GetSubnet(), req.GetSecurityGroups())
+		return client.txn, err
 	})
 	if err != nil {
 		return nil, err
 	}
+	eni := client.eni
+	vpc := client.vpc.GetVpc()
 	address, err := netip.ParseAddr(eni.GetPrivateIpAddress())
 	if err != nil {
 		return nil, fmt.Errorf("address of %s: %w", eni.GetNetworkInterfaceId(), err)
@@ -94,6 +87,7 @@ func (a *server) ensureInVPC(ctx context.Context, req *adminv1.EnsureClientReque
 		Resolver:           netx.ToLoopback(octet(seen, vpc), resolver).String(),
 		Index:              index,
 		Vpc:                vpc.GetVpc().GetVpcId(),
+		InstanceId:         client.instance,
 	}), nil
 }
 
@@ -133,7 +127,7 @@ func (a *server) findVPC(v *state.View, c service.Caller, name string) (*statev1
 	}
 	if found == nil {
 		return nil, apierr.New(apierr.KindNotFound, "InvalidVpcID.NotFound",
-			"The vpc ID '%s' does not exist, and no VPC has this tag Name (aws ec2 describe-vpcs lists them; postern vpc exec also knows onprem and internet)",
+			"The vpc ID '%s' does not exist, and no VPC or instance has this tag Name (aws ec2 describe-vpcs lists them; postern vpc exec also knows onprem and internet)",
 			name)
 	}
 	return found, nil
@@ -252,17 +246,27 @@ func (a *server) mayUse(c service.Caller, r *statev1.Record) bool {
 	return !a.cfg.Guarded || r.GetKey().GetAccount() == c.Account
 }
 
-// withNetwork adds to a response the VPCs that the caller may use, and the ports of the DNS servers and
+// withNetwork adds to a response the VPCs that the client can address, and the ports of the DNS servers and
 // edges. If edges use different ports, it returns the port of a ready edge.
 func (a *server) withNetwork(ctx context.Context, v *state.View, answer *adminv1.EnsureClientResponse) *adminv1.EnsureClientResponse {
 	c := service.CallerOf(ctx)
 	if v.Settings().GetAddresses() != "as-is" {
 		answer.Stack = netx.StackID()
 	}
+	// The client uses the first mapping that contains an address, so the VPCs that it is connected to come
+	// before unrelated VPCs with the same range. Their owners have agreed to the connection, so they are listed
+	// even if they belong to other accounts.
+	vpcs := reach.Connected(v, v.Find(statev1.Type_TYPE_VPC, "", answer.GetVpc()).GetKey())
+	connected := map[string]bool{}
+	for _, r := range vpcs {
+		connected[r.GetKey().GetId()] = true
+	}
 	for r := range v.All(statev1.Type_TYPE_VPC) {
-		if !a.mayUse(c, r) {
-			continue
+		if a.mayUse(c, r) && !connected[r.GetKey().GetId()] {
+			vpcs = append(vpcs, r)
 		}
+	}
+	for _, r := range vpcs {
 		answer.Mappings = append(answer.Mappings, &adminv1.AddressMapping{
 			Vpc:           r.GetVpc().GetVpc().GetVpcId(),
 			Cidr:          r.GetVpc().GetVpc().GetCidrBlock(),
@@ -270,7 +274,7 @@ func (a *server) withNetwork(ctx context.Context, v *state.View, answer *adminv1
 		})
 	}
 	for r := range v.All(statev1.Type_TYPE_SERVER) {
-		if a.mayUse(c, r) {
+		if a.mayUse(c, r) || connected[r.GetServer().GetVpcId()] {
 			answer.Servers = append(answer.Servers, r.GetServer())
 		}
 	}

@@ -83,16 +83,11 @@ func (a *server) clientEnd(v *state.View, c service.Caller, req *adminv1.Explain
 		return reach.Interface{}, apierr.New(apierr.KindInvalid, "InvalidParameterValue",
 			"Only connections of clients in a VPC can be explained, not of %s: give a VPC or a network interface", name)
 	}
-	vpc, err := a.findVPC(v, c, req.GetClient())
+	client, err := a.findClient(v, c, req.GetClient(), req.GetSubnet(), req.GetSecurityGroups())
 	if err != nil {
 		return reach.Interface{}, err
 	}
-	c.Account, c.Region = vpc.GetKey().GetAccount(), vpc.GetKey().GetRegion()
-	eni, _, err := ec2.ClientInterface(a.cfg.Config, v, c, vpc.GetKey().GetId(), req.GetSubnet(), req.GetSecurityGroups())
-	if err != nil {
-		return reach.Interface{}, err
-	}
-	at, ok := reach.At(v, vpc.GetKey(), eni)
+	at, ok := reach.At(v, client.vpc.GetKey(), client.eni)
 	if !ok {
 		return at, noInterface(req.GetClient())
 	}

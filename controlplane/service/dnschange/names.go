@@ -129,9 +129,9 @@ func EndpointHost(e *statev1.VpcEndpoint, zone, region string) string {
 }
 
 // PrivateZone returns the id of the private hosted zone with this name that is
-// associated with a VPC, or "" if there is none.
-func PrivateZone(v *state.View, account, name, vpc string) string {
-	for r := range v.List(statev1.Type_TYPE_HOSTED_ZONE, account, "", "") {
+// associated with a VPC, or "" if there is none. The zone may belong to any account.
+func PrivateZone(v *state.View, name, vpc string) string {
+	for r := range v.All(statev1.Type_TYPE_HOSTED_ZONE) {
 		z := r.GetHostedZone()
 		if z.GetName() == name && slices.ContainsFunc(z.GetVpcs(), func(a *statev1.ZoneVpc) bool { return a.GetVpcId() == vpc }) {
 			return z.GetId()

@@ -87,6 +87,21 @@ func describe[T proto.Message](
 	return things, next, nil
 }
 
+// filteredPage returns the page of a list that the filters and the paging parameters of a request select.
+func filteredPage[T proto.Message](req proto.Message, all []T, f filters[T], id func(T) string) ([]T, *string, error) {
+	q := queryOf(req)
+	p, err := pageOf(q.maxResults, q.nextToken, "", nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	match, err := f.compile(q.filters)
+	if err != nil {
+		return nil, nil, err
+	}
+	found, next := cut(p, keep(all, match), id)
+	return found, next, nil
+}
+
 // stored returns a function for listing.all. That function lists the caller's records of type t whose ID
 // starts with prefix, and converts each to its response form with show.
 func stored[T any](t statev1.Type, prefix string, show func(*statev1.Record) T) func(*server, *state.View, service.Caller) []T {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/model/ec2kind"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/pattern"
@@ -181,7 +182,8 @@ func ruleDescription(text *string) (string, error) {
 }
 
 // fromPair returns the spec with its source set to the security group that pair refers to. The group must
-// be in the same VPC, or in a VPC of the same region with an active peering connection.
+// be in the same VPC, or in a VPC of the same region with an active peering connection. An inbound rule can
+// also refer to a group behind a transit gateway that supports such references.
 func (r ruleSpec) fromPair(v *state.View, c service.Caller, vpc string, pair *ec2v1.UserIdGroupPair) (ruleSpec, error) {
 	id, name := pair.GetGroupId(), pair.GetGroupName()
 	if id == "" && name == "" {
@@ -220,6 +222,13 @@ func (r ruleSpec) fromPair(v *state.View, c service.Caller, vpc string, pair *ec
 				r.groupVPC, r.peering = far.GetVpcId(), p.GetVpcPeeringConnection().GetVpcPeeringConnectionId()
 				return r, nil
 			}
+		}
+	}
+	for _, far := range reach.ReferableThroughGateways(v, c.Key(statev1.Type_TYPE_VPC, vpc).Proto()) {
+		k := state.KeyOf(far.GetKey())
+		if v.Get(state.Key{Type: statev1.Type_TYPE_SECURITY_GROUP, Account: k.Account, Region: k.Region, ID: k.ID + "/" + id}) != nil {
+			r.groupVPC = k.ID
+			return r.fromGroup(k.Account, id), nil
 		}
 	}
 	return r, ec2kind.SecurityGroup.Missing(id)

@@ -133,12 +133,13 @@ type targetRequest interface {
 // aim sets the target of a route. The target must exist and belong to the table's VPC.
 func (w *vpcWrite) aim(r *ec2v1.Route, table string, req targetRequest) error {
 	for _, other := range []string{
-		req.GetInstanceId(), req.GetTransitGatewayId(), req.GetLocalGatewayId(), req.GetCarrierGatewayId(),
+		req.GetInstanceId(), req.GetLocalGatewayId(), req.GetCarrierGatewayId(),
 		req.GetCoreNetworkArn(), req.GetVpcEndpointId(), req.GetOdbNetworkArn(),
 	} {
 		if other != "" {
 			return apierr.Unsupported(
-				"Routes to %s are not available: the target is an internet, egress-only or VPN gateway, a NAT gateway, a network interface or a peering connection.",
+				"Routes to %s are not available: the target is an internet, egress-only, VPN, NAT or transit gateway, "+
+					"a network interface or a peering connection.",
 				other)
 		}
 	}
@@ -153,6 +154,7 @@ func (w *vpcWrite) aim(r *ec2v1.Route, table string, req targetRequest) error {
 		req.GetEgressOnlyInternetGatewayId(),
 		req.GetNetworkInterfaceId(),
 		req.GetVpcPeeringConnectionId(),
+		req.GetTransitGatewayId(),
 	},
 		func(id string) bool { return id == "" })
 	switch len(given) {
@@ -167,8 +169,15 @@ func (w *vpcWrite) aim(r *ec2v1.Route, table string, req targetRequest) error {
 	r.EgressOnlyInternetGatewayId = nil
 	r.NetworkInterfaceId = nil
 	r.VpcPeeringConnectionId = nil
+	r.TransitGatewayId = nil
 	id := given[0]
 	switch {
+	case req.GetTransitGatewayId() != "", ec2kind.Of(gateway) == ec2kind.TransitGateway:
+		r.TransitGatewayId = &id
+		if reach.FindGateway(w.view, w.key.Region, id).AttachmentOf(w.id()).GetState() != reach.AttachmentAvailable {
+			return service.Explained(ec2kind.TransitGateway.Missing(id),
+				"a route to a transit gateway needs an available attachment of "+w.id()+": create and accept the attachment first")
+		}
 	case gateway != "":
 		r.GatewayId = &id
 		return w.attached(table, id)

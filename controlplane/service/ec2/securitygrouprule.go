@@ -28,7 +28,8 @@ type ruleSpec struct {
 	// These fields hold the rule's source, or its destination for an egress rule. Exactly one of them is
 	// set.
 	cidr4, cidr6, group, prefixList string
-	// groupVPC and peering are set if the group is in a peered VPC.
+	// groupVPC is the VPC of the group, and may be empty for the rule's own VPC. peering is set if that VPC
+	// is a peer.
 	groupOwner, groupVPC, peering string
 	description                   string
 }
@@ -38,6 +39,15 @@ func allTraffic() ruleSpec { return ruleSpec{protocol: "-1", from: -1, to: -1} }
 func (r ruleSpec) fromGroup(owner, group string) ruleSpec {
 	r.groupOwner, r.group = owner, group
 	return r
+}
+
+// checkDirection rejects an outbound rule of a group in vpc that refers to a group behind a transit gateway.
+func (r ruleSpec) checkDirection(vpc string, egress bool) error {
+	if egress && r.groupVPC != "" && r.groupVPC != vpc && r.peering == "" {
+		return service.Explained(ec2kind.SecurityGroup.Missing(r.group),
+			"only inbound rules can refer to a security group behind a transit gateway")
+	}
+	return nil
 }
 
 func newRule(cfg service.Config, group *statev1.SecurityGroup, egress bool, spec ruleSpec) *ec2v1.SecurityGroupRule {
@@ -65,8 +75,10 @@ func ruleWith(id string, group *statev1.SecurityGroup, egress bool, spec ruleSpe
 		rule.ReferencedGroupInfo = &ec2v1.ReferencedSecurityGroup{
 			GroupId: new(spec.group), UserId: new(spec.groupOwner), VpcId: group.GetGroup().VpcId,
 		}
-		if spec.peering != "" {
+		if spec.groupVPC != "" {
 			rule.ReferencedGroupInfo.VpcId = new(spec.groupVPC)
+		}
+		if spec.peering != "" {
 			rule.ReferencedGroupInfo.VpcPeeringConnectionId, rule.ReferencedGroupInfo.PeeringStatus = new(spec.peering), new(peeringActive)
 		}
 	}
@@ -84,15 +96,16 @@ func specOf(rule *ec2v1.SecurityGroupRule) ruleSpec {
 		group: rule.GetReferencedGroupInfo().GetGroupId(), groupOwner: rule.GetReferencedGroupInfo().GetUserId(),
 		description: rule.GetDescription(),
 	}
-	if info := rule.GetReferencedGroupInfo(); info.GetVpcPeeringConnectionId() != "" {
-		spec.groupVPC, spec.peering = info.GetVpcId(), info.GetVpcPeeringConnectionId()
-	}
+	spec.groupVPC = rule.GetReferencedGroupInfo().GetVpcId()
+	spec.peering = rule.GetReferencedGroupInfo().GetVpcPeeringConnectionId()
 	return spec
 }
 
 // same reports whether two rules permit the same traffic.
 func (r ruleSpec) same(other ruleSpec) bool {
 	r.description, other.description = "", ""
+	// The ID of a group already determines its VPC.
+	r.groupVPC, other.groupVPC = "", ""
 	return r == other
 }
 
@@ -165,6 +178,9 @@ func (s *server) authorize(
 		return nil, nil, err
 	}
 	for _, spec := range wanted {
+		if err := spec.checkDirection(w.id(), req.egress); err != nil {
+			return nil, nil, err
+		}
 		if ruleIndex(group, req.egress, spec) >= 0 {
 			return nil, nil, duplicateRule(spec)
 		}

@@ -59,6 +59,9 @@ func (s *server) ModifySecurityGroupRules(
 					return nil, err
 				}
 				before := group.Rules[i]
+				if err := spec[0].checkDirection(group.GetGroup().GetVpcId(), before.GetIsEgress()); err != nil {
+					return nil, err
+				}
 				rule := ruleWith(before.GetSecurityGroupRuleId(), group, before.GetIsEgress(), spec[0])
 				rule.Tags = before.GetTags()
 				group.Rules[i] = rule

@@ -218,7 +218,7 @@ func vpcOf(r *statev1.Record) string {
 		return e.GetEndpoint().GetVpcId()
 	}
 	vpc, _, inside := strings.Cut(r.GetKey().GetId(), "/")
-	if inside || r.GetVpc() != nil {
+	if inside && ec2kind.Of(vpc) == ec2kind.VPC || r.GetVpc() != nil {
 		return vpc
 	}
 	return ""

@@ -197,7 +197,7 @@ func (w *vpcWrite) enablePrivateDNS(e *statev1.VpcEndpoint) error {
 			return conflict
 		}
 	}
-	if dnschange.PrivateZone(w.view, w.key.Account, domain+".", w.id()) != "" {
+	if dnschange.PrivateZone(w.view, domain+".", w.id()) != "" {
 		return conflict
 	}
 	if w.vpc.GetPrivateZoneId() == "" {

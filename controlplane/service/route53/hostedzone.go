@@ -62,7 +62,11 @@ func zoneByID(v *state.View, c service.Caller, id string) (*statev1.Record, erro
 	if r := v.Get(global(c, statev1.Type_TYPE_HOSTED_ZONE, id)); id != "" && r != nil {
 		return r, nil
 	}
-	return nil, apierr.New(apierr.KindNotFound, "NoSuchHostedZone", "No hosted zone found with ID: %s", id)
+	return nil, noSuchZone(id)
+}
+
+func noSuchZone(id string) error {
+	return apierr.New(apierr.KindNotFound, "NoSuchHostedZone", "No hosted zone found with ID: %s", id)
 }
 
 // CreateHostedZone creates a public zone or, if the request has a VPC, a private one.

@@ -122,7 +122,8 @@ func (s *server) ListHostedZonesByName(
 	return answer, nil
 }
 
-// ListHostedZonesByVPC lists the private zones that a VPC is associated with.
+// ListHostedZonesByVPC lists the private zones that a VPC is associated with. The VPC's owner also sees
+// the zones of other accounts.
 func (s *server) ListHostedZonesByVPC(
 	ctx context.Context, req *route53v1.ListHostedZonesByVPCRequest,
 ) (*route53v1.ListHostedZonesByVPCResponse, error) {
@@ -138,17 +139,24 @@ func (s *server) ListHostedZonesByVPC(
 		return nil, err
 	}
 	c := service.CallerOf(ctx)
-	all := slices.DeleteFunc(zonesOfAccount(v, c), func(z *statev1.HostedZone) bool {
-		i := vpcOfZone(z, req.GetVpcid())
-		return i < 0 || z.GetVpcs()[i].GetRegion() != req.GetVpcregion()
-	})
+	vpc := &route53v1.VPC{VpcId: req.Vpcid, VpcRegion: req.Vpcregion}
+	var all []*statev1.HostedZone
+	owners := map[string]string{}
+	for r := range v.FindPrefix(statev1.Type_TYPE_HOSTED_ZONE, "", "") {
+		z := r.GetHostedZone()
+		owner := r.GetKey().GetAccount()
+		if indexOfVPC(z.GetVpcs(), vpc) >= 0 && (owner == c.Account || ownsVPC(v, c, vpc)) {
+			all = append(all, z)
+			owners[z.GetId()] = owner
+		}
+	}
 	page, next := zonePage(all, n, func(z *statev1.HostedZone) bool { return z.GetId() >= req.GetNexttoken() })
 	answer := &route53v1.ListHostedZonesByVPCResponse{MaxItems: new(strconv.Itoa(n))}
 	for _, z := range page {
 		answer.HostedZoneSummaries = append(answer.HostedZoneSummaries, &route53v1.HostedZoneSummary{
 			HostedZoneId: new(z.GetId()),
 			Name:         new(rdata.Shown(z.GetName())),
-			Owner:        &route53v1.HostedZoneOwner{OwningAccount: new(c.Account)},
+			Owner:        &route53v1.HostedZoneOwner{OwningAccount: new(owners[z.GetId()])},
 		})
 	}
 	if next != nil {

@@ -41,10 +41,10 @@ func associate(
 		z.Vpcs[i].From = associationStart(change)
 		return nil
 	}
-	if dnschange.PrivateZone(v, c.Account, z.GetName(), vpc.GetVpcId()) != "" {
+	if other := dnschange.PrivateZone(v, z.GetName(), vpc.GetVpcId()); other != "" {
 		return apierr.New(apierr.KindInvalid, "ConflictingDomainExists",
 			"The VPC %s in region %s has already been associated with the hosted zone %s with the same domain name.",
-			vpc.GetVpcId(), vpc.GetVpcRegion(), dnschange.PrivateZone(v, c.Account, z.GetName(), vpc.GetVpcId()))
+			vpc.GetVpcId(), vpc.GetVpcRegion(), other)
 	}
 	if z.GetName() == dnschange.APIDomain(vpc.GetVpcRegion())+"." {
 		for e := range v.List(statev1.Type_TYPE_VPC_ENDPOINT, c.Account, vpc.GetVpcRegion(), "") {
@@ -79,7 +79,11 @@ func (s *server) AssociateVPCWithHostedZone(
 	return service.Change(ctx, s.cfg, req, func(
 		v *state.View, c service.Caller,
 	) (*service.Decision[*route53v1.AssociateVPCWithHostedZoneResponse], error) {
-		txn, info, err := s.changeVPCs(v, c, req.GetId(), req.GetComment(), func(
+		r, err := zoneForVPC(v, c, req.GetId(), req.GetVpc(), (*statev1.HostedZone).GetAuthorizedVpcs)
+		if err != nil {
+			return nil, err
+		}
+		txn, info, err := s.changeVPCs(v, c, r, req.GetComment(), func(
 			txn *statev1.Txn, z *statev1.HostedZone, change *statev1.DnsChange,
 		) error {
 			if !z.GetPrivate() {
@@ -103,7 +107,12 @@ func (s *server) DisassociateVPCFromHostedZone(
 		v *state.View, c service.Caller,
 	) (*service.Decision[*route53v1.DisassociateVPCFromHostedZoneResponse], error) {
 		id := req.GetVpc().GetVpcId()
-		txn, info, err := s.changeVPCs(v, c, req.GetId(), req.GetComment(), func(
+		r, err := zoneForVPC(v, c, req.GetId(), req.GetVpc(), (*statev1.HostedZone).GetVpcs)
+		if err != nil {
+			// The zone of another account is invisible to a caller whose VPC is not associated with it.
+			return nil, noSuchZone(bareID(req.GetId(), "hostedzone"))
+		}
+		txn, info, err := s.changeVPCs(v, c, r, req.GetComment(), func(
 			_ *statev1.Txn, z *statev1.HostedZone, _ *statev1.DnsChange,
 		) error {
 			i := vpcOfZone(z, id)
@@ -127,19 +136,16 @@ func (s *server) DisassociateVPCFromHostedZone(
 }
 
 // changeVPCs returns a Txn that applies edit to a zone's VPC associations. edit may add other writes to the
-// Txn.
+// Txn. The zone may belong to another account, but the DNS change belongs to the caller, who polls its status.
 func (s *server) changeVPCs(
 	v *state.View,
 	c service.Caller,
-	id, comment string,
+	r *statev1.Record,
+	comment string,
 	edit func(*statev1.Txn, *statev1.HostedZone, *statev1.DnsChange) error,
 ) (*statev1.Txn, *route53v1.ChangeInfo, error) {
 	if len(comment) > maxZoneComment {
 		return nil, nil, invalidInput("The comment is longer than %d characters", maxZoneComment)
-	}
-	r, err := findZone(v, c, id)
-	if err != nil {
-		return nil, nil, err
 	}
 	z := proto.CloneOf(r.GetHostedZone())
 	change := s.zoneChange(v, c, z, comment, nil)
@@ -147,6 +153,6 @@ func (s *server) changeVPCs(
 	if err := edit(txn, z, change); err != nil {
 		return nil, nil, err
 	}
-	txn.Puts = append(txn.Puts, zoneRecord(c, z), dnschange.Record(change))
+	txn.Puts = append(txn.Puts, state.NewRecord(state.KeyOf(r.GetKey()), z), dnschange.Record(change))
 	return txn, changeInfo(s.cfg, v, change), nil
 }
