@@ -232,7 +232,7 @@ func (s *Server) Run(ctx context.Context) error {
 	defer stopInner()
 	for _, run := range []func(context.Context) error{
 		s.splitter.Run, s.node.Run, s.publisher.Run, s.followLeadership, s.keepContact,
-		s.upkeep, s.forgetChanges, s.expireServers, s.objects.Run, s.runStacks, s.sealRecords,
+		s.upkeep, s.forgetChanges, s.expireServers, s.objects.Run, s.runStacks, s.sealRecords, s.logWarnings,
 	} {
 		g.Go(func() error { return run(inner) })
 	}

@@ -34,10 +34,22 @@ type Cluster struct {
 	ended    chan error
 }
 
-// Start runs a cluster until the test ends.
+// Options configures a cluster. The zero value gives the cluster of the functions Start and New.
+type Options struct {
+	// Strict makes the cluster refuse everything that AWS would refuse, like `postern dev --strict`.
+	Strict bool
+}
+
+// Start runs a cluster with the default options until the test ends.
 func Start(t testing.TB) *Cluster {
 	t.Helper()
-	c, err := New()
+	return Options{}.Start(t)
+}
+
+// Start runs a cluster until the test ends.
+func (o Options) Start(t testing.TB) *Cluster {
+	t.Helper()
+	c, err := o.New()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,10 +61,13 @@ func Start(t testing.TB) *Cluster {
 	return c
 }
 
+// New starts a cluster with the default options. See Options.New.
+func New() (*Cluster, error) { return Options{}.New() }
+
 // New starts a cluster that runs until Close, for example to share among all tests of a package. DNS
 // changes propagate instantly.
-func New() (*Cluster, error) {
-	cluster, err := local.New(local.Config{DefaultProfile: "instant"})
+func (o Options) New() (*Cluster, error) {
+	cluster, err := local.New(local.Config{DefaultProfile: "instant", Settings: &adminv1.Settings{Strict: &o.Strict}})
 	if err != nil {
 		return nil, err
 	}

@@ -51,12 +51,13 @@ type commands struct {
 	Template template.Commands `group:"build" help:"Test mapping templates. No cluster is needed."`
 	VPC      vpc.Commands      `group:"build" name:"vpc" help:"Run programs inside a VPC, and explain failed connections."`
 
-	Status  admin.Status  `group:"inspect" help:"Show the version and lag of every node, edge and DNS server."`
-	Top     admin.Top     `group:"inspect" help:"Show a live view of the cluster."`
-	Logs    admin.Logs    `group:"inspect" help:"Show the access and execution logs of a stage."`
-	Wait    admin.Wait    `group:"inspect" help:"Wait until a change has reached every edge and resolver."`
-	DNS     dnsCommands   `group:"inspect" name:"dns" help:"Trace, explain and simulate DNS changes, or run the DNS server."`
-	Console admin.Console `group:"inspect" help:"Print a sign-in link to the cluster's web console."`
+	Status   admin.Status   `group:"inspect" help:"Show the version and lag of every node, edge and DNS server."`
+	Warnings admin.Warnings `group:"inspect" help:"List the parts of the configuration that would fail on AWS."`
+	Top      admin.Top      `group:"inspect" help:"Show a live view of the cluster."`
+	Logs     admin.Logs     `group:"inspect" help:"Show the access and execution logs of a stage."`
+	Wait     admin.Wait     `group:"inspect" help:"Wait until a change has reached every edge and resolver."`
+	DNS      dnsCommands    `group:"inspect" name:"dns" help:"Trace, explain and simulate DNS changes, or run the DNS server."`
+	Console  admin.Console  `group:"inspect" help:"Print a sign-in link to the cluster's web console."`
 
 	Cluster   cluster.Commands `group:"break" help:"Run a cluster of real processes on this machine, and break it."`
 	Fault     fault.Commands   `group:"break" help:"Inject faults into name servers, network links, disks and processes."`

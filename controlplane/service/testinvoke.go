@@ -41,8 +41,10 @@ type TestInvocation struct {
 	Settings  *statev1.Settings
 	// Targets are the load balancers of the integration's VPC link, nil if there is no such link.
 	Targets []string
-	// Permission is the policy that decides whether the API may invoke a Lambda function that belongs to
-	// another account. It corresponds to the permission fields of edgev1.Route.
+	// Credentials is the role with which API Gateway invokes a Lambda function, or "".
+	Credentials string
+	// Permission is the policy that decides whether the API may invoke a Lambda function. It corresponds to the
+	// permission fields of edgev1.Route.
 	Permission string
 	// Certificate is the client certificate for backends that request one, or nil.
 	Certificate *edgev1.ClientCertificate

@@ -8,6 +8,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/tlspolicy"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
@@ -16,8 +17,8 @@ import (
 
 func apiName(id string) string { return "api/" + id }
 
-// api publishes to edges the one setting of an API that takes effect without a deployment: its endpoint
-// type.
+// api publishes to edges the settings of an API that take effect without a deployment: its endpoint type and its
+// TLS settings.
 func (b *Builder) api(k state.Key, r *statev1.Record) {
 	types := r.GetRestApi().GetEndpointConfiguration().GetTypes().GetValues()
 	was := b.Offered(apiName(k.ID)) != nil
@@ -31,7 +32,19 @@ func (b *Builder) api(k state.Key, r *statev1.Record) {
 		b.Offer(apiName(k.ID), "", nil)
 		return
 	}
-	b.Offer(apiName(k.ID), "", &edgev1.Api{Id: k.ID, Account: k.Account, Region: k.Region, EndpointType: types[0]})
+	b.Offer(apiName(k.ID), "", &edgev1.Api{
+		Id: k.ID, Account: k.Account, Region: k.Region, EndpointType: types[0],
+		SecurityPolicy: enhancedPolicy(r.GetRestApi().GetSecurityPolicy()),
+		StrictAccess:   r.GetRestApi().GetEndpointAccessMode() == "STRICT",
+	})
+}
+
+// enhancedPolicy returns a security policy, or "" if edges treat the policy like the default.
+func enhancedPolicy(name string) string {
+	if tlspolicy.Policy(name).Enhanced() {
+		return name
+	}
+	return ""
 }
 
 func (b *Builder) stage(v *state.View, k state.Key, r *statev1.Record) {
@@ -39,6 +52,7 @@ func (b *Builder) stage(v *state.View, k state.Key, r *statev1.Record) {
 	resource := apiName(apiID) + "/stage/" + name
 	m := stageMessage(v, k, apiID, r.GetStage())
 	delete(b.foreign, k)
+	delete(b.ownFunctions, k)
 	if m == nil || v.Get(state.Key{Type: statev1.Type_TYPE_REST_API, Account: k.Account, Region: k.Region, ID: apiID}) == nil {
 		b.Offer(resource, "", nil)
 		return
@@ -54,9 +68,7 @@ func (b *Builder) stage(v *state.View, k state.Key, r *statev1.Record) {
 			canary.ClientCertificate = m.ClientCertificate
 		}
 	}
-	if permitFunctions(v, m) {
-		b.foreign[k] = true
-	}
+	b.permitFunctions(v, k, m)
 	b.Offer(resource, "", m)
 }
 

@@ -32,6 +32,10 @@ type Builder struct {
 	callers *callers
 	// foreign holds the stages that refer to a Lambda function in another account.
 	foreign map[state.Key]bool
+	// ownFunctions maps a stage to the functions in its own account whose permissions it needs under --strict.
+	ownFunctions map[state.Key][]state.Key
+	// strict is the setting with which the stages were built.
+	strict bool
 	// otherRegions is set when the set of regions with APIs has changed.
 	otherRegions bool
 }
@@ -52,6 +56,8 @@ func (b *Builder) Update(v *state.View) (changed []*Resource, removed []string, 
 func (b *Builder) all(v *state.View) {
 	b.callers = newCallers()
 	b.foreign = map[state.Key]bool{}
+	b.ownFunctions = map[state.Key][]state.Key{}
+	b.strict = v.Settings().GetStrict()
 	b.settings(v)
 	for r := range v.All(statev1.Type_TYPE_REST_API) {
 		b.api(state.KeyOf(r.GetKey()), r)
@@ -153,6 +159,7 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 	if permissions {
 		maps.Copy(stages, b.foreign)
 	}
+	b.permissionsChanged(v, changes, stages)
 	for k := range stages {
 		b.stage(v, k, v.Get(k))
 	}
@@ -164,13 +171,19 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 	b.callersOf(v, callers)
 }
 
+// awsAccountLimit is the rate and burst that AWS allows an account by default.
+const awsAccountLimit = "10000:5000"
+
 // accountLimit returns the account limit setting, or "" if it has the default value. Omitting the default
 // keeps the published settings byte-identical to those from older nodes, which do not know this setting.
 func accountLimit(s *statev1.Settings) string {
-	if s.GetAccountLimit() == quota.NoLimit {
-		return ""
+	switch {
+	case s.GetAccountLimit() != quota.NoLimit:
+		return s.GetAccountLimit()
+	case s.GetStrict():
+		return awsAccountLimit
 	}
-	return s.GetAccountLimit()
+	return ""
 }
 
 func (b *Builder) settings(v *state.View) {
@@ -180,6 +193,6 @@ func (b *Builder) settings(v *state.View) {
 		TlsMax: s.GetTlsMax(), DenyDetail: s.GetDenyDetail(), SourceIpOnPrivate: s.GetSourceIpOnPrivate(),
 		Functions: state.Functions(s), Issuers: s.GetIssuers(), AccountLimit: accountLimit(s),
 		LoadBalancers: s.GetLoadBalancers(), AssignedAddresses: state.AssignedAddresses(v),
-		Strict: s.GetStrict(),
+		Strict: s.GetStrict(), OfflineClients: b.offlineClients(v),
 	})
 }

@@ -29,6 +29,8 @@ func (b *Builder) domain(v *state.View, k state.Key, r *statev1.Record) {
 		Id: id, Name: d.GetDomainName(), Account: k.Account, Region: k.Region,
 		EndpointType: strings.Join(d.GetEndpointConfiguration().GetTypes().GetValues(), ","),
 		Policy:       d.GetPolicy(),
+
+		SecurityPolicy: enhancedPolicy(d.GetSecurityPolicy()),
 	}
 	for r := range v.List(statev1.Type_TYPE_BASE_PATH_MAPPING, k.Account, k.Region, k.ID+"/") {
 		m.Mappings = append(m.Mappings, r.GetBasePathMapping())

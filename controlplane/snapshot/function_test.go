@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -19,6 +20,7 @@ func TestPermissionsOfFunctions(t *testing.T) {
 	const (
 		owner    = "444455556666"
 		function = "arn:aws:lambda:" + region + ":" + owner + ":function:f"
+		local    = "arn:aws:lambda:" + region + ":" + account + ":function:f"
 		role     = "arn:aws:iam::" + account + ":role/caller"
 		source   = "arn:aws:execute-api:" + region + ":" + account + ":a1/prod/GET/"
 		service  = `{"Service":"apigateway.amazonaws.com"}`
@@ -40,7 +42,9 @@ func TestPermissionsOfFunctions(t *testing.T) {
 		// principal and condition belong to the function's permission.
 		principal, condition    string
 		credentials, rolePolicy string
-		allowed                 bool
+		// strict puts the function into the API's own account, and turns on --strict.
+		strict  bool
+		allowed bool
 	}{
 		{name: "no permission"},
 		{name: "API Gateway", principal: service, allowed: true},
@@ -59,10 +63,23 @@ func TestPermissionsOfFunctions(t *testing.T) {
 		{name: "a role that only its own policy allows", credentials: role, rolePolicy: invoke, principal: service},
 		{name: "a role that only the function allows", credentials: role, principal: `{"AWS":"` + role + `"}`},
 		{name: "a role that both allow", credentials: role, rolePolicy: invoke, principal: `{"AWS":"` + role + `"}`, allowed: true},
+		{name: "strict, no permission", strict: true},
+		{name: "strict, API Gateway", strict: true, principal: service, allowed: true},
+		{name: "strict, another API", strict: true, principal: service, condition: `{"ArnLike":{"AWS:SourceArn":"arn:aws:execute-api:*:*:b1/*"}}`},
+		{name: "strict, a function that is not deployed", strict: true, called: local + "-served", allowed: true},
+		{name: "strict, a role without permission", strict: true, credentials: role, principal: service},
+		{name: "strict, a role that its own policy allows", strict: true, credentials: role, rolePolicy: invoke, allowed: true},
+		{name: "strict, a role that the function allows", strict: true, credentials: role, principal: `{"AWS":"` + role + `"}`, allowed: true},
+		{name: "strict, the credentials of an anonymous caller", strict: true, credentials: "arn:aws:iam::*:user/*", principal: service},
+		{name: "no longer strict", called: local, allowed: true},
 	} {
-		if c.called == "" {
-			c.called = function
+		home := owner
+		if c.strict {
+			home = account
+			c.called = cmp.Or(c.called, local)
 		}
+		c.called = cmp.Or(c.called, function)
+		put(state.SettingsKey(), &statev1.Settings{Strict: c.strict})
 		uri := new("arn:aws:apigateway:" + region + ":lambda:path/2015-03-31/functions/${stageVariables.f}/invocations")
 		put(own(statev1.Type_TYPE_DEPLOYMENT, "a1/d1"), &statev1.Deployment{
 			Authorizers: []*apigatewayv1.Authorizer{{Id: new("who"), AuthorizerUri: uri, AuthorizerCredentials: &c.credentials}},
@@ -84,7 +101,7 @@ func TestPermissionsOfFunctions(t *testing.T) {
 			}
 			f.Permissions = []*statev1.Permission{{Statement: statement + "}"}}
 		}
-		put(state.Key{Type: statev1.Type_TYPE_FUNCTION, Account: owner, Region: region, ID: "f"}, f)
+		put(state.Key{Type: statev1.Type_TYPE_FUNCTION, Account: home, Region: region, ID: "f"}, f)
 		r := &statev1.Role{Name: "caller", Path: "/", TrustPolicy: `{"Statement":{"Principal":` + service + `}}`}
 		if c.rolePolicy != "" {
 			r.Permissions = &statev1.Permissions{Inline: []*statev1.InlinePolicy{{Name: "p", Document: c.rolePolicy}}}
@@ -97,7 +114,7 @@ func TestPermissionsOfFunctions(t *testing.T) {
 		}
 		route := stage.GetRoutes()[0]
 		for _, document := range []string{route.GetIntegrationPermission(), route.GetAuthorizerPermission()} {
-			if err := permission.Compile(document).Check(c.called, source); (err == nil) != c.allowed {
+			if err := permission.Compile(document, c.credentials).Check(c.called, source, nil); (err == nil) != c.allowed {
 				t.Errorf("%s: error %v, want allowed = %t", c.name, err, c.allowed)
 			}
 		}

@@ -36,10 +36,13 @@ type network struct {
 	routed map[string][]string
 	// servers maps a VPC ID to the local programs that act as servers in that VPC.
 	servers map[string][]*edgev1.Server
+	// restricted holds the clients whose egress rules edges must enforce.
+	restricted []reach.Interface
 }
 
 func networkOf(v *state.View) *network {
 	n := &network{members: map[state.Key][]string{}, routed: map[string][]string{}, servers: map[string][]*edgev1.Server{}}
+	n.restricted = restrictedClients(v)
 	for r := range v.All(statev1.Type_TYPE_NETWORK_INTERFACE) {
 		k, eni := state.KeyOf(r.GetKey()), r.GetNetworkInterface()
 		vpc, _, _ := strings.Cut(k.ID, "/")
@@ -178,7 +181,7 @@ func (b *Builder) endpoint(v *state.View, n *network, r *statev1.Record) {
 			Address:     eni.GetPrivateIpAddress(),
 			BindAddress: b.bind(vpc.GetVpc().GetLoopbackOctet(), eni.GetPrivateIpAddress()),
 			AcceptsAt:   b.acceptsAt(e, eni.GetAvailabilityZone()),
-			Filters:     packetFilters(v, vpc, eni),
+			Filters:     append(packetFilters(v, vpc, eni), egressFilters(v, n.restricted, vpc, eni)...),
 		})
 	}
 	for _, g := range e.GetEndpoint().GetGroups() {

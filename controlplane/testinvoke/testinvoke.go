@@ -137,7 +137,7 @@ func request(ctx context.Context, in *mapping.Input) *http.Request {
 func function(invocation service.TestInvocation, trace *integration.Trace) integration.Function {
 	return integration.Function{
 		Endpoints:  lambda.CompileEndpoints(state.Functions(invocation.Settings)),
-		Permission: permission.Compile(invocation.Permission),
+		Permission: permission.Compile(invocation.Permission, invocation.Credentials),
 		SourceARN:  invocation.SourceARN,
 		RequestID:  invocation.ID,
 		APIID:      invocation.APIID,

@@ -103,7 +103,8 @@ func (t *Table) PrincipalOf(c *Caller) *Principal {
 	return p
 }
 
-func compileCaller(m *edgev1.AccessKey) (*Caller, error) {
+// NewCaller compiles an access key with its owner.
+func NewCaller(m *edgev1.AccessKey) (*Caller, error) {
 	c := &Caller{
 		AccessKeyID: m.GetId(), principalID: m.GetPrincipalId(), Root: m.GetPrincipalId() == "",
 		Principal: policy.Principal{

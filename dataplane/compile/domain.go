@@ -10,6 +10,7 @@ import (
 
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/route"
+	"github.com/posternhq/postern/internal/aws/tlspolicy"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
@@ -27,6 +28,8 @@ type Domain struct {
 	ARN string
 	// Certificate is an imported certificate, or nil if the edge obtains one from the cluster's CA.
 	Certificate *tls.Certificate
+	// Security is the name's TLS security policy.
+	Security tlspolicy.Policy
 
 	// mappings is keyed by base path. The key "" matches all other paths.
 	mappings  map[string]Mapping
@@ -54,6 +57,7 @@ func compileDomain(m *edgev1.Domain) (*Domain, error) {
 	d := &Domain{
 		ID: m.GetId(), Name: m.GetName(), Region: m.GetRegion(), Private: m.GetEndpointType() == "PRIVATE",
 		mappings: make(map[string]Mapping, len(m.GetMappings())), endpoints: m.GetVpcEndpointIds(),
+		Security: tlspolicy.Policy(m.GetSecurityPolicy()),
 	}
 	for _, b := range m.GetMappings() {
 		path := b.GetBasePath()

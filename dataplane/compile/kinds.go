@@ -3,6 +3,7 @@ package compile
 import (
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/aws/quota"
+	"github.com/posternhq/postern/internal/aws/tlspolicy"
 	"github.com/posternhq/postern/internal/netx"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
@@ -79,7 +81,7 @@ var kinds = map[string]kind{
 		func(n *next) *edit[*group] { return n.groups },
 		func(t *Table) *shards[*group] { return &t.groups },
 		(*next).unresolve)),
-	"key": plain(compileCaller, ownShards(
+	"key": plain(NewCaller, ownShards(
 		func(n *next) *edit[*Caller] { return n.callers },
 		func(t *Table) *shards[*Caller] { return &t.callers },
 		nil)),
@@ -201,6 +203,15 @@ func settingsOf(m *edgev1.Settings) (Settings, error) {
 		s.SourceIPOnPrivate = m.GetSourceIpOnPrivate()
 	}
 	s.Functions, s.Issuers = lambda.CompileEndpoints(m.GetFunctions()), issuer.Compile(m.GetIssuers())
+	s.Strict = m.GetStrict()
+	s.Offline = map[netip.Addr]bool{}
+	for _, text := range m.GetOfflineClients() {
+		address, err := netip.ParseAddr(text)
+		if err != nil {
+			return s, fmt.Errorf("offline client: %w", err)
+		}
+		s.Offline[address] = true
+	}
 	s.Balancers = loadbalancer.Compile(m.GetLoadBalancers())
 	rate, burst, limited, err := quota.ParseAccount(m.GetAccountLimit())
 	if err != nil {
@@ -226,6 +237,9 @@ func compileAPI(m *edgev1.Api) (*API, error) {
 		Type:    m.GetEndpointType(),
 		Owner:   "account/" + m.GetAccount() + "/" + m.GetRegion(),
 		ARN:     arnPrefix(m.GetRegion()) + m.GetAccount() + ":" + m.GetId(),
+
+		Security:     tlspolicy.Policy(m.GetSecurityPolicy()),
+		StrictAccess: m.GetStrictAccess(),
 	}, nil
 }
 
@@ -239,6 +253,8 @@ func (n *next) declare(id string, from *API) {
 	a.Type = from.Type
 	a.ARN = from.ARN
 	a.Owner = from.Owner
+	a.Security = from.Security
+	a.StrictAccess = from.StrictAccess
 	n.cover(a.Region)
 }
 

@@ -89,9 +89,19 @@ func compileMethod(m *edgev1.Stage, r *edgev1.Route, limits limits, models *mode
 			Variables:   m.GetVariables().GetEntries(),
 			BinaryTypes: m.GetBinaryMediaTypes(),
 		}),
-		IntegrationPermission: permission.Compile(r.GetIntegrationPermission()),
-		AuthorizerPermission:  permission.Compile(r.GetAuthorizerPermission()),
+		IntegrationPermission: permission.Compile(r.GetIntegrationPermission(), r.GetMethod().GetMethodIntegration().GetCredentials()),
+		AuthorizerPermission:  permission.Compile(r.GetAuthorizerPermission(), authorizerCredentials(m, r.GetMethod())),
 	}
+}
+
+// authorizerCredentials returns the role with which API Gateway invokes a method's authorizer, or "".
+func authorizerCredentials(stage *edgev1.Stage, m *apigatewayv1.Method) string {
+	for _, a := range stage.GetAuthorizers() {
+		if a.GetId() == m.GetAuthorizerId() {
+			return a.GetAuthorizerCredentials()
+		}
+	}
+	return ""
 }
 
 func authorizerOf(stage *edgev1.Stage, m *apigatewayv1.Method) *authorizer.Plan {

@@ -17,6 +17,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/issuer"
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/internal/aws/tlspolicy"
 	"github.com/posternhq/postern/internal/netx"
 )
 
@@ -55,6 +56,10 @@ type Table struct {
 type Settings struct {
 	// TLSMax is the highest TLS version that VPC endpoints accept: "1.2" or "1.3".
 	TLSMax string
+	// Strict turns the documented leniencies into AWS's behaviour.
+	Strict bool
+	// Offline holds the addresses of the clients whose egress rules keep them from the public listener.
+	Offline map[netip.Addr]bool
 	// DenyDetail selects the wording of denial messages: "detailed" or "classic".
 	DenyDetail string
 	// SourceIPOnPrivate selects the value of aws:SourceIp for calls through a VPC endpoint: "absent", "eni"
@@ -94,6 +99,9 @@ type API struct {
 	// Owner is the key under which the API's calls are counted against the account's rate limit. It has the
 	// form account/{account}/{region}.
 	Owner string
+	// Security is the API's TLS security policy. StrictAccess is true if its endpointAccessMode is STRICT.
+	Security     tlspolicy.Policy
+	StrictAccess bool
 
 	// declared is true once the API's own resource has arrived. Its stages may arrive earlier, but the API
 	// is not served until then.
@@ -169,6 +177,9 @@ func (t *Table) Settings() Settings {
 	}
 	return t.settings
 }
+
+// Strict reports whether the cluster runs with --strict.
+func (t *Table) Strict() bool { return t != nil && t.settings.Strict }
 
 // AccountLimit returns the limit of each account and region, nil for none.
 func (t *Table) AccountLimit() *usage.Limit {

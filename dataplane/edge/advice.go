@@ -14,6 +14,8 @@ var advice = [firstFault]string{
 	wrongVantage: "Call a private API through a VPC endpoint for execute-api, and any other API from outside of it. In a VPC that has an endpoint with private DNS, " +
 		"the usual names of all APIs lead to that endpoint.",
 	wrongRegion:       "Call the API by the name of its own region, through an endpoint there.",
+	wrongServerName:   "Call the API by one of its own names, so that the handshake and the Host header agree, or set endpointAccessMode to BASIC.",
+	reservedPath:      "Use another path: AWS reserves /ping and /sping for its health checks.",
 	unknownStage:      "Deploy the API to this stage, or correct the first part of the path, which must be the name of a stage.",
 	endpointDisabled:  "Call the API by its custom domain name, or set disableExecuteApiEndpoint to false and deploy again.",
 	noRoute:           "Check path and method: the method must exist in the deployment that the stage has. If it is newer, deploy again.",

@@ -47,6 +47,7 @@ func (e *Edge) answer(q *request, r *http.Request) verdict {
 			Endpoints:  q.in.Settings().Functions,
 			SourceARN:  q.methodARN(),
 			Permission: q.method.IntegrationPermission,
+			Caller:     q,
 			RequestID:  q.requestID,
 			APIID:      q.stage.APIID,
 			TraceID:    q.outgoing.TraceID,

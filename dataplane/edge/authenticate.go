@@ -28,6 +28,9 @@ func authenticate(_ *Edge, q *request, r *http.Request) verdict {
 // identify determines who signed the request. The signature also covers the body, but identify does not
 // read the body until all checks on the request line and headers have passed.
 func (q *request) identify(r *http.Request) verdict {
+	if q.probe != nil {
+		return q.probe.identify(q)
+	}
 	q.verifier.Routed = true
 	claim, err := q.verifier.Parse(q.signed(r))
 	if err != nil {
@@ -73,6 +76,12 @@ func (q *request) identify(r *http.Request) verdict {
 	if err := q.verifier.Verify(q.signed(r), (*sigv4.Key)(key), body); err != nil {
 		return q.complain(err)
 	}
+	q.signedBy(c, principal)
+	return allowed
+}
+
+// signedBy makes c the request's caller, and sets the condition keys that describe the caller.
+func (q *request) signedBy(c *compile.Caller, principal *compile.Principal) {
 	c = c.In(q.api.Region)
 	q.caller, q.principal = c, principal
 	q.policy.SetPrincipal(&c.Principal)
@@ -81,7 +90,6 @@ func (q *request) identify(r *http.Request) verdict {
 		q.policy.SetMultiFactorAuth(s.MFAAt)
 		q.policy.Extra = q.contextWith(s.Extra)
 	}
-	return allowed
 }
 
 // checkToken verifies that temporary credentials come with their session token, and that a long-term access

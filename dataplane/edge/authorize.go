@@ -21,7 +21,7 @@ func authorize(e *Edge, q *request, r *http.Request) verdict {
 		// bearer token, leaves the caller anonymous (API Gateway Developer Guide, "Use VPC endpoint
 		// policies for private APIs in API Gateway"). The API's resource policy still treats all these
 		// callers as anonymous.
-		if !signed && hasSignature(r) {
+		if !signed && (hasSignature(r) || q.probe != nil && q.probe.signer != nil) {
 			if v := q.identify(r); v != allowed {
 				q.evaluated = false
 				return v
@@ -39,6 +39,9 @@ func authorize(e *Edge, q *request, r *http.Request) verdict {
 		q.ask(c)
 	}
 	o, open := c.Gate()
+	if open && q.probe != nil && !signed && q.method.Auth != policy.AuthNone {
+		return q.probe.skipAuthorizer(q)
+	}
 	if open {
 		switch q.method.Auth {
 		case policy.AuthNone, policy.AuthIAM:

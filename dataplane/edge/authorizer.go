@@ -65,7 +65,7 @@ func (e *Edge) askAuthorizer(q *request, r *http.Request, c *policy.Combination)
 		asked := time.Now()
 		said, fault, err := e.cfg.Backends.Invoke(client, authorizer.Timeout, integration.Function{
 			Endpoints:  q.in.Settings().Functions,
-			SourceARN:  q.api.ARN + "/authorizers/" + plan.ID,
+			SourceARN:  q.authorizerARN(plan),
 			Permission: q.method.AuthorizerPermission,
 			RequestID:  q.requestID,
 			APIID:      q.stage.APIID,
@@ -132,4 +132,9 @@ func (q *request) Authorized() map[string]string {
 		return nil
 	}
 	return q.authorization.Context
+}
+
+// authorizerARN returns the ARN for which an authorizer's function must grant a permission.
+func (q *request) authorizerARN(plan *authorizer.Plan) string {
+	return q.api.ARN + "/authorizers/" + plan.ID
 }

@@ -15,6 +15,9 @@ const viaDomainARN = "execute-api:viadomainarn"
 // resolveDomain finds API, stage and method by the base path mappings of a custom domain
 // name.
 func (q *request) resolveDomain(r *http.Request) verdict {
+	if (q.path == "/ping" || q.path == "/sping") && q.in.Strict() {
+		return reservedPath
+	}
 	m, rest, ok := q.domain.Map(q.path)
 	if !ok {
 		return unmapped

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/dataplane/compile"
@@ -55,7 +56,10 @@ func (d *denial) summary(edge string) *edgev1.Decision {
 		Result: refusals[d.verdict].result, Reason: refusals[d.verdict].reason,
 		RequestId: d.requestID, Host: text(d.host), Method: text(d.method), Path: text(d.path),
 		ApiId: d.apiID, Stage: d.stage, DeploymentId: d.deployment, ResourcePath: d.resourcePath,
-		Endpoint: d.endpoint, Vpc: d.vpc, Shortened: d.shortened, AccessKey: text(d.accessKey), Advice: advice[d.verdict],
+		Endpoint: d.endpoint, Vpc: d.vpc, Shortened: d.shortened, AccessKey: text(d.accessKey),
+	}
+	if d.verdict < firstFault {
+		m.Advice = advice[d.verdict]
 	}
 	if d.detail != "" {
 		m.Reason += ": " + text(d.detail)
@@ -99,6 +103,7 @@ func (e *evidence) explain(d *denial) *edgev1.PolicyEvidence {
 	}
 	program := legible(e.program)
 	x := program.Explain(r)
+	x.NearMisses = slices.DeleteFunc(x.NearMisses, func(m policy.NearMiss) bool { return cannotHave(m, x.Context) })
 	explanation, err := x.MarshalJSON()
 	if err != nil {
 		m.Unexplained = err.Error()
@@ -115,6 +120,17 @@ func (e *evidence) explain(d *denial) *edgev1.PolicyEvidence {
 	m.Text = words
 	m.Document = document
 	return m
+}
+
+// networkKeys are the condition keys that a request has or lacks according to the listener at which it arrives.
+var networkKeys = []string{"aws:sourceip", "aws:sourcevpc", "aws:sourcevpcarn", "aws:sourcevpce", "aws:vpcsourceip"}
+
+// cannotHave reports whether a near miss proposes a value for a key that no such request has, such as aws:SourceIp in a
+// request through an endpoint.
+func cannotHave(m policy.NearMiss, context []policy.ContextValue) bool {
+	return slices.Contains(networkKeys, strings.ToLower(m.Element)) && slices.ContainsFunc(context, func(c policy.ContextValue) bool {
+		return strings.EqualFold(c.Key, m.Element) && len(c.Values) == 0
+	})
 }
 
 // legible reformats a policy with one value per line, so that the line numbers in an explanation are

@@ -65,9 +65,10 @@ func (q *request) WrittenNames() map[string]string { return http1.WrittenNames(q
 func (q *request) Known() bool { return http1.NamesKnown(q.head) }
 
 // methodARN returns the source ARN that is checked against a Lambda function's permissions. It contains the
-// method's configured verb and path, not the request's actual ones.
+// request's verb and the resource's configured path. A permission for the verb ANY therefore matches no request, as on
+// AWS (aws/serverless-application-model#296).
 func (q *request) methodARN() string {
-	return q.api.ARN + "/" + q.stage.Name + "/" + q.method.HTTPMethod + q.method.ResourcePath
+	return q.api.ARN + "/" + q.stage.Name + "/" + q.head.Method + q.method.ResourcePath
 }
 
 // tlsVersions and cipherNames hold the header values, in AWS's spelling, for the TLS versions and cipher

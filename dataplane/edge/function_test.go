@@ -86,7 +86,7 @@ func TestFunctionEvent(t *testing.T) {
 	if res.status != 201 || res.body != "made" || res.header.Get("X-Pet") != "cat" || res.header.Get("Content-Type") != "application/json" || res.header.Get("X-Amzn-Trace-Id") == "" {
 		t.Fatalf("got %d %q %v", res.status, res.body, res.header)
 	}
-	if b.path != "/2015-03-31/functions/"+pets+"/invocations" || b.header.Get("X-Amz-Source-Arn") != arn(privateAPI)+"/prod/ANY/fn/{id}" ||
+	if b.path != "/2015-03-31/functions/"+pets+"/invocations" || b.header.Get("X-Amz-Source-Arn") != arn(privateAPI)+"/prod/POST/fn/{id}" ||
 		!strings.Contains(b.header.Get("Authorization"), "/us-west-2/lambda/aws4_request") {
 		t.Errorf("invoked %s with %v", b.path, b.header)
 	}

@@ -104,6 +104,9 @@ func (q *request) reach(id, region string, r *http.Request) verdict {
 	if region != "" && region != q.api.Region {
 		return wrongRegion
 	}
+	if q.api.StrictAccess && q.in.Strict() && q.domain == nil && r.TLS != nil && route.Name(r.TLS.ServerName) != route.Name(r.Host) {
+		return wrongServerName
+	}
 	if q.api.Type == "EDGE" && len(r.RequestURI) > maxEdgeURL {
 		return urlTooLong
 	}

@@ -97,6 +97,9 @@ type request struct {
 	// reason holds the detailed cause of a refusal or failure, for the log.
 	reason string
 
+	// probe is set if the request is a dry run.
+	probe *probe
+
 	requestID  string
 	extendedID string
 }

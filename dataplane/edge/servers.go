@@ -11,12 +11,15 @@ import (
 
 // Server implements integration.Servers. It finds the backend server in a VPC that has the given host name
 // or address. An API can reach only servers in its own account and region. On AWS, a VPC link would select
-// the VPC. Postern needs no link, and prefers the VPC through which the API was called.
+// the VPC. Without --strict, Postern needs no link, and prefers the VPC through which the API was called.
 func (q *request) Server(host string, port uint16) (integration.Server, bool, error) {
 	host = strings.ToLower(strings.TrimSuffix(host, "."))
 	all := q.in.Servers(q.api.Account, q.api.Region, host)
 	if len(all) == 0 {
 		return integration.Server{}, false, nil
+	}
+	if q.in.Strict() {
+		return integration.Server{}, true, fmt.Errorf("%s is a server in a VPC, which API Gateway reaches only through a VPC link and a load balancer", host)
 	}
 	near := all
 	if vpc := q.arrival.VPC; vpc != "" {

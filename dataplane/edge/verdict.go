@@ -16,6 +16,8 @@ const (
 	unmapped
 	wrongVantage
 	wrongRegion
+	wrongServerName
+	reservedPath
 	unknownStage
 	endpointDisabled
 	noRoute
@@ -116,6 +118,8 @@ var refusals = [numVerdicts]refusal{
 	unmapped:         {forbidden, "forbidden", "the domain name has no base path mapping for the path"},
 	wrongVantage:     {forbidden, "forbidden", "the API is not served at the endpoint that received the request"},
 	wrongRegion:      {forbidden, "forbidden", "the API is in another region than the host name or the VPC endpoint"},
+	wrongServerName:  {forbidden, "forbidden", "the API's endpointAccessMode is STRICT, and the Host header differs from the name in the TLS handshake"},
+	reservedPath:     {reply{200, "", "", "healthy"}, "forbidden", "AWS answers /ping and /sping of a custom domain name itself"},
 	unknownStage:     {forbidden, "forbidden", "the API has no such stage"},
 	endpointDisabled: {forbidden, "forbidden", "the API's default endpoint is disabled"},
 	noRoute:          {missingAuthentication, "no_route", "no resource has this path and method"},

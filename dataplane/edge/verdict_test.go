@@ -16,7 +16,7 @@ var responseTypes = []string{
 func TestEveryVerdictHasItsRow(t *testing.T) {
 	for v := allowed + 1; v < numVerdicts; v++ {
 		r := refusals[v]
-		if r.status < 400 || r.status > 599 || r.result == "" || r.reason == "" {
+		if r.status < 400 && v != reservedPath || r.status > 599 || r.result == "" || r.reason == "" {
 			t.Errorf("verdict %d: %+v", v, r)
 		}
 		if r.kind != "" && !slices.Contains(responseTypes, r.kind) {

@@ -21,10 +21,12 @@ type Function struct {
 	SourceARN string
 	// Permission decides by SourceARN whether the function may be called. Nil allows the call.
 	Permission *permission.Function
-	RequestID  string
-	APIID      string
-	TraceID    string
-	Time       time.Time
+	// Caller is the API's client, for an integration that uses the client's credentials. It may be nil.
+	Caller    permission.Caller
+	RequestID string
+	APIID     string
+	TraceID   string
+	Time      time.Time
 	// Trace records the call for the logs. It may be nil.
 	Trace *Trace
 }
@@ -75,7 +77,7 @@ func (f *Function) introduce(header map[string][]string) {
 // Invoke calls a function on behalf of a client. The context client is canceled when the client
 // disconnects.
 func (p *Pool) Invoke(client context.Context, timeout time.Duration, f Function, call lambda.Call) (lambda.Answer, Fault, error) {
-	if err := f.Permission.Check(call.ARN, f.SourceARN); err != nil {
+	if err := f.Permission.Check(call.ARN, f.SourceARN, f.Caller); err != nil {
 		return lambda.Answer{}, Misconfigured, err
 	}
 	at, ok := f.Endpoints.Find(call.ARN)

@@ -58,7 +58,14 @@ func (e *endpoint) Interface() netip.Addr         { return e.address }
 
 // arriving returns the configuration for admitting a listener's connections.
 func (s *Server) arriving(public bool) vpce.Config {
-	return vpce.Config{Directory: directory{s}, Public: public, Trusted: s.cfg.Trusted, Silence: &s.silence, Late: s.serveLate}
+	return vpce.Config{
+		Directory: directory{s},
+		Public:    public,
+		Offline:   func(client netip.Addr) bool { return s.cfg.Table().Settings().Offline[client] },
+		Trusted:   s.cfg.Trusted,
+		Silence:   &s.silence,
+		Late:      s.serveLate,
+	}
 }
 
 // ServeFrom serves a request in memory, without a network connection. The request is treated as if it had

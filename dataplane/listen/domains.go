@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/dataplane/compile"
-	"github.com/posternhq/postern/dataplane/route"
 	"github.com/posternhq/postern/dataplane/vpce"
 	"github.com/posternhq/postern/internal/pki"
 )
@@ -36,15 +35,11 @@ func (s *Server) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, erro
 }
 
 func (s *Server) domain(hello *tls.ClientHelloInfo) *compile.Domain {
-	t := s.cfg.Table()
-	if hello.ServerName == "" {
-		return nil
-	}
-	var endpoint *compile.Endpoint
+	endpoint := ""
 	if conn, ok := hello.Conn.(*vpce.Conn); ok && conn.Arrival() != nil {
-		endpoint = t.Endpoint(conn.Arrival().Endpoint)
+		endpoint = conn.Arrival().Endpoint
 	}
-	return t.Domain(endpoint, route.Name(hello.ServerName))
+	return s.cfg.Table().Handshake(endpoint, hello.ServerName).Domain
 }
 
 // Serve sets the custom domain names for which the Keeper must hold a certificate, replacing the previous

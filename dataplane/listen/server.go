@@ -117,7 +117,7 @@ func New(cfg Config) (*Server, error) {
 		retry:  make(chan struct{}, 1),
 		broken: make(chan error, 1),
 	}
-	s.tls = newTLSConfigs(s.certificate)
+	s.tls = newTLSConfigs(cfg.Table, s.certificate)
 	s.others = newHandover()
 	s.http = &http.Server{
 		Handler:           http.HandlerFunc(s.handle),

@@ -75,7 +75,6 @@ func (s *Server) Follow() {
 		}
 		s.cfg.Keeper.Serve(t.Certified())
 	}
-	s.tls.widen(t.Settings().TLSMax == "1.3")
 	s.silence.Retry()
 	s.mu.Lock()
 	defer s.mu.Unlock()

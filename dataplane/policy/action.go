@@ -32,7 +32,8 @@ var knownActions = []serviceActions{
 		AddPeer AdvanceDns ClearDnsFaults CreateAccount CreateConsoleLink EnsureClient EnsureFunctionSession ExplainConnection
 		ExplainDecision ExplainName FollowDnsChanges GetCanaryCounts GetSettings HashState KeepServer
 		ListAccounts ListAuditEvents ListCertificates ListDecisions ListDnsChanges ListDnsFaults
-		ListPeers ListServers ReadLogs RegisterPlaces RemovePeer RemovePlace RemoveServer Reset RevokeCertificate SaveSnapshot SetDnsFault Status
+		ListPeers ListServers ListWarnings
+		ReadLogs RegisterPlaces RemovePeer RemovePlace RemoveServer Reset RevokeCertificate SaveSnapshot SetDnsFault Status
 		TransferLeader TryPolicy UpdateSettings UseConsoleLink Wait`)},
 	{"ec2", false, strings.Fields(`
 		AcceptVpcPeeringConnection AllocateAddress AssignIpv6Addresses AssignPrivateIpAddresses AssociateAddress AssociateDhcpOptions

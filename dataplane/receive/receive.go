@@ -47,6 +47,8 @@ type Decisions interface {
 	// TryPolicy evaluates a proposed resource policy against the edge's recent requests. It returns an
 	// error if the policy does not compile.
 	TryPolicy(*edgev1.PolicyTrial) (*edgev1.TrialResult, error)
+	// Probe reports how the edge would handle a request. It returns an error if the edge cannot tell.
+	Probe(*edgev1.Probe) (*edgev1.ProbeResult, error)
 	// CanaryCounts returns how a stage and its canary have answered their requests.
 	CanaryCounts(*edgev1.CanaryQuery) *edgev1.CanaryCounts
 }
@@ -192,6 +194,14 @@ func (r *Receiver) answer(q *syncv1.Query) *syncv1.Answer {
 	}
 	if query := q.GetCanary(); query != nil {
 		return &syncv1.Answer{Message: &syncv1.Answer_Canary{Canary: r.cfg.Decisions.CanaryCounts(query)}}
+	}
+	if probe := q.GetProbe(); probe != nil {
+		result, err := r.cfg.Decisions.Probe(probe)
+		if err != nil {
+			// Another edge may have what this one lacks.
+			return nil
+		}
+		return &syncv1.Answer{Message: &syncv1.Answer_Probe{Probe: result}}
 	}
 	if trial := q.GetTrial(); trial != nil {
 		result, err := r.cfg.Decisions.TryPolicy(trial)

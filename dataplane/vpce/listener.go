@@ -59,6 +59,8 @@ type Config struct {
 	// Public is true for the public listener, and false for a listener on a VPC endpoint's network
 	// interface.
 	Public bool
+	// Offline reports whether a client's egress rules keep it from the public listener. It may be nil.
+	Offline func(client netip.Addr) bool
 	// Trusted lists the peers from which PROXY protocol headers are accepted. These peers must send one.
 	Trusted []netip.Prefix
 	// Silence holds rejected connections open without responding, which imitates dropped packets.
@@ -117,6 +119,9 @@ func (l *Listener) trusts(remote netip.Addr) bool {
 // Arrival returns the origin of a direct (not proxied) connection, and whether the connection is admitted.
 func (l *Listener) Arrival(remote, local netip.Addr) (*Arrival, bool) {
 	if l.cfg.Public {
+		if l.cfg.Offline != nil && l.cfg.Offline(remote) {
+			return nil, false
+		}
 		return &Arrival{Source: remote}, true
 	}
 	id, e := l.cfg.Directory.ByAddress(local)

@@ -84,6 +84,9 @@ func writeExplanation(w io.Writer, answer *adminv1.ExplainNameResponse) {
 			cli.Fprintf(w, "\n%d more places of %s are not shown; pick one with --at\n", e.GetOmitted(), server.GetId())
 		}
 	}
+	for _, cause := range answer.GetCauses() {
+		cli.Fprintf(w, "\nCause: %s\n", cause)
+	}
 	if len(answer.GetUnreached()) > 0 {
 		cli.Fprintf(w, "\nNot reached: %s\n", listedPairs(answer.GetUnreached()))
 	}

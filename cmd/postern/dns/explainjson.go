@@ -18,6 +18,7 @@ type explanationJSON struct {
 	Frozen    bool              `json:"frozen"`
 	Places    []placeAnswerJSON `json:"places"`
 	Omitted   uint32            `json:"omitted,omitempty"`
+	Causes    []string          `json:"causes,omitempty"`
 	Unreached map[string]string `json:"unreached,omitempty"`
 }
 
@@ -103,7 +104,7 @@ func explanationOf(answer *adminv1.ExplainNameResponse) explanationJSON {
 		Now:    cli.Timestamp(time.Unix(0, first.GetNow())),
 		Speed:  first.GetSpeed(),
 		Frozen: first.GetSpeed() == 0,
-		Places: []placeAnswerJSON{}, Unreached: answer.GetUnreached(),
+		Places: []placeAnswerJSON{}, Causes: answer.GetCauses(), Unreached: answer.GetUnreached(),
 	}
 	for _, server := range answer.GetServers() {
 		e := server.GetExplanation()

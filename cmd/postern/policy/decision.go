@@ -38,6 +38,7 @@ type decisionJSON struct {
 	AccessKeyID  string         `json:"access_key_id,omitempty"`
 	Shortened    []string       `json:"shortened,omitempty"`
 	Advice       string         `json:"advice,omitempty"`
+	Causes       []string       `json:"causes,omitempty"`
 	Policies     []evidenceJSON `json:"policies"`
 }
 
@@ -76,7 +77,7 @@ func decisionOf(d *edgev1.Decision) decisionJSON {
 		Host: d.GetHost(), Method: d.GetMethod(), Path: d.GetPath(),
 		APIID: d.GetApiId(), Stage: d.GetStage(), DeploymentID: d.GetDeploymentId(), ResourcePath: d.GetResourcePath(),
 		Endpoint: d.GetEndpoint(), VPC: d.GetVpc(), Source: d.GetSource(), Principal: d.GetPrincipal(), AccessKeyID: d.GetAccessKey(),
-		Shortened: d.GetShortened(), Advice: d.GetAdvice(), Policies: []evidenceJSON{},
+		Shortened: d.GetShortened(), Advice: d.GetAdvice(), Causes: d.GetCauses(), Policies: []evidenceJSON{},
 	}
 	for _, p := range d.GetPolicies() {
 		e := evidenceJSON{
@@ -126,7 +127,10 @@ func writeDecision(w io.Writer, d *edgev1.Decision) {
 		rows = append(rows, []string{"truncated", strings.Join(d.GetShortened(), ", ")})
 	}
 	cli.Table(w, rows)
-	if d.GetAdvice() != "" {
+	for _, cause := range d.GetCauses() {
+		cli.Fprintf(w, "\nCause: %s\n", cause)
+	}
+	if d.GetAdvice() != "" && len(d.GetCauses()) == 0 {
 		cli.Fprintf(w, "\n%s\n", d.GetAdvice())
 	}
 	for _, p := range d.GetPolicies() {

@@ -3,6 +3,7 @@ package vpc
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
@@ -11,34 +12,66 @@ import (
 
 type whyCmd struct {
 	cli.Client
-	From          string   `arg:"" name:"client" help:"Id or Name tag of the client's VPC, or the id of a network interface."`
-	Target        string   `arg:"" help:"Id, name or URL of an API, id of a VPC endpoint or network interface, or a private IP address."`
+	From          string   `arg:"" name:"client" help:"Id or Name tag of a VPC or an instance, name of a function, id of a network interface, onprem or internet."`
+	Target        string   `arg:"" help:"URL, host name, id or name of an API, id of a VPC endpoint or network interface, or a private IP address."`
 	Subnet        string   `help:"Subnet of the client; the VPC's first by default." placeholder:"ID"`
 	SecurityGroup []string `help:"Security groups of the client, by id or name; the VPC's default group by default." placeholder:"GROUP"`
-	Port          uint16   `default:"443" help:"TCP port, 443 by default." placeholder:"PORT"`
+	Route         []string `help:"For the client onprem: a VPC to which it has a route." placeholder:"VPC"`
+	Port          uint16   `default:"443" help:"TCP port, 443 by default. A URL has its own port." placeholder:"PORT"`
+	Method        string   `short:"X" help:"HTTP method of the request to a URL; GET by default." placeholder:"METHOD"`
+	Header        []string `short:"H" sep:"none" help:"Header of the request to a URL, such as 'x-apigw-api-id: a1b2c3d4e5'. Repeatable." placeholder:"HEADER"`
+	As            string   `help:"Name or ARN of the role or user that signs the request. A function or an instance signs with its own role." placeholder:"IDENTITY"`
 }
 
 // Help is shown by `postern vpc why --help`.
 func (whyCmd) Help() string {
-	return `Prints the hops of a connection in order, up to the hop that blocks it: the route to the target, the peering
-connection, the return route, network ACLs, and security group rules. The client is the one that postern vpc exec
-would start, and need not exist yet. The exit code is 1 if no address of the target is reachable.
+	return `Follows a request hop by hop, and names the first thing that stops it. For a URL, the hops are the name, the routes,
+network ACLs and security groups, any load balancer, the TLS handshake, the API, stage and method, and the policies.
+For any other target, the command follows only the network path.
 
-For an API, the command first resolves the API's default host name in the client's VPC. An endpoint's private DNS also
-captures the names of public APIs, which the endpoint does not serve. In that case the command names the endpoint and
-suggests a fix.
+No request is sent, and no authorizer or backend is called. The client is the one that postern vpc exec would start,
+and need not exist yet. The exit code is 1 if the request is stopped on its way to every address of the target.
 
 Examples:
-  postern vpc why vpc-0123456789abcdef0 vpce-0f1e2d3c4b5a69788
+  postern vpc why offices https://a1b2c3d4e5.execute-api.us-west-2.amazonaws.com/prod/pets
+  postern vpc why offices https://pets.example.com/pets -X POST --as shop-role
+  postern vpc why onprem --route offices vpce-0f1e2d3c4b5a69788
   postern vpc why offices 10.7.1.10 --port 8443
-  postern vpc why offices https://a1b2c3d4e5.execute-api.us-west-2.amazonaws.com/prod
   postern vpc why eni-0a1b2c3d4e5f60718 vpce-0f1e2d3c4b5a69788 -o json`
 }
 
+// request returns the request that the flags describe.
+func (c *whyCmd) request() (*adminv1.ExplainConnectionRequest, error) {
+	req := &adminv1.ExplainConnectionRequest{
+		Client:         c.From,
+		Subnet:         c.Subnet,
+		SecurityGroups: c.SecurityGroup,
+		Routes:         c.Route,
+		Target:         c.Target,
+		Method:         c.Method,
+		Headers:        map[string]string{},
+		Signer:         c.As,
+	}
+	// The server's default is the port of the URL, or else 443 too.
+	if c.Port != 443 {
+		req.Port = uint32(c.Port)
+	}
+	for _, header := range c.Header {
+		name, value, ok := strings.Cut(header, ":")
+		if !ok || strings.TrimSpace(name) == "" {
+			return nil, cli.Usagef("--header %q: expected NAME: VALUE", header)
+		}
+		req.Headers[strings.TrimSpace(name)] = strings.TrimSpace(value)
+	}
+	return req, nil
+}
+
 func (c *whyCmd) Run(ctx context.Context, g *cli.Globals) error {
-	answer, err := cli.Call(ctx, &c.Client, adminv1.AdminClient.ExplainConnection, &adminv1.ExplainConnectionRequest{
-		Client: c.From, Subnet: c.Subnet, SecurityGroups: c.SecurityGroup, Target: c.Target, Port: uint32(c.Port),
-	})
+	req, err := c.request()
+	if err != nil {
+		return err
+	}
+	answer, err := cli.Call(ctx, &c.Client, adminv1.AdminClient.ExplainConnection, req)
 	if err != nil {
 		return err
 	}
@@ -51,11 +84,12 @@ func (c *whyCmd) Run(ctx context.Context, g *cli.Globals) error {
 
 func printAnswer(g *cli.Globals, answer *adminv1.ExplainConnectionResponse) (reached bool) {
 	type hop struct {
-		Kind    string `json:"kind"`
-		Subject string `json:"subject"`
-		Passes  bool   `json:"passes"`
-		Ignored bool   `json:"ignored"`
-		Detail  string `json:"detail"`
+		Kind      string `json:"kind"`
+		Subject   string `json:"subject"`
+		Passes    bool   `json:"passes"`
+		Ignored   bool   `json:"ignored"`
+		Detail    string `json:"detail"`
+		Unchecked bool   `json:"unchecked,omitempty"`
 	}
 	type path struct {
 		Source  string `json:"source"`
@@ -68,7 +102,7 @@ func printAnswer(g *cli.Globals, answer *adminv1.ExplainConnectionResponse) (rea
 		reached = reached || p.GetReached()
 		shown := path{p.GetSource(), p.GetAddress(), p.GetReached(), nil}
 		for _, h := range p.GetHops() {
-			shown.Hops = append(shown.Hops, hop{h.GetKind(), h.GetSubject(), h.GetPasses(), h.GetIgnored(), h.GetDetail()})
+			shown.Hops = append(shown.Hops, hop{h.GetKind(), h.GetSubject(), h.GetPasses(), h.GetIgnored(), h.GetDetail(), h.GetUnchecked()})
 		}
 		list = append(list, shown)
 	}
@@ -83,6 +117,8 @@ func printAnswer(g *cli.Globals, answer *adminv1.ExplainConnectionResponse) (rea
 		result := "reached"
 		if !p.Reached {
 			result = "not reached"
+		} else if slices.ContainsFunc(p.Hops, func(h hop) bool { return h.Unchecked }) {
+			result = "reached, as far as it was checked"
 		}
 		cli.Fprintln(g.Stdout, fmt.Sprintf("%s → %s: %s", p.Source, p.Address, result))
 		rows := [][]string{}
@@ -93,14 +129,29 @@ func printAnswer(g *cli.Globals, answer *adminv1.ExplainConnectionResponse) (rea
 				verdict = "STOPS"
 			case h.Ignored:
 				verdict = "ignored"
+			case h.Unchecked:
+				verdict = "unchecked"
 			}
 			rows = append(rows, []string{"  " + verdict, h.Kind, h.Subject, h.Detail})
 		}
 		cli.Table(g.Stdout, rows)
 	}
+	printRefusal(g, answer)
 	if captured := answer.GetCapturedApis(); len(captured) > 0 {
 		cli.Fprintln(g.Stdout,
 			"The private DNS of the endpoint keeps clients in its VPC from calling these public APIs by their usual names: "+strings.Join(captured, ", "))
 	}
 	return reached
+}
+
+// printRefusal prints how the deciding policy of the first refused request came to its result.
+func printRefusal(g *cli.Globals, answer *adminv1.ExplainConnectionResponse) {
+	for _, path := range answer.GetPaths() {
+		for _, p := range path.GetRefusal().GetPolicies() {
+			if p.GetDecided() && p.GetEffect() != "allow" && p.GetText() != "" {
+				cli.Fprintf(g.Stdout, "\nThe %s policy:\n%s", p.GetKind(), p.GetText())
+				return
+			}
+		}
+	}
 }

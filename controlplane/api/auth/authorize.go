@@ -54,6 +54,7 @@ var ownAccount = map[string]bool{
 	"postern:ExplainConnection": true,
 	"postern:ExplainDecision":   true,
 	"postern:ListDecisions":     true,
+	"postern:ListWarnings":      true,
 	"postern:TryPolicy":         true,
 	"postern:GetCanaryCounts":   true,
 }

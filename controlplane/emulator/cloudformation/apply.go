@@ -25,6 +25,9 @@ func (o *operationRun) apply() {
 	creates := current == status.CreateInProgress
 	hasFormerVersion := o.stack.GetCurrent() != nil
 	why := o.deployAll()
+	if why == "" {
+		o.reportWarnings()
+	}
 	switch {
 	case o.err != nil:
 	case current == status.ImportInProgress:

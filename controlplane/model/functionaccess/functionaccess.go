@@ -1,8 +1,10 @@
-// Package functionaccess derives from a View which calls of an API may invoke a Lambda function of another account.
-// The result is a policy, which dataplane/permission evaluates for each call.
+// Package functionaccess derives from a View which calls of an API may invoke a Lambda function. The result is a
+// policy, which dataplane/permission evaluates for each call.
 //
-// Functions in the API's own account need no permission. Neither do ARNs with an account that the cluster does not
-// have: definitions often contain such placeholders, and only a server that an operator has configured answers them.
+// A function in another account always needs a permission. A function in the API's own account needs one only under
+// --strict, and only if it was deployed through the Lambda API: a function that `postern function serve` runs has no
+// policy. ARNs with an account that the cluster does not have need no permission either. Definitions often contain
+// such placeholders, and only a server that an operator has configured answers them.
 //
 // The package is pure.
 package functionaccess
@@ -14,6 +16,7 @@ import (
 	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane/mapping"
+	"github.com/posternhq/postern/dataplane/permission"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/internal/aws/lambda"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
@@ -25,9 +28,14 @@ type Stage struct {
 	View            *state.View
 	Account, Region string
 	Variables       map[string]string
-	// Foreign is set once a function outside Account was looked up. The caller must then recompute the
-	// policies whenever an account, function, role or managed policy changes.
+	// Strict requires permissions for the functions in Account too.
+	Strict bool
+	// Foreign is set once a function outside Account, or a role, was looked up. The caller must then recompute
+	// the policies whenever an account, function, role or managed policy changes.
 	Foreign bool
+	// Own collects the functions in Account that were looked up. The caller must recompute the policies
+	// whenever one of them changes.
+	Own map[state.Key]bool
 
 	policies identity.Compiler
 }
@@ -49,17 +57,28 @@ func (s *Stage) Authorizer(a *apigatewayv1.Authorizer) string {
 
 const denyAll = `{"Statement":{"Effect":"Deny","Principal":"*","Action":"*","Resource":"*"}}`
 
-func (s *Stage) policy(uri, credentials string) string {
+// grantsNothing is a policy that applies to no call, so that the caller's own policies decide.
+const grantsNothing = `{"Statement":{"Effect":"Allow","Principal":"*","NotAction":"lambda:*","Resource":"*"}}`
+
+// Function returns the function that the URI of an integration or authorizer names, as edges find it.
+func (s *Stage) Function(uri string) (arn string, ok bool) {
 	filled, err := mapping.FillVariables(uri, s.Variables)
-	arn, ok := lambda.ARNOf(filled)
-	if err != nil || !ok {
-		// The URI names no function. The edge parses it in the same way and invokes nothing, so no policy
-		// is needed.
+	arn, ok = lambda.ARNOf(filled)
+	return arn, ok && err == nil
+}
+
+func (s *Stage) policy(uri, credentials string) string {
+	arn, ok := s.Function(uri)
+	if !ok {
+		// The edge invokes nothing, so no policy is needed.
 		return ""
 	}
 	name, qualifier := lambda.Split(arn)
-	parts := strings.SplitN(arn, ":", 6)
-	if len(parts) < 6 {
+	key := state.Key{Type: statev1.Type_TYPE_FUNCTION, Account: s.Account, Region: s.Region, ID: name}
+	if parts := strings.SplitN(arn, ":", 6); len(parts) == 6 {
+		key.Region = parts[3]
+		key.Account = parts[4]
+	} else {
 		// The function's name includes no account. The server that runs functions resolves such a name in
 		// its own account, which Postern does not know. To be safe, deny the call if another account has a
 		// function of this name.
@@ -67,25 +86,41 @@ func (s *Stage) policy(uri, credentials string) string {
 		if s.nameOfAnother(name) {
 			return denyAll
 		}
-		return ""
 	}
-	region, owner := parts[3], parts[4]
-	if owner == s.Account {
-		return ""
-	}
-	s.Foreign = true
-	function := s.View.Get(state.Key{Type: statev1.Type_TYPE_FUNCTION, Account: owner, Region: region, ID: name}).GetFunction()
-	if function == nil && s.View.Get(identity.AccountKey(owner)) == nil {
+	function, needed := s.lookUp(key)
+	if !needed {
 		return ""
 	}
 	granted := statementsOf(function, qualifier)
 	switch {
 	case credentials == "":
 		return forService(granted)
-	case s.roleMayInvoke(credentials, arn, granted):
+	case permission.UsesCaller(credentials):
+		return document(granted, grantsNothing)
+	}
+	s.Foreign = true
+	if s.roleMayInvoke(credentials, arn, key, granted) {
 		return ""
 	}
 	return denyAll
+}
+
+// lookUp returns a function, which may be nil, and reports whether a call needs its permission.
+func (s *Stage) lookUp(key state.Key) (function *statev1.Function, needed bool) {
+	if key.Account != s.Account {
+		s.Foreign = true
+		function = s.View.Get(key).GetFunction()
+		return function, function != nil || s.View.Get(identity.AccountKey(key.Account)) != nil
+	}
+	if !s.Strict {
+		return nil, false
+	}
+	if s.Own == nil {
+		s.Own = map[state.Key]bool{}
+	}
+	s.Own[key] = true
+	function = s.View.Get(key).GetFunction()
+	return function, function != nil
 }
 
 // nameOfAnother reports whether a function with this name exists in an account other than the stage's.
@@ -113,16 +148,21 @@ func statementsOf(function *statev1.Function, qualifier string) []statement {
 	for _, p := range function.GetPermissions() {
 		var s statement
 		if p.GetQualifier() == qualifier && json.Unmarshal([]byte(p.GetStatement()), &s) == nil {
+			// The statement's resource is the function's full ARN, but a URI may give only the name.
+			s.Resource = "*"
 			all = append(all, s)
 		}
 	}
 	return all
 }
 
-// document returns the policy that consists of the statements.
-func document(statements []statement) string {
+// document returns the policy that consists of the statements, or the policy empty if there are none.
+func document(statements []statement, empty string) string {
 	text, err := json.Marshal(map[string]any{"Version": "2012-10-17", "Statement": statements})
-	if len(statements) == 0 || err != nil {
+	switch {
+	case len(statements) == 0:
+		return empty
+	case err != nil:
 		return denyAll
 	}
 	return string(text)
@@ -139,12 +179,12 @@ func forService(granted []statement) string {
 			kept = append(kept, s)
 		}
 	}
-	return document(kept)
+	return document(kept, denyAll)
 }
 
-// roleMayInvoke reports whether API Gateway can invoke a function with the role that credentials names. As for every
-// call across accounts, both the role's policies and the function's policy must allow it.
-func (s *Stage) roleMayInvoke(credentials, function string, granted []statement) bool {
+// roleMayInvoke reports whether API Gateway can invoke a function with the role that credentials names. Within an
+// account, the role's policies or the function's policy must allow the call. Across accounts, both must.
+func (s *Stage) roleMayInvoke(credentials, function string, key state.Key, granted []statement) bool {
 	account, _, name, _ := identity.SplitARN(identity.GlobalARN(credentials), "role")
 	if account != s.Account || !identity.Trusts(s.View, s.Region, credentials, "apigateway") {
 		return false
@@ -155,7 +195,7 @@ func (s *Stage) roleMayInvoke(credentials, function string, granted []statement)
 	if err != nil {
 		return false
 	}
-	parsed, err := policy.Parse([]byte(document(granted)))
+	parsed, err := policy.Parse([]byte(document(granted, grantsNothing)))
 	if err != nil {
 		return false
 	}
@@ -163,13 +203,13 @@ func (s *Stage) roleMayInvoke(credentials, function string, granted []statement)
 	if err != nil {
 		return false
 	}
-	parts := strings.SplitN(function, ":", 6)
 	r := &policy.Request{Action: "lambda:InvokeFunction", Resource: []byte(function)}
 	r.SetPrincipal(holder.In(s.Region).Principal())
 	r.Set(policy.KeySecureTransport, "true")
-	r.Set(policy.KeyRequestedRegion, parts[3])
-	r.Set(policy.KeyResourceAccount, parts[4])
+	r.Set(policy.KeyRequestedRegion, key.Region)
+	r.Set(policy.KeyResourceAccount, key.Account)
 	all := held.Ask(r)
+	all.SameAccount = key.Account == s.Account
 	all.Resource = program.Verdict(r)
 	return all.Outcome().Allowed()
 }

@@ -90,7 +90,9 @@ func Path(v *state.View, from, to Interface, port int32) []Hop {
 			return hops
 		}
 	}
-	hops = append(hops, egress(v, from, to.seenBy(v, from, true), port))
+	if hops = append(hops, egress(v, from, to.seenBy(v, from, true), port)); stops(hops) {
+		return hops
+	}
 	return append(hops, ingress(v, from.seenBy(v, to, false), to, port))
 }
 
@@ -228,18 +230,19 @@ func Target(r *ec2v1.Route) string {
 		r.GetVpcPeeringConnectionId() + r.GetTransitGatewayId()
 }
 
-// egress evaluates the egress rules of the client's security groups. Edges do not enforce these rules.
+// egress evaluates the egress rules of the client's security groups. They apply only under --strict.
 func egress(v *state.View, from, to Interface, port int32) Hop {
 	hop := Hop{Kind: KindEgress, Subject: strings.Join(from.groups, ","), Passes: true}
+	if len(from.groups) == 0 {
+		hop.Detail = "the client has no security groups"
+		return hop
+	}
 	if rule := admitting(v, from, to, port, true); rule != nil {
 		hop.Detail = described(rule)
 		return hop
 	}
-	hop.Ignored = true
-	hop.Detail = fmt.Sprintf(
-		"no rule allows TCP %d to %s, which stops the connection on AWS; Postern does not enforce egress rules",
-		port, to.address)
-	return hop
+	hop.Detail = fmt.Sprintf("no rule allows TCP %d to %s", port, to.address)
+	return Lenient(v, hop)
 }
 
 func ingress(v *state.View, from, to Interface, port int32) Hop {

@@ -1,12 +1,11 @@
 package admin
 
 import (
-	"cmp"
 	"context"
-	"net/netip"
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/cause"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/ec2"
@@ -15,6 +14,17 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
+// trace is one explanation in progress. The files trace*.go follow the target's name, the network and the request.
+type trace struct {
+	admin  *server
+	ctx    context.Context
+	view   *state.View
+	caller service.Caller
+	req    *adminv1.ExplainConnectionRequest
+	client client
+	target target
+}
+
 // ExplainConnection reports, hop by hop, whether a client can reach a target. It writes nothing. If the
 // client's network interface has not been created yet, it is treated as if it existed.
 func (a *server) ExplainConnection(ctx context.Context, req *adminv1.ExplainConnectionRequest) (*adminv1.ExplainConnectionResponse, error) {
@@ -22,43 +32,62 @@ func (a *server) ExplainConnection(ctx context.Context, req *adminv1.ExplainConn
 	if err != nil {
 		return nil, err
 	}
-	c := service.CallerOf(ctx)
-	from, err := a.clientEnd(v, c, req)
-	if err != nil {
+	t := &trace{admin: a, ctx: ctx, view: v, caller: service.CallerOf(ctx), req: req}
+	if t.client, err = t.findClient(); err != nil {
 		return nil, err
 	}
-	port := int32(cmp.Or(req.GetPort(), 443))
-	api, host := a.apiNamed(v, c, req.GetTarget())
-	targets, err := a.targetEnds(v, c, from, req.GetTarget())
-	if api == nil && err != nil {
-		// The target is not a known ID or address, so try it as the name of an API.
-		named, findErr := a.findAPI(v, c, req.GetTarget())
-		if findErr != nil && !isNotFound(findErr) {
-			return nil, findErr
-		}
-		if named != nil {
-			api, host = a.apiNamed(v, c, named.GetKey().GetId())
-		}
+	var named bool
+	if t.target, named, err = t.parseTarget(); err != nil {
+		return nil, err
 	}
-	if api != nil {
-		paths, err := a.pathsToAPI(ctx, v, from, api, host, port)
-		return &adminv1.ExplainConnectionResponse{Paths: paths}, err
+	if t.target.url == nil && (req.GetMethod() != "" || len(req.GetHeaders()) > 0 || req.GetSigner() != "") {
+		return nil, apierr.BadRequest("A method, headers and a signer apply only to a request: give a URL as the target")
 	}
+	if !named {
+		return t.followInterfaces()
+	}
+	paths, err := t.followName()
+	return &adminv1.ExplainConnectionResponse{Paths: paths}, err
+}
+
+// followInterfaces explains the connections to an endpoint, a network interface or a private address.
+func (t *trace) followInterfaces() (*adminv1.ExplainConnectionResponse, error) {
+	targets, err := t.targetEnds()
 	if err != nil {
 		return nil, err
 	}
 	answer := &adminv1.ExplainConnectionResponse{}
 	for _, to := range targets {
-		path := &adminv1.ConnectionPath{Source: from.Address().String(), Address: to.Address().String()}
-		addHops(path, reach.Path(v, from, to, port)...)
-		answer.Paths = append(answer.Paths, path)
+		p := t.newPath(to.Address().String())
+		if err := t.followInterface(p, to); err != nil {
+			return nil, err
+		}
+		answer.Paths = append(answer.Paths, p)
 	}
-	if r := v.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", req.GetTarget()); r != nil {
-		for _, api := range ec2.CapturedAPIs(v, state.KeyOf(r.GetKey()), r.GetVpcEndpoint()) {
+	if r := t.view.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", t.req.GetTarget()); r != nil {
+		for _, api := range ec2.CapturedAPIs(t.view, state.KeyOf(r.GetKey()), r.GetVpcEndpoint()) {
 			answer.CapturedApis = append(answer.CapturedApis, api.GetId())
 		}
 	}
 	return answer, nil
+}
+
+func (t *trace) newPath(address string) *adminv1.ConnectionPath {
+	return &adminv1.ConnectionPath{Source: t.client.address.String(), Address: address}
+}
+
+// causes returns the finder for the causes that the caller may see.
+func (t *trace) causes() cause.Finder {
+	if t.admin.cfg.Guarded {
+		return cause.Finder{View: t.view, Account: t.caller.Account}
+	}
+	return cause.Finder{View: t.view}
+}
+
+// addUnchecked adds a hop that could not be decided. The path counts as reached so far.
+func addUnchecked(path *adminv1.ConnectionPath, kind, subject, detail string) {
+	path.Reached = true
+	path.Hops = append(path.Hops, &adminv1.Hop{Kind: kind, Subject: subject, Passes: true, Unchecked: true, Detail: detail})
 }
 
 func addHops(path *adminv1.ConnectionPath, hops ...reach.Hop) {
@@ -77,11 +106,7 @@ func addHops(path *adminv1.ConnectionPath, hops ...reach.Hop) {
 
 func (a *server) clientEnd(v *state.View, c service.Caller, req *adminv1.ExplainConnectionRequest) (reach.Interface, error) {
 	if strings.HasPrefix(req.GetClient(), "eni-") {
-		return a.interfaceEnd(v, c, nil, req.GetClient())
-	}
-	if name := req.GetClient(); name == placeInternet || name == placeOnPrem {
-		return reach.Interface{}, apierr.New(apierr.KindInvalid, "InvalidParameterValue",
-			"Only connections of clients in a VPC can be explained, not of %s: give a VPC or a network interface", name)
+		return a.interfaceEnd(v, c, req.GetClient())
 	}
 	client, err := a.findClient(v, c, req.GetClient(), req.GetSubnet(), req.GetSecurityGroups())
 	if err != nil {
@@ -96,47 +121,40 @@ func (a *server) clientEnd(v *state.View, c service.Caller, req *adminv1.Explain
 
 func noInterface(name string) error {
 	return apierr.New(apierr.KindNotFound, "InvalidNetworkInterfaceID.NotFound",
-		"'%s' is not an API, a VPC endpoint or a network interface: give the ID of a VPC endpoint or of a network interface, the private IP address of one, or the ID, name or URL of an API", name)
+		"'%s' is not an API, a VPC endpoint or a network interface: give a URL, the ID or name of an API, "+
+			"the ID of a VPC endpoint or of a network interface, or a private IP address", name)
 }
 
-// interfaceEnd looks up an interface by ID or private address. Several VPCs can use the same address, in
-// which case it prefers the interface that the client's routes lead to.
-func (a *server) interfaceEnd(v *state.View, c service.Caller, client *reach.Interface, name string) (reach.Interface, error) {
-	var found []reach.Interface
+// interfaceEnd looks up one of the caller's interfaces by its ID.
+func (a *server) interfaceEnd(v *state.View, c service.Caller, id string) (reach.Interface, error) {
 	for r := range v.FindPrefix(statev1.Type_TYPE_NETWORK_INTERFACE, "", "vpc-") {
-		eni := r.GetNetworkInterface()
-		if eni.GetNetworkInterfaceId() != name && eni.GetPrivateIpAddress() != name || !a.mayUse(c, r) {
+		if r.GetNetworkInterface().GetNetworkInterfaceId() != id || !a.mayUse(c, r) {
 			continue
 		}
-		at, ok := reach.At(v, r.GetKey(), eni)
-		if !ok {
-			continue
-		}
-		if client == nil {
+		if at, ok := reach.At(v, r.GetKey(), r.GetNetworkInterface()); ok {
 			return at, nil
 		}
-		if way := reach.Network(v, *client, at); way[len(way)-1].Passes {
-			return at, nil
-		}
-		found = append(found, at)
 	}
-	if len(found) == 0 {
-		return reach.Interface{}, noInterface(name)
-	}
-	return found[0], nil
+	return reach.Interface{}, noInterface(id)
 }
 
-func (a *server) targetEnds(v *state.View, c service.Caller, client reach.Interface, target string) ([]reach.Interface, error) {
-	names := []string{target}
-	if address, err := netip.ParseAddr(target); err == nil {
-		names[0] = address.String()
+// targetEnds returns the interfaces of a target that is an endpoint, a network interface or a private address.
+func (t *trace) targetEnds() ([]reach.Interface, error) {
+	target := t.req.GetTarget()
+	if address, ok := parseAddress(target); ok {
+		at, found := t.interfaceAt(address)
+		if !found || !t.client.hasRoute(t.view, at) && t.admin.cfg.Guarded && at.VPC().GetAccount() != t.caller.Account {
+			return nil, noInterface(target)
+		}
+		return []reach.Interface{at}, nil
 	}
-	if r := v.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", target); r != nil && a.mayUse(c, r) {
+	names := []string{target}
+	if r := t.view.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", target); r != nil && t.admin.mayUse(t.caller, r) {
 		names = r.GetVpcEndpoint().GetEndpoint().GetNetworkInterfaceIds()
 	}
 	var ends []reach.Interface
 	for _, name := range names {
-		at, err := a.interfaceEnd(v, c, &client, name)
+		at, err := t.admin.interfaceEnd(t.view, t.caller, name)
 		if err != nil {
 			return nil, err
 		}

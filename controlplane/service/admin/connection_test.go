@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"strings"
 	"testing"
 
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -17,16 +16,6 @@ func TestExplainSharedAddress(t *testing.T) {
 		answer := ok(l.ExplainConnection(l.Ctx(), &adminv1.ExplainConnectionRequest{Client: vpc, Target: "10.1.0.4"}))
 		if path := answer.GetPaths()[0]; !path.GetReached() {
 			t.Errorf("client of %s: %v", vpc, path)
-		}
-	}
-}
-
-func TestExplainNeedsVPC(t *testing.T) {
-	l := newLab(t)
-	for _, client := range []string{"internet", "onprem"} {
-		_, err := l.ExplainConnection(l.Ctx(), &adminv1.ExplainConnectionRequest{Client: client, Target: "10.1.0.4"})
-		if err == nil || !strings.Contains(err.Error(), "not of "+client) {
-			t.Errorf("%s: %v", client, err)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/cause"
 	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
@@ -47,18 +48,28 @@ func (a *server) ExplainDecision(ctx context.Context, req *adminv1.ExplainDecisi
 		if d == nil {
 			continue
 		}
-		if account := a.onlyOf(ctx, v); account != "" {
+		account := a.onlyOf(ctx, v)
+		if account != "" {
 			if v.Find(statev1.Type_TYPE_REST_API, "", d.GetApiId()).GetKey().GetAccount() != account {
 				return nil, apierr.NotFound("no API of account %s has refused a request with decision %s", account, id)
 			}
-			withhold(v, d, account)
 		} else if _, status := identity.Find(v, d.GetAccessKey(), a.cfg.Now()); status == identity.Inactive &&
 			d.GetResult() == "unauthenticated" {
 			d.Reason += "; the access key is now inactive"
 		}
+		completeDecision(v, d, account)
 		return &adminv1.ExplainDecisionResponse{Decision: d}, nil
 	}
 	return nil, apierr.NotFound("no edge holds decision %s. An edge keeps its last refusals until it stops. %s", id, a.lookedFor(asked))
+}
+
+// completeDecision adds to an edge's decision the causes that the configuration shows. If account is not empty, it first
+// removes the policies of other accounts.
+func completeDecision(v *state.View, d *edgev1.Decision, account string) {
+	if account != "" {
+		withhold(v, d, account)
+	}
+	d.Causes = cause.Finder{View: v, Account: account}.Refusal(d)
 }
 
 // onlyOf returns the caller's account if the caller may see only that account's APIs. It returns "" if the
@@ -73,8 +84,9 @@ func (a *server) onlyOf(ctx context.Context, v *state.View) string {
 // withhold redacts, in the explanation d of an access decision, each policy that does not belong to
 // account. This can affect the API caller's own policies and the VPC endpoint's policy.
 func withhold(v *state.View, d *edgev1.Decision, account string) {
+	api := v.Find(statev1.Type_TYPE_REST_API, "", d.GetApiId()).GetKey().GetAccount()
 	owners := map[string]string{
-		"resource": account, "authorizer": account,
+		"resource": api, "authorizer": api,
 		"endpoint": v.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", d.GetEndpoint()).GetKey().GetAccount(),
 	}
 	caller := ""

@@ -12,10 +12,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/cause"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dnsprop/propagation"
 	dnszone "github.com/posternhq/postern/dnsprop/zone"
+	"github.com/posternhq/postern/internal/pattern"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -169,9 +171,39 @@ func concerns(change *statev1.DnsChange, subject string) bool {
 	})
 }
 
-// ExplainName asks the DNS servers how each of their name servers and resolvers answers a query for a name.
+// ExplainName asks the DNS servers how each of their name servers and resolvers answers a query for a name. If a place
+// has no answer, it adds the causes that the configuration shows.
 func (a *server) ExplainName(ctx context.Context, req *adminv1.ExplainNameRequest) (*adminv1.ExplainNameResponse, error) {
-	asked, err := a.cfg.Questions.Ask(ctx, syncv1.Domain_DOMAIN_DNS, &syncv1.Query{Question: &syncv1.Query_Name{Name: req.GetQuestion()}})
+	answer, err := a.explainName(ctx, req.GetQuestion())
+	if err != nil {
+		return nil, err
+	}
+	finder := cause.Finder{View: a.cfg.Cluster.StaleView()}
+	for _, server := range answer.GetServers() {
+		e := server.GetExplanation()
+		for _, p := range e.GetPlaces() {
+			if !slices.ContainsFunc(p.GetOutcomes(), isNegative) {
+				continue
+			}
+			for _, c := range finder.Name(e.GetName(), vpcInPlace().FindString(p.GetPlace())) {
+				if !slices.Contains(answer.Causes, c) {
+					answer.Causes = append(answer.Causes, c)
+				}
+			}
+		}
+	}
+	return answer, nil
+}
+
+// vpcInPlace finds the VPC in the ID of a VPC's resolver.
+var vpcInPlace = pattern.Lazy(`vpc-[0-9a-f]+`)
+
+// isNegative reports whether an answer says that the name does not exist.
+func isNegative(o *dnsv1.Outcome) bool { return o.GetResult().GetRcode() == "NXDOMAIN" }
+
+// explainName collects the explanations of all DNS servers.
+func (a *server) explainName(ctx context.Context, question *dnsv1.Question) (*adminv1.ExplainNameResponse, error) {
+	asked, err := a.cfg.Questions.Ask(ctx, syncv1.Domain_DOMAIN_DNS, &syncv1.Query{Question: &syncv1.Query_Name{Name: question}})
 	if err != nil {
 		return nil, err
 	}

@@ -114,6 +114,9 @@ func (s *server) CreateDomainName(ctx context.Context, req *apigatewayv1.CreateD
 		if stored.Certificate, err = s.givenCertificate(v, key, req); err != nil {
 			return nil, err
 		}
+		if err := requireCertificate(v, stored); err != nil {
+			return nil, err
+		}
 		txn := service.Added(key, stored)
 		if d.DomainNameId == nil {
 			reserved := reservation(who.Region, d.GetDomainName())

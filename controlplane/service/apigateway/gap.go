@@ -18,7 +18,7 @@ import (
 const (
 	noLogs = "nothing is sent to CloudWatch"
 
-	anyTLS = "edges accept TLS 1.2 and later, regardless of this setting"
+	anyTLS = "edges never accept versions before TLS 1.2"
 
 	ownCertificate = "ACM certificates are not available: edges get a certificate from the cluster's CA"
 )
@@ -33,13 +33,9 @@ var gaps = service.NewGaps(service.GapRows{
 	}, "ipAddressType dualstack: the names of APIs have IPv4 addresses only"),
 
 	"postern.apigateway.v1.RestApi.security_policy": service.GapIf(func(a *apigatewayv1.RestApi) bool {
-		return a.GetSecurityPolicy() != tls12
+		return a.GetSecurityPolicy() == tls10
 	},
 		"securityPolicy: "+anyTLS),
-	"postern.apigateway.v1.RestApi.endpoint_access_mode": service.GapIf(func(a *apigatewayv1.RestApi) bool {
-		return a.GetEndpointAccessMode() == accessStrict
-	},
-		"endpointAccessMode STRICT: edges don't compare the name in the TLS handshake with the Host header"),
 
 	"postern.apigateway.v1.Model.schema": service.Gap(func(m *apigatewayv1.Model) string {
 		if unknown := schema.Unknown(m.GetSchema()); len(unknown) > 0 {
@@ -56,8 +52,6 @@ var gaps = service.NewGaps(service.GapRows{
 		}
 		return ""
 	}),
-	"postern.apigateway.v1.Integration.credentials": service.GapAlways(
-		"credentials are used only for functions of other accounts: functions of this account need no permission"),
 
 	"postern.apigateway.v1.Stage.tracing_enabled": service.GapIf((*apigatewayv1.Stage).GetTracingEnabled,
 		"tracingEnabled: no traces are sent to X-Ray"),
@@ -76,7 +70,7 @@ var gaps = service.NewGaps(service.GapRows{
 	"postern.apigateway.v1.DomainName.certificate_arn":          service.GapAlways("certificateArn: " + ownCertificate),
 	"postern.apigateway.v1.DomainName.regional_certificate_arn": service.GapAlways("regionalCertificateArn: " + ownCertificate),
 	"postern.apigateway.v1.DomainName.security_policy": service.GapIf(func(d *apigatewayv1.DomainName) bool {
-		return d.GetSecurityPolicy() != tls12
+		return d.GetSecurityPolicy() == tls10
 	},
 		"securityPolicy: "+anyTLS),
 

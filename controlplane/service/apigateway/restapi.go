@@ -49,6 +49,9 @@ func (s *server) CreateRestApi(ctx context.Context, req *apigatewayv1.CreateRest
 		if err != nil {
 			return nil, err
 		}
+		if err := requireAccessMode(v, a); err != nil {
+			return nil, err
+		}
 		if err := checkAssociations(v, who.Region, a, nil); err != nil {
 			return nil, err
 		}
@@ -362,6 +365,9 @@ func (s *server) UpdateRestApi(ctx context.Context, req *apigatewayv1.UpdateRest
 			return nil, err
 		}
 		if err := checkSecurity(after); err != nil {
+			return nil, err
+		}
+		if err := requireAccessMode(before.view, after); err != nil {
 			return nil, err
 		}
 		txn := service.Replaced(before.record, after)

@@ -40,6 +40,7 @@ func (s *server) TestInvokeAuthorizer(
 	t.logf("Starting authorizer: %s for request: %s", m.GetId(), t.id)
 	invocation := t.invocation(authorizerStage + "/GET/")
 	invocation.Permission = t.access().Authorizer(m)
+	invocation.Credentials = m.GetAuthorizerCredentials()
 	r := s.cfg.TestInvoker.Authorizer(ctx, invocation, m)
 	t.logf("Incoming identity: %s", hidden(r.Identity))
 	t.called(r.Call)

@@ -17,6 +17,7 @@ import (
 	"github.com/posternhq/postern/controlplane/model/functionaccess"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/dataplane/mapping"
+	"github.com/posternhq/postern/dataplane/permission"
 	"github.com/posternhq/postern/dataplane/route"
 	"github.com/posternhq/postern/internal/aws/partition"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
@@ -184,14 +185,21 @@ func (t *testInvocation) answer(ctx context.Context, invocation service.TestInvo
 	if link := t.integration.Link; link != "" {
 		invocation.Targets = t.api.view.Get(t.api.who.Key(statev1.Type_TYPE_VPC_LINK, link)).GetVpcLink().GetTargetArns()
 	}
-	invocation.Permission = t.access().Integration(t.stage.GetRoutes()[0].GetMethod().GetMethodIntegration())
+	// A test invocation skips the method's authorization, so it has no caller whose credentials could be checked.
+	if in := t.stage.GetRoutes()[0].GetMethod().GetMethodIntegration(); !permission.UsesCaller(in.GetCredentials()) {
+		invocation.Permission = t.access().Integration(in)
+		invocation.Credentials = in.GetCredentials()
+	}
 	return t.cfg.TestInvoker.Method(ctx, invocation, t.integration)
 }
 
-// access returns the permission checker for Lambda functions in other accounts. It decides whether such a
-// function's policy allows this test invocation.
+// access returns the permission checker for Lambda functions. It decides whether a function's policy allows this
+// test invocation.
 func (t *testInvocation) access() *functionaccess.Stage {
-	return &functionaccess.Stage{View: t.api.view, Account: t.api.who.Account, Region: t.api.who.Region, Variables: t.variables}
+	return &functionaccess.Stage{
+		View: t.api.view, Account: t.api.who.Account, Region: t.api.who.Region, Variables: t.variables,
+		Strict: t.api.view.Settings().GetStrict(),
+	}
 }
 
 // testStageOf builds the edge configuration of a stage that contains only the tested method.

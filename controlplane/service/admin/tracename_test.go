@@ -41,14 +41,17 @@ func TestExplainWayToAPI(t *testing.T) {
 	}{
 		{"captured", public, public + domain, []*dnsv1.Result{a("10.1.0.4")}, []string{"false API " + public + " is public, and " + endpoint + " serves private APIs only: it answers 403. " +
 			"Call the API by a custom domain name with an alias record, or disable the private DNS of " + endpoint}},
-		{"captured private one", "https://" + private + domain + ":443/prod/pets?a=b", private + domain, []*dnsv1.Result{a("10.1.0.4")}, []string{"true ingress rules"}},
-		{"public name", "https://" + strings.ToUpper(public) + domain, public + domain, []*dnsv1.Result{a("127.0.0.1")}, []string{"true name " + public + domain + " resolves to 127.0.0.1, outside of VPCs"}},
-		{"private one without private DNS", private, private + domain, []*dnsv1.Result{missing}, []string{"false name " + private + domain + " does not resolve: private APIs"}},
-		{"name under way", private + "-" + endpoint + domain, private + "-" + endpoint + domain, []*dnsv1.Result{a("10.1.0.4"), missing},
-			[]string{"true ingress rules", "false name " + private + "-" + endpoint + domain + " does not resolve (NXDOMAIN). postern dns explain "}},
+		{"captured private one", "https://" + private + domain + ":443/prod/pets?a=b", private + domain, []*dnsv1.Result{a("10.1.0.4")}, []string{"true API  no edge has answered"}},
+		{"public name", "https://" + strings.ToUpper(public) + domain, public + domain, []*dnsv1.Result{a("127.0.0.1")}, []string{"true API  no edge has answered"}},
+		{"private DNS under way", private, private + domain, []*dnsv1.Result{missing}, []string{"false name " + private + domain + " does not resolve (NXDOMAIN). postern dns explain "}},
+		{"name servers that disagree", private + "-" + endpoint + domain, private + "-" + endpoint + domain, []*dnsv1.Result{a("10.1.0.4"), missing},
+			[]string{"true ingress rules", "false name " + private + "-" + endpoint + domain + " does not resolve (NXDOMAIN). The endpoint " + endpoint + " is not associated"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			admin := l.asked(func(_ syncv1.Domain, q *syncv1.Query) *Asked {
+				if q.GetProbe() != nil {
+					return &Asked{}
+				}
 				if got := q.GetName(); got.GetName() != row.asked || got.GetPlace() != vpc+"/us-west-2a" {
 					t.Errorf("asked %v", got)
 				}

@@ -1,0 +1,82 @@
+package leniency
+
+import (
+	"crypto/tls"
+	"fmt"
+	"slices"
+
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/tlspolicy"
+	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// These are the leniencies of custom domain names.
+const (
+	DomainCertificate Kind = "domain-certificate"
+	RegionalName      Kind = "regional-name"
+	ReservedPath      Kind = "reserved-path"
+)
+
+// domainNames finds the custom domain names that would not work on AWS as they do here.
+func domainNames(v *state.View, account string) []Finding {
+	var found []Finding
+	for r := range records(v, statev1.Type_TYPE_DOMAIN_NAME, account) {
+		d, k := r.GetDomainName().GetDomain(), r.GetKey()
+		if d == nil {
+			// The record only reserves a name.
+			continue
+		}
+		name := d.GetDomainName()
+		add := func(kind Kind, format string, args ...any) {
+			found = append(found, Finding{
+				Kind:    kind,
+				Subject: state.KeyOf(k),
+				Related: []string{name, d.GetDomainNameArn()},
+				Message: fmt.Sprintf(format, args...),
+			})
+		}
+		if d.GetCertificateArn() == "" && d.GetRegionalCertificateArn() == "" && r.GetDomainName().GetCertificate() == nil {
+			add(DomainCertificate, "AWS refuses to create the domain name %s without a certificate. Give it the ARN of an ACM certificate.", name)
+		}
+		security := tlspolicy.Policy(d.GetSecurityPolicy())
+		if security.OnAWS(false).Min == tls.VersionTLS13 && !v.Settings().GetStrict() {
+			add(TLSVersion, "On AWS, %s refuses clients that use TLS 1.2, because its security policy is %s.", name, security)
+		}
+		for m := range v.List(statev1.Type_TYPE_BASE_PATH_MAPPING, k.GetAccount(), k.GetRegion(), k.GetId()+"/") {
+			mapping := m.GetBasePathMapping()
+			api := v.Get(beside(k, statev1.Type_TYPE_REST_API, mapping.GetRestApiId())).GetRestApi()
+			if d.DomainNameId == nil && isPrivate(api) && !hasBalancer(v, k) {
+				add(RegionalName, "On AWS, a VPC endpoint has no certificate for the regional domain name %s, so clients that call the private "+
+					"API %s by this name fail to verify it. Use a private domain name, or a load balancer with the certificate.", name, api.GetId())
+			}
+			if servesReservedPath(v, k, mapping) {
+				add(ReservedPath, "On AWS, requests for /ping and /sping of %s never reach API %s, because AWS reserves these paths. "+
+					"Use another path.", name, api.GetId())
+			}
+		}
+	}
+	return found
+}
+
+// servesReservedPath reports whether a mapping serves /ping or /sping with a base path or resource of that name.
+func servesReservedPath(v *state.View, domain *statev1.Key, m *apigatewayv1.BasePathMapping) bool {
+	reserved := func(path string) bool { return path == "/ping" || path == "/sping" }
+	if m.GetBasePath() != "(none)" {
+		return reserved("/" + m.GetBasePath())
+	}
+	stage := v.Get(beside(domain, statev1.Type_TYPE_STAGE, m.GetRestApiId()+"/"+m.GetStage())).GetStage()
+	d := v.Get(beside(domain, statev1.Type_TYPE_DEPLOYMENT, m.GetRestApiId()+"/"+stage.GetDeploymentId())).GetDeployment()
+	return slices.ContainsFunc(d.GetResources(), func(r *apigatewayv1.Resource) bool {
+		return reserved(r.GetPath()) && len(r.GetResourceMethods()) > 0
+	})
+}
+
+// hasBalancer reports whether the account of a domain name has a load balancer in the name's region. A balancer with the
+// name's certificate is the usual way to call a private API by a regional name.
+func hasBalancer(v *state.View, domain *statev1.Key) bool {
+	for range v.List(statev1.Type_TYPE_LOAD_BALANCER, domain.GetAccount(), domain.GetRegion(), "") {
+		return true
+	}
+	return false
+}

@@ -1,0 +1,79 @@
+// Package leniency finds the parts of a configuration that fail on AWS, but that Postern accepts unless it runs with
+// --strict. docs/strict.md lists the leniencies. The leader logs new findings, stack operations report them as events,
+// and `postern warnings` and the console list them.
+//
+// The package is pure: the findings depend only on a View.
+package leniency
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/posternhq/postern/controlplane/state"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// Kind names a leniency.
+type Kind string
+
+// Finding describes one thing that would fail on AWS.
+type Finding struct {
+	Kind Kind
+	// Subject is the record that the finding is about.
+	Subject state.Key
+	// Related holds the IDs of other objects that are involved. A stack reports the finding if it contains the
+	// subject or one of these objects.
+	Related []string
+	// Message says what happens on AWS and how to fix it, in full sentences.
+	Message string
+}
+
+// Concerns reports whether the finding involves the object with this ID.
+func (f Finding) Concerns(id string) bool {
+	return f.Subject.ID == id || slices.Contains(f.Related, id)
+}
+
+// checks lists the functions that look for findings in an account. An empty account stands for all accounts.
+var checks = []func(v *state.View, account string) []Finding{
+	integrations,
+	egressRules,
+	securityPolicies,
+	domainNames,
+}
+
+// Find returns the findings about an account's objects, or about all objects if account is empty. The order is stable.
+func Find(v *state.View, account string) []Finding {
+	var all []Finding
+	for _, check := range checks {
+		all = append(all, check(v, account)...)
+	}
+	slices.SortFunc(all, func(a, b Finding) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Subject.String(), b.Subject.String()), cmp.Compare(a.Message, b.Message))
+	})
+	return slices.CompactFunc(all, func(a, b Finding) bool { return a.Subject == b.Subject && a.Message == b.Message })
+}
+
+// records returns an account's records of a type, or those of all accounts if account is empty.
+func records(v *state.View, t statev1.Type, account string) iter.Seq[*statev1.Record] {
+	return func(yield func(*statev1.Record) bool) {
+		for r := range v.All(t) {
+			if (account == "" || r.GetKey().GetAccount() == account) && !yield(r) {
+				return
+			}
+		}
+	}
+}
+
+// exists reports whether the state has any record of a type.
+func exists(v *state.View, t statev1.Type) bool {
+	for range v.All(t) {
+		return true
+	}
+	return false
+}
+
+// beside returns the key of a record in the same account and region as k.
+func beside(k *statev1.Key, t statev1.Type, id string) state.Key {
+	return state.Key{Type: t, Account: k.GetAccount(), Region: k.GetRegion(), ID: id}
+}

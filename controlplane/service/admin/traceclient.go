@@ -1,0 +1,136 @@
+package admin
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/identity"
+	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/controlplane/state"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// client is where a trace begins: in a VPC, on premises or on the internet.
+type client struct {
+	address netip.Addr
+	// at is the client's interface, if inVPC is true.
+	at    reach.Interface
+	inVPC bool
+	// onPremises is true for a client behind Direct Connect, which has routes to the VPCs in routes.
+	onPremises bool
+	routes     []string
+	// role is the ARN of the role of a function or an instance, or "".
+	role string
+}
+
+// findClient returns the client that the request names.
+func (t *trace) findClient() (client, error) {
+	if len(t.req.GetRoutes()) > 0 && t.req.GetClient() != placeOnPrem {
+		return client{}, apierr.BadRequest("Only the client %s can be given routes", placeOnPrem)
+	}
+	switch t.req.GetClient() {
+	case placeInternet:
+		return client{address: netip.MustParseAddr(publicHost)}, nil
+	case placeOnPrem:
+		return t.onPremClient()
+	}
+	at, err := t.admin.clientEnd(t.view, t.caller, t.req)
+	return client{address: at.Address(), at: at, inVPC: true}, err
+}
+
+// onPremClient returns the on-premises client with the request's routes. If it does not exist yet, it gets the address
+// that `postern vpc exec` would give it.
+func (t *trace) onPremClient() (client, error) {
+	c := client{onPremises: true}
+	for _, name := range t.req.GetRoutes() {
+		r, err := t.admin.findVPC(t.view, t.caller, name)
+		if err != nil {
+			return c, err
+		}
+		c.routes = append(c.routes, r.GetKey().GetId())
+	}
+	slices.Sort(c.routes)
+	c.routes = slices.Compact(c.routes)
+	taken := map[string]bool{}
+	for r := range t.view.FindPrefix(statev1.Type_TYPE_NETWORK_INTERFACE, "", placeOnPrem+"/") {
+		eni := r.GetNetworkInterface()
+		taken[eni.GetPrivateIpAddress()] = true
+		if t.admin.mayUse(t.caller, r) && tagValue(eni.GetTags(), tagRoutes) == strings.Join(c.routes, ",") {
+			c.address, _ = parseAddress(eni.GetPrivateIpAddress())
+			return c, nil
+		}
+	}
+	c.address, _ = firstFree(onPremNetwork, taken)
+	return c, nil
+}
+
+// vpc returns the ID of the client's VPC, or "".
+func (c client) vpc() string { return c.at.VPC().GetId() }
+
+// resolver returns the place that resolves the client's names.
+func (c client) resolver() string {
+	if !c.inVPC {
+		return "public"
+	}
+	return c.vpc() + "/" + c.at.Zone()
+}
+
+// hasRoute reports whether routes lead from the client to an interface and back.
+func (c client) hasRoute(v *state.View, to reach.Interface) bool {
+	if !c.inVPC {
+		return slices.Contains(c.routes, to.VPC().GetId())
+	}
+	way := reach.Network(v, c.at, to)
+	return way[len(way)-1].Passes
+}
+
+// path returns the hops from the client to a port of an interface.
+func (c client) path(v *state.View, to reach.Interface, port int32) []reach.Hop {
+	vpc := to.VPC().GetId()
+	switch {
+	case c.inVPC:
+		return reach.Path(v, c.at, to, port)
+	case !c.onPremises:
+		return []reach.Hop{{Kind: reach.KindRoute, Detail: to.Address().String() + " is a private address, which the internet cannot reach"}}
+	case !c.hasRoute(v, to):
+		return []reach.Hop{{Kind: reach.KindRoute, Subject: placeOnPrem, Detail: "has no route to " + vpc + ": add --route " + vpc}}
+	}
+	routed := reach.Hop{Kind: reach.KindRoute, Subject: placeOnPrem, Passes: true, Detail: "has a route to " + vpc}
+	return append([]reach.Hop{routed}, reach.FromOutside(v, c.address, to, port)...)
+}
+
+// signer returns the identity of a role or user, given by name or ARN, in the form that edges evaluate.
+func (t *trace) signer(name string) (*edgev1.AccessKey, error) {
+	account, roleName, userName := t.caller.Account, name, name
+	if strings.HasPrefix(name, "arn:") {
+		var isRole bool
+		userName = ""
+		if account, _, roleName, isRole = identity.SplitARN(identity.GlobalARN(name), "role"); !isRole {
+			account, _, userName, _ = identity.SplitARN(identity.GlobalARN(name), "user")
+			roleName = ""
+		}
+	}
+	holder := &identity.Holder{Account: account}
+	key := &edgev1.AccessKey{Account: account}
+	if role, r := identity.Role(t.view, account, roleName); role != nil && t.admin.mayUse(t.caller, r) {
+		holder.Role = role
+		holder.Session = &statev1.Session{Name: "postern-why"}
+		key.PrincipalId = role.GetId()
+	} else if user, r := identity.User(t.view, account, userName); user != nil && t.admin.mayUse(t.caller, r) {
+		holder.User = user
+		key.PrincipalId = user.GetId()
+	} else {
+		return nil, apierr.NotFound("There is no role or user %q to sign the request", name)
+	}
+	p := holder.Principal()
+	key.Type = string(p.Type)
+	key.UserId = p.UserID
+	key.UserName = p.UserName
+	key.Arn = p.ARN
+	key.RoleArn = p.RoleARN
+	key.Tags = p.Tags
+	return key, nil
+}

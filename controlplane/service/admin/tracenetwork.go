@@ -1,0 +1,132 @@
+package admin
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/controlplane/service/dnschange"
+	"github.com/posternhq/postern/controlplane/state"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// hopPort is the kind of the hop that stops a connection to a port on which the target does not listen.
+const hopPort = "port"
+
+// followAddress adds to p the hops from the client to an address, and those of the request that follows. resolved is
+// the hop that resolved the target's name, or nil if the target is an address.
+func (t *trace) followAddress(p *adminv1.ConnectionPath, address netip.Addr, resolved *reach.Hop) error {
+	to, inVPC := t.interfaceAt(address)
+	endpoint := endpointOf(t.view, to)
+	if resolved != nil {
+		switch {
+		case endpoint != nil:
+			resolved.Detail += " of " + endpoint.GetVpcEndpointId()
+		case !inVPC:
+			resolved.Detail += ", outside of VPCs"
+		}
+		addHops(p, *resolved)
+	}
+	if !inVPC {
+		return t.followOutside(p, address)
+	}
+	return t.followInterface(p, to)
+}
+
+// followInterface adds to p the hops from the client to a network interface, and those of the request that follows.
+func (t *trace) followInterface(p *adminv1.ConnectionPath, to reach.Interface) error {
+	endpoint := endpointOf(t.view, to)
+	if api := t.target.api; endpoint != nil && api != nil && !isPrivate(api) {
+		addHops(p, captured(api, endpoint))
+		return nil
+	}
+	addHops(p, t.network(to, t.target.port)...)
+	if endpoint == nil || !p.GetReached() {
+		return nil
+	}
+	return t.followRequest(p, arrival{endpoint: endpoint.GetVpcEndpointId(), address: to.Address(), source: t.client.address})
+}
+
+// followOutside follows a connection to an address that no network interface has.
+func (t *trace) followOutside(p *adminv1.ConnectionPath, address netip.Addr) error {
+	if address.IsPrivate() && t.view.Settings().GetAddresses() != "as-is" {
+		addHops(p, reach.Hop{Kind: reach.KindRoute, Detail: "no network interface has the address " + address.String()})
+		return nil
+	}
+	if t.client.inVPC {
+		addHops(p, reach.ToInternet(t.view, t.client.at)...)
+	}
+	switch {
+	case len(p.GetHops()) > 0 && !p.GetReached():
+		return nil
+	case address.IsLoopback() || t.target.api != nil:
+		return t.followRequest(p, arrival{source: t.client.address})
+	}
+	addUnchecked(p, reach.KindRoute, address.String(), "is outside the simulated network")
+	return nil
+}
+
+// network returns the hops from the client to a port of an interface. It withholds the details of another account's rules.
+func (t *trace) network(to reach.Interface, port int32) []reach.Hop {
+	hops := t.client.path(t.view, to, port)
+	owner := to.VPC().GetAccount()
+	if !t.admin.cfg.Guarded || owner == t.caller.Account {
+		return hops
+	}
+	for i, h := range hops {
+		if h.Kind == reach.KindBack || h.Kind == reach.KindACL || h.Kind == reach.KindIngress {
+			hops[i] = reach.Hop{Kind: h.Kind, Passes: h.Passes, Detail: "account " + owner + " can see the details"}
+		}
+	}
+	return hops
+}
+
+// interfaceAt returns the network interface with an address. Several VPCs can use the same address. It prefers the
+// interface that the client's routes lead to, and then an interface of the caller.
+func (t *trace) interfaceAt(address netip.Addr) (best reach.Interface, found bool) {
+	for r := range t.view.FindPrefix(statev1.Type_TYPE_NETWORK_INTERFACE, "", "vpc-") {
+		if r.GetNetworkInterface().GetPrivateIpAddress() != address.String() {
+			continue
+		}
+		at, ok := reach.At(t.view, r.GetKey(), r.GetNetworkInterface())
+		switch {
+		case !ok:
+		case t.client.hasRoute(t.view, at):
+			return at, true
+		case !found || r.GetKey().GetAccount() == t.caller.Account:
+			best = at
+			found = true
+		}
+	}
+	return best, found
+}
+
+// captured returns the hop that stops a request for a public API at an endpoint.
+func captured(api *statev1.Record, endpoint *ec2v1.VpcEndpoint) reach.Hop {
+	id := endpoint.GetVpcEndpointId()
+	hop := reach.Hop{Kind: hopAPI, Subject: api.GetKey().GetId()}
+	hop.Detail = fmt.Sprintf("is public, and %s serves private APIs only: it answers 403. "+
+		"Call the API by a custom domain name with an alias record", id)
+	if endpoint.GetPrivateDnsEnabled() {
+		hop.Detail += ", or disable the private DNS of " + id
+	}
+	return hop
+}
+
+// endpointOf returns the execute-api endpoint that owns a network interface, or nil if there is none.
+func endpointOf(v *state.View, at reach.Interface) *ec2v1.VpcEndpoint {
+	vpc := at.VPC()
+	for r := range v.List(statev1.Type_TYPE_VPC_ENDPOINT, vpc.GetAccount(), vpc.GetRegion(), "") {
+		e := r.GetVpcEndpoint()
+		if e.GetEndpoint().GetVpcId() == vpc.GetId() && dnschange.ServesAPIs(e) && slices.ContainsFunc(
+			dnschange.AddressesOf(v, state.KeyOf(r.GetKey()), e), func(z dnschange.ZonalAddress) bool {
+				return z.Address == at.Address().String()
+			}) {
+			return e.GetEndpoint()
+		}
+	}
+	return nil
+}

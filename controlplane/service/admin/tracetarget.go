@@ -1,0 +1,82 @@
+package admin
+
+import (
+	"cmp"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/service/dnschange"
+	"github.com/posternhq/postern/dataplane/route"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+const (
+	httpPort  = 80
+	httpsPort = 443
+)
+
+// target is the name or URL that a trace follows.
+type target struct {
+	// host is a name in lower case, or an IP address.
+	host string
+	port int32
+	// url is nil if the user gave only a name or an API. The trace then ends where the network ends.
+	url *url.URL
+	// api is the API that the host name identifies, if the caller may see it.
+	api *statev1.Record
+}
+
+// parseTarget reads the target of a request to explain. It returns false if the target is not a URL, a host name or an
+// API, but should be an endpoint, a network interface or an address.
+func (t *trace) parseTarget() (target, bool, error) {
+	given := t.req.GetTarget()
+	to := target{host: route.Name(given), port: int32(cmp.Or(t.req.GetPort(), httpsPort))}
+	switch {
+	case strings.Contains(given, "://"):
+		u, err := url.Parse(given)
+		if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
+			return to, false, apierr.BadRequest("Invalid URL %q: it must begin with https:// or http://, followed by a host name", given)
+		}
+		port, err := strconv.ParseUint(cmp.Or(u.Port(), "0"), 10, 16)
+		if err != nil {
+			return to, false, apierr.BadRequest("Invalid port in the URL %q", given)
+		}
+		usual := uint32(httpsPort)
+		if u.Scheme == "http" {
+			usual = httpPort
+		}
+		to = target{host: route.Name(u.Hostname()), port: int32(cmp.Or(t.req.GetPort(), uint32(port), usual)), url: u}
+	case t.isInterface(given):
+		return to, false, nil
+	default:
+		api, err := t.admin.findAPI(t.view, t.caller, given)
+		switch {
+		case api != nil:
+			to.host = api.GetKey().GetId() + "." + dnschange.APIDomain(api.GetKey().GetRegion())
+		case !isNotFound(err):
+			return to, false, err
+		case !strings.Contains(given, "."):
+			return to, false, nil
+		}
+	}
+	named := route.ParseHost(to.host)
+	if api := t.view.Find(statev1.Type_TYPE_REST_API, named.Region, named.API); api != nil && t.admin.mayUse(t.caller, api) {
+		to.api = api
+	}
+	return to, true, nil
+}
+
+// isInterface reports whether a target is an IP address, or the ID of an endpoint or a network interface.
+func (t *trace) isInterface(name string) bool {
+	if _, ok := parseAddress(name); ok {
+		return true
+	}
+	return !strings.Contains(name, ".") && (strings.HasPrefix(name, "vpce-") || strings.HasPrefix(name, "eni-"))
+}
+
+func isPrivate(api *statev1.Record) bool {
+	return slices.Contains(api.GetRestApi().GetEndpointConfiguration().GetTypes().GetValues(), "PRIVATE")
+}

@@ -1,0 +1,31 @@
+package apigateway
+
+import (
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/tlspolicy"
+	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// This file holds the checks that apply only under --strict. Without it, package leniency reports the same problems as
+// warnings.
+
+// requireAccessMode refuses an enhanced security policy without an endpoint access mode.
+func requireAccessMode(v *state.View, a *apigatewayv1.RestApi) error {
+	if v.Settings().GetStrict() && tlspolicy.Policy(a.GetSecurityPolicy()).Enhanced() && a.GetEndpointAccessMode() == "" {
+		return apierr.BadRequest("Endpoint access mode is required for the specified security policy: set endpointAccessMode to %s or %s",
+			accessBasic, accessStrict)
+	}
+	return nil
+}
+
+// requireCertificate refuses a new domain name without a certificate.
+func requireCertificate(v *state.View, d *statev1.DomainName) error {
+	domain := d.GetDomain()
+	if v.Settings().GetStrict() && domain.GetCertificateArn() == "" && domain.GetRegionalCertificateArn() == "" && d.GetCertificate() == nil {
+		return apierr.BadRequest("A certificate was not provided for the endpoint type %s.",
+			domain.GetEndpointConfiguration().GetTypes().GetValues()[0])
+	}
+	return nil
+}
