@@ -92,7 +92,7 @@ var bans = []ban{
 		reason: "the FSM is an adapter between raft and state and knows nothing else"},
 	{in: "controlplane/service", banned: []string{"controlplane/cluster", "controlplane/fsm", "controlplane/api/awshttp", "controlplane/publish", "controlplane/snapshot", "github.com/hashicorp/raft", "net/http"},
 		reason: "semantics are ordinary code on a View; the cluster is reached through the interface that service declares"},
-	{in: "controlplane/service", banned: []string{"dataplane", "dnsprop"}, allowed: []string{"dataplane/mapping", "dataplane/policy", "dataplane/route", "dataplane/schema", "dnsprop/propagation", "dnsprop/rdata", "dnsprop/resolver", "dnsprop/zone"},
+	{in: "controlplane/service", banned: []string{"dataplane", "dnsprop"}, allowed: []string{"dataplane/mapping", "dataplane/permission", "dataplane/policy", "dataplane/route", "dataplane/schema", "dnsprop/propagation", "dnsprop/rdata", "dnsprop/resolver", "dnsprop/zone"},
 		reason: "service validates policies, models, records and resolver options, tries methods, and knows when a change is visible, by packages without I/O, and nothing else of the planes"},
 	{in: "controlplane/emulator", banned: []string{"controlplane/cluster", "controlplane/publish", "controlplane/snapshot", "github.com/hashicorp/raft"},
 		reason: "emulated services reach the cluster as the core services do, through package service"},

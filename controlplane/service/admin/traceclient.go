@@ -117,7 +117,7 @@ func (t *trace) signer(name string) (*edgev1.AccessKey, error) {
 	key := &edgev1.AccessKey{Account: account}
 	if role, r := identity.Role(t.view, account, roleName); role != nil && t.admin.mayUse(t.caller, r) {
 		holder.Role = role
-		holder.Session = &statev1.Session{Name: "postern-why"}
+		holder.Session = &statev1.Session{Name: "why"}
 		key.PrincipalId = role.GetId()
 	} else if user, r := identity.User(t.view, account, userName); user != nil && t.admin.mayUse(t.caller, r) {
 		holder.User = user

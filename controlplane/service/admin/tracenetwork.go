@@ -43,6 +43,10 @@ func (t *trace) followInterface(p *adminv1.ConnectionPath, to reach.Interface) e
 		addHops(p, captured(api, endpoint))
 		return nil
 	}
+	if endpoint != nil && t.target.port != httpsPort {
+		addHops(p, reach.Hop{Kind: hopPort, Subject: endpoint.GetVpcEndpointId(), Detail: "accepts only HTTPS on port 443"})
+		return nil
+	}
 	addHops(p, t.network(to, t.target.port)...)
 	if endpoint == nil || !p.GetReached() {
 		return nil

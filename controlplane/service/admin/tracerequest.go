@@ -3,8 +3,8 @@ package admin
 import (
 	"cmp"
 	"fmt"
-	"net/http"
 	"net/netip"
+	"net/textproto"
 	"slices"
 	"strings"
 
@@ -39,10 +39,6 @@ type arrival struct {
 // followRequest adds to p the hops of the request at an edge. It asks an edge for a dry run, so that the explanation
 // comes from the code that would decide the request.
 func (t *trace) followRequest(p *adminv1.ConnectionPath, at arrival) error {
-	if at.endpoint != "" && t.target.port != httpsPort {
-		addHops(p, reach.Hop{Kind: hopPort, Subject: at.endpoint, Detail: "accepts only HTTPS on port 443"})
-		return nil
-	}
 	if t.target.url == nil {
 		p.Reached = true
 		return nil
@@ -72,7 +68,7 @@ func (t *trace) newProbe(at arrival) *edgev1.Probe {
 		Endpoint:   at.endpoint,
 		Source:     at.source.String(),
 		ServerName: t.target.host,
-		Method:     strings.ToUpper(cmp.Or(t.req.GetMethod(), http.MethodGet)),
+		Method:     strings.ToUpper(cmp.Or(t.req.GetMethod(), "GET")),
 		Host:       t.target.url.Host,
 		Uri:        t.target.url.RequestURI(),
 		Headers:    map[string]string{},
@@ -81,7 +77,7 @@ func (t *trace) newProbe(at arrival) *edgev1.Probe {
 		probe.Address = at.address.String()
 	}
 	for name, value := range t.req.GetHeaders() {
-		if name = http.CanonicalHeaderKey(name); name == "Host" {
+		if name = textproto.CanonicalMIMEHeaderKey(name); name == "Host" {
 			probe.Host = value
 		} else {
 			probe.Headers[name] = value
