@@ -76,7 +76,7 @@ func (s *Server) parameters(
 	if len(missing) > 0 {
 		return nil, invalid("Parameters: [%s] must have values", strings.Join(missing, ", "))
 	}
-	return out, nil
+	return out, s.requireResources(envelope.ForCaller(ctx), t, out)
 }
 
 // ssmParameter returns a parameter of Systems Manager. Like AWS, it requires the permission ssm:GetParameters.

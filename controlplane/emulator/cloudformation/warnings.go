@@ -15,32 +15,49 @@ import (
 const maxWarnings = 20
 
 // reportWarnings adds an event for each thing in the stack that would fail on AWS. It runs once all resources are
-// deployed, because a later resource, such as a function's permission, can complete an earlier one. For the same
-// reason, the root stack reports for its nested stacks.
+// deployed, because a later resource, such as a function's permission, can complete an earlier one.
 func (o *operationRun) reportWarnings() {
-	if o.stack.GetStack().GetRootId() != "" {
-		return
-	}
-	v := o.server.cfg.Cluster.StaleView()
-	findings := leniency.Find(v, o.key.Account)
-	if len(findings) == 0 {
-		return
-	}
-	ids := o.physicalIDs(v)
-	findings = slices.DeleteFunc(findings, func(f leniency.Finding) bool { return !slices.ContainsFunc(ids, f.Concerns) })
-	var events []*cfnv1.StackEvent
-	for i, f := range findings {
-		e := o.server.stackEvent(o.stack)
-		events = append(events, e)
-		if i == maxWarnings {
-			e.ResourceStatusReason = new(resource.Warning + fmt.Sprintf("%d more things would fail on AWS. Run postern warnings.", len(findings)-i))
-			break
+	messages := o.findings()
+	if o.scope != nil {
+		// A caller who may not list the resources gets no warning.
+		dangling, _ := o.server.danglingParameters(o.ctx, o.scope.Template, o.stack.GetNext().GetParameters())
+		for _, message := range dangling {
+			messages = append(messages, "AWS refuses this stack. "+message)
 		}
-		e.ResourceStatusReason = new(resource.Warning + f.Message)
+	}
+	if more := len(messages) - maxWarnings; more > 0 {
+		messages = append(messages[:maxWarnings], fmt.Sprintf("%d more things would fail on AWS. Run postern warnings.", more))
+	}
+	var events []*cfnv1.StackEvent
+	for _, message := range messages {
+		e := o.server.stackEvent(o.stack)
+		e.ResourceStatusReason = new(resource.Warning + message)
+		events = append(events, e)
 	}
 	if len(events) > 0 {
 		o.commit(events, func(*state.View) (*statev1.Txn, error) { return &statev1.Txn{}, nil })
 	}
+}
+
+// findings returns the messages of the findings that concern the stack. A root stack reports for its nested stacks,
+// because it can still add what they lack.
+func (o *operationRun) findings() []string {
+	if o.stack.GetStack().GetRootId() != "" {
+		return nil
+	}
+	v := o.server.cfg.Cluster.StaleView()
+	findings := leniency.Find(v, o.key.Account)
+	if len(findings) == 0 {
+		return nil
+	}
+	ids := o.physicalIDs(v)
+	var messages []string
+	for _, f := range findings {
+		if slices.ContainsFunc(ids, f.Concerns) {
+			messages = append(messages, f.Message)
+		}
+	}
+	return messages
 }
 
 // physicalIDs returns the IDs of the resources in the stack and in its nested stacks.

@@ -17,12 +17,12 @@ import (
 func TestEveryStoredFieldIsServedOrNamed(t *testing.T) {
 	servicetest.WantGaps(t, gaps, "../../..", `
 		EndpointConfiguration types vpc_endpoint_ids
-		RestApi               endpoint_configuration policy binary_media_types minimum_compression_size disable_execute_api_endpoint api_key_source
+		RestApi               endpoint_configuration policy binary_media_types minimum_compression_size disable_execute_api_endpoint api_key_source endpoint_access_mode
 		Resource              path resource_methods
 		Method                authorization_type api_key_required request_validator_id request_parameters request_models method_integration
 		RequestValidator      id validate_request_parameters validate_request_body
 		Model                 name
-		Integration           type connection_type connection_id http_method uri request_parameters request_templates passthrough_behavior content_handling timeout_in_millis integration_responses tls_config cache_namespace cache_key_parameters
+		Integration           type credentials connection_type connection_id http_method uri request_parameters request_templates passthrough_behavior content_handling timeout_in_millis integration_responses tls_config cache_namespace cache_key_parameters
 		TlsConfig             insecure_skip_verification
 		IntegrationResponse   status_code selection_pattern response_parameters response_templates content_handling
 		Stage                 deployment_id stage_name method_settings variables canary_settings access_log_settings cache_cluster_enabled cache_cluster_size cache_flushes authorizer_flushes client_certificate_id
@@ -94,7 +94,6 @@ func TestGapsAreNamedWhenSavedAndWhenDeployed(t *testing.T) {
 	const queue = "arn:aws:apigateway:us-west-2:sqs:path/123456789012/orders"
 	const (
 		other = "integration type AWS: only Lambda functions can be called: calls get 500"
-		role  = "credentials are used only for functions of other accounts: functions of this account need no permission"
 		trace = "tracingEnabled: no traces are sent to X-Ray"
 	)
 	for _, verb := range []string{"DELETE", "GET", "PATCH", "POST", "PUT"} {
@@ -110,9 +109,9 @@ func TestGapsAreNamedWhenSavedAndWhenDeployed(t *testing.T) {
 				Credentials: new("arn:aws:iam::123456789012:role/queue"),
 			})
 			return err
-		}), other, role)
+		}), other)
 	}
-	deployed := []string{other + " (DELETE /, GET /, PATCH / and 2 more)", role + " (DELETE /, GET /, PATCH / and 2 more)"}
+	deployed := []string{other + " (DELETE /, GET /, PATCH / and 2 more)"}
 	var id string
 	wantPrefixes(t, a.warnings(func(ctx context.Context) error {
 		d, err := a.CreateDeployment(ctx, &apigatewayv1.CreateDeploymentRequest{RestApiId: a.id, StageName: new("prod"), TracingEnabled: new(true)})
