@@ -37,6 +37,7 @@ type apiPage struct {
 	Undeployed []string
 	Policy     policyPanel
 	Call       callPanel
+	OnAWS      awsWarnings
 
 	CreateMethods                  []form
 	CreateResource, Deploy, Delete form
@@ -105,6 +106,9 @@ func (v *visit) api() error {
 		}
 	}
 	if page.Policy, err = v.policyOf(page, here); err != nil {
+		return err
+	}
+	if page.OnAWS, err = v.warningsAbout(id); err != nil {
 		return err
 	}
 	page.Call = v.callOf(page)

@@ -13,11 +13,12 @@ const shownAPIs = 200
 // apis lists the APIs of the account and region.
 func (v *visit) apis() error {
 	var data struct {
-		APIs   []*apigatewayv1.RestApi
-		Filter string
-		Found  int
-		All    int
-		Create form
+		APIs     []*apigatewayv1.RestApi
+		Filter   string
+		Found    int
+		All      int
+		Create   form
+		Warnings awsWarnings
 	}
 	all, err := v.allAPIs()
 	if err != nil {
@@ -25,6 +26,9 @@ func (v *visit) apis() error {
 	}
 	endpoints, err := v.endpoints()
 	if err = v.without(err); err != nil {
+		return err
+	}
+	if data.Warnings, err = v.warningsAbout(""); err != nil {
 		return err
 	}
 	data.Filter, data.All = strings.TrimSpace(v.r.FormValue("filter")), len(all)

@@ -149,7 +149,7 @@ func printRefusal(g *cli.Globals, answer *adminv1.ExplainConnectionResponse) {
 	for _, path := range answer.GetPaths() {
 		for _, p := range path.GetRefusal().GetPolicies() {
 			if p.GetDecided() && p.GetEffect() != "allow" && p.GetText() != "" {
-				cli.Fprintf(g.Stdout, "\nThe %s policy:\n%s", p.GetKind(), p.GetText())
+				cli.Fprintf(g.Stdout, "\nThe %s policy:\n%s", p.GetKind(), cli.Lines(p.GetText()))
 				return
 			}
 		}
