@@ -1,6 +1,7 @@
 package state
 
 import (
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"iter"
@@ -104,11 +105,21 @@ func contentHashes(r *statev1.Record) *statev1.Record {
 		}
 		part.Value = &statev1.Record_Upload{Upload: upload}
 	case *statev1.Record_Function:
-		part.Value = &statev1.Record_Function{Function: &statev1.Function{Code: v.Function.GetCode()}}
+		part.Value = &statev1.Record_Function{Function: functionHashes(v.Function)}
 	case *statev1.Record_LayerVersion:
 		part.Value = &statev1.Record_LayerVersion{LayerVersion: &lambdav1.LayerVersion{Content: v.LayerVersion.GetContent()}}
 	}
 	return part
+}
+
+// functionHashes returns the hashes of a function's code and layers. The layers' ARNs stay encrypted, so each
+// layer is listed under its own hash.
+func functionHashes(f *statev1.Function) *statev1.Function {
+	hashes := &statev1.Function{Code: f.GetCode(), LayerCode: map[string][]byte{}}
+	for _, sum := range f.GetLayerCode() {
+		hashes.LayerCode[hex.EncodeToString(sum)] = sum
+	}
+	return hashes
 }
 
 // seal holds the information that is needed to decrypt an encrypted (sealed) record.

@@ -283,6 +283,14 @@ const longest = 15 * time.Minute
 func (t *Invoker) Function(ctx context.Context, s *statev1.Settings, call lambda.Call) (lambda.Answer, error) {
 	f := integration.Function{Endpoints: lambda.CompileEndpoints(state.Functions(s)), Time: call.Time}
 	answer, fault, err := t.configured.Invoke(ctx, longest, f, call)
+	if refusal, ok := errors.AsType[*lambda.Refusal](err); ok {
+		switch refusal.Type {
+		case "TooManyRequestsException":
+			return answer, apierr.New(apierr.KindTooMany, refusal.Type, "%s", refusal.Message)
+		case "AccessDeniedException":
+			return answer, apierr.New(apierr.KindAccessDenied, refusal.Type, "%s", refusal.Message)
+		}
+	}
 	switch fault {
 	case integration.None:
 		return answer, nil

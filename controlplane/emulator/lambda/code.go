@@ -7,10 +7,8 @@ import (
 	"encoding/base64"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/execution"
 )
-
-// maxUnzipped is AWS's limit on the unzipped size of a function together with its layers.
-const maxUnzipped = 250 << 20
 
 // source is the part of a request that contains or locates a code archive.
 type source interface {
@@ -22,8 +20,9 @@ type source interface {
 
 // archive describes a stored code archive.
 type archive struct {
-	sha256 []byte
-	size   int64
+	sha256   []byte
+	size     int64
+	unzipped int64
 }
 
 func (a *archive) sum() *string { return new(base64.StdEncoding.EncodeToString(a.sha256)) }
@@ -34,7 +33,8 @@ func (s *server) keep(ctx context.Context, from source) (*archive, error) {
 	switch {
 	case from.GetS3Bucket() != "" && from.GetS3Key() != "" && content == nil:
 		var err error
-		if content, err = s.cfg.Code.Read(ctx, from.GetS3Bucket(), from.GetS3Key(), from.GetS3ObjectVersion(), maxUnzipped); err != nil {
+		content, err = s.cfg.Code.Read(ctx, from.GetS3Bucket(), from.GetS3Key(), from.GetS3ObjectVersion(), execution.MaxUnzipped)
+		if err != nil {
 			e := apierr.FromGRPC(err)
 			if e.Kind != apierr.KindNotFound && e.Kind != apierr.KindAccessDenied {
 				return nil, err
@@ -50,10 +50,10 @@ func (s *server) keep(ctx context.Context, from source) (*archive, error) {
 	}
 	unzipped := uint64(0)
 	for _, f := range files.File {
-		if unzipped += f.UncompressedSize64; f.UncompressedSize64 > maxUnzipped || unzipped > maxUnzipped {
-			return nil, invalid("Unzipped size must be smaller than %d bytes", maxUnzipped)
+		if unzipped += f.UncompressedSize64; f.UncompressedSize64 > execution.MaxUnzipped || unzipped > execution.MaxUnzipped {
+			return nil, invalid("Unzipped size must be smaller than %d bytes", execution.MaxUnzipped)
 		}
 	}
 	sum, err := s.cfg.Code.Keep(ctx, content)
-	return &archive{sum, int64(len(content))}, err
+	return &archive{sha256: sum, size: int64(len(content)), unzipped: int64(unzipped)}, err
 }

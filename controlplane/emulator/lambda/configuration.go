@@ -1,6 +1,7 @@
 package lambda
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/execution"
 	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
@@ -33,7 +35,8 @@ const (
 )
 
 // configure copies the fields that a request sets into a function's configuration. It returns warnings for
-// fields that Postern stores but ignores, if a function may depend on them.
+// fields that Postern stores but ignores, if a function may depend on them, and for settings that AWS
+// would refuse.
 func (s *server) configure(
 	v *state.View,
 	c service.Caller,
@@ -71,11 +74,13 @@ func (s *server) configure(
 	}
 	if env := from.GetEnvironment(); env != nil {
 		f.Environment = nil
+		f.EnvironmentSize = 0
 		if len(env.GetVariables()) > 0 {
-			text, err := json.Marshal(env.GetVariables())
+			text, err := encodeVariables(env.GetVariables())
 			if err != nil {
 				return nil, err
 			}
+			f.EnvironmentSize = int64(len(text))
 			f.Environment = identity.Environment.Seal(s.cfg.Keyring, c.Account, c.Region, to.GetFunctionName(), string(text))
 		}
 	}
@@ -90,23 +95,14 @@ func (s *server) configure(
 		to.LoggingConfig.LogFormat = cmp.Or(l.LogFormat, new("Text"))
 		to.LoggingConfig.LogGroup = cmp.Or(l.LogGroup, new("/aws/lambda/"+to.GetFunctionName()))
 		if l.GetLogFormat() == "JSON" {
-			warnings = append(warnings, "The log format JSON and its levels are recorded, but the log has all lines as the function prints them")
+			to.LoggingConfig.ApplicationLogLevel = cmp.Or(l.ApplicationLogLevel, new("INFO"))
+			to.LoggingConfig.SystemLogLevel = cmp.Or(l.SystemLogLevel, new("INFO"))
 		}
 	}
 	if len(from.GetVpcConfig().GetSubnetIds()) > 0 {
-		subnet := from.GetVpcConfig().GetSubnetIds()[0]
-		vpc, found := "", false
-		for r := range v.List(statev1.Type_TYPE_SUBNET, c.Account, c.Region, "") {
-			if r.GetSubnet().GetSubnetId() == subnet {
-				vpc, found = r.GetSubnet().GetVpcId(), true
-			}
+		if to.VpcConfig, err = resolveVPC(v, c, from.GetVpcConfig()); err != nil {
+			return nil, err
 		}
-		if !found {
-			return nil, invalid("Error occurred while DescribeSubnets. EC2 Error Code: InvalidSubnetID.NotFound. EC2 Error Message: The subnet ID '%s' does not exist", subnet)
-		}
-		to.VpcConfig = proto.CloneOf(from.GetVpcConfig())
-		to.VpcConfig.VpcId = &vpc
-		warnings = append(warnings, "VpcConfig is recorded, but the function calls others from the machine on which it runs, not from the VPC")
 	}
 	if from.GetDeadLetterConfig().GetTargetArn() != "" {
 		warnings = append(warnings, "DeadLetterConfig is recorded, but failed events go nowhere")
@@ -125,9 +121,27 @@ func (s *server) configure(
 		if err != nil {
 			return nil, invalid("Layer version %s does not exist.", arn)
 		}
-		to.Layers = append(to.Layers, &lambdav1.Layer{Arn: &arn, CodeSize: layer.GetContent().CodeSize})
+		to.Layers = append(to.Layers, &lambdav1.Layer{Arn: layer.LayerVersionArn, CodeSize: layer.GetContent().CodeSize})
+		f.UnzippedLayersSize += layer.GetContent().GetUnzippedSize()
+		if err := keepLayer(f, layer); err != nil {
+			return nil, err
+		}
 	}
-	return warnings, nil
+	refusals, err := enforce(v, to.GetFunctionName(),
+		execution.ConfigurationProblems(f),
+		execution.VariableProblems(from.GetEnvironment().GetVariables()),
+		execution.CodeProblems(f),
+		execution.RoleProblems(v, c.Account, c.Region, to))
+	return append(warnings, refusals...), err
+}
+
+// encodeVariables returns environment variables as the JSON whose size Lambda limits.
+func encodeVariables(variables map[string]string) ([]byte, error) {
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	err := encoder.Encode(variables)
+	return bytes.TrimSpace(text.Bytes()), err
 }
 
 // shown returns the configuration of a function, including its environment variables.
@@ -167,6 +181,8 @@ func (s *server) UpdateFunctionConfiguration(
 		}
 		if req.Layers != nil {
 			f.Configuration.Layers = nil
+			f.LayerCode = nil
+			f.UnzippedLayersSize = 0
 		}
 		if req.FileSystemConfigs != nil {
 			f.Configuration.FileSystemConfigs = nil
@@ -176,6 +192,10 @@ func (s *server) UpdateFunctionConfiguration(
 			return nil, err
 		}
 		s.changed(f)
-		return s.answered(service.Replaced(r, f), c, f, warnings...)
+		txn := service.Replaced(r, f)
+		if err := s.updateInterfaces(v, c, txn); err != nil {
+			return nil, err
+		}
+		return s.answered(txn, c, f, warnings...)
 	}))
 }

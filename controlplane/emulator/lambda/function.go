@@ -3,12 +3,12 @@ package lambda
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/base64"
 	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/model/execution"
 	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
@@ -64,23 +64,32 @@ func (s *server) createFunction(
 		cfg.Architectures = req.GetArchitectures()
 	}
 	f := &statev1.Function{Configuration: cfg, ImageUri: req.GetCode().GetImageUri(), Tags: req.GetTags().GetEntries()}
-	warnings, err := s.configure(v, c, f, req, req.GetLayers(), req.GetFileSystemConfigs())
+	s.supply(f, code)
+	warnings, err := enforce(v, name, execution.UploadProblems(req.GetCode().GetZipFile()), execution.TagProblems(f))
 	if err != nil {
 		return nil, err
 	}
-	s.supply(f, code)
+	more, err := s.configure(v, c, f, req, req.GetLayers(), req.GetFileSystemConfigs())
+	if err != nil {
+		return nil, err
+	}
 	txn := &statev1.Txn{Guards: []*statev1.Guard{service.Absent(key)}}
+	f.LastVersion = lastDeleted(v, txn, functionVersions(c, name))
 	answer := f
 	if req.GetPublish() {
 		answer = s.publish(c, txn, f, "")
 	}
 	txn.Puts = append(txn.Puts, state.NewRecord(key, f))
-	return s.answered(txn, c, answer, warnings...)
+	if err := s.updateInterfaces(v, c, txn); err != nil {
+		return nil, err
+	}
+	return s.answered(txn, c, answer, append(warnings, more...)...)
 }
 
 // supply replaces the code of a function.
 func (s *server) supply(f *statev1.Function, code *archive) {
 	f.Code = code.sha256
+	f.UnzippedCodeSize = code.unzipped
 	f.Configuration.CodeSha256, f.Configuration.CodeSize = code.sum(), &code.size
 	s.changed(f)
 }
@@ -98,7 +107,7 @@ func (s *server) UpdateFunctionCode(ctx context.Context, req *lambdav1.UpdateFun
 		}
 	}
 	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetFunctionName(), func(
-		_ *state.View, c service.Caller, r *statev1.Record,
+		v *state.View, c service.Caller, r *statev1.Record,
 	) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
 		f := proto.CloneOf(r.GetFunction())
 		if err := checkRevision(req.RevisionId, f.GetConfiguration().GetRevisionId()); err != nil {
@@ -112,14 +121,18 @@ func (s *server) UpdateFunctionCode(ctx context.Context, req *lambdav1.UpdateFun
 		}
 		f.ImageUri = req.GetImageUri()
 		s.supply(f, code)
+		warnings, err := enforce(v, r.GetKey().GetId(), execution.UploadProblems(req.GetZipFile()), execution.CodeProblems(f))
+		if err != nil {
+			return nil, err
+		}
 		if req.GetDryRun() {
-			return s.answered(nil, c, f)
+			return s.answered(nil, c, f, warnings...)
 		}
 		txn, answer := service.Replaced(r, f), f
 		if req.GetPublish() {
 			answer = s.publish(c, txn, f, "")
 		}
-		return s.answered(txn, c, answer)
+		return s.answered(txn, c, answer, warnings...)
 	}))
 }
 
@@ -162,11 +175,7 @@ func (s *server) GetFunction(ctx context.Context, req *lambdav1.GetFunctionReque
 		if isForeign(c, l.GetArn()) {
 			continue
 		}
-		layer, err := findLayer(v, c, l.GetArn())
-		if err != nil {
-			return nil, err
-		}
-		sum, err := base64.StdEncoding.DecodeString(layer.GetContent().GetCodeSha256())
+		sum, err := layerCode(v, c, f, l.GetArn())
 		if err != nil {
 			return nil, err
 		}
@@ -208,11 +217,23 @@ func (s *server) GetFunctionConfiguration(
 		return nil, err
 	}
 	c := service.CallerOf(ctx)
-	_, version, err := findVersion(v, c, req.GetFunctionName(), req.GetQualifier())
+	root, version, err := findVersion(v, c, req.GetFunctionName(), req.GetQualifier())
 	if err != nil {
 		return nil, err
 	}
-	return s.qualified(c, version.GetFunction(), req.GetFunctionName(), req.GetQualifier())
+	cfg, err := s.qualified(c, version.GetFunction(), req.GetFunctionName(), req.GetQualifier())
+	if err != nil {
+		return nil, err
+	}
+	cfg.Execution = &lambdav1.Execution{
+		Strict:              v.Settings().GetStrict(),
+		ReservedConcurrency: root.GetFunction().ReservedConcurrency,
+		Isolation:           execution.Isolation(v, c.Account, c.Region, cfg.GetVpcConfig()),
+	}
+	if _, err := execution.Role(v, c.Account, c.Region, cfg.GetRole()); err != nil {
+		cfg.Execution.RoleError = err.Error()
+	}
+	return cfg, nil
 }
 
 func (s *server) ListFunctions(ctx context.Context, req *lambdav1.ListFunctionsRequest) (*lambdav1.ListFunctionsResponse, error) {
@@ -257,7 +278,8 @@ func (s *server) DeleteFunction(ctx context.Context, req *lambdav1.DeleteFunctio
 			for r := range v.List(statev1.Type_TYPE_FUNCTION_VERSION, c.Account, c.Region, name+":") {
 				txn.Deletes = append(txn.Deletes, r.GetKey())
 			}
-			return service.Decided(txn, &lambdav1.Empty{}), nil
+			recordDeleted(v, txn, functionVersions(c, name), root.GetFunction().GetLastVersion())
+			return service.Decided(txn, &lambdav1.Empty{}), s.updateInterfaces(v, c, txn)
 		} else if version == root || aliasOf(root.GetFunction(), qualifier) != nil {
 			return nil, invalid("%s cannot be deleted without deleting the function, and aliases are deleted by DeleteAlias.", qualifier)
 		}
@@ -270,6 +292,6 @@ func (s *server) DeleteFunction(ctx context.Context, req *lambdav1.DeleteFunctio
 		// Rewrite the function's record too, so that deleting this version conflicts with a concurrent
 		// request that points an alias at it.
 		txn.Puts = service.Replaced(root, without(root.GetFunction(), qualifier)).GetPuts()
-		return service.Decided(txn, &lambdav1.Empty{}), nil
+		return service.Decided(txn, &lambdav1.Empty{}), s.updateInterfaces(v, c, txn)
 	})
 }

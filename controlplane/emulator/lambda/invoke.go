@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/controlplane/model/execution"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/internal/aws/lambda"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
@@ -27,6 +29,15 @@ func (s *server) Invoke(ctx context.Context, req *lambdav1.InvokeRequest) (*lamb
 		return nil, apierr.Unsupported("Postern has neither tenants nor durable executions of functions")
 	case len(req.GetPayload()) > lambda.MaxPayload:
 		return nil, apierr.New(apierr.KindTooLarge, "RequestTooLargeException", "Request must be smaller than %d bytes for the InvokeFunction operation", lambda.MaxPayload)
+	}
+	if req.GetInvocationType() == "Event" {
+		warnings, err := enforce(v, name, execution.AsyncEventProblems(req.GetPayload()))
+		if err != nil {
+			return nil, err
+		}
+		for _, warning := range warnings {
+			envelope.SetHeader(ctx, envelope.Warning, warning)
+		}
 	}
 	call := lambda.Call{ARN: arnOf(c, name, qualifier), Payload: req.GetPayload(), Time: s.cfg.Now(), Header: map[string][]string{}}
 	if len(call.Payload) == 0 {

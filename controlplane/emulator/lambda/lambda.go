@@ -3,7 +3,8 @@
 //
 // A function is one record, which also contains its aliases, permissions and tags. Each published version
 // and each layer version is a separate record. Config.Code stores the archives. The package runs no code:
-// Invoke calls a function at the same address as edges do.
+// Invoke calls a function at the same address as edges do. A write that changes the subnets or security
+// groups in use also creates and deletes the functions' network interfaces.
 //
 // The server is safe for concurrent use.
 package lambda
@@ -11,12 +12,12 @@ package lambda
 import (
 	"context"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/google/uuid"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/execution"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/lambda"
@@ -54,7 +55,7 @@ func New(cfg Config) lambdav1.LambdaServer {
 	return &server{cfg: cfg}
 }
 
-const latest = "$LATEST"
+const latest = execution.Latest
 
 func invalid(format string, args ...any) error {
 	return apierr.New(apierr.KindInvalid, "InvalidParameterValueException", format, args...)
@@ -110,8 +111,6 @@ func find(v *state.View, c service.Caller, function string) (*statev1.Record, er
 	return nil, notFound("Function not found: %s", arnOf(c, name, ""))
 }
 
-func versionID(name string, version int64) string { return fmt.Sprintf("%s:%010d", name, version) }
-
 // findVersion returns the record of a function, and the record of the version that the qualifier names. For
 // $LATEST, they are the same record.
 func findVersion(v *state.View, c service.Caller, function, qualifier string) (root, version *statev1.Record, err error) {
@@ -122,19 +121,10 @@ func findVersion(v *state.View, c service.Caller, function, qualifier string) (r
 	if root, err = find(v, c, name); err != nil {
 		return nil, nil, err
 	}
-	wanted := qualifier
-	if a := aliasOf(root.GetFunction(), qualifier); a != nil {
-		wanted = a.GetFunctionVersion()
+	if version = execution.Version(v, root, qualifier); version == nil {
+		return nil, nil, notFound("Function not found: %s", arnOf(c, name, qualifier))
 	}
-	if wanted == "" || wanted == latest {
-		return root, root, nil
-	}
-	if n, err := strconv.ParseInt(wanted, 10, 64); err == nil {
-		if version = v.Get(c.Key(statev1.Type_TYPE_FUNCTION_VERSION, versionID(name, n))); version != nil {
-			return root, version, nil
-		}
-	}
-	return nil, nil, notFound("Function not found: %s", arnOf(c, name, qualifier))
+	return root, version, nil
 }
 
 func (s *server) revision() *string {

@@ -2,11 +2,15 @@ package lambda
 
 import (
 	"context"
+	"encoding/base64"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/posternhq/postern/controlplane/model/execution"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/partition"
@@ -33,7 +37,7 @@ func isForeign(c service.Caller, arn string) bool {
 func findLayer(v *state.View, c service.Caller, arn string) (*lambdav1.LayerVersion, error) {
 	name, version, _ := strings.Cut(layerName(c, arn), ":")
 	n, err := strconv.ParseInt(version, 10, 64)
-	r := v.Get(c.Key(statev1.Type_TYPE_LAYER_VERSION, versionID(name, n)))
+	r := v.Get(c.Key(statev1.Type_TYPE_LAYER_VERSION, execution.VersionID(name, n)))
 	if err != nil || r == nil {
 		return nil, notFound("The resource you requested does not exist.")
 	}
@@ -56,23 +60,31 @@ func (s *server) PublishLayerVersion(ctx context.Context, req *lambdav1.PublishL
 		return nil, err
 	}
 	return service.Change(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller) (*service.Decision[*lambdav1.LayerVersion], error) {
-		name, version := layerName(c, req.GetLayerName()), int64(1)
+		name := layerName(c, req.GetLayerName())
 		if !nameOf().MatchString(name) {
 			return nil, invalid("The name of a layer has up to 64 letters, digits, hyphens and underscores: %q", name)
 		}
+		warnings, err := enforce(v, name, execution.UploadProblems(req.GetContent().GetZipFile()))
+		if err != nil {
+			return nil, err
+		}
+		txn := &statev1.Txn{}
+		version := lastDeleted(v, txn, layerVersions(c, name)) + 1
 		if all := layers(v, c, name+":"); len(all) > 0 {
-			version += all[len(all)-1].GetVersion()
+			version = max(version, all[len(all)-1].GetVersion()+1)
 		}
 		l := &lambdav1.LayerVersion{
 			LayerArn:        new(layerARN(c, name)),
 			LayerVersionArn: new(layerARN(c, name) + ":" + strconv.FormatInt(version, 10)),
 			Version:         &version,
-			Content:         &lambdav1.LayerVersionContentOutput{CodeSha256: code.sum(), CodeSize: &code.size},
+			Content:         &lambdav1.LayerVersionContentOutput{CodeSha256: code.sum(), CodeSize: &code.size, UnzippedSize: &code.unzipped},
 			Description:     new(req.GetDescription()), CreatedDate: s.now(), LicenseInfo: req.LicenseInfo,
 			CompatibleRuntimes: req.GetCompatibleRuntimes(), CompatibleArchitectures: req.GetCompatibleArchitectures(),
 		}
-		key := c.Key(statev1.Type_TYPE_LAYER_VERSION, versionID(name, version))
-		return service.Decided(service.Added(key, l), l), nil
+		key := c.Key(statev1.Type_TYPE_LAYER_VERSION, execution.VersionID(name, version))
+		txn.Guards = append(txn.Guards, service.Absent(key))
+		txn.Puts = append(txn.Puts, state.NewRecord(key, l))
+		return service.Decided(txn, l, warnings...), nil
 	})
 }
 
@@ -120,19 +132,72 @@ func (s *server) ListLayerVersions(
 	all := compatible(layers(v, c, layerName(c, req.GetLayerName())+":"), req.GetCompatibleRuntime(), req.GetCompatibleArchitecture())
 	some, next := page(all, func(l *lambdav1.LayerVersion) string {
 		// Subtract the version number from 2^32, so that the newest version sorts first.
-		return versionID("", 1<<32-l.GetVersion())
+		return execution.VersionID("", 1<<32-l.GetVersion())
 	}, req.GetMarker(), req.MaxItems)
 	return &lambdav1.ListLayerVersionsResponse{LayerVersions: some, NextMarker: next}, nil
 }
 
-// DeleteLayerVersion succeeds if there is no such version, as on AWS.
+// DeleteLayerVersion succeeds if there is no such version, as on AWS. Functions that use the version keep it.
 func (s *server) DeleteLayerVersion(ctx context.Context, req *lambdav1.DeleteLayerVersionRequest) (*lambdav1.Empty, error) {
 	return service.Change(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller) (*service.Decision[*lambdav1.Empty], error) {
+		name := layerName(c, req.GetLayerName())
 		n, _ := strconv.ParseInt(req.GetVersionNumber(), 10, 64)
-		r := v.Get(c.Key(statev1.Type_TYPE_LAYER_VERSION, versionID(layerName(c, req.GetLayerName()), n)))
+		r := v.Get(c.Key(statev1.Type_TYPE_LAYER_VERSION, execution.VersionID(name, n)))
 		if r == nil {
 			return service.Decided(nil, &lambdav1.Empty{}), nil
 		}
-		return service.Decided(service.Removed(r), &lambdav1.Empty{}), nil
+		txn := service.Removed(r)
+		recordDeleted(v, txn, layerVersions(c, name), n)
+		return service.Decided(txn, &lambdav1.Empty{}), keepLayerInOldFunctions(v, c, txn, r.GetLayerVersion())
 	})
+}
+
+// keepLayer makes a function refer to the archive of one of its layers. The archive then outlives the layer
+// version.
+func keepLayer(f *statev1.Function, layer *lambdav1.LayerVersion) error {
+	sum, err := base64.StdEncoding.DecodeString(layer.GetContent().GetCodeSha256())
+	if err != nil {
+		return err
+	}
+	if f.LayerCode == nil {
+		f.LayerCode = map[string][]byte{}
+	}
+	f.LayerCode[layer.GetLayerVersionArn()] = sum
+	return nil
+}
+
+// keepLayerInOldFunctions extends a Txn that deletes a layer version. It applies keepLayer to the functions
+// that an earlier release created with that layer.
+func keepLayerInOldFunctions(v *state.View, c service.Caller, txn *statev1.Txn, layer *lambdav1.LayerVersion) error {
+	arn := layer.GetLayerVersionArn()
+	for _, t := range []statev1.Type{statev1.Type_TYPE_FUNCTION, statev1.Type_TYPE_FUNCTION_VERSION} {
+		for r := range v.List(t, c.Account, c.Region, "") {
+			uses := slices.ContainsFunc(r.GetFunction().GetConfiguration().GetLayers(), func(l *lambdav1.Layer) bool {
+				return l.GetArn() == arn
+			})
+			if !uses || r.GetFunction().GetLayerCode()[arn] != nil {
+				continue
+			}
+			f := proto.CloneOf(r.GetFunction())
+			if err := keepLayer(f, layer); err != nil {
+				return err
+			}
+			txn.Guards = append(txn.Guards, service.Guard(r))
+			txn.Puts = append(txn.Puts, state.NewRecord(state.KeyOf(r.GetKey()), f))
+		}
+	}
+	return nil
+}
+
+// layerCode returns the SHA-256 of the archive of one of a function's layers.
+func layerCode(v *state.View, c service.Caller, f *statev1.Function, arn string) ([]byte, error) {
+	if sum, found := f.GetLayerCode()[arn]; found {
+		return sum, nil
+	}
+	// An earlier release created the function.
+	layer, err := findLayer(v, c, arn)
+	if err != nil {
+		return nil, invalid("Layer version %s does not exist.", arn)
+	}
+	return base64.StdEncoding.DecodeString(layer.GetContent().GetCodeSha256())
 }

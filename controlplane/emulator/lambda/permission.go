@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/model/execution"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/partition"
@@ -49,7 +50,8 @@ func (s *server) AddPermission(ctx context.Context, req *lambdav1.AddPermissionR
 		}
 		f.Permissions = append(f.Permissions, &statev1.Permission{Qualifier: qualifier, Id: req.GetStatementId(), Statement: string(text)})
 		f.Configuration.RevisionId = s.revision()
-		return service.Decided(service.Replaced(r, f), &lambdav1.AddPermissionResponse{Statement: new(string(text))}), nil
+		warnings, err := enforce(v, r.GetKey().GetId(), execution.PolicyProblems(f))
+		return service.Decided(service.Replaced(r, f), &lambdav1.AddPermissionResponse{Statement: new(string(text))}, warnings...), err
 	})
 }
 

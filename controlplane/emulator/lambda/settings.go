@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/execution"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
@@ -69,14 +70,21 @@ func changeSettings[R qualified, A proto.Message](
 			to = &statev1.QualifierSettings{Qualifier: qualifier}
 			f.Settings = append(f.Settings, to)
 		}
+		before := to.GetProvisioned().GetRequestedProvisionedConcurrentExecutions()
 		answer, err := how(to, arnOf(c, name, qualifier))
 		if err != nil {
 			return nil, err
 		}
+		var refusals []string
+		if to.GetProvisioned().GetRequestedProvisionedConcurrentExecutions() > before {
+			if refusals, err = enforce(v, name, execution.ConcurrencyProblems(v, state.KeyOf(root.GetKey()), f)); err != nil {
+				return nil, err
+			}
+		}
 		if to.GetUrl() == nil && to.GetEvents() == nil && to.GetProvisioned() == nil {
 			f = without(f, qualifier)
 		}
-		return service.Decided(service.Replaced(root, f), answer, warnings...), nil
+		return service.Decided(service.Replaced(root, f), answer, slices.Concat(warnings, refusals)...), nil
 	})
 }
 

@@ -6,6 +6,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/execution"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
@@ -23,12 +25,17 @@ func change[A proto.Message](
 }
 
 func (s *server) TagResource(ctx context.Context, req *lambdav1.TagResourceRequest) (*lambdav1.Empty, error) {
-	return change(ctx, s, req, req.GetResource(), &lambdav1.Empty{}, func(f *statev1.Function) {
+	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetResource(), func(
+		v *state.View, _ service.Caller, r *statev1.Record,
+	) (*service.Decision[*lambdav1.Empty], error) {
+		f := proto.CloneOf(r.GetFunction())
 		if f.Tags == nil {
 			f.Tags = map[string]string{}
 		}
 		maps.Copy(f.Tags, req.GetTags().GetEntries())
-	})
+		warnings, err := enforce(v, r.GetKey().GetId(), execution.TagProblems(f))
+		return service.Decided(service.Replaced(r, f), &lambdav1.Empty{}, warnings...), err
+	}))
 }
 
 func (s *server) UntagResource(ctx context.Context, req *lambdav1.UntagResourceRequest) (*lambdav1.Empty, error) {
@@ -51,10 +58,20 @@ func (s *server) ListTags(ctx context.Context, req *lambdav1.ListTagsRequest) (*
 }
 
 func (s *server) PutFunctionConcurrency(ctx context.Context, req *lambdav1.PutFunctionConcurrencyRequest) (*lambdav1.Concurrency, error) {
-	answer := &lambdav1.Concurrency{ReservedConcurrentExecutions: req.ReservedConcurrentExecutions}
-	return change(ctx, s, req, req.GetFunctionName(), answer, func(f *statev1.Function) {
-		f.ReservedConcurrency, f.Configuration.RevisionId = req.ReservedConcurrentExecutions, s.revision()
-	})
+	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetFunctionName(), func(
+		v *state.View, _ service.Caller, r *statev1.Record,
+	) (*service.Decision[*lambdav1.Concurrency], error) {
+		if n := req.GetReservedConcurrentExecutions(); n < 0 {
+			return nil, apierr.Validation("1 validation error detected: Value '%d' at 'reservedConcurrentExecutions' failed to "+
+				"satisfy constraint: Member must have value greater than or equal to 0", n)
+		}
+		f := proto.CloneOf(r.GetFunction())
+		f.ReservedConcurrency = req.ReservedConcurrentExecutions
+		f.Configuration.RevisionId = s.revision()
+		warnings, err := enforce(v, r.GetKey().GetId(), execution.ConcurrencyProblems(v, state.KeyOf(r.GetKey()), f))
+		answer := &lambdav1.Concurrency{ReservedConcurrentExecutions: req.ReservedConcurrentExecutions}
+		return service.Decided(service.Replaced(r, f), answer, warnings...), err
+	}))
 }
 
 func (s *server) GetFunctionConcurrency(ctx context.Context, req *lambdav1.GetFunctionConcurrencyRequest) (*lambdav1.Concurrency, error) {

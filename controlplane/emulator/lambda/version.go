@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/model/execution"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
@@ -28,7 +29,7 @@ func (s *server) PublishVersion(ctx context.Context, req *lambdav1.PublishVersio
 			return nil, invalid("CodeSHA256 (%s) is different from current CodeSHA256 in $LATEST (%s). Please try again with the CodeSHA256 in $LATEST.",
 				req.GetCodeSha256(), cfg.GetCodeSha256())
 		}
-		last := v.Get(c.Key(statev1.Type_TYPE_FUNCTION_VERSION, versionID(cfg.GetFunctionName(), f.GetLastVersion())))
+		last := v.Get(c.Key(statev1.Type_TYPE_FUNCTION_VERSION, execution.VersionID(cfg.GetFunctionName(), f.GetLastVersion())))
 		if last != nil && f.GetPublishedRevision() == cfg.GetRevisionId() {
 			// The function has not changed since its last version was published, so return that version
 			// instead of publishing a new one.
@@ -51,9 +52,15 @@ func (s *server) publish(c service.Caller, txn *statev1.Txn, f *statev1.Function
 	if description != "" {
 		cfg.Description = &description
 	}
-	version := &statev1.Function{Configuration: cfg, Code: f.GetCode(), ImageUri: f.GetImageUri(), Environment: f.GetEnvironment()}
+	version := &statev1.Function{
+		Configuration: cfg,
+		Code:          f.GetCode(),
+		LayerCode:     f.GetLayerCode(),
+		ImageUri:      f.GetImageUri(),
+		Environment:   f.GetEnvironment(),
+	}
 	txn.Puts = append(txn.Puts, &statev1.Record{
-		Key:   c.Key(statev1.Type_TYPE_FUNCTION_VERSION, versionID(cfg.GetFunctionName(), f.GetLastVersion())).Proto(),
+		Key:   c.Key(statev1.Type_TYPE_FUNCTION_VERSION, execution.VersionID(cfg.GetFunctionName(), f.GetLastVersion())).Proto(),
 		Value: &statev1.Record_Function{Function: version},
 	})
 	return version
@@ -71,7 +78,7 @@ func (s *server) ListVersionsByFunction(
 	some, next := page(records, func(r *statev1.Record) string {
 		// $LATEST parses as 0, so it sorts first.
 		n, _ := strconv.ParseInt(r.GetFunction().GetConfiguration().GetVersion(), 10, 64)
-		return versionID("", n)
+		return execution.VersionID("", n)
 	}, req.GetMarker(), req.MaxItems)
 	all, err := s.list(c, some)
 	if err == nil && len(all) > 0 && all[0].GetVersion() == latest {

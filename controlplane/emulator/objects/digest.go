@@ -44,6 +44,9 @@ func (s digests) addRecord(r *statev1.Record) {
 		}
 	}
 	s.add(r.GetFunction().GetCode())
+	for _, sum := range r.GetFunction().GetLayerCode() {
+		s.add(sum)
+	}
 	if sum, err := base64.StdEncoding.DecodeString(r.GetLayerVersion().GetContent().GetCodeSha256()); err == nil {
 		s.add(sum)
 	}

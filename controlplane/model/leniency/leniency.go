@@ -37,6 +37,7 @@ func (f Finding) Concerns(id string) bool {
 // checks lists the functions that look for findings in an account. An empty account stands for all accounts.
 var checks = []func(v *state.View, account string) []Finding{
 	integrations,
+	functions,
 	egressRules,
 	securityPolicies,
 	domainNames,

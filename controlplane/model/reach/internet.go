@@ -16,6 +16,10 @@ func ToInternet(v *state.View, from Interface) []Hop {
 	way := Hop{Kind: KindRoute, Subject: from.table.GetRouteTableId(), Passes: true}
 	if r, prefix := choose(v, from, anyPublicAddress); r != nil && r.GetState() == active {
 		way.Detail = prefix.String() + " → " + Target(r)
+		if from.function && !translates(r) {
+			way.Ignored = true
+			way.Detail += ", but a function has no public address, so on AWS it needs a NAT gateway; Postern needs none"
+		}
 	} else {
 		way.Ignored = true
 		way.Detail = "the table of " + from.subnet + " has no route to the internet, which stops the connection on AWS; Postern needs none"

@@ -45,6 +45,8 @@ type Interface struct {
 	table   *ec2v1.RouteTable
 	address netip.Addr
 	groups  []string
+	// function is true for an interface of Lambda functions.
+	function bool
 }
 
 // At returns a network interface together with its VPC, route table and security groups, for tracing a
@@ -57,11 +59,12 @@ func At(v *state.View, like *statev1.Key, eni *ec2v1.NetworkInterface) (Interfac
 		return Interface{}, false
 	}
 	at := Interface{
-		vpc:     vpc,
-		subnet:  eni.GetSubnetId(),
-		zone:    eni.GetAvailabilityZone(),
-		table:   tableOf(RouteTables(v, vpc), eni.GetSubnetId()),
-		address: address,
+		vpc:      vpc,
+		subnet:   eni.GetSubnetId(),
+		zone:     eni.GetAvailabilityZone(),
+		table:    tableOf(RouteTables(v, vpc), eni.GetSubnetId()),
+		address:  address,
+		function: eni.GetInterfaceType() == "lambda",
 	}
 	for _, g := range eni.GetGroups() {
 		at.groups = append(at.groups, g.GetGroupId())

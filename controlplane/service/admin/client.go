@@ -63,7 +63,11 @@ func (a *server) ensureInVPC(ctx context.Context, req *adminv1.EnsureClientReque
 	)
 	index, err := a.ensure(ctx, func(v *state.View) (_ *statev1.Txn, err error) {
 		seen = v
-		client, err = a.findClient(v, service.CallerOf(ctx), req.GetVpc(), req.GetSubnet(), req.GetSecurityGroups())
+		find := a.findClient
+		if req.GetLambda() {
+			find = a.findFunctionClient
+		}
+		client, err = find(v, service.CallerOf(ctx), req.GetVpc(), req.GetSubnet(), req.GetSecurityGroups())
 		return client.txn, err
 	})
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/execution"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/iam"
 	"github.com/posternhq/postern/controlplane/state"
@@ -34,13 +35,9 @@ func (a *server) EnsureFunctionSession(
 
 // findFunction returns the configuration of a version of a function, or nil if there is none.
 func findFunction(v *state.View, c service.Caller, name, version string) *lambdav1.FunctionConfiguration {
-	if version == "" || version == "$LATEST" {
-		return v.Get(c.Key(statev1.Type_TYPE_FUNCTION, name)).GetFunction().GetConfiguration()
+	function := v.Get(c.Key(statev1.Type_TYPE_FUNCTION, name))
+	if function == nil {
+		return nil
 	}
-	for r := range v.List(statev1.Type_TYPE_FUNCTION_VERSION, c.Account, c.Region, name+":") {
-		if function := r.GetFunction().GetConfiguration(); function.GetVersion() == version {
-			return function
-		}
-	}
-	return nil
+	return execution.Version(v, function, version).GetFunction().GetConfiguration()
 }

@@ -38,6 +38,15 @@ func (t *trace) findClient() (client, error) {
 		return t.onPremClient()
 	}
 	at, err := t.admin.clientEnd(t.view, t.caller, t.req)
+	if isNotFound(err) {
+		function, err := t.admin.functionNamed(t.view, t.caller, t.req.GetClient())
+		if err != nil {
+			return client{}, err
+		}
+		if function != nil {
+			return t.functionClient(function)
+		}
+	}
 	return client{address: at.Address(), at: at, inVPC: true}, err
 }
 

@@ -1,9 +1,9 @@
 package iam
 
 import (
-	"fmt"
 	"time"
 
+	"github.com/posternhq/postern/controlplane/model/execution"
 	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
@@ -32,7 +32,7 @@ func EnsureFunctionSession(
 ) (*adminv1.EnsureFunctionSessionResponse, *statev1.Txn, error) {
 	response := &adminv1.EnsureFunctionSessionResponse{}
 	session := &statev1.Session{Account: c.Account}
-	role, err := executionRole(v, c, function.GetRole())
+	role, err := execution.Role(v, c.Account, c.Region, function.GetRole())
 	if err == nil {
 		session.Role = role.GetName()
 		session.PrincipalId = role.GetId()
@@ -63,21 +63,4 @@ func EnsureFunctionSession(
 	response.SecretAccessKey = made.GetSecretAccessKey()
 	response.SessionToken = made.GetSessionToken()
 	return response, txn, nil
-}
-
-// executionRole looks up a role by its ARN. It returns an error unless Lambda can assume the role for a
-// function in the caller's account.
-func executionRole(v *state.View, c service.Caller, arn string) (*statev1.Role, error) {
-	account, _, name, _ := identity.SplitARN(identity.GlobalARN(arn), "role")
-	if account != c.Account {
-		return nil, fmt.Errorf("%s is not a role of the function's account, %s", arn, c.Account)
-	}
-	role, _ := identity.Role(v, account, name)
-	switch {
-	case role == nil:
-		return nil, fmt.Errorf("the role %s does not exist", arn)
-	case !identity.Trusts(v, c.Region, arn, "lambda"):
-		return nil, fmt.Errorf("the role %s does not trust lambda.amazonaws.com", arn)
-	}
-	return role, nil
 }

@@ -131,7 +131,7 @@ func Read(res *http.Response) (Answer, error) {
 	switch {
 	case res.StatusCode == http.StatusBadRequest && strings.HasPrefix(res.Header.Get("X-Amzn-Errortype"), "InvalidRequestContent"):
 	case res.StatusCode >= 300 && !described:
-		return Answer{}, fmt.Errorf("the function's server answered %d: %s", res.StatusCode, excerpt(res, body))
+		return Answer{}, refusalOf(res, body)
 	case kind != "" || described:
 		// The function failed. The body counts as evidence too, because the runtime interface emulator in
 		// Lambda's container images does not set the header X-Amz-Function-Error.
@@ -161,16 +161,27 @@ func describesError(body []byte) (described bool, message string) {
 	return described && !answers, message
 }
 
-// excerpt summarizes a Lambda server's error response: the error type, followed by the JSON message or else
-// the first 200 bytes of the body.
-func excerpt(res *http.Response, body []byte) string {
+// Refusal is the error response of a function's server.
+type Refusal struct {
+	Status int
+	// Type is the error's type, such as TooManyRequestsException. It may be empty.
+	Type string
+	// Message is the message in the JSON body, or else the first 200 bytes of the body.
+	Message string
+}
+
+func (r *Refusal) Error() string {
+	return fmt.Sprintf("the function's server answered %d: %s", r.Status, strings.TrimSpace(r.Type+" "+r.Message))
+}
+
+func refusalOf(res *http.Response, body []byte) *Refusal {
 	var object struct{ Message string }
 	// JSON decoding ignores case, so the field matches both "Message" and "message".
 	if json.Unmarshal(body, &object) != nil || object.Message == "" {
 		object.Message = strings.TrimSpace(string(body[:min(len(body), 200)]))
 	}
 	kind, _, _ := strings.Cut(res.Header.Get("X-Amzn-Errortype"), ":")
-	return strings.TrimSpace(kind + " " + object.Message)
+	return &Refusal{Status: res.StatusCode, Type: kind, Message: object.Message}
 }
 
 // ARNOf returns the function's ARN in the URI of an integration, which has the form

@@ -38,7 +38,7 @@ type Placer struct {
 
 // Place implements Config.Resolve.
 func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
-	wanted := &adminv1.EnsureClientRequest{Vpc: w.VPC, Subnet: w.Subnet, SecurityGroups: w.SecurityGroups, Routes: w.Routes}
+	wanted := &adminv1.EnsureClientRequest{Vpc: w.VPC, Subnet: w.Subnet, SecurityGroups: w.SecurityGroups, Routes: w.Routes, Lambda: w.Lambda}
 	answer, err := p.Admin.EnsureClient(ctx, wanted)
 	known := false
 	if status.Code(err) == codes.Unavailable {

@@ -18,6 +18,7 @@ import (
 //	orders                     in the VPC with the tag Name=orders; a name with a slash can't be written
 //	vpc-1/subnet-2             in that subnet
 //	vpc-1/subnet-2/sg-3+sg-4   with these security groups; the subnet may be empty
+//	vpc-1/subnet-2/sg-3/lambda at the interface of the Lambda functions with this subnet and these groups
 //	internet                   outside every VPC
 //	onprem                     behind Direct Connect, with a route to nothing
 //	onprem/vpc-1+vpc-2         with a route to these VPCs
@@ -28,7 +29,12 @@ type Where struct {
 	SecurityGroups []string
 	// Routes lists the VPCs that an on-premises client has a route to.
 	Routes []string
+	// Lambda is true if the client is a Lambda function in a VPC.
+	Lambda bool
 }
+
+// lambdaSuffix ends the user name of a Lambda function.
+const lambdaSuffix = "lambda"
 
 // parseWhere parses a user name.
 func parseWhere(user string) (Where, error) {
@@ -48,6 +54,10 @@ func parseWhere(user string) (Where, error) {
 		}
 	}
 	w := Where{VPC: parts[0]}
+	if len(parts) == 4 && parts[3] == lambdaSuffix {
+		w.Lambda = true
+		parts = parts[:3]
+	}
 	switch {
 	case w.VPC == "":
 		return Where{}, fmt.Errorf("user name %q does not name a VPC", user)
@@ -100,6 +110,8 @@ func plainIDs(s string) bool {
 // String returns the user name that parseWhere parses.
 func (w Where) String() string {
 	switch {
+	case w.Lambda:
+		return w.VPC + "/" + w.Subnet + "/" + strings.Join(w.SecurityGroups, "+") + "/" + lambdaSuffix
 	case len(w.Routes) > 0:
 		return w.VPC + "/" + strings.Join(w.Routes, "+")
 	case len(w.SecurityGroups) > 0:

@@ -6,15 +6,15 @@ SUCCESS = "SUCCESS"
 FAILED = "FAILED"
 
 
-def send(event, context, status, data, physicalResourceId=None, noEcho=False, reason=None):
+def send(event, context, responseStatus, responseData, physicalResourceId=None, noEcho=False, reason=None):
     body = json.dumps({
-        "Status": status,
-        "Reason": reason or "See the log stream " + context.log_stream_name,
-        "PhysicalResourceId": physicalResourceId or event.get("PhysicalResourceId") or context.log_stream_name,
+        "Status": responseStatus,
+        "Reason": reason or "See the details in CloudWatch Log Stream: " + context.log_stream_name,
+        "PhysicalResourceId": physicalResourceId or context.log_stream_name,
         "StackId": event["StackId"],
         "RequestId": event["RequestId"],
         "LogicalResourceId": event["LogicalResourceId"],
         "NoEcho": noEcho,
-        "Data": data,
+        "Data": responseData,
     }).encode()
     urllib.request.urlopen(urllib.request.Request(event["ResponseURL"], body, {"content-type": ""}, method="PUT"))

@@ -40,7 +40,58 @@ func (t *Template) Order() ([]string, error) {
 		}
 	}
 	slices.SortStableFunc(order, func(a, b string) int { return chain[a] - chain[b] })
-	return order, nil
+	return t.policiesFirst(order)
+}
+
+// rolePolicyTypes lists the resource types that add a policy to an existing role.
+var rolePolicyTypes = []string{"AWS::IAM::Policy", "AWS::IAM::ManagedPolicy", "AWS::IAM::RolePolicy"}
+
+// policiesFirst moves the policies of a function's role before the function, if the function is in a VPC.
+// Lambda refuses such a function until its role allows network interfaces. Templates often lack a DependsOn
+// for this, and work because AWS retries the function while it creates the policy in parallel.
+func (t *Template) policiesFirst(order []string) ([]string, error) {
+	policies := map[string][]string{}
+	dependencies := func(id string) []string { return append(t.Dependencies(id), policies[id]...) }
+	for _, id := range order {
+		function := t.Resources[id]
+		if function.Type != "AWS::Lambda::Function" || function.Properties["VpcConfig"] == nil {
+			continue
+		}
+		roles := t.mentioned(function.Properties["Role"])
+		for _, other := range order {
+			policy := t.Resources[other]
+			if !slices.Contains(rolePolicyTypes, policy.Type) {
+				continue
+			}
+			targets := t.mentioned([]any{policy.Properties["Roles"], policy.Properties["RoleName"]})
+			attached := slices.ContainsFunc(targets, func(role string) bool { return slices.Contains(roles, role) })
+			if attached && !dependsOn(other, id, dependencies, map[string]bool{}) {
+				policies[id] = append(policies[id], other)
+			}
+		}
+	}
+	return Ordered(order, dependencies)
+}
+
+// mentioned returns the resources that a value refers to.
+func (t *Template) mentioned(value any) []string {
+	var ids []string
+	// Ignore errors here, because Template.Check reports them.
+	_ = t.Mentions(value, func(r Reference) {
+		if t.Resources[r.ID] != nil {
+			ids = append(ids, r.ID)
+		}
+	})
+	return ids
+}
+
+// dependsOn reports whether the resource id depends on the resource other, directly or indirectly.
+func dependsOn(id, other string, dependencies func(string) []string, visited map[string]bool) bool {
+	if id == other || visited[id] {
+		return id == other
+	}
+	visited[id] = true
+	return slices.ContainsFunc(dependencies(id), func(next string) bool { return dependsOn(next, other, dependencies, visited) })
 }
 
 // Ordered sorts ids so that each comes after its dependencies. If there is a cycle, it returns an error

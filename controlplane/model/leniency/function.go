@@ -1,0 +1,35 @@
+package leniency
+
+import (
+	"github.com/posternhq/postern/controlplane/model/execution"
+	"github.com/posternhq/postern/controlplane/state"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// These are the leniencies of Lambda functions.
+const (
+	FunctionRole       Kind = "function-role"
+	FunctionInterfaces Kind = "function-interfaces"
+	FunctionQuota      Kind = "function-quota"
+)
+
+var functionKinds = map[execution.Rule]Kind{
+	execution.RuleRole:       FunctionRole,
+	execution.RuleInterfaces: FunctionInterfaces,
+	execution.RuleQuota:      FunctionQuota,
+}
+
+// functions finds the Lambda functions that AWS would not accept.
+func functions(v *state.View, account string) []Finding {
+	var found []Finding
+	for r := range records(v, statev1.Type_TYPE_FUNCTION, account) {
+		for _, problem := range execution.Problems(v, r) {
+			found = append(found, Finding{
+				Kind:    functionKinds[problem.Rule],
+				Subject: state.KeyOf(r.GetKey()),
+				Message: problem.Warning(r.GetKey().GetId()),
+			})
+		}
+	}
+	return found
+}
