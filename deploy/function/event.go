@@ -2,6 +2,7 @@ package function
 
 import (
 	"encoding/json"
+	"fmt"
 	"sync"
 	"time"
 
@@ -17,14 +18,27 @@ type event struct {
 	timer    *time.Timer
 	once     sync.Once
 	result   chan Result
+	// initDuration is the time that the process took to start, if this is its first event.
+	initDuration time.Duration
+	// ended is called when the event has its result.
+	ended func()
 }
 
 func newEvent(c Call) *event {
+	if c.TraceID == "" {
+		random := uuid.New()
+		c.TraceID = fmt.Sprintf("Root=1-%08x-%x;Parent=%x;Sampled=0", time.Now().Unix(), random[:12], random[8:])
+	}
 	return &event{Call: c, id: uuid.NewString(), result: make(chan Result, 1)}
 }
 
 // end delivers the result to the caller. Only the first result counts.
-func (e *event) end(r Result) { e.once.Do(func() { e.result <- r }) }
+func (e *event) end(r Result) {
+	e.once.Do(func() {
+		e.ended()
+		e.result <- r
+	})
+}
 
 // failed returns an error object in Lambda's format.
 func failed(kind, text string) []byte {

@@ -4,12 +4,13 @@ import (
 	_ "embed"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 )
 
-// These scripts are minimal Lambda runtimes that need only the interpreter: they load the module that
-// _HANDLER names, and talk to the Runtime API.
+// These scripts are Lambda runtimes that need only the interpreter: they load the module that _HANDLER
+// names, and talk to the Runtime API.
 var (
 	//go:embed loop.js
 	nodeLoop string
@@ -17,13 +18,20 @@ var (
 	pythonLoop string
 )
 
-// languages maps the extension of a handler's file to the way that it is run.
-var languages = []struct {
-	extensions []string
-	command    func() []string
-}{
-	{[]string{".js", ".mjs", ".cjs", ".ts"}, func() []string { return []string{"node", "-e", nodeLoop} }},
-	{[]string{".py"}, func() []string { return []string{python(), "-c", pythonLoop} }},
+// LayersVariable is the environment variable that tells the runtimes which directory stands for /opt.
+const LayersVariable = "_POSTERN_LAYERS"
+
+// RuntimeCommand returns the command that runs the handlers of a Lambda runtime, such as nodejs22.x or
+// python3.13. It returns nil for other languages.
+func RuntimeCommand(runtime string) []string {
+	switch {
+	case strings.HasPrefix(runtime, "nodejs"):
+		return []string{"node", "-e", nodeLoop}
+	case strings.HasPrefix(runtime, "python"):
+		// The option -u turns off buffering, so that a timeout loses no output.
+		return []string{python(), "-u", "-c", pythonLoop}
+	}
+	return nil
 }
 
 // Command returns the command that runs a handler such as index.handler, whose module is a Node.js or
@@ -33,16 +41,24 @@ func Command(dir, handler string) ([]string, error) {
 	if dot <= 0 || dot == len(handler)-1 {
 		return nil, fmt.Errorf("handler %q: expected MODULE.FUNCTION, such as index.handler", handler)
 	}
-	module := filepath.Join(dir, filepath.FromSlash(handler[:dot]))
-	var known []string
-	for _, l := range languages {
-		for _, extension := range l.extensions {
-			if _, err := os.Stat(module + extension); err == nil {
-				return l.command(), nil
-			}
-			known = append(known, extension)
+	// In Node.js, the module's name ends at the first dot, and further dots select nested members. In
+	// Python, all dots but the last separate packages.
+	parent, name := path.Split(handler)
+	name, _, _ = strings.Cut(name, ".")
+	nodeModule := parent + name
+	pythonModule := strings.ReplaceAll(handler[:dot], ".", "/")
+	for _, candidate := range []struct{ runtime, file string }{
+		{"nodejs", nodeModule + ".js"},
+		{"nodejs", nodeModule + ".mjs"},
+		{"nodejs", nodeModule + ".cjs"},
+		{"nodejs", nodeModule + ".ts"},
+		{"python", pythonModule + ".py"},
+		{"python", pythonModule + "/__init__.py"},
+	} {
+		if _, err := os.Stat(filepath.Join(dir, filepath.FromSlash(candidate.file))); err == nil {
+			return RuntimeCommand(candidate.runtime), nil
 		}
 	}
-	return nil, fmt.Errorf("handler %s: there is no %s with one of the extensions %s; for other languages, give the command that runs the handler",
-		handler, module, strings.Join(known, " "))
+	return nil, fmt.Errorf("handler %s: there is no %s with one of the extensions .js .mjs .cjs .ts .py; "+
+		"for other languages, give the command that runs the handler", handler, filepath.Join(dir, filepath.FromSlash(handler[:dot])))
 }

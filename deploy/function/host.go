@@ -7,9 +7,8 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
-
-	"github.com/posternhq/postern/internal/vpc/intercept"
 )
 
 // Config describes a function.
@@ -29,9 +28,8 @@ type Config struct {
 	// BaseEnv returns the environment that each new process starts from, including its credentials. If it
 	// is nil, processes inherit the environment of this one.
 	BaseEnv func() []string
-	// Connections, if set, decides where the connections of the processes lead, on systems that can
-	// intercept them.
-	Connections *intercept.Config
+	// Network, if set, is called for each new process, and returns the network that the process is in.
+	Network func() Network
 	// MemorySize is the size shown in reports, in MB; 0 means 128. Memory use is not actually limited.
 	MemorySize int32
 	// Timeout of one event; 0 means DefaultTimeout.
@@ -39,8 +37,11 @@ type Config struct {
 	// Concurrency limits the number of processes, and so of concurrent events; further events wait. Zero
 	// means DefaultConcurrency.
 	Concurrency int
-	// Output gets what the processes print, in whole lines. It must be safe for concurrent use.
+	// Output gets what the processes print. Each write is one log event, which ends with a line break.
+	// Output must be safe for concurrent use.
 	Output io.Writer
+	// LogFormat is the format of the lines that precede and follow the output of each event.
+	LogFormat LogFormat
 	// Done, if not nil, is called after each event, and for each process that failed to start.
 	Done func(Report)
 }
@@ -65,7 +66,7 @@ type Call struct {
 	// ARN is the function's ARN as the caller wrote it, including any qualifier.
 	ARN     string
 	TraceID string
-	// ClientContext is the caller's client context, in base64.
+	// ClientContext is the caller's client context, as JSON on one line.
 	ClientContext string
 	// Tail requests the last part of the function's output during this call.
 	Tail bool
@@ -78,6 +79,8 @@ type Result struct {
 	Failed bool
 	// Log is the last part of the function's output, including the report. It is set only if Call.Tail is.
 	Log []byte
+	// lost is true if the process timed out or exited during the call.
+	lost bool
 }
 
 // ErrClosed is returned for events after Close.
@@ -91,6 +94,8 @@ type Host struct {
 	// unintercepted ensures that the warning that connections cannot be intercepted on this system is
 	// logged only once.
 	unintercepted sync.Once
+	// pending counts the events that are queued or being handled.
+	pending atomic.Int64
 
 	mu sync.Mutex
 	// queue holds the events that no process has taken yet, oldest first.
@@ -131,9 +136,28 @@ func (h *Host) Invoke(ctx context.Context, c Call) (Result, error) {
 		return r, nil
 	case <-ctx.Done():
 		h.mu.Lock()
-		h.queue = slices.DeleteFunc(h.queue, func(q *event) bool { return q == e })
-		h.mu.Unlock()
+		defer h.mu.Unlock()
+		if i := slices.Index(h.queue, e); i >= 0 {
+			h.queue = slices.Delete(h.queue, i, i+1)
+			e.end(Result{})
+		}
 		return Result{}, ctx.Err()
+	}
+}
+
+// Pending returns the number of events that are queued or being handled.
+func (h *Host) Pending() int { return int(h.pending.Load()) }
+
+// Note adds a line to the function's log, and to the log tails of its processes.
+func (h *Host) Note(line string) {
+	// A failing destination must not affect the function.
+	_, _ = io.WriteString(h.cfg.Output, line)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for p := range h.running {
+		if !slices.Contains(h.idle, p) {
+			p.out.remember(line)
+		}
 	}
 }
 
@@ -144,6 +168,8 @@ func (h *Host) enqueue(e *event) error {
 	if h.closed {
 		return ErrClosed
 	}
+	h.pending.Add(1)
+	e.ended = func() { h.pending.Add(-1) }
 	// Take the most recently used process, so that the others can time out.
 	if last := len(h.idle) - 1; last >= 0 {
 		p := h.idle[last]
@@ -253,28 +279,44 @@ func (h *Host) start() {
 	p := newProcess(h)
 	h.running[p] = struct{}{}
 	h.ended.Go(func() {
-		failure := p.run()
-		if h.gone(p, failure) {
-			h.cfg.Done(Report{Failure: failure})
-		}
+		h.gone(p, p.run())
 	})
 }
 
-// gone records that a process has exited. It reports whether the process failed during startup, before it
-// asked for an event. In that case the first waiting event fails with the process's error.
-func (h *Host) gone(p *process, failure []byte) (unexpected bool) {
+// retire ensures that a process gets no more events.
+func (h *Host) retire(p *process) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	p.old = true
+}
+
+// gone records that a process has exited. failure is set if the process failed during startup, before it
+// asked for an event. In that case the first waiting event fails with the process's error.
+func (h *Host) gone(p *process, failure *Report) {
+	h.mu.Lock()
 	delete(h.running, p)
 	h.idle = slices.DeleteFunc(h.idle, func(i *process) bool { return i == p })
-	unexpected = failure != nil && !p.old && !h.closed
+	unexpected := failure != nil && !p.old && !h.closed
+	var waiting *event
 	if unexpected && len(h.queue) > 0 {
-		h.queue[0].end(Result{Payload: failure, Failed: true})
+		waiting = h.queue[0]
 		h.queue = h.queue[1:]
 	}
 	// Start replacement processes, because other events may have been waiting for this process.
 	h.startNeeded()
-	return unexpected
+	h.mu.Unlock()
+	if !unexpected {
+		return
+	}
+	p.log(h.cfg.reportLines(*failure)...)
+	h.cfg.Done(*failure)
+	if waiting != nil {
+		result := Result{Payload: failure.Failure, Failed: true}
+		if waiting.Tail {
+			result.Log = p.out.take()
+		}
+		waiting.end(result)
+	}
 }
 
 // Close kills all processes and waits for their end.

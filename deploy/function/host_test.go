@@ -264,56 +264,6 @@ func TestFailedStart(t *testing.T) {
 	}
 }
 
-// Typical handlers run with nothing but the interpreter.
-func TestHandlers(t *testing.T) {
-	for _, c := range []struct {
-		name, tool, file, text, handler string
-		failed                          bool
-		answer                          string
-	}{
-		{"async", "node", "index.js", `exports.handler = async (event, context) => ({ statusCode: 200, body: event.name + context.functionName })`,
-			"index.handler", false, `{"statusCode":200,"body":"annaorders"}`},
-		{"module", "node", "index.mjs", `export const handler = async (event) => event.name`, "index.handler", false, `"anna"`},
-		{"callback", "node", "src/app.js", `exports.run = (event, context, callback) => setTimeout(() => callback(null, event.name), 1)`,
-			"src/app.run", false, `"anna"`},
-		{"callback that waits", "node", "index.js", `exports.handler = (event, context, callback) => { const a = {}; setTimeout(() => a.late = 1, 1); callback(null, a) }`,
-			"index.handler", false, `{"late":1}`},
-		{"callback that doesn't wait", "node", "index.js",
-			`exports.handler = (event, context, callback) => { setInterval(() => {}, 1000); context.callbackWaitsForEmptyEventLoop = false; callback(null, 1) }`,
-			"index.handler", false, `1`},
-		{"no answer", "node", "index.js", `exports.handler = () => { setTimeout(() => {}, 1) }`, "index.handler", false, `null`},
-		{"throws", "node", "index.js", `exports.handler = async () => { throw new TypeError("bad pet") }`, "index.handler", true, `"errorType":"TypeError","errorMessage":"bad pet"`},
-		{"no such function", "node", "index.js", `exports.other = 1`, "index.handler", true, `does not export a function handler`},
-		{"syntax", "node", "index.js", `exports.handler = `, "index.handler", true, `SyntaxError`},
-		{"python", python(), "app.py", "def handler(event, context):\n  return {'name': event['name'], 'left': context.get_remaining_time_in_millis() > 0}\n",
-			"app.handler", false, `{"name": "anna", "left": true}`},
-		{"python raises", python(), "app.py", "def handler(event, context):\n  raise KeyError('pet')\n", "app.handler", true, `"errorType": "KeyError"`},
-		{"python can't load", python(), "app.py", "import no_such_module\n", "app.handler", true, `ModuleNotFoundError`},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			optional.Tool(t, c.tool)
-			dir := t.TempDir()
-			file := filepath.Join(dir, filepath.FromSlash(c.file))
-			if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			command, err := Command(dir, c.handler)
-			if err != nil {
-				t.Fatal(err)
-			}
-			url, _ := serve(t, func(cfg *Config) { cfg.Command, cfg.Dir, cfg.Handler = command, dir, c.handler })
-			for range 2 { // the loop goes on
-				if _, failed, answer := invoke(t, url, `{"name":"anna"}`); failed != c.failed || !strings.Contains(answer, c.answer) {
-					t.Errorf("failed %v, %s", failed, answer)
-				}
-			}
-		})
-	}
-}
-
 // A TypeScript handler either runs, or fails with a message that names the required Node.js version.
 func TestTypeScript(t *testing.T) {
 	optional.Tool(t, "node")
@@ -333,7 +283,8 @@ func TestTypeScript(t *testing.T) {
 
 func TestLines(t *testing.T) {
 	var out bytes.Buffer
-	l, closeLines, err := newLines(&out)
+	l := newLines(&out)
+	closeLines, err := l.open()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -356,8 +307,11 @@ func TestTail(t *testing.T) {
 	for i := range 100 {
 		text := strings.Repeat("x", i*100) + fmt.Sprint("call ", i)
 		r, err := h.Invoke(t.Context(), Call{Payload: fmt.Appendf(nil, `{"print":%q}`, text), Tail: true})
-		printed, report, _ := strings.Cut(string(r.Log), "\n")
-		if err != nil || len(r.Log) > longestTail || printed != text[max(0, len(text)+1+len(report)-longestTail):] || !strings.HasPrefix(report, "REPORT RequestId: ") {
+		printed, report, _ := strings.Cut(string(r.Log), "\nEND RequestId: ")
+		id, _, _ := strings.Cut(report, "\n")
+		whole := "START RequestId: " + id + " Version: $LATEST\n" + text
+		complete := printed == whole || len(r.Log) == longestTail && strings.HasSuffix(whole, printed)
+		if err != nil || !complete || !strings.Contains(report, "\nREPORT RequestId: "+id) {
 			t.Fatalf("call %d: %q, %v", i, r.Log, err)
 		}
 	}
@@ -377,7 +331,7 @@ func TestTailOfNode(t *testing.T) {
 	}
 	_, h := serve(t, func(c *Config) { c.Command, c.Dir, c.Handler, c.Output = command, dir, "index.handler", io.Discard })
 	for i := range 10 {
-		if r, err := h.Invoke(t.Context(), Call{Payload: fmt.Append(nil, i), Tail: true}); err != nil || !strings.Contains(string(r.Log), fmt.Sprintf("end %d\nREPORT", i)) {
+		if r, err := h.Invoke(t.Context(), Call{Payload: fmt.Append(nil, i), Tail: true}); err != nil || !strings.Contains(string(r.Log), fmt.Sprintf("end %d\nEND", i)) {
 			t.Fatalf("call %d: %q, %v", i, r.Log, err)
 		}
 	}

@@ -1,7 +1,7 @@
 package function
 
 import (
-	"context"
+	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -39,11 +39,16 @@ func (h *Host) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		Complain(w, http.StatusBadRequest, "InvalidRequestContentException", mistake)
 		return
 	}
+	clientContext, err := decodeClientContext(r.Header.Get("X-Amz-Client-Context"))
+	if err != nil {
+		Complain(w, http.StatusBadRequest, "InvalidRequestContentException", "Client context must be a valid Base64-encoded JSON object.")
+		return
+	}
 	call := Call{
 		Payload:       payload,
 		ARN:           arn(name),
 		TraceID:       r.Header.Get("X-Amzn-Trace-Id"),
-		ClientContext: r.Header.Get("X-Amz-Client-Context"),
+		ClientContext: clientContext,
 	}
 	call.Tail = r.Header.Get("X-Amz-Log-Type") == "Tail"
 	switch r.Header.Get("X-Amz-Invocation-Type") {
@@ -51,11 +56,33 @@ func (h *Host) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusNoContent)
 	case "Event":
 		// Nobody waits for the answer, and a call that failed is not repeated.
-		go func() { _, _ = h.Invoke(context.WithoutCancel(r.Context()), call) }()
+		if err := h.enqueue(newEvent(call)); err != nil {
+			Complain(w, http.StatusServiceUnavailable, "ServiceException", err.Error())
+			return
+		}
 		w.WriteHeader(http.StatusAccepted)
 	default:
 		h.invoke(w, r, call)
 	}
+}
+
+// decodeClientContext converts the header X-Amz-Client-Context to the JSON that the Runtime API passes on.
+func decodeClientContext(header string) (string, error) {
+	if header == "" {
+		return "", nil
+	}
+	text, err := base64.StdEncoding.DecodeString(header)
+	if err != nil {
+		return "", err
+	}
+	var compact bytes.Buffer
+	if err := json.Compact(&compact, text); err != nil {
+		return "", err
+	}
+	if !bytes.HasPrefix(compact.Bytes(), []byte("{")) {
+		return "", errors.New("the client context is not a JSON object")
+	}
+	return compact.String(), nil
 }
 
 func (h *Host) invoke(w http.ResponseWriter, r *http.Request, call Call) {

@@ -9,20 +9,33 @@ import (
 	"github.com/posternhq/postern/internal/vpc/intercept"
 )
 
+// Network decides where the connections of a process lead.
+type Network struct {
+	// Connections is used on systems that can intercept connections.
+	Connections intercept.Config
+	// WithProxy, if set, is used on all other systems. It adds the variables of a proxy to an environment.
+	WithProxy func(env []string) []string
+}
+
 // launch starts a command, with its connections intercepted if the Config asks for that and the system
 // allows it. The caller must call release after the command has exited.
 func (h *Host) launch(cmd *exec.Cmd) (release func(), err error) {
-	if h.cfg.Connections == nil {
+	if h.cfg.Network == nil {
 		return func() {}, cmd.Start()
 	}
-	connections := *h.cfg.Connections
+	network := h.cfg.Network()
+	connections := network.Connections
 	// The child is killed when the thread that started it exits (see bound), so keep that thread alive.
 	connections.KeepParent = true
 	supervisor, err := intercept.Start(connections, cmd.Start)
 	if _, unavailable := errors.AsType[*intercept.Unavailable](err); unavailable {
+		consequence := "requests that ignore AWS_ENDPOINT_URL go to the real network"
+		if network.WithProxy != nil {
+			consequence = "it gets a proxy, and requests that ignore HTTPS_PROXY are not inside its VPC"
+			cmd.Env = network.WithProxy(cmd.Env)
+		}
 		h.unintercepted.Do(func() {
-			connections.Logger.Warn("the connections of this function can't be intercepted: "+
-				"requests that ignore AWS_ENDPOINT_URL go to the real network", "error", err)
+			connections.Logger.Warn("the connections of this function can't be intercepted: "+consequence, "error", err)
 		})
 		return func() {}, cmd.Start()
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // lines forwards output in whole lines, so that the output of several processes doesn't interleave within a
-// line.
+// line. Each line is one log event. As on AWS, a carriage return is a line break within an event.
 type lines struct {
 	to io.Writer
 	// pipe is the write end of the pipe to which the process prints.
@@ -35,15 +35,18 @@ const (
 	mark = "\x00end of output\n"
 )
 
-// newLines creates a pipe and forwards everything that is written to it, until closeLines is called.
-func newLines(to io.Writer) (l *lines, closeLines func(), err error) {
+// newLines returns lines that are forwarded to the given writer.
+func newLines(to io.Writer) *lines { return &lines{to: to, read: make(chan struct{}, 1)} }
+
+// open creates the pipe and forwards everything that is written to it, until closeLines is called.
+func (l *lines) open() (closeLines func(), err error) {
 	r, w, err := os.Pipe()
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	l = &lines{to: to, pipe: w, read: make(chan struct{}, 1)}
+	l.pipe = w
 	go func() { _, _ = io.Copy(l, r) }()
-	return l, func() {
+	return func() {
 		l.flush()
 		// Close both ends, because a leftover child process may still hold the pipe open.
 		_, _ = w.Close(), r.Close()
@@ -64,10 +67,11 @@ func (l *lines) Write(p []byte) (int, error) {
 			// The output before the marker is an unterminated line, so end it with a line break.
 			before = append(before, '\n')
 		}
-		if len(before) > 0 {
+		for line := range bytes.Lines(before) {
+			event := bytes.ReplaceAll(bytes.ReplaceAll(line, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
 			// A failing destination must not affect the process.
-			_, _ = l.to.Write(before)
-			l.tail = last(append(l.tail, last(before)...))
+			_, _ = l.to.Write(event)
+			l.tail = last(append(l.tail, last(event)...))
 		}
 		if text = after; marked && len(l.read) == 0 {
 			l.read <- struct{}{}
@@ -87,6 +91,13 @@ func (l *lines) flush() {
 		case <-time.After(time.Second):
 		}
 	}
+}
+
+// remember adds a line to the tail without forwarding it.
+func (l *lines) remember(line string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.tail = last(append(l.tail, line...))
 }
 
 // take returns the last lines, and forgets them.

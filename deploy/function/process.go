@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -21,12 +22,13 @@ type process struct {
 	h   *Host
 	out *lines
 	// given delivers an event to this process while it is idle. A nil event tells it to exit.
-	given chan *event
+	given   chan *event
+	created time.Time
 
 	// asked is true once the process has asked for an event, which means that it started successfully. It
 	// is guarded by h.mu.
 	asked bool
-	// old is true if the function's code has changed since this process started.
+	// old is true if the process gets no more events, for example because the function's code has changed.
 	old bool
 
 	mu     sync.Mutex
@@ -35,32 +37,35 @@ type process struct {
 	// now is the event that is being handled.
 	now   *event
 	ended bool
+	// warm is true once the process has been given an event.
+	warm bool
 	// failure is the initialization error that the runtime reported.
 	failure []byte
 }
 
-func newProcess(h *Host) *process { return &process{h: h, given: make(chan *event, 1)} }
+func newProcess(h *Host) *process {
+	return &process{h: h, out: newLines(h.cfg.Output), given: make(chan *event, 1), created: time.Now()}
+}
 
-// run starts the process and returns when it has ended. It returns the error object of a
-// process that never asked for an event, else nil.
-func (p *process) run() (failure []byte) {
+// run starts the process and returns when it has ended. It returns the report of a process that never
+// asked for an event, else nil.
+func (p *process) run() *Report {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return failed("Runtime.Unknown", err.Error())
+		return p.lostAtStart("Runtime.Unknown", err.Error())
 	}
 	server := httpguard.NewServer(p.runtimeAPI())
 	defer server.Close()
 	defer l.Close()
-	out, closeOut, err := newLines(p.h.cfg.Output)
+	closeOut, err := p.out.open()
 	if err != nil {
-		return failed("Runtime.Unknown", err.Error())
+		return p.lostAtStart("Runtime.Unknown", err.Error())
 	}
-	p.out = out
 	defer closeOut()
 	go func() { _ = server.Serve(l) }()
 	release, err := p.start(l.Addr().String())
 	if err != nil {
-		return failed("Runtime.InvalidEntrypoint", "Error: "+err.Error())
+		return p.lostAtStart("Runtime.InvalidEntrypoint", "Error: "+err.Error())
 	}
 	defer release()
 	late := time.AfterFunc(startTime, func() {
@@ -74,7 +79,7 @@ func (p *process) run() (failure []byte) {
 	p.mu.Lock()
 	now := p.now
 	p.now, p.ended = nil, true
-	failure = p.failure
+	failure := p.failure
 	p.mu.Unlock()
 	exit := "Runtime exited without providing a reason"
 	if err != nil {
@@ -87,9 +92,25 @@ func (p *process) run() (failure []byte) {
 	case p.started():
 		return nil
 	case failure != nil:
-		return failure
+		return &Report{Failure: failure, InitDuration: time.Since(p.created)}
 	}
-	return failed("Runtime.ExitError", "Error: "+exit+" before it asked for an event")
+	return p.lostAtStart("Runtime.ExitError", "Error: "+exit+" before it asked for an event")
+}
+
+// lostAtStart returns the report of a process that failed to start without giving a reason itself.
+func (p *process) lostAtStart(kind, text string) *Report {
+	return &Report{Failure: failed(kind, text), InitDuration: time.Since(p.created), lost: true}
+}
+
+// log adds lines of Lambda's own, such as START, to the log.
+func (p *process) log(lines ...string) {
+	for _, line := range lines {
+		p.out.remember(line)
+		if p.h.cfg.LogFormat != LogNone {
+			// A failing destination must not affect the process.
+			_, _ = io.WriteString(p.h.cfg.Output, line)
+		}
+	}
 }
 
 func (p *process) started() bool {
@@ -158,15 +179,26 @@ func (p *process) kill() {
 }
 
 // begin makes e the current event, and kills the process if the event exceeds the timeout.
-func (p *process) begin(e *event) {
+// initDuration is the age that the process had when it asked for the event.
+func (p *process) begin(e *event, initDuration time.Duration) {
 	timeout := p.h.cfg.Timeout
+	p.mu.Lock()
+	cold := !p.warm
+	p.warm = true
+	p.mu.Unlock()
+	if cold {
+		e.initDuration = initDuration
+		// Flush the output of the initialization, so that it precedes the START line.
+		p.out.flush()
+	}
+	p.log(p.h.cfg.startLine(e.id))
 	e.began = time.Now()
 	e.deadline = e.began.Add(timeout)
 	e.timer = time.AfterFunc(timeout, func() {
 		if p.complete(e.id) != nil {
-			stamp := time.Now().UTC().Format("2006-01-02T15:04:05.000Z")
-			text := fmt.Sprintf("%s %s Task timed out after %.2f seconds", stamp, e.id, timeout.Seconds())
-			p.finish(e, Result{Payload: failed("Sandbox.Timedout", text), Failed: true})
+			p.h.retire(p)
+			text := fmt.Sprintf("RequestId: %s Error: Task timed out after %.2f seconds", e.id, timeout.Seconds())
+			p.finish(e, Result{Payload: failed(typeTimedOut, text), Failed: true, lost: true})
 			p.kill()
 		}
 	})
@@ -184,7 +216,7 @@ func (p *process) begin(e *event) {
 
 // lose fails an event whose process has exited.
 func (p *process) lose(e *event, exit string) {
-	p.finish(e, Result{Payload: failed("Runtime.ExitError", "RequestId: "+e.id+" Error: "+exit), Failed: true})
+	p.finish(e, Result{Payload: failed("Runtime.ExitError", "RequestId: "+e.id+" Error: "+exit), Failed: true, lost: true})
 }
 
 // complete removes and returns the current event if it has this ID. Otherwise it returns nil.
@@ -201,14 +233,21 @@ func (p *process) complete(id string) *event {
 
 func (p *process) finish(e *event, r Result) {
 	e.timer.Stop()
-	report := Report{RequestID: e.id, Duration: time.Since(e.began), Memory: memory(p.cmd.Process.Pid), MemorySize: p.h.cfg.MemorySize}
+	report := Report{
+		RequestID:    e.id,
+		Duration:     time.Since(e.began),
+		InitDuration: e.initDuration,
+		Memory:       memory(p.cmd.Process.Pid),
+		lost:         r.lost,
+	}
 	if r.Failed {
 		report.Failure = r.Payload
 	}
 	// Flush the process's output first, so that the report appears after everything that the event printed.
 	p.out.flush()
-	if printed := p.out.take(); e.Tail {
-		r.Log = last(append(printed, report.String()...))
+	p.log(p.h.cfg.reportLines(report)...)
+	if tail := p.out.take(); e.Tail {
+		r.Log = tail
 	}
 	p.h.cfg.Done(report)
 	e.end(r)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"time"
 
 	"github.com/posternhq/postern/internal/aws/lambda"
 )
@@ -30,12 +31,13 @@ func (p *process) next(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusForbidden, "InvalidStateTransition", "the current event has no response yet")
 		return
 	}
+	age := time.Since(p.created)
 	e := p.h.take(r.Context().Done(), p)
 	if e == nil {
 		p.kill()
 		return
 	}
-	p.begin(e)
+	p.begin(e, age)
 	header := w.Header()
 	header.Set("Content-Type", "application/json")
 	header.Set("Lambda-Runtime-Aws-Request-Id", e.id)

@@ -4,7 +4,8 @@
 // A Runner serves Lambda's Invoke API for all these functions. It asks the cluster for a function's current
 // revision at each call, so once an update has succeeded, the next call uses it. If the cluster does not
 // respond, the function keeps running its last known revision: like edges, functions work without the
-// control plane.
+// control plane. The processes of a revision that was replaced or deleted exit after their last call
+// (running.go).
 //
 // Functions are kept away from real AWS accounts. A function gets only those of the user's variables that
 // its interpreter needs (environment.go), and credentials that the cluster issues for its role
@@ -22,8 +23,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -72,21 +71,11 @@ type Runner struct {
 	mu sync.Mutex
 	// running contains the loaded functions, by the name or ARN under which they are called.
 	running map[string]*running
-	all     map[*running]struct{}
-	closed  bool
-}
-
-// running is one revision of a deployed function. It is guarded by Runner.mu.
-type running struct {
-	*function.Host
-	session  *session
-	network  *network
-	dir      string
-	revision string
-	// used is the time of the last call.
-	used     time.Time
-	patience time.Duration
-	idle     *time.Timer
+	// all also contains the revisions that were replaced but still run. Its values are the keys of running.
+	all map[*running]string
+	// executing counts the synchronous calls in progress, by the function's ARN without a qualifier.
+	executing map[string]int
+	closed    bool
 }
 
 // New returns a Runner without functions.
@@ -97,11 +86,12 @@ func New(cfg Config) *Runner {
 		}
 	}
 	return &Runner{
-		cfg:     cfg,
-		cluster: lambdav1.NewLambdaClient(cfg.Conn),
-		admin:   adminv1.NewAdminClient(cfg.Conn),
-		running: map[string]*running{},
-		all:     map[*running]struct{}{},
+		cfg:       cfg,
+		cluster:   lambdav1.NewLambdaClient(cfg.Conn),
+		admin:     adminv1.NewAdminClient(cfg.Conn),
+		running:   map[string]*running{},
+		all:       map[*running]string{},
+		executing: map[string]int{},
 	}
 }
 
@@ -118,7 +108,12 @@ func (r *Runner) Run(ctx context.Context) (err error) {
 	defer r.services.close()
 	server := httpguard.NewServer(requireToken(r.cfg.Token, r))
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
+	sweeping, stopSweeping := context.WithCancel(ctx)
+	var sweeper sync.WaitGroup
+	sweeper.Go(func() { r.sweep(sweeping) })
 	err = server.Serve(r.cfg.Listener)
+	stopSweeping()
+	sweeper.Wait()
 	r.end()
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil
@@ -133,10 +128,11 @@ func (r *Runner) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		function.Complain(w, http.StatusNotFound, "ResourceNotFoundException", "only POST /2015-03-31/functions/NAME/invocations is served")
 		return
 	}
-	host, err := r.find(req.Context(), called)
+	one, err := r.find(asOwner(req.Context(), called), called)
 	switch {
 	case err == nil:
-		host.ServeHTTP(w, req)
+		defer r.release(one)
+		r.invoke(w, req, one)
 	case req.Context().Err() != nil:
 		// The client has disconnected, so no response is needed.
 	case status.Code(err) == codes.NotFound:
@@ -157,47 +153,48 @@ const (
 )
 
 // find returns the running instance of a function's currently deployed revision, and loads that revision if
-// necessary.
+// necessary. ctx carries the function's account and region. The caller must pass the instance to release
+// after the call.
 func (r *Runner) find(ctx context.Context, called string) (*running, error) {
-	ctx = asOwner(ctx, called)
+	known := r.acquire(called)
 	ask, cancel := ctx, func() {}
-	if r.use(called, "") != nil {
+	if known != nil {
 		ask, cancel = context.WithTimeout(ctx, askPatience)
 	}
 	defer cancel()
 	now, err := r.cluster.GetFunctionConfiguration(ask, &lambdav1.GetFunctionConfigurationRequest{FunctionName: &called})
-	if err == nil || unreachable(err) {
-		if known := r.use(called, now.GetRevisionId()); known != nil {
-			// The environment of a running process can't be changed, so new credentials need new processes.
-			if err == nil && known.session.renew(ctx, askPatience) {
-				known.Restart()
-			}
-			return known, nil
+	switch {
+	case known == nil:
+	case unreachable(err):
+		return known, nil
+	case err == nil && now.GetRevisionId() == known.revision:
+		known.execution.Store(now.GetExecution())
+		// The environment of a running process can't be changed, so new credentials need new processes.
+		if known.session.renew(ctx, askPatience) {
+			known.Restart()
 		}
+		return known, nil
+	default:
+		// Hold the old revision until the new one is loaded, because the new one takes over its session.
+		defer r.release(known)
 	}
 	if err != nil {
 		return nil, err
 	}
 	// The first call loads the function for all waiting calls, so its cancellation must not affect them.
-	loaded, err, _ := r.loading.Do(called+" "+now.GetRevisionId(), func() (any, error) {
-		return r.load(context.WithoutCancel(ctx), called)
+	_, err, _ = r.loading.Do(called+" "+now.GetRevisionId(), func() (any, error) {
+		return nil, r.load(context.WithoutCancel(ctx), called, now.GetRevisionId())
 	})
 	if err != nil {
 		return nil, err
 	}
-	return loaded.(*running), nil
-}
-
-// use returns the running function with the given revision, or nil. An empty revision matches any.
-func (r *Runner) use(called, revision string) *running {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	one := r.running[called]
-	if one == nil || revision != "" && revision != one.revision {
-		return nil
+	loaded := r.acquire(called)
+	if loaded == nil {
+		// The function was replaced or deleted again in the meantime.
+		return r.find(ctx, called)
 	}
-	one.used = time.Now()
-	return one
+	loaded.execution.Store(now.GetExecution())
+	return loaded, nil
 }
 
 func unreachable(err error) bool {
@@ -211,100 +208,4 @@ func asOwner(ctx context.Context, arn string) context.Context {
 		return metadata.AppendToOutgoingContext(ctx, "x-postern-account", parts[4], "x-postern-region", parts[3])
 	}
 	return ctx
-}
-
-// load starts the currently deployed revision of a function, replacing the previous one.
-func (r *Runner) load(ctx context.Context, called string) (*running, error) {
-	f, err := r.cluster.GetFunction(ctx, &lambdav1.GetFunctionRequest{FunctionName: &called, WithCode: true})
-	if err != nil {
-		return nil, err
-	}
-	out := r.newStream(f.GetConfiguration())
-	cfg, err := r.prepare(ctx, f, out)
-	if err != nil {
-		return nil, err
-	}
-	dir := filepath.Dir(cfg.Dir)
-	network, err := r.join(ctx, f.GetConfiguration(), out.warn)
-	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(dir))
-	}
-	session := &session{admin: r.admin, function: f.GetConfiguration(), warn: out.warn}
-	if before := r.use(called, ""); before != nil && before.session.function.GetRole() == session.function.GetRole() {
-		session.credentials.Store(before.session.credentials.Load())
-	}
-	session.renew(ctx, loadPatience)
-	cfg.Connections = &network.connections
-	cfg.BaseEnv = func() []string { return append(network.variables(), session.variables()...) }
-	// An ARN with eight parts ends in a version or an alias, which may have provisioned concurrency.
-	if parts := strings.Split(called, ":"); len(parts) == 8 {
-		of := &lambdav1.GetProvisionedConcurrencyConfigRequest{FunctionName: f.GetConfiguration().FunctionName, Qualifier: &parts[7]}
-		if _, err := r.cluster.GetProvisionedConcurrencyConfig(ctx, of); err == nil {
-			cfg.Env = append(cfg.Env, "AWS_LAMBDA_INITIALIZATION_TYPE=provisioned-concurrency")
-		}
-	}
-	one := &running{
-		Host:     function.New(cfg),
-		session:  session,
-		network:  network,
-		dir:      dir,
-		revision: f.GetConfiguration().GetRevisionId(),
-		used:     time.Now(),
-		patience: cfg.Timeout + idleTime,
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.closed {
-		one.release()
-		return nil, function.ErrClosed
-	}
-	one.idle = time.AfterFunc(one.patience, func() { r.endIdle(called, one) })
-	// The previous revision finishes its calls, and is stopped when it is idle.
-	r.all[one] = struct{}{}
-	r.running[called] = one
-	return one, nil
-}
-
-// idleTime is how long a function keeps its processes without a call, in addition to the time that the last
-// call may take.
-const idleTime = 5 * time.Minute
-
-func (r *Runner) endIdle(called string, one *running) {
-	r.mu.Lock()
-	if left := one.patience - time.Since(one.used); left > 0 {
-		one.idle.Reset(left)
-		r.mu.Unlock()
-		return
-	}
-	if r.running[called] == one {
-		delete(r.running, called)
-	}
-	delete(r.all, one)
-	r.mu.Unlock()
-	one.end()
-}
-
-func (one *running) end() {
-	one.idle.Stop()
-	one.release()
-}
-
-// release ends the function's processes and removes its files.
-func (one *running) release() {
-	one.Host.Close()
-	one.network.leave()
-	// Ignore a failure: whatever remains is in a temporary directory.
-	_ = os.RemoveAll(one.dir)
-}
-
-// end stops all functions.
-func (r *Runner) end() {
-	r.mu.Lock()
-	r.closed = true
-	all := r.all
-	r.running, r.all = nil, nil
-	r.mu.Unlock()
-	for one := range all {
-		one.end()
-	}
 }

@@ -128,26 +128,28 @@ func (c *cluster) fail(err error) {
 	c.err = err
 }
 
-func TestCallsGetWhatIsDeployed(t *testing.T) {
+// start runs a Runner until the test ends. want calls the function, and checks the status and a part of the
+// response.
+func start(t *testing.T) (r *Runner, c *cluster, want func(status int, part string)) {
 	optional.Tool(t, "sh")
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &cluster{key: "first"}
+	c = &cluster{key: "first"}
 	api := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})) // serves an empty ca.pem
-	defer api.Close()
-	r := New(Config{Conn: c, Endpoint: api.URL, Listener: l, Logger: slog.New(slog.DiscardHandler)})
+	t.Cleanup(api.Close)
+	r = New(Config{Conn: c, Endpoint: api.URL, Listener: l, Logger: slog.New(slog.DiscardHandler)})
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- r.Run(ctx) }()
-	defer func() {
+	t.Cleanup(func() {
 		stop()
 		if err := <-ended; err != nil {
 			t.Error(err)
 		}
-	}()
-	want := func(wantStatus int, part string) {
+	})
+	return r, c, func(wantStatus int, part string) {
 		t.Helper()
 		res, err := http.Post(r.URL()+"/2015-03-31/functions/arn:aws:lambda:us-west-2:123456789012:function:orders/invocations", "", strings.NewReader("{}"))
 		if err != nil {
@@ -158,9 +160,14 @@ func TestCallsGetWhatIsDeployed(t *testing.T) {
 			t.Errorf("got %d %s, %v; want %d %s", res.StatusCode, body, err, wantStatus, part)
 		}
 	}
+}
+
+var bootstrap = "#!/bin/sh\nexec '" + os.Args[0] + "'\n"
+
+func TestCallsGetWhatIsDeployed(t *testing.T) {
+	_, c, want := start(t)
 	c.fail(status.Error(codes.NotFound, "no such function"))
 	want(http.StatusNotFound, "postern function set")
-	bootstrap := "#!/bin/sh\nexec '" + os.Args[0] + "'\n"
 	c.deploy("a", "provided.al2023", map[string]string{"bootstrap": bootstrap, "answer.json": `"first"`})
 	want(http.StatusOK, "first")
 	poll.Until(t, "the function's output is in its log group", func() bool {
@@ -185,4 +192,46 @@ func TestCallsGetWhatIsDeployed(t *testing.T) {
 	want(http.StatusBadGateway, "orders has the runtime java21, which does not run here")
 	c.deploy("d", "provided.al2023", map[string]string{"../bootstrap": bootstrap})
 	want(http.StatusBadGateway, "../bootstrap: ")
+}
+
+// The processes and files of a revision go away when it is replaced or deleted, without a further call.
+func TestOldCodeStops(t *testing.T) {
+	r, c, want := start(t)
+	files := map[string]string{"bootstrap": bootstrap, "answer.json": `"done"`}
+	for name, change := range map[string]func(){
+		"replaced": func() { c.deploy("b", "provided.al2023", files) },
+		"deleted":  func() { c.fail(status.Error(codes.NotFound, "no such function")) },
+	} {
+		c.deploy("a", "provided.al2023", files)
+		want(http.StatusOK, "done")
+		one := r.acquire("arn:aws:lambda:us-west-2:123456789012:function:orders")
+		r.release(one)
+		change()
+		// The directory is removed only after all processes have exited.
+		poll.Until(t, "the "+name+" code has stopped", func() bool { return !exists(one.dir) })
+	}
+}
+
+func TestRefusedCalls(t *testing.T) {
+	r, c, want := start(t)
+	c.deploy("a", "provided.al2023", map[string]string{"bootstrap": bootstrap, "answer.json": `"done"`})
+	// Count one call as being in progress.
+	r.count("arn:aws:lambda:us-west-2:123456789012:function:orders", +1)
+	for _, row := range []struct {
+		execution *lambdav1.Execution
+		status    int
+		part      string
+	}{
+		{&lambdav1.Execution{RoleError: "the role does not exist"}, http.StatusOK, "done"},
+		{&lambdav1.Execution{RoleError: "the role does not exist", Strict: true}, http.StatusForbidden, "cannot be assumed by Lambda"},
+		{&lambdav1.Execution{ReservedConcurrency: new(int32(0))}, http.StatusTooManyRequests, "Rate Exceeded."},
+		{&lambdav1.Execution{ReservedConcurrency: new(int32(1))}, http.StatusOK, "done"},
+		{&lambdav1.Execution{ReservedConcurrency: new(int32(1)), Strict: true}, http.StatusTooManyRequests, "Rate Exceeded."},
+		{&lambdav1.Execution{ReservedConcurrency: new(int32(2)), Strict: true}, http.StatusOK, "done"},
+	} {
+		c.mu.Lock()
+		c.function.Configuration.Execution = row.execution
+		c.mu.Unlock()
+		want(row.status, row.part)
+	}
 }

@@ -1,6 +1,7 @@
 package deployed
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/posternhq/postern/deploy/function"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 )
 
@@ -33,9 +35,12 @@ func ownVariables(names []string) []string {
 }
 
 // environment returns a function's variables, other than its credentials and those of the Runtime API.
-// home is an empty directory, which hides the user's ~/.aws from the SDKs.
-func (r *Runner) environment(cfg *lambdav1.FunctionConfiguration, home, layers string, out *stream) []string {
+// The directories task and layers stand for /var/task and /opt. home is an empty directory, which hides the
+// user's ~/.aws from the SDKs.
+func (r *Runner) environment(cfg *lambdav1.FunctionConfiguration, task, layers, home string, out *stream) []string {
 	region := strings.Split(cfg.GetFunctionArn(), ":")[3]
+	// The runtime nodejs22.x also searches the directory nodejs/node22 of its layers.
+	nodeVersion := strings.TrimSuffix(strings.Replace(cfg.GetRuntime(), "nodejs", "node", 1), ".x")
 	env := append(ownVariables(inherited),
 		"HOME="+home,
 		"LANG=en_US.UTF-8",
@@ -47,25 +52,57 @@ func (r *Runner) environment(cfg *lambdav1.FunctionConfiguration, home, layers s
 		"AWS_EC2_METADATA_DISABLED=true",
 		"AWS_LAMBDA_LOG_GROUP_NAME="+out.group,
 		"AWS_LAMBDA_LOG_STREAM_NAME="+out.name,
-		searchPath("NODE_PATH", filepath.Join(layers, "nodejs", "node_modules"), globalModules()),
-		searchPath("PYTHONPATH", filepath.Join(layers, "python"), ""),
-		searchPath("PATH", filepath.Join(layers, "bin"), ""),
-		searchPath("LD_LIBRARY_PATH", filepath.Join(layers, "lib"), ""),
+		"AWS_XRAY_CONTEXT_MISSING=LOG_ERROR",
+		"PWD="+task,
+		function.LayersVariable+"="+layers,
+		searchPath("NODE_PATH",
+			filepath.Join(layers, "nodejs", nodeVersion, "node_modules"),
+			filepath.Join(layers, "nodejs", "node_modules"),
+			os.Getenv("NODE_PATH"),
+			globalModules(),
+			task),
+		searchPath("PYTHONPATH", os.Getenv("PYTHONPATH")),
+		searchPath("PATH", filepath.Join(layers, "bin"), os.Getenv("PATH")),
+		searchPath("LD_LIBRARY_PATH", task, filepath.Join(task, "lib"), filepath.Join(layers, "lib"), os.Getenv("LD_LIBRARY_PATH")),
 	)
 	if runtime.GOOS == "windows" {
 		env = append(env, "USERPROFILE="+home)
 	}
+	if !strings.HasPrefix(cfg.GetRuntime(), "provided") {
+		env = append(env, "AWS_EXECUTION_ENV=AWS_Lambda_"+cfg.GetRuntime())
+	}
+	if logging := cfg.GetLoggingConfig(); logging.GetLogFormat() == "JSON" {
+		env = append(env, "AWS_LAMBDA_LOG_FORMAT=JSON", "AWS_LAMBDA_LOG_LEVEL="+cmp.Or(logging.GetApplicationLogLevel(), "INFO"))
+	}
 	for name, value := range cfg.GetEnvironment().GetVariables() {
+		if slices.Contains(searchVariables, name) {
+			value = relocate(value, task, layers)
+		}
 		env = append(env, name+"="+value)
 	}
 	return env
 }
 
-// searchPath returns a PATH-like variable whose value is first, followed by this process's own value of the
-// variable, followed by last.
-func searchPath(name, first, last string) string {
-	paths := slices.DeleteFunc([]string{first, os.Getenv(name), last}, func(p string) bool { return p == "" })
-	return name + "=" + strings.Join(paths, string(filepath.ListSeparator))
+// searchVariables lists the variables whose values are lists of directories.
+var searchVariables = []string{"NODE_PATH", "PYTHONPATH", "PATH", "LD_LIBRARY_PATH"}
+
+// relocate replaces /var/task and /opt in a search path by the directories that stand for them.
+func relocate(list, task, layers string) string {
+	dirs := strings.Split(list, ":")
+	for i, dir := range dirs {
+		if rest, ok := strings.CutPrefix(dir+"/", "/var/task/"); ok {
+			dirs[i] = filepath.Join(task, rest)
+		} else if rest, ok := strings.CutPrefix(dir+"/", "/opt/"); ok {
+			dirs[i] = filepath.Join(layers, rest)
+		}
+	}
+	return strings.Join(dirs, string(filepath.ListSeparator))
+}
+
+// searchPath returns a PATH-like variable that lists the directories, leaving out empty strings.
+func searchPath(name string, dirs ...string) string {
+	dirs = slices.DeleteFunc(dirs, func(dir string) bool { return dir == "" })
+	return name + "=" + strings.Join(dirs, string(filepath.ListSeparator))
 }
 
 // globalModules returns the directory where "npm install -g" puts modules, or "" without Node.js. On AWS,

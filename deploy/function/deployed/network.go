@@ -4,63 +4,118 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"sync"
+	"sync/atomic"
 
+	"github.com/posternhq/postern/deploy/function"
 	"github.com/posternhq/postern/internal/netx"
-	"github.com/posternhq/postern/internal/vpc/intercept"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 )
 
 // network makes a function a client in the simulated network, as postern vpc exec does for a program.
 type network struct {
-	connections intercept.Config
-	trust       *vpcclient.Trust
-	stop        context.CancelFunc
+	// places has one element for each of the function's subnets, or a single element for the internet.
+	places []function.Network
+	// started counts the function's processes, which use the places in turn.
+	started atomic.Uint64
+	trust   *vpcclient.Trust
+	stop    context.CancelFunc
+	// work waits for the proxies and for the explanations of connections.
+	work sync.WaitGroup
 }
 
-// placeOf returns a function's location in the simulated network. Postern ignores the function's VpcConfig,
-// so the location is always outside all VPCs.
-func placeOf(*lambdav1.FunctionConfiguration) vpcclient.Where {
-	return vpcclient.Where{VPC: "internet"}
+// placesOf returns the locations in the simulated network at which a function's processes run.
+func placesOf(cfg *lambdav1.FunctionConfiguration) []vpcclient.Where {
+	vpc := cfg.GetVpcConfig()
+	if len(vpc.GetSubnetIds()) == 0 {
+		return []vpcclient.Where{{VPC: "internet"}}
+	}
+	var all []vpcclient.Where
+	for _, subnet := range vpc.GetSubnetIds() {
+		all = append(all, vpcclient.Where{VPC: vpc.GetVpcId(), Subnet: subnet, SecurityGroups: vpc.GetSecurityGroupIds(), Lambda: true})
+	}
+	return all
 }
 
-// join connects a function to the simulated network. ctx carries the function's account and region, and
-// warn is called with the reason whenever a connection fails.
-func (r *Runner) join(ctx context.Context, cfg *lambdav1.FunctionConfiguration, warn func(string)) (*network, error) {
+// join connects a function to the simulated network. ctx carries the function's account and region. The
+// reasons of failed connections go to the log of the running function.
+func (r *Runner) join(ctx context.Context, cfg *lambdav1.FunctionConfiguration, one *running) (*network, error) {
+	asking, cancel := context.WithTimeout(ctx, loadPatience)
+	defer cancel()
+	authorities, err := r.services.authorities(asking)
+	if err != nil {
+		return nil, fmt.Errorf("get the cluster's CA: %w", err)
+	}
+	n := &network{}
+	// The user's wgetrc may contain passwords, so it is not copied.
+	if n.trust, err = vpcclient.NewTrust(authorities, append(ownVariables(trustVariables), "WGETRC="+os.DevNull)); err != nil {
+		return nil, err
+	}
+	ctx, n.stop = context.WithCancel(ctx)
 	placer := &vpcclient.Placer{
 		Admin:           r.admin,
 		AllowIncomplete: true,
 		Elsewhere:       func(w vpcclient.Where) netx.Network { return vpcclient.Through(r.cfg.Connect, w) },
 	}
-	proxy, err := vpcclient.New(vpcclient.Config{
-		Network:  netx.Host(),
-		Resolve:  placer.Place,
-		Services: &r.services.addresses,
-		Failed:   func(err error) { warn(err.Error()) },
-		Logger:   r.cfg.Logger.With("function", cfg.GetFunctionArn()),
+	for _, where := range placesOf(cfg) {
+		proxy, err := vpcclient.New(vpcclient.Config{
+			Network:  netx.Host(),
+			Addr:     "127.0.0.1:0",
+			Default:  where.String(),
+			Resolve:  placer.Place,
+			Services: &r.services.addresses,
+			Failed:   func(err error) { one.warn(err.Error()) },
+			Logger:   r.cfg.Logger.With("function", cfg.GetFunctionArn()),
+		})
+		if err != nil {
+			n.leave()
+			return nil, err
+		}
+		// Fetch the function's network configuration in advance. An error is ignored here, because the
+		// function's first connection asks again and reports the reason.
+		if place, err := placer.Place(asking, where); err == nil {
+			proxy.Remember(where, place)
+		}
+		place := function.Network{Connections: proxy.Intercept(ctx, where)}
+		if where.Lambda {
+			place.WithProxy = n.withProxy(ctx, proxy, one.warn)
+			observer := &observer{runner: r, function: one, arn: cfg.GetFunctionArn(), subnet: where.Subnet, work: &n.work}
+			place.Connections.Route = observer.observe(ctx, place.Connections.Route)
+		}
+		n.places = append(n.places, place)
+	}
+	return n, nil
+}
+
+// withProxy returns a function that adds the variables of a proxy to an environment. The proxy listens from
+// the first call until ctx ends.
+func (n *network) withProxy(ctx context.Context, proxy *vpcclient.Proxy, warn func(string)) func([]string) []string {
+	listen := sync.OnceValues(func() (string, error) {
+		address, err := proxy.Listen(ctx)
+		if err != nil {
+			return "", err
+		}
+		n.work.Go(func() {
+			if err := proxy.Run(ctx); err != nil {
+				warn("the proxy to the function's VPC has failed: " + err.Error())
+			}
+		})
+		return address, nil
 	})
-	if err != nil {
-		return nil, err
+	return func(env []string) []string {
+		address, err := listen()
+		if err != nil {
+			warn("the function is not inside its VPC: " + err.Error())
+			return env
+		}
+		return n.trust.Environment(env, address)
 	}
-	asking, cancel := context.WithTimeout(ctx, loadPatience)
-	defer cancel()
-	where := placeOf(cfg)
-	// Fetch the function's network configuration in advance. An error is ignored here, because the
-	// function's first connection asks again and reports the reason.
-	if place, err := placer.Place(asking, where); err == nil {
-		proxy.Remember(where, place)
-	}
-	authorities, err := r.services.authorities(asking)
-	if err != nil {
-		return nil, fmt.Errorf("get the cluster's CA: %w", err)
-	}
-	// The user's wgetrc may contain passwords, so it is not copied.
-	trust, err := vpcclient.NewTrust(authorities, append(ownVariables(trustVariables), "WGETRC="+os.DevNull))
-	if err != nil {
-		return nil, err
-	}
-	ctx, stop := context.WithCancel(ctx)
-	return &network{connections: proxy.Intercept(ctx, where), trust: trust, stop: stop}, nil
+}
+
+// next returns the network of a new process.
+func (n *network) next() function.Network {
+	return n.places[(n.started.Add(1)-1)%uint64(len(n.places))]
 }
 
 // variables returns the environment that makes a function trust the cluster.
@@ -73,6 +128,7 @@ func (n *network) variables() []string {
 // leave releases the network after the function's processes have exited.
 func (n *network) leave() {
 	n.stop()
+	n.work.Wait()
 	// Ignore a failure: whatever remains is in a temporary directory.
 	_ = n.trust.Remove()
 }

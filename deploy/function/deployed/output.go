@@ -1,9 +1,7 @@
 package deployed
 
 import (
-	"bytes"
 	"context"
-	"io"
 	"strings"
 	"sync"
 	"time"
@@ -49,24 +47,22 @@ func (r *Runner) newStream(cfg *lambdav1.FunctionConfiguration) *stream {
 	}
 }
 
-// warn adds a message of Postern's own to the function's output.
-func (s *stream) warn(problem string) { _, _ = io.WriteString(s, "postern: "+problem+"\n") }
-
-// Write implements io.Writer. It gets whole lines, each of which becomes an event.
-func (s *stream) Write(lines []byte) (int, error) {
-	now := time.Now().UnixMilli()
+// Write implements io.Writer. Each write becomes one log event.
+func (s *stream) Write(text []byte) (int, error) {
+	event := &logsv1.InputLogEvent{
+		Timestamp: new(time.Now().UnixMilli()),
+		Message:   new(strings.ToValidUTF8(string(text), "\uFFFD")),
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for line := range bytes.Lines(lines) {
-		if len(s.waiting) < maxWaiting {
-			s.waiting = append(s.waiting, &logsv1.InputLogEvent{Timestamp: &now, Message: new(strings.ToValidUTF8(string(line), "\uFFFD"))})
-		}
+	if len(s.waiting) < maxWaiting {
+		s.waiting = append(s.waiting, event)
 	}
 	if !s.sending {
 		s.sending = true
 		go s.send()
 	}
-	return len(lines), nil
+	return len(text), nil
 }
 
 // send sends the queued lines until the queue is empty.
@@ -114,5 +110,13 @@ func (s *stream) put(events []*logsv1.InputLogEvent) error {
 	return err
 }
 
-// done writes the report of a finished event.
-func (s *stream) done(r function.Report) { _, _ = io.WriteString(s, r.String()) }
+// logFormat returns the format of the lines that Lambda adds to a function's log.
+func logFormat(cfg *lambdav1.LoggingConfig) function.LogFormat {
+	switch {
+	case cfg.GetLogFormat() != "JSON":
+		return function.LogText
+	case cfg.GetSystemLogLevel() == "WARN":
+		return function.LogNone
+	}
+	return function.LogJSON
+}

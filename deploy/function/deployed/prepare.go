@@ -22,9 +22,6 @@ import (
 func (r *Runner) prepare(ctx context.Context, f *lambdav1.GetFunctionResponse, out *stream) (function.Config, error) {
 	cfg := f.GetConfiguration()
 	name := cfg.GetFunctionName()
-	if f.GetConcurrency() != nil && f.GetConcurrency().GetReservedConcurrentExecutions() == 0 {
-		return function.Config{}, fmt.Errorf("%s has a reserved concurrency of 0, which stops it", name)
-	}
 	dir, err := os.MkdirTemp("", "postern-"+name+"-")
 	if err != nil {
 		return function.Config{}, err
@@ -47,7 +44,7 @@ func (r *Runner) prepare(ctx context.Context, f *lambdav1.GetFunctionResponse, o
 		if err := unpack(f.GetCode().GetZipFile(), task); err != nil {
 			return nil, fmt.Errorf("code of %s: %w", name, err)
 		}
-		return r.program(ctx, cfg, task)
+		return r.program(ctx, cfg, task, layers)
 	}()
 	if err != nil {
 		// Ignore a failure: whatever remains is in a temporary directory.
@@ -61,11 +58,11 @@ func (r *Runner) prepare(ctx context.Context, f *lambdav1.GetFunctionResponse, o
 		Command:     run.command,
 		Dir:         task,
 		Handler:     cfg.GetHandler(),
-		Env:         append(run.env, r.environment(cfg, home, layers, out)...),
+		Env:         append(run.env, r.environment(cfg, task, layers, home, out)...),
 		Timeout:     time.Duration(cfg.GetTimeout()) * time.Second,
 		Concurrency: int(f.GetConcurrency().GetReservedConcurrentExecutions()),
 		Output:      out,
-		Done:        out.done,
+		LogFormat:   logFormat(cfg.GetLoggingConfig()),
 	}, nil
 }
 
@@ -122,6 +119,11 @@ func extract(f *zip.File, into *os.Root) error {
 	return errors.Join(err, to.Close())
 }
 
+func exists(file string) bool {
+	_, err := os.Stat(file)
+	return err == nil
+}
+
 func instead(name string) string {
 	return "run it in a container, and register its URL with postern function set " + name +
 		" http://127.0.0.1:9000/2015-03-31/functions/function/invocations"
@@ -133,18 +135,20 @@ type program struct {
 }
 
 // program returns the program that runs a function's handler.
-func (r *Runner) program(ctx context.Context, cfg *lambdav1.FunctionConfiguration, dir string) (*program, error) {
+func (r *Runner) program(ctx context.Context, cfg *lambdav1.FunctionConfiguration, task, layers string) (*program, error) {
 	runtime := cfg.GetRuntime()
 	if strings.HasPrefix(runtime, "provided") {
-		return &program{command: []string{filepath.Join(dir, "bootstrap")}}, nil
+		// The function's own bootstrap takes precedence over that of a layer.
+		bootstrap := filepath.Join(task, "bootstrap")
+		if inLayer := filepath.Join(layers, "bootstrap"); !exists(bootstrap) && exists(inLayer) {
+			bootstrap = inLayer
+		}
+		return &program{command: []string{bootstrap}}, nil
 	}
-	if !strings.HasPrefix(runtime, "nodejs") && !strings.HasPrefix(runtime, "python") {
+	command := function.RuntimeCommand(runtime)
+	if command == nil {
 		return nil, fmt.Errorf("%s has the runtime %s, which does not run here: %s",
 			cfg.GetFunctionName(), runtime, instead(cfg.GetFunctionName()))
-	}
-	command, err := function.Command(dir, cfg.GetHandler())
-	if err != nil {
-		return nil, err
 	}
 	if _, err := exec.LookPath(command[0]); err != nil {
 		return nil, fmt.Errorf("%s has the runtime %s, and this machine has no %s: install it, or %s",

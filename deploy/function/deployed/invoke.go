@@ -1,0 +1,59 @@
+package deployed
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/posternhq/postern/deploy/function"
+)
+
+// invoke passes a call to a function, unless Lambda would refuse the call because of the function's role or
+// its reserved concurrency.
+func (r *Runner) invoke(w http.ResponseWriter, req *http.Request, one *running) {
+	execution := one.execution.Load()
+	if execution.GetStrict() && execution.GetRoleError() != "" {
+		one.warnOnce("the function can't be invoked, because " + execution.GetRoleError())
+		function.Complain(w, http.StatusForbidden, "AccessDeniedException", "The role defined for the function cannot be assumed by Lambda.")
+		return
+	}
+	if execution == nil || execution.ReservedConcurrency == nil {
+		one.ServeHTTP(w, req)
+		return
+	}
+	reserved := int(execution.GetReservedConcurrency())
+	switch req.Header.Get("X-Amz-Invocation-Type") {
+	case "DryRun":
+	case "Event":
+		// Lambda accepts and queues an asynchronous call. With a concurrency of 0, it then discards the event.
+		if reserved == 0 {
+			one.warnOnce("an asynchronous call was discarded, because the function's reserved concurrency is 0")
+			w.WriteHeader(http.StatusAccepted)
+			return
+		}
+	default:
+		defer r.count(one.arn, -1)
+		if r.count(one.arn, +1) <= reserved {
+			break
+		}
+		problem := fmt.Sprintf("a call exceeded the function's reserved concurrency of %d", reserved)
+		if reserved == 0 || execution.GetStrict() {
+			one.warnOnce(problem + ", and was refused")
+			function.Complain(w, http.StatusTooManyRequests, "TooManyRequestsException", "Rate Exceeded.")
+			return
+		}
+		one.warnOnce(problem + ". AWS would refuse the call, as --strict does; here it waits.")
+	}
+	one.ServeHTTP(w, req)
+}
+
+// count changes the number of a function's calls in progress, and returns the new number.
+func (r *Runner) count(arn string, change int) int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	n := r.executing[arn] + change
+	r.executing[arn] = n
+	if n == 0 {
+		delete(r.executing, arn)
+	}
+	return n
+}

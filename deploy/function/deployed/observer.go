@@ -1,0 +1,97 @@
+package deployed
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/posternhq/postern/internal/vpc/intercept"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+const (
+	portDNS = 53
+	// explainEvery is the shortest time between two explanations of connections to the same address.
+	explainEvery = time.Second
+)
+
+// observer watches the connections of a function in one subnet of its VPC, and logs why a connection fails
+// or would fail on AWS. Security groups and network ACLs drop packets silently, so the function itself sees
+// only a timeout.
+type observer struct {
+	runner   *Runner
+	function *running
+	// arn includes the function's version or alias.
+	arn    string
+	subnet string
+	work   *sync.WaitGroup
+	// explained maps each destination to the time of its last explanation.
+	explained sync.Map
+}
+
+// router is the type of intercept.Config.Route.
+type router = func(network string, to netip.AddrPort) (intercept.Route, bool, error)
+
+// observe returns a router that decides as route does. Explanations in progress stop when ctx ends.
+func (o *observer) observe(ctx context.Context, route router) router {
+	return func(network string, to netip.AddrPort) (intercept.Route, bool, error) {
+		r, simulated, err := route(network, to)
+		if err != nil || network != "tcp" || to.Port() == portDNS {
+			return r, simulated, err
+		}
+		address := to.Addr().Unmap()
+		switch {
+		case address.IsLoopback() && !simulated && !o.isCluster(to):
+			// The connection leads to the Runtime API or to another program on this machine.
+		case simulated && !address.IsLoopback():
+			last, known := o.explained.Load(to)
+			if !known || time.Since(last.(time.Time)) >= explainEvery {
+				o.explained.Store(to, time.Now())
+				o.work.Go(func() { o.explain(ctx, netip.AddrPortFrom(address, to.Port())) })
+			}
+		case !address.IsPrivate():
+			if reason := o.function.execution.Load().GetIsolation(); reason != "" {
+				o.function.warnOnce("the function connects to a host outside its VPC. " + reason)
+			}
+		}
+		return r, simulated, nil
+	}
+}
+
+// isCluster reports whether a loopback address is that of the cluster's API, which stands for AWS's services.
+func (o *observer) isCluster(to netip.AddrPort) bool {
+	endpoint, err := url.Parse(o.runner.cfg.Endpoint)
+	return err == nil && endpoint.Port() == strconv.Itoa(int(to.Port()))
+}
+
+// explain logs the checks on the way to an address that stop a connection, or would stop it on AWS.
+func (o *observer) explain(ctx context.Context, to netip.AddrPort) {
+	ctx, cancel := context.WithTimeout(ctx, loadPatience)
+	defer cancel()
+	response, err := o.runner.admin.ExplainConnection(ctx, &adminv1.ExplainConnectionRequest{
+		Client: o.arn,
+		Subnet: o.subnet,
+		Target: to.Addr().String(),
+		Port:   uint32(to.Port()),
+	})
+	if err != nil {
+		o.runner.cfg.Logger.Debug("a function's connection can't be explained", "function", o.arn, "error", err)
+		return
+	}
+	for _, path := range response.GetPaths() {
+		for _, hop := range path.GetHops() {
+			outcome := "is stopped"
+			if hop.GetIgnored() {
+				outcome = "would be stopped on AWS"
+			} else if hop.GetPasses() {
+				continue
+			}
+			o.function.warn(fmt.Sprintf("the connection from %s to %s %s: %s %s: %s",
+				o.subnet, to, outcome, hop.GetKind(), hop.GetSubject(), hop.GetDetail()))
+		}
+	}
+}

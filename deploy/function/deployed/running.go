@@ -1,0 +1,215 @@
+package deployed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/posternhq/postern/deploy/function"
+	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
+)
+
+const (
+	// idleTime is how long a function keeps its processes without a call.
+	idleTime = 5 * time.Minute
+	// sweepEvery is the interval at which the Runner looks for functions that were replaced or deleted.
+	sweepEvery = 2 * time.Second
+)
+
+// running is one revision of a deployed function.
+type running struct {
+	*function.Host
+	// arn is the function's ARN without a qualifier.
+	arn      string
+	revision string
+	session  *session
+	network  *network
+	dir      string
+	// execution holds the settings that the cluster returned for the latest call.
+	execution atomic.Pointer[lambdav1.Execution]
+	// warned contains the messages that warnOnce has logged.
+	warned sync.Map
+
+	// The following fields are guarded by Runner.mu.
+
+	// calls counts the requests that use this revision.
+	calls int
+	// used is the time of the last call.
+	used time.Time
+}
+
+// warn adds a message of Postern's own to the function's log.
+func (one *running) warn(problem string) { one.Note("postern: " + problem + "\n") }
+
+// warnOnce is like warn, but does not repeat a message.
+func (one *running) warnOnce(problem string) {
+	if _, known := one.warned.LoadOrStore(problem, true); !known {
+		one.warn(problem)
+	}
+}
+
+// acquire returns the loaded revision of a function, or nil. The revision keeps running until it is released.
+func (r *Runner) acquire(called string) *running {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	one := r.running[called]
+	if one != nil {
+		one.calls++
+	}
+	return one
+}
+
+func (r *Runner) release(one *running) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	one.calls--
+	one.used = time.Now()
+}
+
+// load starts the currently deployed revision of a function, unless the wanted revision is loaded already.
+// The previous revision finishes its calls, and sweep then stops it.
+func (r *Runner) load(ctx context.Context, called, wanted string) error {
+	before := r.acquire(called)
+	if before != nil {
+		defer r.release(before)
+		if before.revision == wanted {
+			return nil
+		}
+	}
+	f, err := r.cluster.GetFunction(ctx, &lambdav1.GetFunctionRequest{FunctionName: &called, WithCode: true})
+	if err != nil {
+		return err
+	}
+	deployed := f.GetConfiguration()
+	cfg, err := r.prepare(ctx, f, r.newStream(deployed))
+	if err != nil {
+		return err
+	}
+	one := &running{
+		arn:      strings.Join(strings.Split(deployed.GetFunctionArn(), ":")[:7], ":"),
+		revision: deployed.GetRevisionId(),
+		dir:      filepath.Dir(cfg.Dir),
+		used:     time.Now(),
+	}
+	one.session = &session{admin: r.admin, function: deployed, warn: one.warn}
+	cfg.Network = func() function.Network { return one.network.next() }
+	cfg.BaseEnv = func() []string { return append(one.network.variables(), one.session.variables()...) }
+	cfg.Done = func(report function.Report) {
+		if size := deployed.GetMemorySize(); size > 0 && report.Memory > int64(size)<<20 {
+			one.warnOnce(fmt.Sprintf("the function uses more than its MemorySize of %d MB. AWS would stop it.", size))
+		}
+	}
+	// An ARN with eight parts ends in a version or an alias, which may have provisioned concurrency.
+	if parts := strings.Split(called, ":"); len(parts) == 8 {
+		of := &lambdav1.GetProvisionedConcurrencyConfigRequest{FunctionName: deployed.FunctionName, Qualifier: &parts[7]}
+		if _, err := r.cluster.GetProvisionedConcurrencyConfig(ctx, of); err == nil {
+			cfg.Env = append(cfg.Env, "AWS_LAMBDA_INITIALIZATION_TYPE=provisioned-concurrency")
+		}
+	}
+	one.Host = function.New(cfg)
+	if one.network, err = r.join(ctx, deployed, one); err != nil {
+		return errors.Join(err, os.RemoveAll(one.dir))
+	}
+	if before != nil && before.session.function.GetRole() == deployed.GetRole() {
+		one.session.credentials.Store(before.session.credentials.Load())
+	}
+	one.session.renew(ctx, loadPatience)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.closed {
+		one.end()
+		return function.ErrClosed
+	}
+	r.all[one] = called
+	r.running[called] = one
+	return nil
+}
+
+// sweep stops the revisions that are no longer needed, until ctx ends.
+func (r *Runner) sweep(ctx context.Context) {
+	ticker := time.NewTicker(sweepEvery)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		r.forgetReplaced(ctx)
+		for _, one := range r.takeUnused() {
+			one.end()
+		}
+	}
+}
+
+// forgetReplaced ensures that no further call gets a revision that has been replaced or deleted.
+func (r *Runner) forgetReplaced(ctx context.Context) {
+	r.mu.Lock()
+	loaded := maps.Clone(r.running)
+	r.mu.Unlock()
+	for called, one := range loaded {
+		ask, cancel := context.WithTimeout(asOwner(ctx, called), askPatience)
+		now, err := r.cluster.GetFunctionConfiguration(ask, &lambdav1.GetFunctionConfigurationRequest{FunctionName: &called})
+		cancel()
+		if unreachable(err) {
+			return
+		}
+		replaced := status.Code(err) == codes.NotFound || err == nil && now.GetRevisionId() != one.revision
+		r.mu.Lock()
+		if replaced && r.running[called] == one {
+			delete(r.running, called)
+		}
+		r.mu.Unlock()
+	}
+}
+
+// takeUnused removes and returns the revisions that have no calls, and that are replaced or have been idle
+// for too long.
+func (r *Runner) takeUnused() []*running {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var unused []*running
+	for one, called := range r.all {
+		current := r.running[called] == one
+		if one.calls > 0 || one.Pending() > 0 || current && time.Since(one.used) < idleTime {
+			continue
+		}
+		if current {
+			delete(r.running, called)
+		}
+		delete(r.all, one)
+		unused = append(unused, one)
+	}
+	return unused
+}
+
+// end stops the function's processes and removes its files.
+func (one *running) end() {
+	one.Close()
+	one.network.leave()
+	// Ignore a failure: whatever remains is in a temporary directory.
+	_ = os.RemoveAll(one.dir)
+}
+
+// end stops all functions.
+func (r *Runner) end() {
+	r.mu.Lock()
+	r.closed = true
+	all := r.all
+	r.running = nil
+	r.all = nil
+	r.mu.Unlock()
+	for one := range all {
+		one.end()
+	}
+}
