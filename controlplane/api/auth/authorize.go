@@ -164,7 +164,7 @@ func (c *Caller) permit(r *policy.Request, method protoreflect.MethodDescriptor)
 func (c *Caller) outcome(r *policy.Request) policy.Outcome {
 	all := c.held.Ask(r)
 	all.SameAccount = true
-	all.Resource = c.bucketGrant(r)
+	all.Resource = identity.BucketVerdict(c.view, c.Account, r)
 	return all.Outcome()
 }
 
@@ -190,6 +190,7 @@ func protocolOf(method protoreflect.MethodDescriptor) awsv1.Protocol_Kind {
 // is for a missing allow, and the second for an explicit deny.
 var why = map[policy.Source][2]string{
 	policy.SourceIdentity: {"no identity-based policy allows", "an identity-based policy"},
+	policy.SourceResource: {"no identity-based policy allows", "a resource-based policy"},
 	policy.SourceBoundary: {"no permissions boundary allows", "a permissions boundary"},
 	policy.SourceSession:  {"no session policy allows", "a session policy"},
 }

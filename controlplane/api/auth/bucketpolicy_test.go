@@ -8,7 +8,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-func TestBucketPolicyGrants(t *testing.T) {
+func TestBucketPolicy(t *testing.T) {
 	const (
 		rest         = `"Action":"s3:*","Resource":"arn:aws:s3:::b/*"`
 		everyone     = `{"Effect":"Allow","Principal":"*",` + rest + `}`
@@ -16,7 +16,9 @@ func TestBucketPolicyGrants(t *testing.T) {
 		anotherRole  = `{"Effect":"Allow","Principal":{"AWS":"arn:aws:iam::` + account + `:role/other"},` + rest + `}`
 		denyAll      = `{"Effect":"Deny","Principal":"*",` + rest + `}`
 		denyInsecure = `{"Effect":"Deny","Principal":"*",` + rest + `,"Condition":{"Bool":{"aws:SecureTransport":"false"}}}`
+		denyPlain    = `{"Effect":"Deny","Principal":"*",` + rest + `,"Condition":{"Null":{"s3:x-amz-server-side-encryption":"true"}}}`
 	)
+	granted := statement("Allow", "s3:*", "*", "")
 	unrelated := statement("Allow", "ec2:*", "*", "")
 	for _, c := range []struct {
 		name, owner, statements, identity string
@@ -29,6 +31,10 @@ func TestBucketPolicyGrants(t *testing.T) {
 		{"a grant that leaves the decision to the account", account, ownAccount, unrelated, false},
 		{"a grant against the caller's own Deny", account, everyone, statement("Deny", "s3:*", "*", ""), false},
 		{"a grant by another account", "444455556666", everyone, unrelated, false},
+		{"a Deny against the caller's own grant", account, denyAll, granted, false},
+		{"a Deny that requires TLS", account, denyInsecure, granted, true},
+		{"a Deny with a key that Postern does not set", account, denyPlain, granted, true},
+		{"that Deny beside another", account, denyPlain + "," + denyAll, granted, false},
 		{"an invalid policy", account, "{", unrelated, false},
 	} {
 		w := newWorld(t)

@@ -44,11 +44,6 @@ func headersOf(r *http.Request) map[string]string {
 
 // receive stores the body of a request.
 func (c *call) receive(headers map[string]string) (*s3v1.Object, error) {
-	for _, name := range []string{"If-Match", "If-None-Match"} {
-		if c.r.Header.Get(name) != "" {
-			return nil, apierr.Unsupported("Postern has no conditional writes to S3: leave out the header %s", name)
-		}
-	}
 	// Call PutObject without an object, only to check the permission before receiving the body. A client
 	// that may not write then cannot fill the disk.
 	if _, err := c.s3.PutObject(c.ctx, &s3v1.PutObjectRequest{Bucket: c.bucket, Key: c.key}); err != nil {
@@ -64,19 +59,23 @@ func (c *call) receive(headers map[string]string) (*s3v1.Object, error) {
 }
 
 func (c *call) putObject() error {
+	condition, err := c.precondition()
+	if err != nil {
+		return err
+	}
 	object, err := c.receive(headersOf(c.r))
 	if err != nil {
 		return err
 	}
-	if object, err = c.put(object); err == nil {
+	if object, err = c.put(object, condition); err == nil {
 		c.confirm(object)
 	}
 	return err
 }
 
-// put stores an object under the request's key.
-func (c *call) put(object *s3v1.Object) (*s3v1.Object, error) {
-	answer, err := c.s3.PutObject(c.ctx, &s3v1.PutObjectRequest{Bucket: c.bucket, Key: c.key, Object: object})
+// put stores an object under the request's key. condition may be nil.
+func (c *call) put(object *s3v1.Object, condition *s3v1.Precondition) (*s3v1.Object, error) {
+	answer, err := c.s3.PutObject(c.ctx, &s3v1.PutObjectRequest{Bucket: c.bucket, Key: c.key, Object: object, Precondition: condition})
 	c.tellVersion(answer.GetObject())
 	return answer.GetObject(), err
 }
@@ -118,10 +117,17 @@ func (c *call) copyObject() error {
 		return err
 	}
 	object := source.GetObject()
+	if evaluateRead(c.r.Header, "X-Amz-Copy-Source-", object) != conditionHolds {
+		return s3.ErrPrecondition
+	}
+	condition, err := c.precondition()
+	if err != nil {
+		return err
+	}
 	if c.r.Header.Get("X-Amz-Metadata-Directive") == "REPLACE" {
 		object.Headers = headersOf(c.r)
 	}
-	if object, err = c.put(object); err != nil {
+	if object, err = c.put(object, condition); err != nil {
 		return err
 	}
 	return c.answer(struct {
@@ -130,16 +136,29 @@ func (c *call) copyObject() error {
 	}{LastModified: timestamp(object.GetModifiedMs()), ETag: quoted(object)})
 }
 
-// getObject serves GET and HEAD. net/http handles ranges and conditional requests.
+// getObject serves GET and HEAD. net/http handles ranges.
 func (c *call) getObject() error {
 	object, err := c.get()
 	if err != nil {
 		return err
 	}
 	header := c.w.Header()
+	modified := time.UnixMilli(object.GetModifiedMs())
+	switch evaluateRead(c.r.Header, "", object) {
+	case conditionFails:
+		return s3.ErrPrecondition
+	case notModified:
+		header.Set("ETag", quoted(object))
+		header.Set("Last-Modified", modified.UTC().Format(http.TimeFormat))
+		c.write(http.StatusNotModified, nil)
+		return nil
+	}
+	start, end := requestedRange(c.r, object.GetSize())
+	if start > 0 && start >= object.GetSize() {
+		return apierr.New(apierr.KindRange, "", "The requested range is not satisfiable")
+	}
 	var content pieces
 	if c.r.Method != http.MethodHead {
-		start, end := requestedRange(c.r, object.GetSize())
 		if content, err = c.open(c.ctx, object, start, end); err != nil {
 			return lost(err)
 		}
@@ -164,47 +183,26 @@ func (c *call) getObject() error {
 		}
 	}
 	header.Set("ETag", quoted(object))
-	http.ServeContent(c.w, c.r, "", time.UnixMilli(object.GetModifiedMs()), io.NewSectionReader(content, 0, object.GetSize()))
+	unconditional := c.r.Clone(c.ctx)
+	for _, name := range readConditions {
+		unconditional.Header.Del(name)
+	}
+	w := encodedWriter{ResponseWriter: c.w, encoding: header.Get("Content-Encoding")}
+	header.Del("Content-Encoding")
+	http.ServeContent(w, unconditional, "", modified, io.NewSectionReader(content, 0, object.GetSize()))
 	return nil
 }
 
-func (c *call) deleteObject() error {
-	request := &s3v1.DeleteObjectsRequest{Bucket: c.bucket, Keys: []string{c.key}, VersionIds: []string{c.query.Get("versionId")}}
-	if _, err := c.s3.DeleteObjects(c.ctx, request); err != nil {
-		return err
-	}
-	c.write(http.StatusNoContent, nil)
-	return nil
+// encodedWriter adds an object's Content-Encoding just before the response is sent. If http.ServeContent saw
+// that header, it would omit Content-Length, which the AWS CLI requires.
+type encodedWriter struct {
+	http.ResponseWriter
+	encoding string
 }
 
-func (c *call) deleteObjects() error {
-	type deletedKey struct {
-		Key       string
-		VersionID string `xml:"VersionId,omitempty"`
+func (w encodedWriter) WriteHeader(status int) {
+	if w.encoding != "" && status < http.StatusMultipleChoices {
+		w.Header().Set("Content-Encoding", w.encoding)
 	}
-	var req struct {
-		Quiet  bool
-		Object []deletedKey
-	}
-	text, err := readDocument(c.r)
-	if err != nil {
-		return err
-	}
-	if err := xml.Unmarshal(text, &req); err != nil || len(req.Object) > maxKeys {
-		return malformed(err)
-	}
-	all := &s3v1.DeleteObjectsRequest{Bucket: c.bucket}
-	for _, o := range req.Object {
-		all.Keys, all.VersionIds = append(all.Keys, o.Key), append(all.VersionIds, o.VersionID)
-	}
-	if _, err := c.s3.DeleteObjects(c.ctx, all); err != nil {
-		return err
-	}
-	if req.Quiet {
-		req.Object = nil
-	}
-	return c.answer(struct {
-		XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ DeleteResult"`
-		Deleted []deletedKey
-	}{Deleted: req.Object})
+	w.ResponseWriter.WriteHeader(status)
 }

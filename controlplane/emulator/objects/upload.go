@@ -91,6 +91,9 @@ func (c *call) completeUpload() error {
 		return malformed(err)
 	}
 	req := &s3v1.CompleteMultipartUploadRequest{Bucket: c.bucket, Key: c.key, UploadId: c.query.Get("uploadId")}
+	if req.Precondition, err = c.precondition(); err != nil {
+		return err
+	}
 	for _, p := range chosen.Part {
 		req.Parts = append(req.Parts, &s3v1.ChosenPart{Number: p.PartNumber, Etag: strings.Trim(p.ETag, `"`)})
 	}

@@ -24,7 +24,7 @@ func (s *server) GetObject(ctx context.Context, req *s3v1.GetObjectRequest) (*s3
 	}
 	r := v.Get(objectKey(req.GetBucket(), req.GetKey()))
 	if r == nil {
-		return nil, notFound("NoSuchKey", "The specified key does not exist.")
+		return nil, ErrNoSuchKey
 	}
 	if !isVersion(r, req.GetVersionId()) {
 		return nil, notFound("NoSuchVersion", "The specified version does not exist: Postern keeps only the newest one.")
@@ -45,6 +45,9 @@ func (s *server) PutObject(ctx context.Context, req *s3v1.PutObjectRequest) (*s3
 			object := proto.CloneOf(r.GetObject())
 			proto.Merge(object, &s3v1.Object{Headers: map[string]string{TagsHeader: req.GetTags()}})
 			return service.Decided(service.Replaced(r, object), &s3v1.PutObjectResponse{Object: object}), nil
+		}
+		if err := checkPrecondition(req.GetPrecondition(), v.Get(objectKey(req.GetBucket(), req.GetKey()))); err != nil {
+			return nil, err
 		}
 		if req.GetObject() == nil {
 			return service.Decided(nil, &s3v1.PutObjectResponse{}), nil
@@ -73,10 +76,17 @@ func (s *server) DeleteObjects(ctx context.Context, req *s3v1.DeleteObjectsReque
 		v *state.View, _ service.Caller, bucket *statev1.Record,
 	) (*service.Decision[*s3v1.DeleteObjectsResponse], error) {
 		txn := within(bucket)
+		answer := &s3v1.DeleteObjectsResponse{}
 		for i, key := range req.GetKeys() {
 			r, version := v.Get(objectKey(req.GetBucket(), key)), ""
 			if i < len(req.GetVersionIds()) {
 				version = req.GetVersionIds()[i]
+			}
+			if i < len(req.GetPreconditions()) {
+				if err := checkPrecondition(req.GetPreconditions()[i], r); err != nil {
+					answer.Refused = append(answer.Refused, &s3v1.RefusedKey{Index: int32(i), Code: err.Code, Message: err.Message})
+					continue
+				}
 			}
 			// Only the latest version of an object is stored, so a request to delete an older version has
 			// nothing to do.
@@ -88,7 +98,7 @@ func (s *server) DeleteObjects(ctx context.Context, req *s3v1.DeleteObjectsReque
 			// Deleting objects that do not exist succeeds.
 			txn = nil
 		}
-		return service.Decided(txn, &s3v1.DeleteObjectsResponse{}), nil
+		return service.Decided(txn, answer), nil
 	}))
 }
 

@@ -85,6 +85,9 @@ func (s *server) CompleteMultipartUpload(
 		if err != nil {
 			return nil, err
 		}
+		if err := checkPrecondition(req.GetPrecondition(), v.Get(objectKey(req.GetBucket(), req.GetKey()))); err != nil {
+			return nil, err
+		}
 		// The ETag of a multipart object is the MD5 of the parts' MD5s, followed by the number of parts.
 		whole, sums := &s3v1.Object{Headers: r.GetUpload().GetHeaders()}, md5.New()
 		for n, chosen := range req.GetParts() {
