@@ -66,6 +66,7 @@ func (s *Server) registerEmulator() error {
 		Config: cfg,
 		Conn:   conn,
 		Object: s.objects.Read,
+		Other:  s.otherStacks,
 		APIs:   apigateway.NewCheckpoints(cfg),
 		URL:    s.URL,
 	})
@@ -88,6 +89,15 @@ func (s *Server) routeEmulator(cfg *awshttp.Config) {
 	cfg.Functions = s.urls
 	cfg.Extra[s3.LetterboxPath] = http.HandlerFunc(s.objects.ServeLetterbox)
 	cfg.Extra[identity.CodePath] = http.HandlerFunc(s.serveCode)
+}
+
+// otherStacks returns the CloudFormation API of the server that provides a service, or nil if Postern
+// serves that service itself or no server does.
+func (s *Server) otherStacks(signingName string) http.RoundTripper {
+	if !s.gateway.Forwards(signingName) {
+		return nil
+	}
+	return s.forward.Transport(signingName)
 }
 
 // runStacks executes stack operations while this node is the leader.

@@ -17,7 +17,6 @@ import (
 
 	"github.com/posternhq/postern/controlplane/api/auth"
 	"github.com/posternhq/postern/controlplane/api/awshttp"
-	"github.com/posternhq/postern/controlplane/api/forward"
 	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/console"
@@ -109,17 +108,13 @@ func (s *Server) listenHTTP() error {
 		Logger:     s.cfg.Logger.With("node", s.cfg.ID),
 	}
 	cfg := awshttp.Config{
-		Conn:   s.rpc.Conn(),
-		Logger: s.cfg.Logger.With("node", s.cfg.ID),
-		GRPC:   s.guard.TapHTTP(s.httpGRPC),
-		CA:     s.cfg.CA.PEM,
-		Forward: forward.New(forward.Config{
-			Targets:    s.cfg.OtherServices,
-			Network:    s.cfg.Network,
-			Logger:     s.cfg.Logger.With("component", "forward", "node", s.cfg.ID),
-			Registerer: s.cfg.Registerer,
-		}),
-		Connect: s.cfg.Connect,
+		Conn:     s.rpc.Conn(),
+		Logger:   s.cfg.Logger.With("node", s.cfg.ID),
+		GRPC:     s.guard.TapHTTP(s.httpGRPC),
+		CA:       s.cfg.CA.PEM,
+		Forward:  s.forward,
+		KeyOwner: s.keyOwner,
+		Connect:  s.cfg.Connect,
 		Extra: map[string]http.Handler{
 			"/readyz/": debughttp.Readiness(s.Ready),
 		},
@@ -137,6 +132,7 @@ func (s *Server) listenHTTP() error {
 	if err != nil {
 		return err
 	}
+	s.gateway = handler
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	protocols.SetHTTP2(true)

@@ -51,6 +51,7 @@ import (
 
 // Server is one control-plane node.
 type Server struct {
+	otherServices
 	cfg Config
 	// splitter divides the connections on Config.GRPC between raft and gRPC.
 	splitter *netx.ALPNSplitter
@@ -143,19 +144,22 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Auth == AuthSigV4 {
 		backends = testinvoke.Network{Network: fenced}
 	}
+	s.connectOtherServices()
 	s.invoker = testinvoke.New(testinvoke.Config{
 		Network:     fenced,
 		Backends:    backends,
 		Credentials: cfg.Credentials,
+		Relay:       s.relay.Call,
 		Logger:      cfg.Logger.With("component", "testinvoke", "node", cfg.ID),
 	})
 	s.writes = service.Config{
-		Cluster:     s.proposer(),
-		Logger:      cfg.Logger,
-		Keyring:     keyring,
-		Guarded:     cfg.Auth == AuthSigV4,
-		TestInvoker: s.invoker,
-		FaultHit:    cfg.Faults.HitRecorded,
+		Cluster:      s.proposer(),
+		Logger:       cfg.Logger,
+		Keyring:      keyring,
+		Guarded:      cfg.Auth == AuthSigV4,
+		TestInvoker:  s.invoker,
+		CheckService: s.relay.Check,
+		FaultHit:     cfg.Faults.HitRecorded,
 	}.WithDefaults()
 
 	// Every call to a service passes through one chain of interceptors. Create the chain before the
@@ -220,6 +224,7 @@ func (s *Server) registerServices() {
 		certificates: s.cfg.Identity.Certificates,
 	})
 	syncv1.RegisterEdgeSyncServer(s.rpc, s.publisher)
+	syncv1.RegisterServiceRelayServer(s.rpc, s.relay)
 }
 
 // Run serves until ctx ends, and then drains: the node hands over the leadership,

@@ -114,7 +114,11 @@ func New(cfg Config) (*Node, error) {
 			return nil, err
 		}
 	}
-	backends := integration.New(integration.Config{Network: netx.Fence(cfg.Network, n.assigned), Credentials: cfg.Credentials})
+	backends := integration.New(integration.Config{
+		Network:     netx.Fence(cfg.Network, n.assigned),
+		Credentials: cfg.Credentials,
+		Relay:       n.relay,
+	})
 	n.edge, err = edge.New(edge.Config{
 		ID: cfg.ID, AZs: cfg.AZs, Port: uint16(cfg.Port), PublicAddr: cfg.Public, Trusted: cfg.TrustedProxies,
 		Network: cfg.Network, Logger: cfg.Logger, Registerer: cfg.Registerer, Keeper: keeper, Backends: backends,
@@ -181,18 +185,24 @@ const signSilence = 5 * time.Second
 
 var errSilent = errors.New("the node stopped sending")
 
-// sign asks a control-plane node to sign the edge's TLS certificate request. It first tries the node from
-// which the edge receives its configuration. If that fails, for example because that node's clock is wrong,
-// it tries the other nodes.
-func (n *Node) sign(ctx context.Context, csr []byte) ([][]byte, error) {
+// servers returns the addresses of the control-plane nodes. The node from which the edge receives its
+// configuration is first, and the other nodes follow in random order.
+func (n *Node) servers() []string {
 	servers := slices.Clone(n.cfg.Servers)
 	rand.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
 	if i := slices.Index(servers, n.receive.Server()); i > 0 {
 		servers[0], servers[i] = servers[i], servers[0]
 	}
+	return servers
+}
+
+// sign asks a control-plane node to sign the edge's TLS certificate request. It first tries the node from
+// which the edge receives its configuration. If that fails, for example because that node's clock is wrong,
+// it tries the other nodes.
+func (n *Node) sign(ctx context.Context, csr []byte) ([][]byte, error) {
 	var errs []error
 	var doubtful [][]byte
-	for _, server := range servers {
+	for _, server := range n.servers() {
 		chain, err := n.signAt(ctx, server, csr)
 		if err == nil && len(chain) > 0 {
 			if leaf, err := x509.ParseCertificate(chain[0]); err == nil && pki.Valid(leaf, clock.Now()) != nil {

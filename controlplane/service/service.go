@@ -58,6 +58,9 @@ type Config struct {
 	// TestInvoker makes the outgoing calls of test invocations. If it is nil, test invocations are
 	// unavailable.
 	TestInvoker TestInvoker
+	// CheckService returns an error if integrations cannot call the AWS service with this name in their
+	// URI. It may be nil.
+	CheckService func(name string) error
 	// FaultHit, if set, is called for each DNS change or network interface that an injected fault affects.
 	FaultHit func(*statev1.DnsFault)
 

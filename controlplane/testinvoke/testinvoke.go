@@ -37,7 +37,9 @@ type Config struct {
 	Network, Backends netx.Network
 	// Credentials sign the calls of functions.
 	Credentials aws.Credentials
-	Logger      *slog.Logger
+	// Relay sends the requests of AWS service integrations.
+	Relay  integration.Relay
+	Logger *slog.Logger
 }
 
 // Invoker implements service.TestInvoker.
@@ -58,7 +60,7 @@ const maxInvocations = 16
 func New(cfg Config) *Invoker {
 	t := &Invoker{
 		configured: integration.New(integration.Config{Network: cfg.Network, Credentials: cfg.Credentials}),
-		backends:   integration.New(integration.Config{Network: cfg.Backends}),
+		backends:   integration.New(integration.Config{Network: cfg.Backends, Relay: cfg.Relay}),
 		room:       make(chan struct{}, maxInvocations),
 	}
 	t.keys = issuer.NewKeys(t.configured, cfg.Logger)
@@ -105,6 +107,9 @@ func (t *Invoker) Method(ctx context.Context, invocation service.TestInvocation,
 	switch {
 	case i.Function():
 		pool = t.configured
+	case i.Service != nil:
+		who := service.CallerOf(ctx)
+		call.Origin = &integration.Origin{Account: who.Account, Region: who.Region, AccessKeyID: who.AccessKeyID}
 	case i.Link != "":
 		pool = t.configured
 		if call.Balancer, err = loadbalancer.Compile(invocation.Settings.GetLoadBalancers()).Of(i.Link, invocation.Targets); err != nil {

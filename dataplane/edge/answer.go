@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/posternhq/postern/dataplane/integration"
+	"github.com/posternhq/postern/dataplane/policy"
 )
 
 // answer calls the method's integration, which writes the response. If the call fails before a response is
@@ -55,6 +56,9 @@ func (e *Edge) answer(q *request, r *http.Request) verdict {
 			Trace:      q.outgoing.Trace,
 		}
 	}
+	if q.method.Integration.Service != nil {
+		q.outgoing.Origin = q.origin()
+	}
 	if id := q.method.Integration.Link; id != "" {
 		var err error
 		if q.outgoing.Balancer, err = q.in.Balancer(q.api.Account, q.api.Region, id); err != nil {
@@ -90,6 +94,20 @@ func (e *Edge) answer(q *request, r *http.Request) verdict {
 	}
 	delete(header, "X-Amzn-Trace-Id")
 	return verdictOf(fault)
+}
+
+// origin describes the request to the node that calls an AWS service for it.
+func (q *request) origin() *integration.Origin {
+	origin := &integration.Origin{
+		Account:      q.api.Account,
+		Region:       q.api.Region,
+		Stage:        q.stage.Name,
+		DeploymentID: q.stage.DeploymentID,
+	}
+	if q.caller != nil && q.method.Auth == policy.AuthIAM {
+		origin.AccessKeyID = q.caller.AccessKeyID
+	}
+	return origin
 }
 
 // call calls the backend, and compresses its response if the API is configured to.

@@ -63,6 +63,8 @@ type Call struct {
 	Certificate *edgev1.ClientCertificate
 	// Function is required if the integration calls a Lambda function.
 	Function Function
+	// Origin is required if the integration calls another AWS service.
+	Origin *Origin
 	// Trace records the call for the logs. It may be nil.
 	Trace *Trace
 
@@ -86,6 +88,8 @@ func (p *Pool) Serve(w http.ResponseWriter, c *Call) (Fault, error) {
 		return Misconfigured, err
 	case c.Integration.Type == mapping.Mock:
 		return serveMock(w, c)
+	case c.Integration.Service != nil:
+		return p.serveService(w, c)
 	case c.Integration.Type == mapping.AWS, c.Integration.Type == mapping.AWSProxy:
 		return p.serveFunction(w, c)
 	}

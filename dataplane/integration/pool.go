@@ -21,6 +21,8 @@ type Config struct {
 	// Credentials sign the requests that invoke Lambda functions. They may be empty if the Lambda endpoint
 	// does not check signatures.
 	Credentials aws.Credentials
+	// Relay sends the requests of AWS service integrations. If it is nil, those integrations fail.
+	Relay Relay
 }
 
 // Pool keeps the connections to all backends.

@@ -23,17 +23,18 @@ type Invocation struct {
 	Header  map[string][]string
 }
 
-// compileFunction parses the uri of an AWS or AWS_PROXY integration. Lambda is the only AWS service that an
-// integration can call.
-func (i *Integration) compileFunction(in *apigatewayv1.Integration, api API) error {
+// compileAWS parses the uri of an AWS or AWS_PROXY integration.
+func (i *Integration) compileAWS(in *apigatewayv1.Integration, api API) error {
 	uri, err := FillVariables(in.GetUri(), api.Variables)
 	if err != nil {
 		return fmt.Errorf("uri %w", err)
 	}
 	arn, ok := lambda.ARNOf(uri)
 	switch {
+	case !ok && i.Type == AWS:
+		return i.compileService(uri, in, api)
 	case !ok:
-		return fmt.Errorf("uri %q does not name a Lambda function; other services are not available", uri)
+		return fmt.Errorf("uri %q does not name a Lambda function, which type AWS_PROXY requires", uri)
 	case i.method != "POST":
 		return fmt.Errorf("functions are invoked by POST, and the integration's method is %q", i.method)
 	}

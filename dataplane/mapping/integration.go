@@ -13,7 +13,7 @@ const (
 	Mock      = "MOCK"
 	HTTP      = "HTTP"
 	HTTPProxy = "HTTP_PROXY"
-	// AWS calls a Lambda function, with a mapped event and response.
+	// AWS calls a Lambda function or another AWS service, with a mapped request and response.
 	AWS      = "AWS"
 	AWSProxy = "AWS_PROXY"
 )
@@ -45,6 +45,8 @@ type Integration struct {
 	Insecure bool
 	// Link is the id of the VPC link through which the backend is called; empty: none.
 	Link string
+	// Service is set if the backend is an AWS service other than Lambda.
+	Service *Service
 
 	// broken is the configuration error with which every call fails, or nil if the integration is usable.
 	broken error
@@ -112,7 +114,7 @@ func (i *Integration) compile(in *apigatewayv1.Integration, api API) (err error)
 			return err
 		}
 	case AWS, AWSProxy:
-		if err = i.compileFunction(in, api); err != nil {
+		if err = i.compileAWS(in, api); err != nil {
 			return err
 		}
 	default:

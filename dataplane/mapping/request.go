@@ -24,7 +24,7 @@ type Outgoing struct {
 // ReadsBody reports whether the integration needs the whole body of a request of this
 // content type.
 func (i *Integration) ReadsBody(contentType string) bool {
-	if i.function != "" {
+	if i.function != "" || i.Service != nil {
 		return true
 	}
 	t, _ := i.request.pick(contentType)
@@ -69,7 +69,8 @@ func (i *Integration) template(in *Input) (*template, error) {
 	return t, nil
 }
 
-// Request maps a method's request to the backend request of an HTTP or HTTP_PROXY integration.
+// Request maps a method's request to the backend request of an HTTP, HTTP_PROXY or AWS service
+// integration.
 func (i *Integration) Request(in *Input) (Outgoing, error) {
 	out := Outgoing{Method: i.method}
 	if out.Method == "" || out.Method == "ANY" {

@@ -20,12 +20,13 @@ type probe struct {
 // probes lists the programs for which being on the PATH is not enough: they may be too old, or be a version manager's
 // stub with no version installed.
 var probes = map[string]probe{
-	"aws":     {"a working AWS CLI", []string{"--version"}},
-	"curl":    {"curl 7.75 or later", []string{"--aws-sigv4", "aws:amz", "--version"}},
-	"java":    {"a working Java runtime", []string{"-version"}},
-	"node":    {"Node.js 18 or later", []string{"-e", "process.exit(parseInt(process.versions.node) < 18 ? 1 : 0)"}},
-	"podman":  {"a podman that can manage containers", []string{"info"}},
-	"python3": {"Python 3.8 or later", []string{"-c", "import sys; sys.exit(sys.version_info < (3, 8))"}},
+	"aws":         {"a working AWS CLI", []string{"--version"}},
+	"curl":        {"curl 7.75 or later", []string{"--aws-sigv4", "aws:amz", "--version"}},
+	"java":        {"a working Java runtime", []string{"-version"}},
+	"moto_server": {"moto with its server (pip install 'moto[server]')", []string{"--help"}},
+	"node":        {"Node.js 18 or later", []string{"-e", "process.exit(parseInt(process.versions.node) < 18 ? 1 : 0)"}},
+	"podman":      {"a podman that can manage containers", []string{"info"}},
+	"python3":     {"Python 3.8 or later", []string{"-c", "import sys; sys.exit(sys.version_info < (3, 8))"}},
 }
 
 // probeTimeout bounds one probe. Some probes download what the test needs.

@@ -122,6 +122,7 @@ func (c *upCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
+	c.WarnAboutStacks(g)
 	layout := processes.Layout{
 		Nodes: int(c.Nodes), Edges: int(c.Edges), DNS: int(c.DNS), AZs: c.AZs, FreePorts: c.Ports == "auto", Host: c.Host,
 		API:           c.API,

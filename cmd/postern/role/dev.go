@@ -53,7 +53,7 @@ Examples:
   postern dev --accounts 2                          # two accounts, with access keys
   postern dev --resolver corp:ttl-min=300,negative-ttl=5 --resolver vpc:serve-stale=1d
   postern dev --ports auto --ready-file lab.json    # beside other clusters; lab.json has the addresses
-  postern dev --other-services http://127.0.0.1:4566    # S3, SQS and the like by LocalStack
+  postern dev --other-services missing=http://127.0.0.1:5000    # DynamoDB, SQS and the like by moto
   postern dev --host 0.0.0.0                        # in a container, for the containers beside it` + cli.ResolverHelp
 }
 
@@ -109,6 +109,7 @@ func (c *Dev) AfterApply(parsed *kong.Context) error {
 }
 
 func (c *Dev) Run(ctx context.Context, g *cli.Globals) error {
+	c.WarnAboutStacks(g)
 	started := time.Now()
 	settings, err := c.Record()
 	if err != nil {

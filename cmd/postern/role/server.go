@@ -121,6 +121,7 @@ func (c *Server) hosts() []string {
 }
 
 func (c *Server) Run(ctx context.Context, g *cli.Globals) error {
+	c.WarnAboutStacks(g)
 	// Writes produce much garbage relative to the small state. Collecting less often saves a quarter of
 	// their CPU time, and at most doubles the memory.
 	if os.Getenv("GOGC") == "" {

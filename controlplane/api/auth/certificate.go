@@ -27,6 +27,7 @@ var restricted = []struct {
 }{
 	{"/postern.cluster.v1.Peer/", []pki.Role{pki.RoleServer}},
 	{"/postern.sync.v1.EdgeSync/", []pki.Role{pki.RoleEdge, pki.RoleDNS}},
+	{"/postern.sync.v1.ServiceRelay/", []pki.Role{pki.RoleEdge}},
 }
 
 // RoleOf returns the role and the id in the caller's verified certificate. ok is false if it has
@@ -70,7 +71,8 @@ func certified(ctx context.Context) bool {
 
 // checkRole authorizes a call by the role in the caller's certificate. Nodes may call everything, because
 // the calls that they forward were authorized on arrival. When authentication is on, an edge or DNS server
-// may only open its snapshot stream and remove its own registrations (places). req is nil for a stream.
+// may only call the services in restricted and remove its own registrations (places). req is nil for a
+// stream.
 func (g *Guard) checkRole(ctx context.Context, method string, req any) error {
 	role, id, known := RoleOf(ctx)
 	// Check for a revoked certificate only on unary calls. For streams, controlplane.authorizePlaces does

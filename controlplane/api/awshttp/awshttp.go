@@ -99,6 +99,9 @@ type Config struct {
 	Connect http.Handler
 	// Forward forwards requests for services that Postern does not serve. It may be nil.
 	Forward *forward.Forwarder
+	// KeyOwner returns the account of an access key, or "" if the key is unknown. It selects the account of
+	// forwarded requests, and may be nil.
+	KeyOwner func(accessKeyID string) string
 	// S3 serves Amazon S3 requests. If it returns an error, it has written nothing. The request's context
 	// carries the metadata for calling the gRPC services. If S3 is nil, such requests are refused like
 	// those for other missing services.
@@ -126,8 +129,9 @@ type Gateway struct {
 	console http.Handler
 	s3      func(http.ResponseWriter, *http.Request) *apierr.Error
 	// urls serves Lambda function URLs.
-	urls    http.Handler
-	forward *forward.Forwarder
+	urls     http.Handler
+	forward  *forward.Forwarder
+	keyOwner func(accessKeyID string) string
 	// bodies limits the memory for request bodies whose signatures are not verified yet.
 	bodies bodies.Memory
 
@@ -152,16 +156,17 @@ func New(cfg Config) (*Gateway, error) {
 		return nil, errors.New("gateway: no connection to the services")
 	}
 	g := &Gateway{
-		conn:    cfg.Conn,
-		auth:    cfg.Auth,
-		logger:  cfg.Logger,
-		grpc:    cfg.GRPC,
-		ca:      cfg.CA,
-		tunnel:  cfg.Connect,
-		console: cfg.Console,
-		s3:      cfg.S3,
-		urls:    cfg.Functions,
-		forward: cfg.Forward,
+		conn:     cfg.Conn,
+		auth:     cfg.Auth,
+		logger:   cfg.Logger,
+		grpc:     cfg.GRPC,
+		ca:       cfg.CA,
+		tunnel:   cfg.Connect,
+		console:  cfg.Console,
+		s3:       cfg.S3,
+		urls:     cfg.Functions,
+		forward:  cfg.Forward,
+		keyOwner: cfg.KeyOwner,
 	}
 	g.bodies.Limit = maxBodies
 	g.bodies.Largest = maxCode

@@ -34,14 +34,14 @@ type destination struct {
 	missing *foreignCall
 }
 
-// destinationOf classifies a request. Another server takes precedence over Postern's own S3.
+// destinationOf classifies a request. A server that replaces S3 takes precedence over Postern's own.
 func (g *Gateway) destinationOf(r *http.Request, c *call, query url.Values) destination {
 	to := destination{service: g.foreign(r, c)}
 	switch {
-	case to.service != "" && g.forward != nil && g.forward.Has(to.service):
-		to.kind = toOtherServer
-	case to.service == "s3" && g.s3 != nil:
+	case to.service == "s3" && g.Serves("s3"):
 		to.kind = toS3
+	case to.service != "" && g.forward.Has(to.service):
+		to.kind = toOtherServer
 	case len(g.services[c.service]) == 0:
 		if f := identify(r, c, query); f != nil && len(g.services[f.service.SigningName]) == 0 {
 			to.kind = toMissingService

@@ -2,6 +2,7 @@ package awshttp
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"maps"
 	"net/http"
@@ -11,13 +12,14 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
+	"github.com/posternhq/postern/controlplane/api/forward"
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/internal/aws/awsmodel"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
 // forwardHint tells users how to make a missing service available at Postern's address.
-const forwardHint = "; with --other-services=URL, Postern passes such requests on to a server that does"
+const forwardHint = "; with --other-services missing=URL, Postern passes such requests on to a server that does"
 
 // warnUnused logs a warning for each service in --other-services that Postern serves itself and
 // therefore never forwards.
@@ -35,10 +37,23 @@ func (g *Gateway) passOn(w http.ResponseWriter, r *http.Request, c *call, query 
 	// The other server sends its own request ID.
 	w.Header().Del("x-amzn-RequestId")
 	delete(w.Header(), "x-amzn-RequestId")
+	if c.accessKey != "" && g.Serves("cloudformation") && r.Header.Get(forward.AccountHeader) == "" {
+		// Stacks create their resources on the other server in their own account, so clients must look for
+		// the resources in the same account.
+		r.Header.Set(forward.AccountHeader, g.accountOf(c))
+	}
 	if err := g.forward.Serve(w, r, service); err != nil && r.Context().Err() == nil {
 		setExact(w.Header(), "x-amzn-RequestId", c.requestID)
 		g.failForeign(w, r, c, identify(r, c, query), apierr.New(apierr.KindUnavailable, "", "%v", err))
 	}
+}
+
+// accountOf returns the account that a request's access key belongs to. It does not verify the signature.
+func (g *Gateway) accountOf(c *call) string {
+	if g.keyOwner == nil {
+		return c.account
+	}
+	return cmp.Or(g.keyOwner(c.accessKey), c.account)
 }
 
 // serveS3 authenticates a request and passes it to the S3 handler, which reads the body.

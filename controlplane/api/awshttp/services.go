@@ -37,8 +37,8 @@ type row struct {
 	// Postern or on AWS. It is set only for REST protocols.
 	unknown *apierr.Error
 	// yields marks a service that Postern implements only as far as deployment tools need. If
-	// --other-services provides a server for it, by name or as the default, Postern forwards its requests
-	// there instead. That server has the complete service and the user's data.
+	// --other-services provides a server for it, by name or with a URL that has no prefix, Postern forwards
+	// its requests there instead. That server has the complete service and the user's data.
 	yields bool
 }
 
@@ -89,7 +89,7 @@ type service interface {
 func (g *Gateway) register(rows []row) error {
 	g.services, g.siblings = map[string][]service{}, map[string][]*awsmodel.Service{}
 	rows = slices.DeleteFunc(slices.Clone(rows), func(r row) bool {
-		return r.yields && g.forward.Has(protocolOf(r.file.Services().Get(0)).GetSigningName())
+		return r.yields && g.forward.Replaces(protocolOf(r.file.Services().Get(0)).GetSigningName())
 	})
 	for _, row := range rows {
 		c, err := newCodec(g, row)

@@ -4,7 +4,7 @@
 // Requests arrive as they were signed, with their Host header, and neither requests nor
 // responses are held in memory. Nothing is verified here: that is up to the target.
 //
-// A Forwarder is immutable after New and safe for concurrent use.
+// A Forwarder is safe for concurrent use.
 package forward
 
 import (
@@ -44,7 +44,9 @@ type Forwarder struct {
 	proxy   *httputil.ReverseProxy
 	logger  *slog.Logger
 	// broken is the set of target hosts whose last request failed.
-	broken   sync.Map
+	broken sync.Map
+	// warned makes sure that only the first request to CloudFormation logs Targets.Warning.
+	warned   sync.Once
 	requests *prometheus.CounterVec
 	seconds  *prometheus.HistogramVec
 }
@@ -145,6 +147,10 @@ func rewrite(r *httputil.ProxyRequest) {
 // Has reports whether a service has a target. It is false for a nil Forwarder.
 func (f *Forwarder) Has(service string) bool { return f != nil && f.targets.of(service) != nil }
 
+// Replaces reports whether another server takes the place of a service that Postern implements in part. The
+// target missing=URL does not count.
+func (f *Forwarder) Replaces(service string) bool { return f.Named(service) || f.Named("") }
+
 // Named reports whether a target was configured for this service by name, as in s3=URL. The default target
 // does not count.
 func (f *Forwarder) Named(service string) bool { return f != nil && f.targets[service] != nil }
@@ -152,6 +158,9 @@ func (f *Forwarder) Named(service string) bool { return f != nil && f.targets[se
 // Serve forwards a request to the target of its service, and writes the response. If the target sent no
 // response, Serve returns an error and has written nothing.
 func (f *Forwarder) Serve(w http.ResponseWriter, r *http.Request, service string) error {
+	if service == "cloudformation" {
+		f.warnAboutStacks(w)
+	}
 	start := time.Now()
 	p := &passed{target: f.targets.of(service)}
 	status := &recorder{ResponseWriter: w}
@@ -167,6 +176,17 @@ func (f *Forwarder) Serve(w http.ResponseWriter, r *http.Request, service string
 		return fmt.Errorf("the server of other services at %s gave no answer: %w", p.target, p.failed)
 	}
 	return nil
+}
+
+// warnAboutStacks tells the user that a stack is being deployed to the other server. The warning is in
+// every response, and once in the log.
+func (f *Forwarder) warnAboutStacks(w http.ResponseWriter) {
+	warning := f.targets.Warning()
+	if warning == "" {
+		return
+	}
+	w.Header().Set("X-Postern-Warning", warning)
+	f.warned.Do(func() { f.logger.Warn("a request to CloudFormation went to the other server: " + warning) })
 }
 
 func (f *Forwarder) observe(r *http.Request, service string, p *passed, code int, took time.Duration) {

@@ -14,9 +14,9 @@ const repeatPatience = 5 * time.Second
 
 // Repeat also sends a request that Postern has already served to the server of another service. It waits
 // for the response but ignores it, because that server may already have the resource or may not need it.
-// Repeat does nothing if the service has no target.
+// Repeat does nothing unless another server replaces the service.
 func (f *Forwarder) Repeat(r *http.Request, body []byte, service string) {
-	if !f.Has(service) {
+	if !f.Replaces(service) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), repeatPatience)

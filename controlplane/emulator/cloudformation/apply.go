@@ -326,6 +326,7 @@ func (o *operationRun) step(r *statev1.StackResource, unwanted func() bool) *res
 		Capabilities:    cmp.Or(o.stack.GetNext(), o.stack.GetCurrent()).GetCapabilities(),
 		Undoable:        o.stack.GetCurrent() != nil && status.OfStack(stack) != status.UpdateRollbackCleanup,
 		DisableRollback: operation.GetDisableRollback(),
+		SkipsUnknown:    o.server.skipsUnknown(cmp.Or(o.stack.GetNext(), o.stack.GetCurrent()).GetTags()),
 		Skipped:         operation.GetRetained(), Unwanted: unwanted, Remember: o.remember, Err: o.err,
 	}, r.GetType(), r.GetLogicalId())
 }

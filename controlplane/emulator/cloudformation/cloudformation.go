@@ -1,8 +1,9 @@
 // Package cloudformation implements AWS CloudFormation: it creates, updates and deletes the resources that
 // templates declare.
 //
-// The package template implements the template language, resource makes the calls for each resource type, and status
-// defines the state machine of a stack. This package manages the stacks:
+// The package template implements the template language, resource makes the calls for each resource type, remote
+// manages resources on another server, and status defines the state machine of a stack.
+// This package manages the stacks:
 //
 //   - version.go prepares a version, which is a template with its parameters, ready to be deployed.
 //   - role.go decides whose permissions an operation uses.
@@ -15,6 +16,7 @@ package cloudformation
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"strconv"
 	"strings"
 	"sync"
@@ -51,6 +53,8 @@ type Config struct {
 	// Object returns the content of an object in a bucket, for templates and definitions.
 	Object func(ctx context.Context, bucket, key, version string, limit int64) ([]byte, error)
 	APIs   resource.Checkpoints
+	// Other finds the server for resource types that Postern lacks. See resource.Client.
+	Other func(signingName string) http.RoundTripper
 }
 
 // Server implements the CloudFormation API. Its methods only start operations, and Run executes them.
@@ -75,6 +79,7 @@ func New(cfg Config) *Server {
 		URL:        cfg.URL,
 		Read:       cfg.Object,
 		APIs:       cfg.APIs,
+		Other:      cfg.Other,
 		Stack:      s.ended,
 		Resume:     s.resumePaused,
 		Properties: s.propertiesOf,

@@ -43,10 +43,11 @@ func plan(s, before *template.Scope, existing map[string]*statev1.StackResource,
 			return tree.Unknown{}, nil
 		}
 		v, err := resource.Attribute(existing, id, attribute)
-		// Treat two kinds of missing values as unknown, because the deployment may still add them. One is
-		// an output of a nested stack, whose template may have changed under the same URL. The other is a
-		// VPC's IPv6 blocks.
-		if err != nil && r.GetType() == resource.NestedStack || attribute == "Ipv6CidrBlocks" && len(tree.List(v)) == 0 {
+		// Treat a missing value as unknown if the deployment may still add it. That is so for an output of a
+		// nested stack, whose template may have changed under the same URL, for an attribute of a changing
+		// resource on another server, such as a table's StreamArn, and for a VPC's IPv6 blocks.
+		mayAppear := r.GetType() == resource.NestedStack || c != nil && !resource.IsSupported(r.GetType())
+		if err != nil && mayAppear || attribute == "Ipv6CidrBlocks" && len(tree.List(v)) == 0 {
 			return tree.Unknown{}, nil
 		}
 		return v, err

@@ -60,9 +60,9 @@ func (f *typeFindings) message(reason string) string {
 }
 
 // supported checks that all resource types and properties in a template can be deployed. It runs before
-// anything is created, and reports all problems at once. If the stack has the tag postern:skip-unknown, it
-// accepts types that exist on AWS but not in Postern. It always rejects types and properties that AWS would
-// reject.
+// anything is created, and reports all problems at once. It accepts a type that Postern lacks if another
+// server provides the type's service, or if the stack skips unknown types. It always rejects types and
+// properties that AWS would reject.
 func (s *Server) supported(ctx context.Context, scope *template.Scope, tags []*cfnv1.Tag) error {
 	found := &survey{server: s, ctx: ctx}
 	found.add(scope, "")
@@ -79,7 +79,9 @@ func (s *Server) supported(ctx context.Context, scope *template.Scope, tags []*c
 	}
 	if found.lacking.types != nil && !s.skipsUnknown(tags) {
 		messages = append(messages, found.lacking.message("Postern lacks those of"),
-			"To leave these resources out, tag the stack with "+skipUnknown+"=true or start Postern with --skip-unknown.")
+			"To create tables, queues and other resources of services that Postern lacks on an emulator such as moto, "+
+				"start Postern with --other-services missing=URL.",
+			"To leave these resources out, "+resource.SkipHint+".")
 	}
 	if messages == nil {
 		return nil
@@ -106,14 +108,13 @@ func (x *survey) add(scope *template.Scope, prefix string) {
 		evaluated, _ := scope.Evaluate(d.Properties)
 		properties, strange, _ := resource.SchemaOf(d.Type).Typed(tree.Map(evaluated))
 		switch {
-		case resource.IsSupported(d.Type):
+		case resource.IsSupported(d.Type), x.server.resources.HasServerFor(d.Type):
 		case scope.IsFromSAM(id):
 			// The SAM transform has already checked that this type exists on AWS, so report it only as
-			// unsupported. Do not check the properties, which follow SAM's schema.
+			// unsupported.
 			x.lacking.add(prefix+id, d.Type)
 		case resource.CanExistOnAWS(d.Type):
 			x.lacking.add(prefix+id, d.Type)
-			strange = resource.PropertiesUnknownToAWS(d.Type, properties)
 		default:
 			x.unrecognized.add(prefix+id, d.Type)
 		}

@@ -70,7 +70,8 @@ func (s *server) createDeployment(
 		txn.Puts = append(txn.Puts, kicked)
 	}
 	links := brokenLinks(a.view, a.who, content, stage)
-	return decided(txn, made, slices.Concat(deploymentGaps(content), gaps.In(stage), links)...), nil
+	services := s.unreachableServices(content)
+	return decided(txn, made, slices.Concat(deploymentGaps(content), gaps.In(stage), links, services)...), nil
 }
 
 // checkCanaryDeployment checks that a canary release goes to an existing stage,

@@ -45,10 +45,8 @@ var gaps = service.NewGaps(service.GapRows{
 	}),
 
 	"postern.apigateway.v1.Integration.type": service.Gap(func(in *apigatewayv1.Integration) string {
-		if t := in.GetType(); t == integrationAWS || t == integrationAWSProxy {
-			if _, function := lambda.ARNOf(in.GetUri()); !function {
-				return "integration type " + t + ": only Lambda functions can be called: calls get 500"
-			}
+		if _, function := lambda.ARNOf(in.GetUri()); !function && in.GetType() == integrationAWSProxy {
+			return "integration type AWS_PROXY: only Lambda functions can be called: calls get 500"
 		}
 		return ""
 	}),

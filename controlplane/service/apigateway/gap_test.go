@@ -91,9 +91,9 @@ func wantPrefixes(t *testing.T, got []string, want ...string) {
 
 func TestGapsAreNamedWhenSavedAndWhenDeployed(t *testing.T) {
 	a := newTestAPI(t)
-	const queue = "arn:aws:apigateway:us-west-2:sqs:path/123456789012/orders"
+	const stream = "arn:aws:apigateway:us-west-2:firehose:action/PutRecord"
 	const (
-		other = "integration type AWS: only Lambda functions can be called: calls get 500"
+		other = "integration type AWS_PROXY: only Lambda functions can be called: calls get 500"
 		trace = "tracingEnabled: no traces are sent to X-Ray"
 	)
 	for _, verb := range []string{"DELETE", "GET", "PATCH", "POST", "PUT"} {
@@ -105,7 +105,7 @@ func TestGapsAreNamedWhenSavedAndWhenDeployed(t *testing.T) {
 		}))
 		wantPrefixes(t, a.warnings(func(ctx context.Context) error {
 			_, err := a.PutIntegration(ctx, &apigatewayv1.PutIntegrationRequest{
-				RestApiId: a.id, ResourceId: a.root, ResourceMethod: verb, Type: new("AWS"), HttpMethod: new("POST"), Uri: new(queue),
+				RestApiId: a.id, ResourceId: a.root, ResourceMethod: verb, Type: new("AWS_PROXY"), HttpMethod: new("POST"), Uri: new(stream),
 				Credentials: new("arn:aws:iam::123456789012:role/queue"),
 			})
 			return err

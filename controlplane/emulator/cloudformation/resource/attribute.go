@@ -36,7 +36,11 @@ func Attribute(all map[string]*statev1.StackResource, id, attribute string) (any
 	if IsCustom(kind) {
 		return nil, apierr.BadRequest("CustomResource attribute error: Vendor response doesn't contain %s attribute in object %s", attribute, id)
 	}
-	if !IsSupported(kind) || tree.Decode(state.GetAttributes())[leftOutMark] != nil {
+	stored := tree.Decode(state.GetAttributes())
+	if _, existsOnAWS := SchemaOf(kind).Attributes[attribute]; stored[remoteStackKey] != nil && existsOnAWS && stored[inventsKey] == nil {
+		return nil, apierr.BadRequest("The server of other services has no value for the attribute %s of %s (%s).", attribute, id, kind)
+	}
+	if stored[inventsKey] != nil || stored[leftOutMark] != nil || !IsSupported(kind) && stored[remoteStackKey] == nil {
 		return invented(id, state, attribute), nil
 	}
 	return nil, apierr.BadRequest("Resource type %s does not support attribute {%s}.", kind, attribute)

@@ -5,26 +5,63 @@ import (
 	"slices"
 	"strings"
 	"sync"
-
-	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// catalog.txt has a line for every resource type of AWS: its name, then the names of its properties.
-// It has the same source and licence as types.json, and is generated with it.
+// catalog.txt has a line for every resource type of AWS: its name, the names of its properties, and the
+// names of its string attributes, which begin with "@". The suffix "!" marks a property whose change replaces
+// the resource, and the attribute that identifies the resource. The file has the same source and licence as
+// types.json, and is generated with it.
 //
 //go:embed catalog.txt
 var catalogText string
 
-// catalog maps the name of each type to the names of its properties.
-var catalog = sync.OnceValue(func() map[string][]string {
-	all := map[string][]string{}
+// catalogEntry describes a type in less detail than types.json does.
+type catalogEntry struct {
+	// schema gives the names of the properties and attributes, but not their types.
+	schema Schema
+	// name is the property that holds the resource's name, or "" if there is none.
+	name string
+	// identifier is the attribute that identifies the resource, or "" if there is none.
+	identifier string
+}
+
+// catalog maps the name of each type to its entry.
+var catalog = sync.OnceValue(func() map[string]*catalogEntry {
+	all := map[string]*catalogEntry{}
 	for line := range strings.Lines(catalogText) {
-		if names := strings.Fields(line); len(names) > 0 {
-			all[names[0]] = names[1:]
+		if words := strings.Fields(line); len(words) > 0 {
+			all[words[0]] = parseEntry(words[0], words[1:])
 		}
 	}
 	return all
 })
+
+func parseEntry(kind string, words []string) *catalogEntry {
+	entry := &catalogEntry{schema: Schema{Properties: map[string]property{}, Attributes: map[string]struct{}{}}}
+	for _, word := range words {
+		word, marked := strings.CutSuffix(word, "!")
+		attribute, isAttribute := strings.CutPrefix(word, "@")
+		switch {
+		case isAttribute:
+			entry.schema.Attributes[attribute] = struct{}{}
+			if marked {
+				entry.identifier = attribute
+			}
+		case marked:
+			entry.schema.Properties[word] = property{Replaces: "yes"}
+		default:
+			entry.schema.Properties[word] = property{}
+		}
+	}
+	noun := nounOf(kind)
+	for _, name := range []string{"Name", strings.TrimPrefix(noun, "Global") + "Name", noun + "Name"} {
+		if entry.schema.Properties[name].Replaces == "yes" {
+			entry.name = name
+			entry.schema.Identifier = []string{name}
+		}
+	}
+	return entry
+}
 
 // reservedOrganizations cannot be the first part of a type that a third party registers.
 var reservedOrganizations = []string{"alexa", "amazon", "amzn", "ask", "aws", "custom", "dev"}
@@ -46,14 +83,4 @@ func CanExistOnAWS(kind string) bool {
 	// rather than as a third party's extension.
 	_, misspelt := catalog()["AWS::"+parts[1]+"::"+parts[2]]
 	return !misspelt || len(parts[0]) > len("AWS")+1
-}
-
-// PropertiesUnknownToAWS returns the top-level properties that a type does not have on AWS. It
-// returns nil for an extension, whose properties are not known.
-func PropertiesUnknownToAWS(kind string, properties values) []string {
-	known, ok := catalog()[kind]
-	if !ok {
-		return nil
-	}
-	return slices.DeleteFunc(tree.Keys(properties), func(name string) bool { return slices.Contains(known, name) })
 }

@@ -12,6 +12,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -39,6 +40,9 @@ type Client struct {
 	// Read returns the content of an object in a bucket.
 	Read func(ctx context.Context, bucket, key, version string, limit int64) ([]byte, error)
 	APIs Checkpoints
+	// Other returns the transport to the server that provides the service with this signing name. It returns
+	// nil if Postern serves that service itself, or if no server does. Other may be nil.
+	Other func(signingName string) http.RoundTripper
 
 	// Stack waits until a stack's operation has ended or paused, and returns the stack. It returns after a
 	// few seconds even if the operation is still running.
@@ -95,6 +99,8 @@ type Operation struct {
 	// Skipped lists the resources that a rollback leaves alone. A resource of a nested stack is written
 	// STACK.ID.
 	Skipped []string
+	// SkipsUnknown is true if resources that neither Postern nor another server can create are left out.
+	SkipsUnknown bool
 	// Unwanted, if not nil, reports whether the operation has been cancelled or has timed out.
 	Unwanted func() bool
 	// Remember, if not nil, saves the current value of a setting that a call is about to overwrite, so that
@@ -244,6 +250,10 @@ func Compare(kind string, from *State, properties values) Change {
 	c := Change{Properties: differing(old, now), Sole: row.sole}
 	c.Replaces = slices.ContainsFunc(c.Properties, func(name string) bool { return schema.Properties[name].Replaces == "yes" })
 	c.KeepsName = slices.Equal(schema.Identifier, []string{row.name}) && tree.Same(old[row.name], properties[row.name]) && !row.scoped
+	if isLeftOut(from) && !IsCustom(kind) {
+		// A skipped resource consists only of its name, so no other change replaces it.
+		c.Replaces = slices.Contains(c.Properties, row.name)
+	}
 	return c
 }
 

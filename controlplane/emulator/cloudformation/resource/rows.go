@@ -570,9 +570,8 @@ func Capability(kind string, properties values) string {
 	return "CAPABILITY_IAM"
 }
 
-// rowOf returns the description of how to create, update and delete a resource type. For an unsupported
-// type it returns leftOutRow, which only pretends to create the resource. Only stacks with the tag
-// postern:skip-unknown can contain such types.
+// rowOf returns the description of how to create, update and delete a resource type. A type that
+// Postern lacks is created on another server or skipped (see foreign.go).
 func rowOf(kind string) row {
 	if IsCustom(kind) {
 		kind = customResource
@@ -580,5 +579,5 @@ func rowOf(kind string) row {
 	if row, ok := rows[kind]; ok {
 		return row
 	}
-	return leftOutRow
+	return foreignRow(kind)
 }

@@ -64,8 +64,14 @@ var schemas = sync.OnceValue(func() (all map[string]*Schema) {
 // SchemaOf returns the schema of a resource type. A schema without properties, such as that of a custom
 // resource, accepts any property.
 func SchemaOf(kind string) *Schema {
-	if s := schemas()[kind]; s != nil && kind != customResource {
+	if kind == customResource {
+		return &Schema{}
+	}
+	if s := schemas()[kind]; s != nil {
 		return s
+	}
+	if entry := catalog()[kind]; entry != nil {
+		return &entry.schema
 	}
 	return &Schema{}
 }

@@ -47,6 +47,8 @@ func writeTypes(database string) error {
 			Schema
 			ID   string `json:"$id"`
 			Name string `json:"cloudFormationType"`
+			// TypedAttributes hides Schema.Attributes, which has only the names.
+			TypedAttributes map[string]property `json:"attributes"`
 		}
 	}
 	var db struct {
@@ -84,9 +86,12 @@ func writeTypes(database string) error {
 	}
 	var catalog []string
 	for _, e := range db.Schema.Resource.Entities {
+		e.Attributes = map[string]struct{}{}
+		for name := range e.TypedAttributes {
+			e.Attributes[name] = struct{}{}
+		}
 		if !strings.HasPrefix(e.Name, "AWS::Serverless::") { // Only the SAM transform knows these types.
-			words := append([]string{e.Name}, slices.Sorted(maps.Keys(e.Properties))...)
-			catalog = append(catalog, strings.Join(words, " ")+"\n")
+			catalog = append(catalog, catalogLine(e.Name, e.Schema, e.TypedAttributes))
 		}
 		if _, wanted := rows[e.Name]; wanted {
 			use(e.Name, e.Schema)
@@ -105,6 +110,27 @@ func writeTypes(database string) error {
 		lines = append(lines, `"`+name+`": `+string(line))
 	}
 	return os.WriteFile("types.json", []byte("{\n"+strings.Join(lines, ",\n")+"\n}\n"), 0o644)
+}
+
+// catalogLine returns the line of catalog.txt that describes a type.
+func catalogLine(kind string, s Schema, attributes map[string]property) string {
+	words := []string{kind}
+	for _, name := range slices.Sorted(maps.Keys(s.Properties)) {
+		if s.Properties[name].Replaces == "yes" {
+			name += "!"
+		}
+		words = append(words, name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(attributes)) {
+		switch {
+		case attributes[name].Type.Name != "string":
+		case slices.Equal(s.Identifier, []string{name}):
+			words = append(words, "@"+name+"!")
+		default:
+			words = append(words, "@"+name)
+		}
+	}
+	return strings.Join(words, " ") + "\n"
 }
 
 // Values that a template writes as strings are converted to the type of their property, and unknown

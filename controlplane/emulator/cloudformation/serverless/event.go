@@ -56,7 +56,7 @@ func (r *resource) addEvents(to callee) {
 			if kind == "HttpApi" && properties["ApiId"] == nil {
 				r.made["ServerlessHttpApi"] = object{"Type": foreignType(kind)}
 			}
-			r.add(v.id, foreignType(kind), r.inherited(), properties)
+			r.add(v.id, foreignType(kind), r.inherited(), v.foreignProperties(kind))
 		}
 	}
 }
@@ -69,7 +69,7 @@ var (
 		"IoTRule", "Kinesis", "MQ", "MSK", "SNS", "SQS", "Schedule", "ScheduleV2", "SelfManagedKafka",
 	}
 	foreignResources = []string{
-		"CapacityProvider", "Connector", "GraphQLApi", "HttpApi", "SimpleTable", "StateMachine", "WebSocketApi",
+		"CapacityProvider", "Connector", "GraphQLApi", "HttpApi", "WebSocketApi",
 	}
 )
 
@@ -83,8 +83,6 @@ func foreignType(kind string) string {
 		return "AWS::SNS::Subscription"
 	case "SQS", "Kinesis", "DynamoDB":
 		return "AWS::Lambda::EventSourceMapping"
-	case "SimpleTable":
-		return "AWS::DynamoDB::Table"
 	}
 	return typePrefix + kind
 }

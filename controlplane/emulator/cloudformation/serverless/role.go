@@ -58,7 +58,12 @@ func (r *resource) addRole() {
 			"Version": "2012-10-17", "Statement": list{object{"Action": action, "Resource": queue["TargetArn"], "Effect": "Allow"}},
 		}})
 	}
-	policies = append(policies, r.policies...)
+	r.addRoleFor("lambda.amazonaws.com", managed, append(policies, r.policies...), r.tagsOfSAM())
+}
+
+// addRoleFor adds a role that a service can assume. The role has the given managed and inline policies, and
+// the policies in the resource's property Policies.
+func (r *resource) addRoleFor(service string, managed, policies list, tags any) {
 	for i, given := range tree.List(r.properties["Policies"]) {
 		if policy, inline := r.policy(i, given); inline {
 			policies = append(policies, policy)
@@ -67,11 +72,11 @@ func (r *resource) addRole() {
 		}
 	}
 	trust := tree.Or(r.properties["AssumeRolePolicyDocument"], object{"Version": "2012-10-17", "Statement": list{
-		object{"Action": list{"sts:AssumeRole"}, "Effect": "Allow", "Principal": object{"Service": list{"lambda.amazonaws.com"}}},
+		object{"Action": list{"sts:AssumeRole"}, "Effect": "Allow", "Principal": object{"Service": list{service}}},
 	}})
 	r.add(r.id+"Role", "AWS::IAM::Role", r.inherited(), object{
 		"AssumeRolePolicyDocument": trust, "ManagedPolicyArns": managed, "Policies": given(policies), "Path": r.properties["RolePath"],
-		"PermissionsBoundary": r.properties["PermissionsBoundary"], "Tags": r.tagsOfSAM(),
+		"PermissionsBoundary": r.properties["PermissionsBoundary"], "Tags": tags,
 	})
 }
 

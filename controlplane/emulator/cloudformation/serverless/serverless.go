@@ -119,6 +119,8 @@ func (e *expansion) expandResources() {
 		typeAPI:                     (*resource).api,
 		typePrefix + "Application":  (*resource).application,
 		typePrefix + "LayerVersion": (*resource).layer,
+		typePrefix + "StateMachine": (*resource).stateMachine,
+		typePrefix + "SimpleTable":  (*resource).simpleTable,
 	}
 	ids := slices.Sorted(maps.Keys(e.resources))
 	rank := func(id string) int {

@@ -1,0 +1,206 @@
+package relay
+
+import (
+	"cmp"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/pattern"
+)
+
+// access is an IAM action on one resource. The resource "*" stands for an operation that has no
+// resource, or whose resource this package does not know. Only a statement for all resources allows it.
+type access struct{ action, resource string }
+
+// permissions returns the permissions that a request needs, following AWS's Service Authorization
+// Reference. The result is never empty.
+func (q *request) permissions() []access {
+	action := q.operation
+	var resources []string
+	switch q.service.SigningName {
+	case "dynamodb":
+		if needed := q.dynamoDBPermissions(); len(needed) > 0 {
+			return needed
+		}
+	case "s3":
+		return q.s3Permissions()
+	case "sqs":
+		action = strings.TrimSuffix(action, "Batch")
+		resources = []string{q.queueARN()}
+	case "sns":
+		action = strings.TrimSuffix(action, "Batch")
+		resources = []string{q.text("TopicArn"), q.text("TargetArn")}
+	case "states":
+		resources = []string{q.text("stateMachineArn"), q.text("executionArn"), q.text("activityArn")}
+	case "kinesis":
+		resources = []string{q.text("StreamARN"), q.arn("stream/", q.text("StreamName"))}
+	case "firehose":
+		resources = []string{q.arn("deliverystream/", q.text("DeliveryStreamName"))}
+	case "events":
+		for _, entry := range listOf(q.parameters["Entries"]) {
+			resources = append(resources, q.arn("event-bus/", cmp.Or(textOf(entry, "EventBusName"), "default")))
+		}
+	case "ssm":
+		for _, name := range append([]any{q.text("Name"), q.text("Path")}, listOf(q.parameters["Names"])...) {
+			text, _ := name.(string)
+			resources = append(resources, q.parameterARN(text))
+		}
+	}
+	var needed []access
+	for _, resource := range resources {
+		if resource != "" {
+			needed = append(needed, q.permission(action, resource))
+		}
+	}
+	if len(needed) == 0 {
+		return []access{q.permission(action, "*")}
+	}
+	return needed
+}
+
+func (q *request) permission(operation, resource string) access {
+	prefix := q.service.SigningName
+	if prefix == "monitoring" {
+		prefix = "cloudwatch"
+	}
+	return access{action: prefix + ":" + operation, resource: cmp.Or(resource, "*")}
+}
+
+// arn returns the ARN of a resource in the caller's account. It returns name itself if that is empty or
+// already an ARN.
+func (q *request) arn(kind, name string) string {
+	if name == "" || strings.HasPrefix(name, "arn:") {
+		return name
+	}
+	return partition.ARN(q.service.SigningName, q.region, q.account, kind+name)
+}
+
+func listOf(v any) []any {
+	list, _ := v.([]any)
+	return list
+}
+
+// parameterARN returns the ARN of a Systems Manager parameter, without its version or label.
+func (q *request) parameterARN(name string) string {
+	if !strings.HasPrefix(name, "arn:") {
+		name, _, _ = strings.Cut(strings.TrimPrefix(name, "/"), ":")
+	}
+	return q.arn("parameter/", name)
+}
+
+// queueARN returns the ARN of the queue that a request names by its URL, path or name.
+func (q *request) queueARN() string {
+	path := q.URL.Path
+	if address, err := url.Parse(q.text("QueueUrl")); err == nil && address.Path != "" {
+		path = address.Path
+	}
+	segments := strings.Split(strings.Trim(path, "/"), "/")
+	if n := len(segments); n >= 2 {
+		return partition.ARN("sqs", q.region, segments[n-2], segments[n-1])
+	}
+	return q.arn("", cmp.Or(q.text("QueueName"), segments[0]))
+}
+
+// transactionActions maps the kinds of items in a DynamoDB transaction to the actions that they need.
+var transactionActions = map[string]string{
+	"ConditionCheck": "ConditionCheckItem",
+	"Delete":         "DeleteItem",
+	"Get":            "GetItem",
+	"Put":            "PutItem",
+	"Update":         "UpdateItem",
+}
+
+func (q *request) dynamoDBPermissions() []access {
+	var needed []access
+	switch q.operation {
+	case "BatchGetItem", "BatchWriteItem":
+		tables, _ := q.parameters["RequestItems"].(object)
+		for _, table := range slices.Sorted(maps.Keys(tables)) {
+			needed = append(needed, q.permission(q.operation, q.arn("table/", table)))
+		}
+	case "TransactGetItems", "TransactWriteItems":
+		for _, item := range listOf(q.parameters["TransactItems"]) {
+			kinds, _ := item.(object)
+			for _, kind := range slices.Sorted(maps.Keys(kinds)) {
+				table := q.arn("table/", textOf(kinds[kind], "TableName"))
+				needed = append(needed, q.permission(cmp.Or(transactionActions[kind], q.operation), table))
+			}
+		}
+	case "ExecuteStatement":
+		needed = append(needed, q.statementPermission(q.text("Statement")))
+	case "BatchExecuteStatement", "ExecuteTransaction":
+		for _, item := range slices.Concat(listOf(q.parameters["Statements"]), listOf(q.parameters["TransactStatements"])) {
+			needed = append(needed, q.statementPermission(textOf(item, "Statement")))
+		}
+	default:
+		needed = append(needed, q.permission(q.operation, q.tableARN(q.text("TableName"), q.text("IndexName"))))
+	}
+	return needed
+}
+
+// tableARN returns the ARN of a table, or of one of its indexes if index is not empty.
+func (q *request) tableARN(table, index string) string {
+	if table != "" && index != "" {
+		return q.arn("table/", table) + "/index/" + index
+	}
+	return q.arn("table/", table)
+}
+
+// partiQL matches the start of a PartiQL statement. Its groups are the verb, the table in quotes, the table
+// without quotes, and the index.
+var partiQL = pattern.Lazy(`(?is)^\s*(select\b.*?\bfrom|insert\s+into|update|delete\s+from)\s+(?:"([^"]+)"|(\w+))(?:\."?([\w.-]+))?`)
+
+func (q *request) statementPermission(statement string) access {
+	found := partiQL().FindStringSubmatch(statement)
+	if found == nil {
+		return q.permission(q.operation, "*")
+	}
+	// All four verbs have six letters.
+	verb := strings.ToUpper(found[1][:1]) + strings.ToLower(found[1][1:6])
+	return q.permission("PartiQL"+verb, q.tableARN(found[2]+found[3], found[4]))
+}
+
+// s3Actions maps S3 operations to their IAM actions, where the names differ.
+var s3Actions = map[string]string{
+	"CompleteMultipartUpload": "PutObject",
+	"CopyObject":              "PutObject",
+	"CreateMultipartUpload":   "PutObject",
+	"DeleteObjects":           "DeleteObject",
+	"HeadBucket":              "ListBucket",
+	"HeadObject":              "GetObject",
+	"ListBuckets":             "ListAllMyBuckets",
+	"ListMultipartUploads":    "ListBucketMultipartUploads",
+	"ListObjectVersions":      "ListBucketVersions",
+	"ListObjects":             "ListBucket",
+	"ListObjectsV2":           "ListBucket",
+	"ListParts":               "ListMultipartUploadParts",
+	"UploadPart":              "PutObject",
+	"UploadPartCopy":          "PutObject",
+}
+
+func (q *request) s3Permissions() []access {
+	arn := func(path string) string { return partition.Of(q.region).Local("arn:aws:s3:::" + path) }
+	action := cmp.Or(s3Actions[q.operation], q.operation)
+	if q.URL.Query().Has("versionId") && (action == "GetObject" || action == "DeleteObject") {
+		action += "Version"
+	}
+	bucket, key, _ := strings.Cut(strings.TrimPrefix(q.URL.Path, "/"), "/")
+	resource := arn(bucket + "/" + key)
+	switch {
+	case bucket == "":
+		resource = "*"
+	case q.operation == "DeleteObjects":
+		resource = arn(bucket + "/*")
+	case key == "":
+		resource = arn(bucket)
+	}
+	needed := []access{q.permission(action, resource)}
+	if source, err := url.PathUnescape(q.Header.Get("X-Amz-Copy-Source")); err == nil && source != "" {
+		source, _, _ = strings.Cut(strings.TrimPrefix(source, "/"), "?versionId=")
+		needed = append(needed, q.permission("GetObject", arn(source)))
+	}
+	return needed
+}

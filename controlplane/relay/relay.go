@@ -1,0 +1,176 @@
+// Package relay makes the calls of AWS service integrations, for edges and for test invocations. For each
+// request it assumes the integration's role, evaluates the role's policies, and sends the request either to
+// Postern's own S3 or Systems Manager, or to the server that --other-services names.
+//
+// The work is done on a node, so that edges hold no AWS credentials and need no route to the other server.
+// The policies are evaluated here because emulators such as moto check no permissions. The package reads
+// this node's latest state, and so works without a leader. A Relay is safe for concurrent use.
+package relay
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/posternhq/postern/controlplane/api/forward"
+	"github.com/posternhq/postern/controlplane/model/identity"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/dataplane/integration"
+	"github.com/posternhq/postern/internal/clock"
+	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
+)
+
+// Services describes the AWS services of a node. Each service is identified by its signing name.
+type Services interface {
+	// Serves reports whether Postern itself serves a service.
+	Serves(service string) bool
+	// Forwards reports whether another server provides a service.
+	Forwards(service string) bool
+	// ServeAs serves a request to one of Postern's own services on behalf of an access key.
+	ServeAs(w http.ResponseWriter, r *http.Request, service, account, region, accessKeyID string)
+}
+
+// Config configures a Relay.
+type Config struct {
+	// View returns this node's latest state.
+	View func() *state.View
+	// Services is a function because a node creates its services after the Relay.
+	Services func() Services
+	// Other returns the transport to the server that provides a forwarded service.
+	Other func(service string) http.RoundTripper
+	// Open is true if the cluster does not authenticate callers.
+	Open bool
+}
+
+// Relay implements the gRPC service ServiceRelay.
+type Relay struct {
+	syncv1.UnimplementedServiceRelayServer
+	cfg      Config
+	policies identity.Compiler
+}
+
+// New returns a Relay.
+func New(cfg Config) *Relay { return &Relay{cfg: cfg} }
+
+// misconfigured returns an error that the edge reports as a configuration error.
+func misconfigured(format string, args ...any) error {
+	return status.Errorf(codes.FailedPrecondition, format, args...)
+}
+
+// Check returns an error, which names the fix, if integrations cannot call a service. name is the service
+// as an integration's URI gives it.
+func (r *Relay) Check(name string) error {
+	service, _ := serviceNamed(name)
+	if service == nil {
+		return fmt.Errorf("AWS has no service named %s", name)
+	}
+	signingName := service.SigningName
+	switch services := r.cfg.Services(); {
+	case services.Forwards(signingName):
+		return nil
+	case !services.Serves(signingName):
+		return fmt.Errorf("no server provides %s: run an emulator such as moto, and start Postern with "+
+			"--other-services missing=URL", signingName)
+	case signingName != "s3" && signingName != "ssm":
+		return fmt.Errorf("integrations cannot call Postern's own %s, only its s3 and ssm", signingName)
+	}
+	return nil
+}
+
+// CallService makes a call for an edge. An edge may use only the credentials that the API's deployment
+// contains.
+func (r *Relay) CallService(ctx context.Context, in *syncv1.CallServiceRequest) (*syncv1.CallServiceResponse, error) {
+	if !isDeployed(r.cfg.View(), in) {
+		return nil, misconfigured("stage %s of API %s no longer has an integration with the credentials %s",
+			in.GetStage(), in.GetApiId(), in.GetCredentials())
+	}
+	return r.Call(ctx, in)
+}
+
+// Call implements integration.Relay. It trusts the credentials in the request.
+func (r *Relay) Call(ctx context.Context, in *syncv1.CallServiceRequest) (*syncv1.CallServiceResponse, error) {
+	if err := r.Check(in.GetService()); err != nil {
+		return nil, misconfigured("%v", err)
+	}
+	v := r.cfg.View()
+	caller, err := r.identityOf(v, in)
+	if err != nil {
+		return nil, err
+	}
+	q, err := parseRequest(in, caller.Account)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := r.answer(ctx, v, caller, q)
+	if err != nil {
+		return nil, err
+	}
+	answer.header.Del("Content-Length")
+	return &syncv1.CallServiceResponse{
+		Status:  int32(answer.status),
+		Headers: integration.HeaderLines(answer.header),
+		Body:    answer.body.Bytes(),
+	}, nil
+}
+
+// answer returns the response that the service would send on AWS.
+func (r *Relay) answer(ctx context.Context, v *state.View, caller *identity.Holder, q *request) (*response, error) {
+	if q.operation == "" {
+		return q.unknownOperation(), nil
+	}
+	denial, err := r.authorize(v, caller, q)
+	if err != nil {
+		return nil, err
+	}
+	if denial != "" {
+		return q.accessDenied(denial), nil
+	}
+	answer, err := r.send(ctx, caller, q)
+	if err != nil {
+		return nil, err
+	}
+	return q.translate(answer), nil
+}
+
+// send signs a request and sends it to its service.
+func (r *Relay) send(ctx context.Context, caller *identity.Holder, q *request) (*response, error) {
+	// Drop the values of ctx, because Postern's own services would take the caller of a test invocation from
+	// them.
+	detached, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+
+	out := q.Clone(detached)
+	out.ContentLength = int64(len(q.body))
+	out.Body = http.NoBody
+	if len(q.body) > 0 {
+		out.Body = io.NopCloser(bytes.NewReader(q.body))
+	}
+	service := q.service.SigningName
+	signer := forward.Identity{Account: caller.Account, Region: q.region, Principal: caller.ARN()}
+	if err := signer.Sign(out, service, q.body, clock.Now()); err != nil {
+		return nil, misconfigured("sign the request: %v", err)
+	}
+	answer := newResponse(http.StatusOK)
+	if services := r.cfg.Services(); services.Serves(service) {
+		services.ServeAs(answer, out, service, caller.Account, q.region, caller.AccessKeyID)
+	} else if err := answer.fetch(r.cfg.Other(service), out); err != nil {
+		return nil, status.Error(codes.Unavailable, err.Error())
+	}
+	switch {
+	case answer.tooLarge:
+		return nil, status.Errorf(codes.ResourceExhausted, "the response of %s exceeds %d bytes", service, integration.MaxBody)
+	case answer.status >= 500 && strings.HasPrefix(answer.header.Get("Content-Type"), "text/html"):
+		// No AWS service sends a web page. Passing it on would let the default response turn a crash of the
+		// emulator into status 200.
+		return nil, misconfigured("the server of other services failed with status %d on %s:%s; its log has the cause",
+			answer.status, service, q.operation)
+	}
+	return answer, nil
+}
