@@ -30,6 +30,7 @@ import (
 	"github.com/posternhq/postern/controlplane/service/apigateway"
 	"github.com/posternhq/postern/controlplane/service/ec2"
 	"github.com/posternhq/postern/controlplane/service/iam"
+	"github.com/posternhq/postern/controlplane/service/ram"
 	"github.com/posternhq/postern/controlplane/service/resolver"
 	"github.com/posternhq/postern/controlplane/service/route53"
 	"github.com/posternhq/postern/controlplane/state"
@@ -43,6 +44,7 @@ import (
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
+	ramv1 "github.com/posternhq/postern/proto/postern/ram/v1"
 	route53v1 "github.com/posternhq/postern/proto/postern/route53/v1"
 	route53resolverv1 "github.com/posternhq/postern/proto/postern/route53resolver/v1"
 	stsv1 "github.com/posternhq/postern/proto/postern/sts/v1"
@@ -193,6 +195,7 @@ func (s *Server) registerServices() {
 	iamv1.RegisterIAMServer(s.rpc, iam.New(cfg))
 	stsv1.RegisterSTSServer(s.rpc, iam.NewSTS(cfg))
 	route53v1.RegisterRoute53Server(s.rpc, route53.New(cfg))
+	ramv1.RegisterRAMServer(s.rpc, ram.New(cfg))
 	route53resolverv1.RegisterRoute53ResolverServer(s.rpc, resolver.New(resolver.Config{Config: cfg, Interfaces: ec2.ResolverInterfaces}))
 	group := membership{
 		Node:         s.node,

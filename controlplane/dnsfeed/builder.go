@@ -85,6 +85,13 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 			statev1.Type_TYPE_SUBNET, statev1.Type_TYPE_ADDRESS, statev1.Type_TYPE_NETWORK_INTERFACE,
 			statev1.Type_TYPE_RESOLVER_RULE_ASSOCIATION, statev1.Type_TYPE_RESOLVER_ENDPOINT, statev1.Type_TYPE_RESOLVER_RULE:
 			vpcs = true
+		// These records matter only to Resolver rules: they decide who may use a rule, and whether its targets are reachable.
+		case statev1.Type_TYPE_SETTINGS, statev1.Type_TYPE_RESOURCE_SHARE, statev1.Type_TYPE_TRANSIT_GATEWAY,
+			statev1.Type_TYPE_VPC_PEERING_CONNECTION, statev1.Type_TYPE_PREFIX_LIST:
+			for range v.All(statev1.Type_TYPE_RESOLVER_RULE_ASSOCIATION) {
+				vpcs = true
+				break
+			}
 		}
 	}
 	if vpcs {

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/controlplane/model/share"
 	"github.com/posternhq/postern/controlplane/state"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -16,19 +18,19 @@ import (
 func forwardRules(v *state.View, vpc state.Key, assigned []string) (all []*dnsv1.ForwardRule) {
 	for r := range v.List(statev1.Type_TYPE_RESOLVER_RULE_ASSOCIATION, vpc.Account, vpc.Region, vpc.ID+"/") {
 		a := r.GetResolverRuleAssociation()
-		rule := v.Get(state.Key{
-			Type:    statev1.Type_TYPE_RESOLVER_RULE,
-			Account: vpc.Account,
-			Region:  vpc.Region,
-			ID:      a.GetAssociation().GetResolverRuleId(),
-		}).GetResolverRule().GetRule()
+		// The rule of another account stops applying when it is deleted or no longer shared.
+		record := share.ResolverRule(v, vpc.Account, vpc.Region, a.GetAssociation().GetResolverRuleId())
+		rule := record.GetResolverRule().GetRule()
 		if rule == nil {
 			continue
 		}
 		f := &dnsv1.ForwardRule{Id: rule.GetId(), Domain: rule.GetDomainName(), From: a.GetReadyAt()}
 		for _, t := range rule.GetTargetIps() {
 			ip := t.GetIp() + t.GetIpv6()
-			target := &dnsv1.ForwardTarget{Address: net.JoinHostPort(ip, strconv.Itoa(int(t.GetPort()))), Vpc: owner(v, vpc, ip)}
+			target := &dnsv1.ForwardTarget{Address: net.JoinHostPort(ip, strconv.Itoa(int(t.GetPort())))}
+			if way := reach.Forwards(v, record, ip); way.Blocked == nil || !v.Settings().GetStrict() {
+				target.Vpc = way.VPC
+			}
 			if address, err := netip.ParseAddr(ip); err == nil && target.GetVpc() == "" {
 				target.Assigned = slices.Contains(assigned, address.Unmap().WithZone("").String())
 			}
@@ -47,20 +49,6 @@ func inboundEndpoints(v *state.View, in state.Key, yield func(*statev1.ResolverE
 			yield(e)
 		}
 	}
-}
-
-// owner returns the ID of the VPC whose inbound Resolver endpoint has the address ip, or "" if there is
-// none. If several VPCs match because their ranges overlap, the lowest ID wins.
-func owner(v *state.View, vpc state.Key, ip string) (id string) {
-	inboundEndpoints(v, vpc, func(e *statev1.ResolverEndpoint) {
-		host := e.GetEndpoint().GetHostVpcId()
-		for _, a := range e.GetAddresses() {
-			if a.GetIp() == ip && (id == "" || host < id) {
-				id = host
-			}
-		}
-	})
-	return id
 }
 
 // inbound returns the addresses of a VPC's inbound endpoints.

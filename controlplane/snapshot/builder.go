@@ -192,6 +192,7 @@ func (b *Builder) settings(v *state.View) {
 	b.Offer("settings", "", &edgev1.Settings{
 		TlsMax: s.GetTlsMax(), DenyDetail: s.GetDenyDetail(), SourceIpOnPrivate: s.GetSourceIpOnPrivate(),
 		Functions: state.Functions(s), Issuers: s.GetIssuers(), AccountLimit: accountLimit(s),
+		Organizations: s.GetOrganizations(),
 		LoadBalancers: s.GetLoadBalancers(), AssignedAddresses: state.AssignedAddresses(v),
 		Strict: s.GetStrict(), OfflineClients: b.offlineClients(v),
 	})

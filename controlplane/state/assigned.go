@@ -8,7 +8,8 @@ import (
 )
 
 // AssignedAddresses returns the sorted addresses that the cluster has assigned in all accounts: the
-// addresses of network interfaces, Elastic IP addresses, and the resolver of each VPC. They exist only in
+// addresses of network interfaces, the public addresses of instances, Elastic IP addresses, and
+// the resolver of each VPC. They exist only in
 // the simulation, so a real host with the same address is unrelated.
 //
 // The other addresses in a VPC's range are not included, because people give VPCs the ranges of their real
@@ -35,6 +36,9 @@ func AssignedAddresses(v *View) []string {
 	}
 	for r := range v.All(statev1.Type_TYPE_ADDRESS) {
 		add(r.GetAddress().GetPublicIp())
+	}
+	for r := range v.All(statev1.Type_TYPE_INSTANCE) {
+		add(r.GetInstance().GetInstance().GetPublicIpAddress())
 	}
 	for r := range v.All(statev1.Type_TYPE_VPC) {
 		if cidr, err := netip.ParsePrefix(r.GetVpc().GetVpc().GetCidrBlock()); err == nil {

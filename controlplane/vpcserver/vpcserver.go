@@ -112,12 +112,13 @@ func (s *Servers) KeepServer(ctx context.Context, req *adminv1.KeepServerRequest
 	v := s.cfg.Cluster.StaleView()
 	octet := vpc.GetVpc().GetLoopbackOctet()
 	answer := &adminv1.KeepServerResponse{
-		Server:      server,
-		BindAddress: netx.ToLoopback(octet, address).String(),
-		Index:       index,
-		LifeMs:      life.Milliseconds(),
-		Mapping:     &adminv1.AddressMapping{Vpc: req.GetVpc(), Cidr: vpc.GetVpc().GetVpc().GetCidrBlock(), LoopbackOctet: octet},
-		Routed:      routedTo(v, req.GetVpc()),
+		Server:        server,
+		BindAddress:   netx.ToLoopback(octet, address).String(),
+		Index:         index,
+		LifeMs:        life.Milliseconds(),
+		Mapping:       &adminv1.AddressMapping{Vpc: req.GetVpc(), Cidr: vpc.GetVpc().GetVpc().GetCidrBlock(), LoopbackOctet: octet},
+		RemoteClients: remoteClients(v, c, server),
+		Routed:        routedTo(v, req.GetVpc()),
 	}
 	answer.Ingress, answer.SecurityGroups = ingress(v, c, server)
 	return answer, nil

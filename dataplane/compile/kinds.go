@@ -212,6 +212,7 @@ func settingsOf(m *edgev1.Settings) (Settings, error) {
 		}
 		s.Offline[address] = true
 	}
+	s.Organizations = compileOrganizations(m.GetOrganizations())
 	s.Balancers = loadbalancer.Compile(m.GetLoadBalancers())
 	rate, burst, limited, err := quota.ParseAccount(m.GetAccountLimit())
 	if err != nil {

@@ -71,6 +71,8 @@ type Settings struct {
 	Functions *lambda.Endpoints
 	// Issuers says who issues the tokens of user pools.
 	Issuers *issuer.Pools
+	// Organizations says which organization each account is in.
+	Organizations Organizations
 	// Balancers maps load balancers to their network addresses.
 	Balancers *loadbalancer.Balancers
 	// Assigned holds the address ranges that the edge must not connect to on a real network when it calls

@@ -82,7 +82,7 @@ func (q *request) identify(r *http.Request) verdict {
 
 // signedBy makes c the request's caller, and sets the condition keys that describe the caller.
 func (q *request) signedBy(c *compile.Caller, principal *compile.Principal) {
-	c = c.In(q.api.Region)
+	c = c.In(q.api.Region).AsMember(q.in.Settings().Organizations)
 	q.caller, q.principal = c, principal
 	q.policy.SetPrincipal(&c.Principal)
 	if s := c.Session; s != nil {

@@ -20,7 +20,7 @@ import (
 
 // The API Gateway Developer Guide lists the $context variables under "Variables for data transformations
 // for API Gateway" and "Variables for access logging for API Gateway". The variables for firewalls, client
-// certificates, organizations and Cognito are never set here.
+// certificates and Cognito are never set here.
 
 var _ template.Authorized = (*request)(nil)
 
@@ -126,6 +126,8 @@ func (q *request) identity(name string) string {
 		return q.caller.AccessKeyID
 	case "accountId":
 		return p.Account
+	case "principalOrgId":
+		return p.OrgID
 	case "userArn":
 		return p.ARN
 	case "caller", "user":

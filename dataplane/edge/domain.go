@@ -33,14 +33,25 @@ func (q *request) resolveDomain(r *http.Request) verdict {
 	return q.enter(stage, rest, r)
 }
 
-// contextWith returns the extra condition keys, plus viaDomainARN if the request came through a private
-// domain name. The map is shared and is not modified.
+// contextWith returns the extra condition keys, plus those for the organization of the API's account, plus
+// viaDomainARN if the request came through a private domain name. The map is shared and is not modified.
 func (q *request) contextWith(extra map[string][]string) map[string][]string {
+	if m := q.in.Settings().Organizations.Of(q.api.Account); m != nil {
+		extra = union(m.ResourceKeys, extra)
+	}
 	if q.domain == nil || !q.domain.Private {
 		return extra
 	}
-	all := map[string][]string{viaDomainARN: {q.domain.ARN}}
-	maps.Copy(all, extra)
+	return union(map[string][]string{viaDomainARN: {q.domain.ARN}}, extra)
+}
+
+// union returns the condition keys of both maps, and modifies neither.
+func union(keys, more map[string][]string) map[string][]string {
+	if len(more) == 0 {
+		return keys
+	}
+	all := maps.Clone(keys)
+	maps.Copy(all, more)
 	return all
 }
 

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/dataplane/compile"
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/internal/aws/organization"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
@@ -159,10 +161,10 @@ func forget(r *policy.Request) {
 	r.Unset(policy.KeyTokenIssueTime)
 	r.Unset(policy.KeyMultiFactorAuthPresent)
 	r.Unset(policy.KeyMultiFactorAuthAge)
-	via := r.Extra[viaDomainARN]
-	if r.Extra = nil; via != nil {
-		r.Extra = map[string][]string{viaDomainARN: via}
-	}
+	r.Extra = maps.Clone(r.Extra)
+	maps.DeleteFunc(r.Extra, func(key string, _ []string) bool {
+		return key != viaDomainARN && key != organization.ResourceIDKey && key != organization.ResourcePathsKey
+	})
 }
 
 // text makes a client's value valid UTF-8, as protobuf requires.

@@ -173,13 +173,13 @@ func (q *request) describe(r *http.Request) verdict {
 	p.Set(policy.KeySecureTransport, "true")
 	p.Set(policy.KeyResourceAccount, q.api.Account)
 	p.Set(policy.KeyRequestedRegion, q.api.Region)
+	p.Extra = q.contextWith(nil)
 	p.Set(policy.KeyReferer, headerValue(r.Header["Referer"]))
 	p.Set(policy.KeyUserAgent, headerValue(r.Header["User-Agent"]))
 	if !q.arrival.Private() {
 		p.SetAddr(policy.KeySourceIP, q.arrival.Source)
 		return allowed
 	}
-	p.Extra = q.contextWith(nil)
 	p.Set(policy.KeySourceVpc, q.arrival.VPC)
 	p.Set(policy.KeySourceVpce, q.arrival.Endpoint)
 	p.SetAddr(policy.KeyVpcSourceIP, q.arrival.Source)

@@ -5,11 +5,9 @@ import "strings"
 // unsetKeys lists, in lower case, the AWS global condition keys that Postern never sets for an API call.
 // AWS itself may set these keys, so policy warnings must not claim that they are absent from every request.
 var unsetKeys = map[string]bool{
-	"aws:vpceaccount":      true,
-	"aws:vpceorgid":        true,
-	"aws:vpceorgpaths":     true,
-	"aws:resourceorgid":    true,
-	"aws:resourceorgpaths": true,
+	"aws:vpceaccount":  true,
+	"aws:vpceorgid":    true,
+	"aws:vpceorgpaths": true,
 
 	"aws:calledvia":                    true,
 	"aws:calledviafirst":               true,
@@ -39,9 +37,13 @@ func (k *keyRef) inNoAPICall() bool {
 	if k.key != keyExtra || k.unsetByPostern() {
 		return false
 	}
-	// API requests can have these two keys even though they have no Key constant. The edge stores them in
+	// API requests can have these keys even though they have no Key constant. The edge stores them in
 	// Request.Extra.
-	return k.name != "aws:sourceidentity" && k.name != "execute-api:viadomainarn"
+	switch k.name {
+	case "aws:sourceidentity", "execute-api:viadomainarn", "aws:resourceorgid", "aws:resourceorgpaths":
+		return false
+	}
+	return true
 }
 
 // describeAPI sets aws:RequestedRegion and aws:ResourceAccount from the resource's ARN, as an edge does.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/dnsprop/profilefile"
+	"github.com/posternhq/postern/internal/aws/organization"
 	"github.com/posternhq/postern/internal/file/textfile"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -27,6 +28,7 @@ type Settings struct {
 	PrivateDomains    *string  `name:"private-domain-names" help:"Whether private APIs can have custom domain names: on (default), or off as on AWS before November 2024." placeholder:"on|off"`
 	ResourcesPerAPI   *uint32  `name:"resources-per-api" help:"How many resources an API can have, up to 3000. Default 300, as on AWS, which raises it on request." placeholder:"N"`
 	SkipUnknown       *bool    `name:"skip-unknown" negatable:"" help:"Let CloudFormation stacks skip the AWS resource types that Postern does not implement, instead of rejecting them."`
+	Organization      []string `sep:"none" help:"Put an account into an organization, for aws:PrincipalOrgID and for resource shares. ACCOUNT is an account id, or * for all other accounts. PATH is an organization id such as o-a1b2c3d4e5, a path such as o-a1b2c3d4e5/r-ab12/ou-ab12-11111111, or none to remove the entry. Repeatable." placeholder:"ACCOUNT=PATH"`
 	Function          []string `sep:"none" help:"Register where a function is invoked. FUNCTION is a name, an ARN or a pattern with * and ?. URL is the base URL of a server with Lambda's Invoke API. Repeatable. See also postern function." placeholder:"FUNCTION=URL"`
 	LoadBalancer      []string `sep:"none" help:"Register the addresses of a VPC link's network load balancer. BALANCER is a name, an ARN or a pattern with * and ?. ADDRESS is a comma-separated list of HOST:PORT. Repeatable. See also postern api balancer." placeholder:"BALANCER=ADDRESS"`
 	Issuer            []string `sep:"none" help:"Register the token issuer of a user pool. POOL is an id, an ARN or a pattern with * and ?. URL is that of an OpenID Connect issuer, optionally followed by a space and the URL of its keys. Repeatable. See also postern issuer." placeholder:"POOL=URL"`
@@ -50,6 +52,16 @@ func (f *Settings) Record() (*adminv1.Settings, error) {
 	}
 	if s.LoadBalancers, err = entries("--load-balancer", "BALANCER=ADDRESS, such as orders=127.0.0.1:8080", f.LoadBalancer); err != nil {
 		return nil, err
+	}
+	if s.Organizations, err = entries("--organization", "ACCOUNT=PATH, such as 123456789012=o-a1b2c3d4e5", f.Organization); err != nil {
+		return nil, err
+	}
+	for account, path := range s.Organizations {
+		if path == "none" {
+			s.Organizations[account] = ""
+		} else if _, err := organization.Parse(account, path); err != nil {
+			return nil, Usagef("--organization: %w", err)
+		}
 	}
 	if f.DNSProfileFile == "" {
 		return s, nil

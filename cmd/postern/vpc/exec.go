@@ -24,7 +24,7 @@ import (
 type execCmd struct {
 	cli.Client
 	serverFlags
-	VPC           string     `arg:"" help:"Where the program runs: a VPC (its id or its Name tag), onprem or internet."`
+	VPC           string     `arg:"" help:"Where the program runs: a VPC or an EC2 instance (its id or its Name tag), onprem or internet."`
 	Command       []string   `arg:"" passthrough:"" help:"The program and its arguments, after --."`
 	Subnet        string     `help:"Subnet of the client; the VPC's first one by default." placeholder:"ID"`
 	SecurityGroup []string   `name:"security-group" help:"Security groups of the client; the VPC's default group by default." placeholder:"ID"`
@@ -54,6 +54,9 @@ fail; use --proxy for them. The connections of 32-bit programs are not intercept
 If the kernel does not allow interception, on other systems, and with --proxy, the program gets the proxy variables
 HTTPS_PROXY and ALL_PROXY instead. A program that ignores these variables is then not inside the VPC.
 
+At an EC2 instance, the program has the instance's address and security groups. Its AWS credentials are those of the
+instance's role, valid for six hours, and it has none if the instance has no role.
+
 Many programs do not report why a connection failed, so the command prints the reason to standard error, once for each
 failure.
 
@@ -67,6 +70,7 @@ with the command. These caches have names:
 Examples:
   postern vpc exec vpc-0123456789abcdef0 -- curl https://API.execute-api.us-west-2.amazonaws.com/test/pets
   postern vpc exec --client-cache jvm vpc-0123456789abcdef0 -- sh -c 'while sleep 1; do curl -sS https://…; done'
+  postern vpc exec i-0123456789abcdef0 -- aws sts get-caller-identity
   postern vpc exec internet -- curl https://API.execute-api.us-west-2.amazonaws.com/test/pets
   postern vpc exec --name orders vpc-0123456789abcdef0 -- node server.js
   postern vpc exec onprem --route vpc-0123456789abcdef0 -- curl -H 'x-apigw-api-id: API' https://VPCE-NAME/test/pets`
@@ -135,8 +139,14 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
-	// Replace the VPC's name by its id.
-	where.VPC = cmp.Or(place.VPC, where.VPC)
+	// Replace the name of the instance or VPC by its id.
+	where.VPC = cmp.Or(place.Instance, place.VPC, where.VPC)
+	environment := os.Environ()
+	if place.Instance != "" {
+		if environment, err = c.instanceEnvironment(ctx, g, admin, place.Instance); err != nil {
+			return err
+		}
+	}
 	// Keep serving after a signal, because the program may receive requests while it shuts down.
 	stopServing, err := c.serve(context.WithoutCancel(ctx), g, placer, where, place)
 	if err != nil {
@@ -175,7 +185,7 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 	ended := make(chan error, 1)
 	go func() { ended <- proxy.Run(ctx) }()
 
-	p := &program{run: exec.Command(command[0], command[1:]...), trust: trust}
+	p := &program{run: exec.Command(command[0], command[1:]...), environment: environment, trust: trust}
 	p.run.Stdin = os.Stdin
 	p.run.Stdout = g.Stdout
 	p.run.Stderr = g.Stderr

@@ -17,6 +17,8 @@ import (
 // program is the user's child process that `vpc exec` runs inside a VPC.
 type program struct {
 	run *exec.Cmd
+	// environment holds the variables that the program gets, in addition to those for the CA and the proxy.
+	environment []string
 	// trust has the files and variables that make the program trust the cluster's CA.
 	trust *vpcclient.Trust
 	// calls handles the program's intercepted system calls. It is nil if the program uses a proxy.
@@ -29,7 +31,7 @@ type program struct {
 // the error is an intercept.Unavailable.
 func (p *program) start(connections intercept.Config) (err error) {
 	p.calls, err = intercept.Start(connections, func() error {
-		p.run.Env = append(p.trust.Environment(os.Environ(), ""), resolverVariables()...)
+		p.run.Env = append(p.trust.Environment(p.environment, ""), resolverVariables()...)
 		return p.run.Start()
 	})
 	return err
@@ -37,7 +39,7 @@ func (p *program) start(connections intercept.Config) (err error) {
 
 // startWithProxy starts the program with environment variables that point it to the proxy at address.
 func (p *program) startWithProxy(address string) error {
-	p.run.Env = p.trust.Environment(os.Environ(), address)
+	p.run.Env = p.trust.Environment(p.environment, address)
 	return p.run.Start()
 }
 

@@ -44,19 +44,20 @@ var free = map[string]bool{
 // only the caller's own resources and reveal nothing about other accounts. The remaining Postern-specific
 // operations are reserved for the account that operates the cluster.
 var ownAccount = map[string]bool{
-	"postern:Wait":              true,
-	"postern:EnsureClient":      true,
-	"postern:KeepServer":        true,
-	"postern:RemoveServer":      true,
-	"postern:ListServers":       true,
-	"postern:GetSettings":       true,
-	"postern:ReadLogs":          true,
-	"postern:ExplainConnection": true,
-	"postern:ExplainDecision":   true,
-	"postern:ListDecisions":     true,
-	"postern:ListWarnings":      true,
-	"postern:TryPolicy":         true,
-	"postern:GetCanaryCounts":   true,
+	"postern:Wait":                  true,
+	"postern:EnsureClient":          true,
+	"postern:CreateInstanceSession": true,
+	"postern:KeepServer":            true,
+	"postern:RemoveServer":          true,
+	"postern:ListServers":           true,
+	"postern:GetSettings":           true,
+	"postern:ReadLogs":              true,
+	"postern:ExplainConnection":     true,
+	"postern:ExplainDecision":       true,
+	"postern:ListDecisions":         true,
+	"postern:ListWarnings":          true,
+	"postern:TryPolicy":             true,
+	"postern:GetCanaryCounts":       true,
 }
 
 // judge authorizes a call, and returns the error if the call is denied. It also records the denial.
@@ -127,7 +128,9 @@ func (g *Guard) request(ctx context.Context, where lookup, action, resource stri
 	r := &policy.Request{Action: action, Resource: []byte(partition.Of(where.Region).Local(resource)), Time: g.cfg.Now()}
 	envelope.Describe(ctx, r)
 	where.Caller.Describe(r)
-	r.Set(policy.KeyResourceAccount, where.owner(resource))
+	owner := where.owner(resource)
+	r.Set(policy.KeyResourceAccount, owner)
+	identity.DescribeOrganizations(where.View, r, owner)
 	return r
 }
 

@@ -2,12 +2,14 @@ package auth
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/posternhq/postern/controlplane/model/ec2kind"
+	"github.com/posternhq/postern/controlplane/model/launch"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/pattern"
@@ -21,6 +23,9 @@ var ec2ID = pattern.Lazy(`^([a-z]+-)+[0-9a-f]+$`)
 // tags the resource that it creates, ec2:CreateTags on that resource. See "Grant permission to tag
 // resources during creation" in Amazon's guide.
 func ec2Actions(w lookup, name string, method protoreflect.MethodDescriptor, req proto.Message) []action {
+	if run, ok := req.(*ec2v1.RunInstancesRequest); ok {
+		req = w.launched(run)
+	}
 	m := req.ProtoReflect()
 	all := []action{{Name: name, Resources: w.ec2Resources(string(method.Name()), m)}}
 	eachMessage(m, func(m protoreflect.Message) {
@@ -29,6 +34,15 @@ func ec2Actions(w lookup, name string, method protoreflect.MethodDescriptor, req
 		}
 	})
 	return all
+}
+
+// launched returns a request to launch instances with the values of its launch template. If the template does
+// not exist, it returns the request unchanged, which EC2 then rejects.
+func (w lookup) launched(req *ec2v1.RunInstancesRequest) *ec2v1.RunInstancesRequest {
+	if full, err := launch.Request(w.View, w.Account, w.Region, req); err == nil {
+		return full
+	}
+	return req
 }
 
 func (w lookup) ec2ARN(kind, id string) string {
@@ -57,7 +71,7 @@ func (w lookup) ec2Resources(name string, m protoreflect.Message) []string {
 		}
 	})
 	if made == nil {
-		all = append(all, w.groupsNamed(m)...)
+		all = slices.Concat(all, w.groupsNamed(m), w.othersNamed(m))
 	}
 	if len(all) == 0 {
 		return []string{"*"}
@@ -89,6 +103,12 @@ func (w lookup) meant(text string) []string {
 		}
 		// This is a subnet's implicit association with the VPC's default ACL.
 		return []string{w.ec2ARN("subnet", "subnet-"+digits)}
+	case kind == "iip":
+		for r := range w.View.List(statev1.Type_TYPE_INSTANCE, w.Account, w.Region, "") {
+			if r.GetInstance().GetProfileAssociationId() == text {
+				return []string{w.ec2ARN("instance", r.GetKey().GetId())}
+			}
+		}
 	case kind == "eipassoc" || err == nil:
 		for r := range w.View.List(statev1.Type_TYPE_ADDRESS, w.Account, w.Region, "") {
 			if a := r.GetAddress(); a.GetAssociationId() == text || a.GetPublicIp() == text {
@@ -110,6 +130,19 @@ func (w lookup) groupsNamed(m protoreflect.Message) (all []string) {
 		if g := r.GetSecurityGroup().GetGroup(); g.GetGroupName() == name {
 			all = append(all, w.ec2ARN("security-group", g.GetGroupId()))
 		}
+	}
+	return all
+}
+
+// othersNamed returns the launch template and the key pair that a request refers to by name.
+func (w lookup) othersNamed(m protoreflect.Message) (all []string) {
+	if ref, ok := m.Interface().(launch.TemplateRef); ok && ref.GetLaunchTemplateName() != "" {
+		if r, err := launch.Template(w.View, w.Account, w.Region, ref); err == nil {
+			all = append(all, w.ec2ARN("launch-template", r.GetKey().GetId()))
+		}
+	}
+	if name := text(m, "key_name"); name != "" {
+		all = append(all, w.ec2ARN("key-pair", name))
 	}
 	return all
 }

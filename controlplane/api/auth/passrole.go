@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/model/identity"
+	"github.com/posternhq/postern/controlplane/model/launch"
 	"github.com/posternhq/postern/dataplane/policy"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
@@ -42,6 +43,11 @@ func (w lookup) passedRoles(req proto.Message) (roles []string, service string) 
 		// account, and its own trust policy controls who may use it.
 		service = "vpc-flow-logs"
 		roles = []string{r.GetDeliverLogsPermissionArn()}
+	case profileRequest:
+		service = "ec2"
+		if role := launch.Profile(w.View, w.Account, w.profileOf(r)).GetRole(); role != "" {
+			roles = []string{identity.RoleARN(w.Account, "/", role)}
+		}
 	case *iamv1.AddRoleToInstanceProfileRequest:
 		service = "ec2"
 		roles = []string{identity.RoleARN(w.Account, "/", r.GetRoleName())}
@@ -49,6 +55,19 @@ func (w lookup) passedRoles(req proto.Message) (roles []string, service string) 
 	roles = slices.DeleteFunc(roles, func(arn string) bool { return arn == "" || strings.HasSuffix(arn, callerCredentials) })
 	slices.Sort(roles)
 	return slices.Compact(roles), service + ".amazonaws.com"
+}
+
+// profileRequest is a request that gives an instance profile to EC2 instances.
+type profileRequest interface {
+	GetIamInstanceProfile() *ec2v1.IamInstanceProfileSpecification
+}
+
+// profileOf returns the instance profile that a request names, directly or through a launch template.
+func (w lookup) profileOf(req profileRequest) *ec2v1.IamInstanceProfileSpecification {
+	if run, ok := req.(*ec2v1.RunInstancesRequest); ok {
+		req = w.launched(run)
+	}
+	return req.GetIamInstanceProfile()
 }
 
 // apiRoles returns the roles in a request to API Gateway. The result may contain empty strings.

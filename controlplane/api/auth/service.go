@@ -1,10 +1,14 @@
 package auth
 
 import (
+	"cmp"
+
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/posternhq/postern/dataplane/policy"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // terms describes how the requests of one service map to the actions, resources and condition keys of IAM
@@ -47,6 +51,7 @@ var services = map[string]terms{
 	},
 	"logs":   {actions: logsActions, describe: tagged(groupOf), synonyms: groupSynonyms},
 	"lambda": {actions: lambdaActions, describe: describeFunction, synonyms: functionSynonyms},
+	"ram":    {actions: ramActions, describe: describeShare},
 	"route53": {
 		actions: func(_ lookup, name string, _ protoreflect.MethodDescriptor, req proto.Message) []action {
 			return []action{{name, route53Resources(req)}}
@@ -73,7 +78,13 @@ func termsOf(service string) terms {
 		return t
 	}
 	return terms{
-		actions: func(_ lookup, name string, _ protoreflect.MethodDescriptor, _ proto.Message) []action {
+		actions: func(w lookup, name string, _ protoreflect.MethodDescriptor, req proto.Message) []action {
+			// The credentials of an instance's role can be granted for single instances.
+			if r, ok := req.(*adminv1.CreateInstanceSessionRequest); ok {
+				region := w.View.Find(statev1.Type_TYPE_INSTANCE, "", r.GetInstanceId()).GetKey().GetRegion()
+				w.Region = cmp.Or(region, w.Region)
+				return []action{{name, []string{w.ec2ARN("instance", r.GetInstanceId())}}}
+			}
 			return []action{{name, []string{"*"}}}
 		},
 		describe: onlyTags,

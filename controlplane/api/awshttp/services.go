@@ -21,6 +21,7 @@ import (
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 	logsv1 "github.com/posternhq/postern/proto/postern/logs/v1"
+	ramv1 "github.com/posternhq/postern/proto/postern/ram/v1"
 	route53v1 "github.com/posternhq/postern/proto/postern/route53/v1"
 	route53resolverv1 "github.com/posternhq/postern/proto/postern/route53resolver/v1"
 	ssmv1 "github.com/posternhq/postern/proto/postern/ssm/v1"
@@ -55,6 +56,10 @@ var rows = []row{
 	},
 	{
 		id: "lambda", file: lambdav1.File_postern_lambda_v1_lambda_proto, yields: true,
+		unknown: apierr.New(apierr.KindNotFound, "UnknownOperationException", "The requested operation is not known"),
+	},
+	{
+		id: "ram", file: ramv1.File_postern_ram_v1_ram_proto,
 		unknown: apierr.New(apierr.KindNotFound, "UnknownOperationException", "The requested operation is not known"),
 	},
 	{id: "route53resolver", file: route53resolverv1.File_postern_route53resolver_v1_route53resolver_proto},

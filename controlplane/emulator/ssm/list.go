@@ -3,6 +3,7 @@ package ssm
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -83,7 +84,11 @@ func (s *server) page(
 	}
 	c := service.CallerOf(ctx)
 	var all []*statev1.Record
-	for r := range v.List(statev1.Type_TYPE_PARAMETER, c.Account, c.Region, "") {
+	candidates := v.List(statev1.Type_TYPE_PARAMETER, c.Account, c.Region, "")
+	if slices.ContainsFunc(filters, selectsPublic) {
+		candidates = maps.Values(publicParameters(c.Region))
+	}
+	for r := range candidates {
 		if !slices.ContainsFunc(filters, func(f *ssmv1.ParameterStringFilter) bool { ok, _ := matches(f, r.GetParameter()); return !ok }) {
 			all = append(all, r)
 		}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/model/identity"
+	"github.com/posternhq/postern/controlplane/model/image"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/partition"
@@ -83,6 +84,9 @@ func versionID(name string, version int64) string { return fmt.Sprintf("%s:%010d
 func find(v *state.View, c service.Caller, text string) (r *statev1.Record, selector string, err error) {
 	name, wanted, selected := strings.Cut(named(c, text), ":")
 	current := v.Get(c.Key(statev1.Type_TYPE_PARAMETER, name))
+	if strings.HasPrefix(name, image.ParameterPrefix) {
+		current = publicParameters(c.Region)[name]
+	}
 	if current == nil {
 		return nil, "", notFound()
 	}
@@ -129,7 +133,7 @@ func (s *server) shown(c service.Caller, r *statev1.Record, selector string, dec
 		Value:            &value,
 		Version:          p.Version,
 		LastModifiedDate: p.LastModifiedDate,
-		Arn:              new(arnOf(c, p.GetName())),
+		Arn:              new(arnOf(service.Caller{Account: r.GetKey().GetAccount(), Region: c.Region}, p.GetName())),
 		DataType:         p.DataType,
 	}
 	if selector != "" {

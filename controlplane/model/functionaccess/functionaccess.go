@@ -208,6 +208,7 @@ func (s *Stage) roleMayInvoke(credentials, function string, key state.Key, grant
 	r.Set(policy.KeySecureTransport, "true")
 	r.Set(policy.KeyRequestedRegion, key.Region)
 	r.Set(policy.KeyResourceAccount, key.Account)
+	identity.DescribeOrganizations(s.View, r, key.Account)
 	all := held.Ask(r)
 	all.SameAccount = key.Account == s.Account
 	all.Resource = program.Verdict(r)

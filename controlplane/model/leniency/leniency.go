@@ -41,6 +41,7 @@ var checks = []func(v *state.View, account string) []Finding{
 	egressRules,
 	securityPolicies,
 	domainNames,
+	resolverRoutes,
 }
 
 // Find returns the findings about an account's objects, or about all objects if account is empty. The order is stable.

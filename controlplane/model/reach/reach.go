@@ -29,6 +29,8 @@ type Hop struct {
 	// Subject holds the IDs of the deciding resources, such as a route table, a peering connection or
 	// security groups.
 	Subject string
+	// GatewayOwner is set if a route table of a transit gateway decides. It is the account that may see that table.
+	GatewayOwner string
 	// Passes is false for the hop that stops the connection.
 	Passes bool
 	// Ignored is set if Postern lets the connection pass where AWS would not.

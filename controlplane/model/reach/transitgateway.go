@@ -37,6 +37,7 @@ func (g Gateway) forwards(kind string, from, to Interface) Hop {
 		return hop
 	}
 	hop.Subject = table.GetTable().GetTransitGatewayRouteTableId()
+	hop.GatewayOwner = g.Record.GetKey().GetAccount()
 	target := to.vpc.GetKey().GetId()
 	route := LongestMatch(g.Routes(table), netip.PrefixFrom(to.address, to.address.BitLen()))
 	switch {

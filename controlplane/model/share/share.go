@@ -61,3 +61,12 @@ func Covers(v *state.View, s *statev1.ResourceShare, p *statev1.SharePrincipal, 
 	path := members.Of(account)
 	return id == account || id == path.ID() || path.InUnit(id)
 }
+
+// ResolverRule returns a Resolver rule that an account owns or has through a share, or nil if there is none.
+func ResolverRule(v *state.View, account, region, id string) *statev1.Record {
+	r := v.Find(statev1.Type_TYPE_RESOLVER_RULE, region, id)
+	if r == nil || r.GetKey().GetAccount() != account && !Granted(v, r.GetKey(), r.GetResolverRule().GetRule().GetArn(), account) {
+		return nil
+	}
+	return r
+}

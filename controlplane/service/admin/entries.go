@@ -7,6 +7,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/issuer"
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/internal/aws/organization"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -16,7 +17,7 @@ import (
 const maxEntries = 1000
 
 // setEntries applies the map-valued settings in given to s. These maps tell edges where to reach Lambda
-// functions, the token issuers of user pools, and load balancers.
+// functions, the token issuers of user pools, and load balancers, and which organizations accounts are in.
 func setEntries(s *statev1.Settings, given *adminv1.Settings) (err error) {
 	if s.Functions, err = changed("function", s.GetFunctions(), given.GetFunctions(), func(function, to string) error {
 		_, err := lambda.ParseEndpoint(function, to)
@@ -30,11 +31,27 @@ func setEntries(s *statev1.Settings, given *adminv1.Settings) (err error) {
 	}); err != nil {
 		return err
 	}
+	if s.Organizations, err = changedOrganizations(s.GetOrganizations(), given.GetOrganizations()); err != nil {
+		return err
+	}
 	s.LoadBalancers, err = changed("load balancer", s.GetLoadBalancers(), given.GetLoadBalancers(), func(balancer, to string) error {
 		_, err := loadbalancer.Parse(balancer, to)
 		return err
 	})
 	return err
+}
+
+// changedOrganizations is like changed, and also brings the given paths into their normal form.
+func changedOrganizations(before, given map[string]string) (map[string]string, error) {
+	normal := map[string]string{}
+	for account, text := range given {
+		path, err := organization.Parse(account, text)
+		if err != nil && text != "" {
+			return nil, apierr.BadRequest("Invalid organization: %v", err)
+		}
+		normal[account] = string(path)
+	}
+	return changed("organization", before, normal, func(string, string) error { return nil })
 }
 
 // changed returns the entries in before with the given entries applied. An empty value removes an entry.

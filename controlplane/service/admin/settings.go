@@ -251,6 +251,7 @@ func settingsAnswer(s *statev1.Settings) *adminv1.Settings {
 		AccountLimit:      &s.AccountLimit,
 		CustomDnsProfile:  s.GetCustomDnsProfile(),
 		Functions:         s.GetFunctions(),
+		Organizations:     s.GetOrganizations(),
 		Issuers:           s.GetIssuers(),
 		LoadBalancers:     s.GetLoadBalancers(),
 

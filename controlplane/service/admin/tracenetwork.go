@@ -76,12 +76,15 @@ func (t *trace) followOutside(p *adminv1.ConnectionPath, address netip.Addr) err
 // network returns the hops from the client to a port of an interface. It withholds the details of another account's rules.
 func (t *trace) network(to reach.Interface, port int32) []reach.Hop {
 	hops := t.client.path(t.view, to, port)
-	owner := to.VPC().GetAccount()
-	if !t.admin.cfg.Guarded || owner == t.caller.Account {
+	if !t.admin.cfg.Guarded {
 		return hops
 	}
 	for i, h := range hops {
-		if h.Kind == reach.KindBack || h.Kind == reach.KindACL || h.Kind == reach.KindIngress {
+		owner := h.GatewayOwner
+		if owner == "" && slices.Contains([]string{reach.KindBack, reach.KindGatewayBack, reach.KindACL, reach.KindIngress}, h.Kind) {
+			owner = to.VPC().GetAccount()
+		}
+		if owner != "" && owner != t.caller.Account {
 			hops[i] = reach.Hop{Kind: h.Kind, Passes: h.Passes, Detail: "account " + owner + " can see the details"}
 		}
 	}

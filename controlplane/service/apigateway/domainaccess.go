@@ -8,6 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/identity"
+	"github.com/posternhq/postern/controlplane/model/share"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane/policy"
@@ -42,9 +44,10 @@ func domainByARN(v *state.View, region, arn string) (*domainName, error) {
 	return findDomain(v, service.Caller{Account: parts[4], Region: region}, name, domainID)
 }
 
-// admits reports whether a caller may associate endpoints with the domain name.
+// admits reports whether a caller may associate endpoints with the domain name. Another account needs a
+// resource share, or permission in the management policy.
 func (d *domainName) admits(who service.Caller) bool {
-	if d.record.GetKey().GetAccount() == who.Account {
+	if d.record.GetKey().GetAccount() == who.Account || share.Granted(d.view, d.record.GetKey(), d.GetDomainNameArn(), who.Account) {
 		return true
 	}
 	program, err := compileManagementPolicy(d.GetManagementPolicy())
@@ -64,6 +67,7 @@ func (d *domainName) admits(who service.Caller) bool {
 	r.SetPrincipal(caller)
 	r.Set(policy.KeyResourceAccount, d.record.GetKey().GetAccount())
 	r.Set(policy.KeyRequestedRegion, who.Region)
+	identity.DescribeOrganizations(d.view, r, d.record.GetKey().GetAccount())
 	return program.Eval(r).Effect == policy.Allow
 }
 
@@ -85,12 +89,12 @@ func compileManagementPolicy(text string) (*policy.Program, error) {
 func sharedDomains(v *state.View, who service.Caller) []*statev1.Record {
 	var out []*statev1.Record
 	for r := range v.All(statev1.Type_TYPE_DOMAIN_NAME) {
-		// Some records of this type only reserve a name across accounts (see reservation). They have no
-		// management policy, so the condition below skips them.
+		// Some records of this type only reserve a name across accounts (see reservation). Like public
+		// names, they have no domain name ID, so the condition below skips them.
 		d := &domainName{DomainName: r.GetDomainName().GetDomain(), record: r, view: v}
 		if r.GetKey().GetRegion() == who.Region &&
 			r.GetKey().GetAccount() != who.Account &&
-			d.GetManagementPolicy() != "" &&
+			d.GetDomainNameId() != "" &&
 			d.admits(who) {
 			out = append(out, r)
 		}
@@ -107,7 +111,8 @@ func (s *server) CreateDomainNameAccessAssociation(
 		d, err := domainByARN(v, who.Region, req.GetDomainNameArn())
 		if err != nil || !d.admits(who) {
 			return nil, apierr.NotFound(
-				"Invalid domain name ARN specified: %s is neither a PRIVATE domain name of account %s nor one whose managementPolicy allows the account %s",
+				"Invalid domain name ARN specified: %s is neither a PRIVATE domain name of account %s nor one whose managementPolicy allows the account %s, "+
+					"nor one that is shared with it through RAM",
 				req.GetDomainNameArn(), who.Account, associateAction)
 		}
 		endpoint := req.GetAccessAssociationSource()

@@ -62,6 +62,9 @@ func publicAddress(v *state.View, id string) (free netip.Addr, ok bool) {
 	for r := range v.All(statev1.Type_TYPE_ADDRESS) {
 		used[r.GetAddress().GetPublicIp()] = true
 	}
+	for r := range v.All(statev1.Type_TYPE_INSTANCE) {
+		used[r.GetInstance().GetInstance().GetPublicIpAddress()] = true
+	}
 	if len(used) >= publicAddresses {
 		return netip.Addr{}, false
 	}
@@ -73,6 +76,16 @@ func publicAddress(v *state.View, id string) (free netip.Addr, ok bool) {
 		}
 	}
 	return a, true
+}
+
+// elasticByInterface maps the IDs of the caller's network interfaces to their Elastic IP addresses.
+func elasticByInterface(v *state.View, c service.Caller) map[string][]*ec2v1.Address {
+	elastic := map[string][]*ec2v1.Address{}
+	for r := range v.List(statev1.Type_TYPE_ADDRESS, c.Account, c.Region, "") {
+		id := r.GetAddress().GetNetworkInterfaceId()
+		elastic[id] = append(elastic[id], r.GetAddress())
+	}
+	return elastic
 }
 
 // findAddress looks up an elastic IP address by allocation ID, association ID or public IP.
@@ -122,6 +135,10 @@ func mapTo(cfg service.Config, a *ec2v1.Address, eni *ec2v1.NetworkInterface) {
 	a.NetworkInterfaceId = eni.NetworkInterfaceId
 	a.NetworkInterfaceOwnerId = eni.OwnerId
 	a.PrivateIpAddress = eni.PrivateIpAddress
+	a.InstanceId = nil
+	if instance := eni.GetAttachment().GetInstanceId(); instance != "" {
+		a.InstanceId = &instance
+	}
 }
 
 func unmap(a *ec2v1.Address) {
@@ -129,6 +146,7 @@ func unmap(a *ec2v1.Address) {
 	a.NetworkInterfaceId = nil
 	a.NetworkInterfaceOwnerId = nil
 	a.PrivateIpAddress = nil
+	a.InstanceId = nil
 }
 
 // notYours returns the error for an attempt to change a resource directly although another resource manages
@@ -139,17 +157,21 @@ func notYours() error {
 
 func (s *server) AssociateAddress(ctx context.Context, req *ec2v1.AssociateAddressRequest) (*ec2v1.AssociateAddressResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.AssociateAddressResponse], error) {
-		if req.GetInstanceId() != "" {
-			return nil, apierr.Unsupported("There are no instances: associate the address with a network interface.")
+		target := req.GetNetworkInterfaceId()
+		if target == "" && req.GetInstanceId() != "" {
+			var err error
+			if target, err = primaryInterface(v, c, req.GetInstanceId()); err != nil {
+				return nil, err
+			}
 		}
-		if req.GetNetworkInterfaceId() == "" {
+		if target == "" {
 			return nil, missingParameter("networkInterfaceId")
 		}
 		r, err := findAddress(v, c, req.GetAllocationId(), "", req.GetPublicIp())
 		if err != nil {
 			return nil, err
 		}
-		w, found, err := openChild(s.cfg, v, c, ec2kind.NetworkInterface, req.GetNetworkInterfaceId())
+		w, found, err := openChild(s.cfg, v, c, ec2kind.NetworkInterface, target)
 		if err != nil {
 			return nil, err
 		}

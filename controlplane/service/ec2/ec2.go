@@ -1,5 +1,5 @@
 // Package ec2 implements the part of Amazon EC2 that private APIs need: VPCs, subnets, security groups,
-// interface endpoints and their network interfaces.
+// interface endpoints and their network interfaces, routes, transit gateways, and instances to call from.
 //
 // Each write inside a VPC requires the VPC's record to be unchanged and rewrites it, so concurrent writes
 // to one VPC conflict. The server is safe for concurrent use. The DNS names of endpoints are written

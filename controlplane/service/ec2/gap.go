@@ -15,7 +15,7 @@ const egressGap = "egress rules are stored but not enforced: the ingress rules o
 // unsupported endpoint types are rejected instead.
 var gaps = service.NewGaps(service.GapRows{
 	"postern.ec2.v1.Vpc.instance_tenancy": service.GapIf(func(v *ec2v1.Vpc) bool { return v.GetInstanceTenancy() != "default" },
-		"instanceTenancy: there are no instances"),
+		"instanceTenancy: instances have no virtual machines"),
 	"postern.state.v1.Vpc.enable_network_address_usage_metrics": service.GapIf((*statev1.Vpc).GetEnableNetworkAddressUsageMetrics,
 		"enableNetworkAddressUsageMetrics: nothing is sent to CloudWatch"),
 	"postern.ec2.v1.Subnet.enable_dns64": service.GapIf((*ec2v1.Subnet).GetEnableDns64,
@@ -40,7 +40,7 @@ var gaps = service.NewGaps(service.GapRows{
 	}, "domain-name-servers: clients in the VPC ask its own resolver"),
 	"postern.ec2.v1.PeeringConnectionOptions.allow_dns_resolution_from_remote_vpc": service.GapIf(
 		(*ec2v1.PeeringConnectionOptions).GetAllowDnsResolutionFromRemoteVpc,
-		"allowDnsResolutionFromRemoteVpc: there are no instances with public host names"),
+		"allowDnsResolutionFromRemoteVpc: instances have no public host names"),
 	"postern.ec2.v1.SecurityGroupRule.is_egress": service.GapIf(func(r *ec2v1.SecurityGroupRule) bool {
 		everything := allTraffic()
 		everything.cidr4 = "0.0.0.0/0"

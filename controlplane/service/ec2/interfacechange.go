@@ -16,8 +16,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// This file implements the network interfaces that users create. Postern has no instances, so these
-// interfaces are never attached. They have addresses and security groups, and can be the target of a route.
+// This file implements the network interfaces that users create. They have addresses and security groups, can be
+// attached to an instance, and can be the target of a route.
 
 func (s *server) CreateNetworkInterface(
 	ctx context.Context, req *ec2v1.CreateNetworkInterfaceRequest,
@@ -28,45 +28,78 @@ func (s *server) CreateNetworkInterface(
 		if t := req.GetInterfaceType(); t != "" && t != "interface" {
 			return nil, apierr.Unsupported("Network interfaces of type %s are not available: leave interfaceType out.", t)
 		}
-		addresses, err := wantedAddresses(req)
-		if err != nil {
-			return nil, err
-		}
 		w, subnet, err := openSubnet(s.cfg, v, c, req.GetSubnetId())
 		if err != nil {
 			return nil, err
 		}
-		groups, err := w.groupsNamed(req.GetGroups())
+		eni, err := w.addInterface(subnet, tags, req)
 		if err != nil {
 			return nil, err
 		}
-		eni, err := w.newInterface(subnet, addresses[0], groups, nil)
-		if err != nil {
-			return nil, err
-		}
-		eni.Description = new(req.GetDescription())
-		eni.Tags = tags
-		eni.Status = new("available")
-		if err := w.addIPv4(eni, subnet, addresses[1:]); err != nil {
-			return nil, err
-		}
-		var wanted []string
-		for _, a := range req.GetIpv6Addresses() {
-			wanted = append(wanted, a.GetIpv6Address())
-		}
-		count := int(req.GetIpv6AddressCount())
-		if req.Ipv6AddressCount == nil && len(wanted) == 0 && subnet.GetAssignIpv6AddressOnCreation() {
-			count = 1
-		}
-		if _, err := w.addIPv6(eni, subnet, wanted, count); err != nil {
-			return nil, err
-		}
-		w.put(w.child(statev1.Type_TYPE_NETWORK_INTERFACE, eni.GetNetworkInterfaceId()), eni)
 		return service.Decided(w.done(), &ec2v1.CreateNetworkInterfaceResponse{
 			NetworkInterface: proto.CloneOf(eni),
 			ClientToken:      req.ClientToken,
 		}), nil
 	})
+}
+
+// addInterface adds an unattached interface in a subnet to the transaction, as a request describes it.
+func (w *vpcWrite) addInterface(
+	subnet *ec2v1.Subnet, tags []*ec2v1.Tag, req *ec2v1.CreateNetworkInterfaceRequest,
+) (*ec2v1.NetworkInterface, error) {
+	addresses, err := wantedAddresses(req)
+	if err != nil {
+		return nil, err
+	}
+	groups, err := w.groupsNamed(req.GetGroups())
+	if err != nil {
+		return nil, err
+	}
+	eni, err := w.newInterface(subnet, addresses[0], groups, nil)
+	if err != nil {
+		return nil, err
+	}
+	eni.Description = new(req.GetDescription())
+	eni.Tags = tags
+	eni.Status = new("available")
+	if err := w.addIPv4(eni, subnet, addresses[1:]); err != nil {
+		return nil, err
+	}
+	var wanted []string
+	for _, a := range req.GetIpv6Addresses() {
+		wanted = append(wanted, a.GetIpv6Address())
+	}
+	count := int(req.GetIpv6AddressCount())
+	if req.Ipv6AddressCount == nil && len(wanted) == 0 && subnet.GetAssignIpv6AddressOnCreation() {
+		count = 1
+	}
+	if _, err := w.addIPv6(eni, subnet, wanted, count); err != nil {
+		return nil, err
+	}
+	w.put(w.child(statev1.Type_TYPE_NETWORK_INTERFACE, eni.GetNetworkInterfaceId()), eni)
+	return eni, nil
+}
+
+// dropInterface deletes an interface, and disassociates its Elastic IP addresses.
+func (w *vpcWrite) dropInterface(id string) {
+	for r := range w.view.List(statev1.Type_TYPE_ADDRESS, w.key.Account, w.key.Region, "") {
+		if r.GetAddress().GetNetworkInterfaceId() == id {
+			unmap(w.guarded(r).GetAddress())
+		}
+	}
+	w.drop(w.child(statev1.Type_TYPE_NETWORK_INTERFACE, id).Proto())
+}
+
+// interfaces returns the VPC's stored network interfaces, followed by those that the transaction writes.
+func (w *vpcWrite) interfaces() []*ec2v1.NetworkInterface {
+	var all []*ec2v1.NetworkInterface
+	stored := slices.Collect(w.view.List(statev1.Type_TYPE_NETWORK_INTERFACE, w.key.Account, w.key.Region, w.id()+"/"))
+	for _, r := range slices.Concat(stored, w.txn.GetPuts()) {
+		if eni := r.GetNetworkInterface(); eni != nil {
+			all = append(all, eni)
+		}
+	}
+	return all
 }
 
 // wantedAddresses returns the IPv4 addresses that a request asks for, starting with the primary address.
@@ -134,8 +167,8 @@ func (w *vpcWrite) addIPv6(eni *ec2v1.NetworkInterface, subnet *ec2v1.Subnet, wa
 		return nil, invalidValue("The subnet '%s' does not have an IPv6 CIDR block.", subnet.GetSubnetId())
 	}
 	taken := map[string]bool{}
-	for r := range w.view.List(statev1.Type_TYPE_NETWORK_INTERFACE, w.key.Account, w.key.Region, w.id()+"/") {
-		for _, a := range r.GetNetworkInterface().GetIpv6Addresses() {
+	for _, other := range w.interfaces() {
+		for _, a := range other.GetIpv6Addresses() {
 			taken[a.GetIpv6Address()] = true
 		}
 	}
@@ -198,12 +231,7 @@ func (s *server) DeleteNetworkInterface(
 			return nil, apierr.New(apierr.KindConflict, "InvalidNetworkInterface.InUse",
 				"Network interface '%s' is currently in use.", eni.GetNetworkInterfaceId())
 		}
-		for r := range w.view.List(statev1.Type_TYPE_ADDRESS, w.key.Account, w.key.Region, "") {
-			if r.GetAddress().GetNetworkInterfaceId() == eni.GetNetworkInterfaceId() {
-				unmap(w.guarded(r).GetAddress())
-			}
-		}
-		w.drop(w.child(statev1.Type_TYPE_NETWORK_INTERFACE, eni.GetNetworkInterfaceId()).Proto())
+		w.dropInterface(eni.GetNetworkInterfaceId())
 		return &ec2v1.DeleteNetworkInterfaceResponse{Return: new(true)}, nil
 	})
 }
@@ -233,8 +261,10 @@ func (s *server) ModifyNetworkInterfaceAttribute(
 			eni.Description = new(req.GetDescription().GetValue())
 		case req.SourceDestCheck != nil:
 			eni.SourceDestCheck = new(req.GetSourceDestCheck().GetValue())
-		case req.Attachment != nil:
+		case req.Attachment != nil && (eni.Attachment == nil || eni.Attachment.GetAttachmentId() != req.Attachment.GetAttachmentId()):
 			err = noAttachment(req.GetAttachment().GetAttachmentId())
+		case req.Attachment != nil:
+			eni.Attachment.DeleteOnTermination = new(req.GetAttachment().GetDeleteOnTermination())
 		default:
 			eni.Groups, err = w.groupsNamed(req.GetGroups())
 		}
@@ -243,31 +273,6 @@ func (s *server) ModifyNetworkInterfaceAttribute(
 		}
 		return &ec2v1.ModifyNetworkInterfaceAttributeResponse{Return: new(true)}, nil
 	})
-}
-
-func noAttachment(id string) error {
-	return apierr.New(apierr.KindNotFound, "InvalidAttachmentID.NotFound",
-		"The attachment '%s' does not exist. Postern has no instances, so no network interface is attached to one.",
-		id)
-}
-
-// AttachNetworkInterface returns EC2's error for an unknown instance, because Postern has no instances.
-func (s *server) AttachNetworkInterface(
-	ctx context.Context, req *ec2v1.AttachNetworkInterfaceRequest,
-) (*ec2v1.AttachNetworkInterfaceResponse, error) {
-	return editInterface(ctx, s, req, req.GetNetworkInterfaceId(), func(
-		*vpcWrite, *ec2v1.NetworkInterface,
-	) (*ec2v1.AttachNetworkInterfaceResponse, error) {
-		return nil, apierr.New(apierr.KindNotFound, "InvalidInstanceID.NotFound",
-			"The instance ID '%s' does not exist. Postern has no instances: `postern vpc exec` runs programs in a VPC.",
-			req.GetInstanceId())
-	})
-}
-
-func (s *server) DetachNetworkInterface(
-	_ context.Context, req *ec2v1.DetachNetworkInterfaceRequest,
-) (*ec2v1.DetachNetworkInterfaceResponse, error) {
-	return nil, noAttachment(req.GetAttachmentId())
 }
 
 func (w *vpcWrite) subnetOf(eni *ec2v1.NetworkInterface) *ec2v1.Subnet {

@@ -32,7 +32,8 @@ func memberOf(eni *ec2v1.NetworkInterface, group string) bool {
 }
 
 // freeAddress checks that address is a free address of the subnet and returns it. For the zero Addr it
-// returns the lowest free address. An address is in use if it appears in the View or in taken.
+// returns the lowest free address. An address is in use if it appears in the View, in the transaction or
+// in taken.
 func (w *vpcWrite) freeAddress(subnet *ec2v1.Subnet, address netip.Addr, taken map[netip.Addr]bool) (netip.Addr, error) {
 	if subnet.GetIpv6Native() {
 		return address, apierr.Unsupported(
@@ -44,8 +45,8 @@ func (w *vpcWrite) freeAddress(subnet *ec2v1.Subnet, address netip.Addr, taken m
 		return address, fmt.Errorf("range of %s: %w", subnet.GetSubnetId(), err)
 	}
 	used := map[netip.Addr]bool{}
-	for r := range w.view.List(statev1.Type_TYPE_NETWORK_INTERFACE, w.key.Account, w.key.Region, w.id()+"/") {
-		for _, p := range r.GetNetworkInterface().GetPrivateIpAddresses() {
+	for _, eni := range w.interfaces() {
+		for _, p := range eni.GetPrivateIpAddresses() {
 			if a, err := netip.ParseAddr(p.GetPrivateIpAddress()); err == nil {
 				used[a] = true
 			}
@@ -250,11 +251,7 @@ var interfaceListing = listing[*ec2v1.NetworkInterface]{
 	id:           (*ec2v1.NetworkInterface).GetNetworkInterfaceId,
 	filters:      interfaceFilters,
 	all: func(_ *server, v *state.View, c service.Caller) []*ec2v1.NetworkInterface {
-		elastic := map[string][]*ec2v1.Address{}
-		for r := range v.List(statev1.Type_TYPE_ADDRESS, c.Account, c.Region, "") {
-			id := r.GetAddress().GetNetworkInterfaceId()
-			elastic[id] = append(elastic[id], r.GetAddress())
-		}
+		elastic := elasticByInterface(v, c)
 		var all []*ec2v1.NetworkInterface
 		for r := range v.List(statev1.Type_TYPE_NETWORK_INTERFACE, c.Account, c.Region, "vpc-") {
 			all = append(all, withAssociations(r.GetNetworkInterface(), elastic))

@@ -39,3 +39,19 @@ func findChild(v *state.View, c service.Caller, k *ec2kind.Kind, id string) (*st
 func added(c service.Caller, k *ec2kind.Kind, id string, value proto.Message) *statev1.Txn {
 	return service.Added(c.Key(k.Record, id), value)
 }
+
+// nameClaim returns the key of the record that reserves the name of a resource whose own record is stored under
+// its ID.
+func nameClaim(c service.Caller, k *ec2kind.Kind, name string) state.Key {
+	return c.Key(statev1.Type_TYPE_TOKEN, k.Name+"/"+name)
+}
+
+// claimName reserves a name in txn, so that two concurrent requests cannot both create a resource with it.
+func claimName(txn *statev1.Txn, c service.Caller, k *ec2kind.Kind, name string) {
+	proto.Merge(txn, service.Added(nameClaim(c, k, name), &statev1.Token{Operation: k.Name}))
+}
+
+// releaseName ends the reservation of a name in txn.
+func releaseName(txn *statev1.Txn, c service.Caller, k *ec2kind.Kind, name string) {
+	txn.Deletes = append(txn.Deletes, nameClaim(c, k, name).Proto())
+}

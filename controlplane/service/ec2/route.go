@@ -133,13 +133,13 @@ type targetRequest interface {
 // aim sets the target of a route. The target must exist and belong to the table's VPC.
 func (w *vpcWrite) aim(r *ec2v1.Route, table string, req targetRequest) error {
 	for _, other := range []string{
-		req.GetInstanceId(), req.GetLocalGatewayId(), req.GetCarrierGatewayId(),
+		req.GetLocalGatewayId(), req.GetCarrierGatewayId(),
 		req.GetCoreNetworkArn(), req.GetVpcEndpointId(), req.GetOdbNetworkArn(),
 	} {
 		if other != "" {
 			return apierr.Unsupported(
 				"Routes to %s are not available: the target is an internet, egress-only, VPN, NAT or transit gateway, "+
-					"a network interface or a peering connection.",
+					"an instance, a network interface or a peering connection.",
 				other)
 		}
 	}
@@ -155,6 +155,7 @@ func (w *vpcWrite) aim(r *ec2v1.Route, table string, req targetRequest) error {
 		req.GetNetworkInterfaceId(),
 		req.GetVpcPeeringConnectionId(),
 		req.GetTransitGatewayId(),
+		req.GetInstanceId(),
 	},
 		func(id string) bool { return id == "" })
 	switch len(given) {
@@ -170,8 +171,19 @@ func (w *vpcWrite) aim(r *ec2v1.Route, table string, req targetRequest) error {
 	r.NetworkInterfaceId = nil
 	r.VpcPeeringConnectionId = nil
 	r.TransitGatewayId = nil
+	r.InstanceId = nil
 	id := given[0]
 	switch {
+	case req.GetInstanceId() != "":
+		eni, err := primaryInterface(w.view, service.Caller{Account: w.key.Account, Region: w.key.Region}, id)
+		if err != nil {
+			return err
+		}
+		if w.view.Get(w.child(statev1.Type_TYPE_NETWORK_INTERFACE, eni)) == nil {
+			return invalidValue("route table %s and instance %s belong to different networks", table, id)
+		}
+		r.InstanceId = &id
+		r.NetworkInterfaceId = &eni
 	case req.GetTransitGatewayId() != "", ec2kind.Of(gateway) == ec2kind.TransitGateway:
 		r.TransitGatewayId = &id
 		if reach.FindGateway(w.view, w.key.Region, id).AttachmentOf(w.id()).GetState() != reach.AttachmentAvailable {

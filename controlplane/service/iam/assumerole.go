@@ -18,6 +18,7 @@ import (
 
 // assumption is a request to assume a role.
 type assumption struct {
+	view   *state.View
 	req    *stsv1.AssumeRoleRequest
 	caller *identity.Holder
 	// account is the account that owns the role.
@@ -43,7 +44,7 @@ func (s *sts) AssumeRole(ctx context.Context, req *stsv1.AssumeRoleRequest) (*st
 func (s *sts) assumeRole(
 	ctx context.Context, v *state.View, c service.Caller, req *stsv1.AssumeRoleRequest,
 ) (*service.Decision[*stsv1.AssumeRoleResponse], error) {
-	a := &assumption{req: req, caller: holder(s.cfg, v, c)}
+	a := &assumption{view: v, req: req, caller: holder(s.cfg, v, c)}
 	if a.caller.User == nil && a.caller.Role == nil {
 		return nil, apierr.New(apierr.KindAccessDenied, "AccessDenied", "Roles may not be assumed by root accounts.")
 	}
@@ -247,6 +248,7 @@ func (a *assumption) request(ctx context.Context, cfg service.Config, action str
 	envelope.Describe(ctx, r)
 	a.caller.Describe(r)
 	r.Set(policy.KeyResourceAccount, a.account)
+	identity.DescribeOrganizations(a.view, r, a.account)
 	if a.mfa {
 		r.SetMultiFactorAuth(r.Time.Unix())
 	}

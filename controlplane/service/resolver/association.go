@@ -31,7 +31,7 @@ func (s *server) shownAssociation(v *state.View, a *statev1.ResolverRuleAssociat
 func (s *server) AssociateResolverRule(
 	ctx context.Context, req *resolverv1.AssociateResolverRuleRequest,
 ) (*resolverv1.AssociateResolverRuleResponse, error) {
-	return service.Change(ctx, s.cfg.Config, req, service.On(findRule, req.GetResolverRuleId(), func(
+	return service.Change(ctx, s.cfg.Config, req, service.On(findUsableRule, req.GetResolverRuleId(), func(
 		v *state.View, c service.Caller, rule *statev1.Record,
 	) (*service.Decision[*resolverv1.AssociateResolverRuleResponse], error) {
 		vpc := v.Get(c.Key(statev1.Type_TYPE_VPC, req.GetVpcId()))
@@ -44,7 +44,7 @@ func (s *server) AssociateResolverRule(
 				return nil, apierr.New(apierr.KindExists, "ResourceExistsException",
 					"Resolver rule '%s' is already associated with VPC '%s'", id, req.GetVpcId())
 			}
-			other, _ := findRule(v, c, id)
+			other, _ := findUsableRule(v, c, id)
 			if other.GetResolverRule().GetRule().GetDomainName() == rule.GetResolverRule().GetRule().GetDomainName() {
 				return nil, invalidRequest(
 					"Cannot associate rules with same domain name with same VPC. Conflict with resolver rule '%s'",
@@ -84,15 +84,16 @@ func (s *server) DisassociateResolverRule(
 	return service.Change(ctx, s.cfg.Config, req, func(
 		v *state.View, c service.Caller,
 	) (*service.Decision[*resolverv1.DisassociateResolverRuleResponse], error) {
-		if _, err := findRule(v, c, req.GetResolverRuleId()); err != nil {
-			return nil, err
-		}
 		for r := range v.List(statev1.Type_TYPE_RESOLVER_RULE_ASSOCIATION, c.Account, c.Region, req.GetVpcId()+"/") {
 			if a := r.GetResolverRuleAssociation().GetAssociation(); a.GetResolverRuleId() == req.GetResolverRuleId() {
 				a = proto.CloneOf(a)
 				a.Status, a.StatusMessage = new("DELETING"), new("Deleting the association")
 				return service.Decided(service.Removed(r), &resolverv1.DisassociateResolverRuleResponse{ResolverRuleAssociation: a}), nil
 			}
+		}
+		// Look for the rule only now, because an association outlives the share of another account's rule.
+		if _, err := findUsableRule(v, c, req.GetResolverRuleId()); err != nil {
+			return nil, err
 		}
 		return nil, apierr.New(apierr.KindNotFound, "ResourceNotFoundException",
 			"Resolver rule association between resolver rule '%s' and VPC '%s' does not exist",

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/share"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dnsprop/rdata"
@@ -23,6 +24,25 @@ func findRule(v *state.View, c service.Caller, id string) (*statev1.Record, erro
 		return r, nil
 	}
 	return nil, notFound("Resolver rule", id)
+}
+
+// findUsableRule is like findRule, but also finds the rules that other accounts share with the caller.
+func findUsableRule(v *state.View, c service.Caller, id string) (*statev1.Record, error) {
+	if r := share.ResolverRule(v, c.Account, c.Region, id); r != nil {
+		return r, nil
+	}
+	return nil, notFound("Resolver rule", id)
+}
+
+// shownRule returns a rule with its share status as the caller sees it.
+func shownRule(v *state.View, c service.Caller, r *statev1.Record) *resolverv1.ResolverRule {
+	rule := proto.CloneOf(r.GetResolverRule().GetRule())
+	if r.GetKey().GetAccount() != c.Account {
+		rule.ShareStatus = new("SHARED_WITH_ME")
+	} else if len(share.Containing(v, r.GetKey(), rule.GetArn())) > 0 {
+		rule.ShareStatus = new("SHARED_BY_ME")
+	}
+	return rule
 }
 
 func (s *server) CreateResolverRule(
@@ -124,8 +144,11 @@ func (s *server) aim(
 }
 
 func (s *server) GetResolverRule(ctx context.Context, req *resolverv1.GetResolverRuleRequest) (*resolverv1.GetResolverRuleResponse, error) {
-	_, _, r, err := service.Read(ctx, s.cfg.Config, findRule, req.GetResolverRuleId())
-	return &resolverv1.GetResolverRuleResponse{ResolverRule: r.GetResolverRule().GetRule()}, err
+	v, c, r, err := service.Read(ctx, s.cfg.Config, findUsableRule, req.GetResolverRuleId())
+	if err != nil {
+		return nil, err
+	}
+	return &resolverv1.GetResolverRuleResponse{ResolverRule: shownRule(v, c, r)}, nil
 }
 
 var ruleFilters = map[string]func(*resolverv1.ResolverRule) string{
@@ -146,8 +169,10 @@ func (s *server) ListResolverRules(
 	}
 	c := service.CallerOf(ctx)
 	var all []*resolverv1.ResolverRule
-	for r := range v.List(statev1.Type_TYPE_RESOLVER_RULE, c.Account, c.Region, "") {
-		all = append(all, r.GetResolverRule().GetRule())
+	for r := range v.FindPrefix(statev1.Type_TYPE_RESOLVER_RULE, c.Region, "") {
+		if share.ResolverRule(v, c.Account, c.Region, r.GetKey().GetId()) != nil {
+			all = append(all, shownRule(v, c, r))
+		}
 	}
 	if all, err = filtered(all, req.GetFilters(), ruleFilters); err != nil {
 		return nil, err

@@ -139,7 +139,7 @@ func main() {
 		if err != nil {
 			log.Fatal(err)
 		}
-		if slices.Contains([]string{"apigateway", "cloudcontrol", "ecr", "lambda", "logs", "route53", "route53resolver", "ssm"}, s.Name()) {
+		if slices.Contains([]string{"apigateway", "cloudcontrol", "ecr", "lambda", "logs", "ram", "route53", "route53resolver", "ssm"}, s.Name()) {
 			for _, op := range slices.Sorted(maps.Keys(m.Operations)) {
 				names := slices.Compact(slices.Sorted(slices.Values(m.members(m.Operations[op].Input.Shape, ""))))
 				requests += strings.Join(append([]string{s.Name(), op}, names...), " ") + "\n"

@@ -57,6 +57,21 @@ func (p Path) ID() string {
 // InUnit reports whether the account is in an organizational unit, directly or through nested units.
 func (p Path) InUnit(unit string) bool { return strings.Contains(string(p), "/"+unit+"/") }
 
+// These are the condition keys for the organization of a resource's account, in lower case.
+const (
+	ResourceIDKey    = "aws:resourceorgid"
+	ResourcePathsKey = "aws:resourceorgpaths"
+)
+
+// ResourceKeys returns the values of the condition keys for a resource of an account with this path. It returns nil
+// for the empty path.
+func (p Path) ResourceKeys() map[string][]string {
+	if p == "" {
+		return nil
+	}
+	return map[string][]string{ResourceIDKey: {p.ID()}, ResourcePathsKey: {string(p)}}
+}
+
 // Members is the value of the setting. It maps account IDs, or AllAccounts, to paths in normal form.
 type Members map[string]string
 

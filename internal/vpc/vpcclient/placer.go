@@ -71,6 +71,7 @@ func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
 		Resolver:  netip.AddrPortFrom(resolver, cmp.Or(p.DNSPort, uint16(answer.GetDnsPort()))),
 		EdgePort:  cmp.Or(p.EdgePort, uint16(answer.GetEdgePort())),
 		VPC:       answer.GetVpc(),
+		Instance:  answer.GetInstanceId(),
 	}
 	for _, port := range answer.GetDnsPorts() {
 		if at := netip.AddrPortFrom(resolver, uint16(port)); p.DNSPort == 0 && at != place.Resolver {

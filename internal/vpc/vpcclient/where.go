@@ -16,6 +16,7 @@ import (
 //
 //	vpc-1                      in that VPC, any subnet, its default security group
 //	orders                     in the VPC with the tag Name=orders; a name with a slash can't be written
+//	i-5                        at that EC2 instance, which can also be given by its Name tag
 //	vpc-1/subnet-2             in that subnet
 //	vpc-1/subnet-2/sg-3+sg-4   with these security groups; the subnet may be empty
 //	vpc-1/subnet-2/sg-3/lambda at the interface of the Lambda functions with this subnet and these groups
@@ -146,6 +147,8 @@ type Placement struct {
 	Region string
 	// VPC is the id of the client's VPC; empty if it is in none.
 	VPC string
+	// Instance is the id of the EC2 instance at which the client runs; empty if it runs at none.
+	Instance string
 	// Via opens connections through the cluster's proxy. It is set only if the cluster is on another
 	// machine or in another container, whose loopback addresses this process cannot dial. It supports TCP
 	// only.

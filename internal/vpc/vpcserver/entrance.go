@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -116,17 +117,17 @@ func (s *Server) admits(ctx context.Context, source netip.Addr, port uint16) boo
 	s.mu.Lock()
 	known, at := s.known, s.at
 	s.mu.Unlock()
-	if client, ok := clientOf(known, source); ok && now.Sub(at) < rulesLife && allowed(known, client, port) {
+	if client, ok := clientOf(known, source, port); ok && now.Sub(at) < rulesLife && allowed(known, client, port) {
 		return true
 	}
 	known, err := s.keep(ctx, now)
 	if err != nil {
 		return false
 	}
-	client, ok := clientOf(known, source)
+	client, ok := clientOf(known, source, port)
 	switch {
 	case !ok:
-		s.tellOnce(fmt.Sprint(source), fmt.Sprintf("a connection to port %d was dropped: its source %s is not in %s",
+		s.tellOnce(fmt.Sprint(source), fmt.Sprintf("a connection to port %d was dropped: its source %s is not in %s, and no route leads from there",
 			port, source, known.GetServer().GetVpcId()))
 		return false
 	case allowed(known, client, port):
@@ -144,8 +145,8 @@ func (s *Server) admits(ctx context.Context, source netip.Addr, port uint16) boo
 }
 
 // clientOf translates a connection's source address on this host to the client's address as the VPC sees
-// it. It returns false if the client has no route into the VPC.
-func clientOf(known *adminv1.KeepServerResponse, source netip.Addr) (netip.Addr, bool) {
+// it. It returns false if the client has no route to this port of the server.
+func clientOf(known *adminv1.KeepServerResponse, source netip.Addr, port uint16) (netip.Addr, bool) {
 	m := known.GetMapping()
 	vpc, err := netip.ParsePrefix(m.GetCidr())
 	if err != nil {
@@ -157,6 +158,12 @@ func clientOf(known *adminv1.KeepServerResponse, source netip.Addr) (netip.Addr,
 	for _, text := range known.GetRouted() {
 		if client, err := netip.ParseAddr(text); err == nil && netx.ToLoopback(netx.OnPremOctet, client) == source {
 			return client, true
+		}
+	}
+	for _, remote := range known.GetRemoteClients() {
+		if remote.GetBindAddress() == source.String() && slices.Contains(remote.GetPorts(), uint32(port)) {
+			client, err := netip.ParseAddr(remote.GetAddress())
+			return client, err == nil
 		}
 	}
 	return netip.Addr{}, false

@@ -11,6 +11,7 @@ import (
 // ID.
 var listings = map[string]struct{ operation, list, name string }{
 	"AWS::EC2::AvailabilityZone::Name":   {"ec2.DescribeAvailabilityZones", "availability_zones", "zone_name"},
+	"AWS::EC2::KeyPair::KeyName":         {"ec2.DescribeKeyPairs", "key_pairs", "key_name"},
 	"AWS::EC2::SecurityGroup::GroupName": {"ec2.DescribeSecurityGroups", "security_groups", "group_name"},
 	"AWS::EC2::SecurityGroup::Id":        {"ec2.DescribeSecurityGroups", "security_groups", "group_id"},
 	"AWS::EC2::Subnet::Id":               {"ec2.DescribeSubnets", "subnets", "subnet_id"},

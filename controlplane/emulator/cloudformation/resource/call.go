@@ -99,16 +99,19 @@ func methodOf(operation string) (protoreflect.MethodDescriptor, error) {
 }
 
 var serviceNames = map[string]string{
-	"apigateway":     "ApiGateway",
-	"cloudformation": "CloudFormation",
-	"ec2":            "EC2",
-	"ecr":            "ECR",
-	"iam":            "IAM",
-	"lambda":         "Lambda",
-	"logs":           "Logs",
-	"route53":        "Route53",
-	"s3":             "S3",
-	"ssm":            "SSM",
+	"apigateway":      "ApiGateway",
+	"cloudformation":  "CloudFormation",
+	"ec2":             "EC2",
+	"ecr":             "ECR",
+	"iam":             "IAM",
+	"lambda":          "Lambda",
+	"logs":            "Logs",
+	"ram":             "RAM",
+	"route53resolver": "Route53Resolver",
+	"route53":         "Route53",
+	"s3":              "S3",
+	"ssm":             "SSM",
+	"sts":             "STS",
 }
 
 // plainName normalizes a name, so that the property VpcId and the protobuf field vpc_id compare equal.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
-	"github.com/posternhq/postern/controlplane/service"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -137,7 +136,12 @@ func routeAttributes(s *Step) {
 	_, s.attributes["CidrBlock"], _ = strings.Cut(s.physical, "|")
 }
 
-func releaseAddress(s *Step) { s.run("ec2.ReleaseAddress", tree.Only(s.attributes, "AllocationId")) }
+func releaseAddress(s *Step) {
+	if s.values["InstanceId"] != nil {
+		s.drop("ec2.DisassociateAddress", values{"PublicIp": s.physical})
+	}
+	s.run("ec2.ReleaseAddress", tree.Only(s.attributes, "AllocationId"))
+}
 
 // gateway tells whether the resource attaches an internet gateway or a VPN gateway. noun is the suffix of
 // EC2's Attach and Detach operations for it, and kind is CloudFormation's name for that kind of gateway.
@@ -210,20 +214,6 @@ func endpointAttributes(s *Step) {
 		entries = append(entries, e.Get("hosted_zone_id")+":"+e.Get("dns_name"))
 	}
 	s.attributes["DnsEntries"], s.attributes["NetworkInterfaceIds"] = entries, append([]any{}, tree.List(is["networkinterfaceids"])...)
-}
-
-// peer creates a peering connection between two VPCs. If the peer VPC belongs to another account, that
-// account has to accept the connection.
-func peer(s *Step) {
-	s.make("CreateVpcPeeringConnection", nil)
-	if is := s.do("DescribeVpcPeeringConnections", nil).List("vpc_peering_connections"); len(is) > 0 &&
-		is[0].Get("status.code") == "failed" {
-		s.err = apierr.BadRequest("%s", is[0].Get("status.message"))
-	} else if owner := s.text("PeerOwnerId"); owner == "" || owner == service.CallerOf(s.ctx).Account {
-		s.do("AcceptVpcPeeringConnection", nil)
-	} else {
-		s.tell("The account " + owner + " has to accept it")
-	}
 }
 
 func createFlowLog(s *Step) {

@@ -177,10 +177,13 @@ var rows = map[string]row{
 		id:     "AllocationId",
 		ref:    "{public_ip}",
 		tag:    "elastic-ip",
-		idle:   []string{"InstanceId", "IpamPoolId", "PublicIpv4Pool", "TransferAddress"},
+		idle:   []string{"IpamPoolId", "PublicIpv4Pool", "TransferAddress"},
 		create: making("AllocateAddress"),
+		finish: attachAddress,
+		apart:  []separate{{property: "InstanceId"}},
 		remove: releaseAddress,
 	},
+	"AWS::EC2::EIPAssociation": {id: "AssociationId", sole: true, create: associateAddress, update: again, remove: calling("DisassociateAddress")},
 	"AWS::EC2::EgressOnlyInternetGateway": {
 		id:  "EgressOnlyInternetGatewayId",
 		tag: "egress-only-internet-gateway",
@@ -191,7 +194,29 @@ var rows = map[string]row{
 		create: createFlowLog,
 		remove: calling("DeleteFlowLogs"),
 	},
+	"AWS::EC2::Instance": {
+		id:     "InstanceId",
+		tag:    "instance",
+		create: createInstance,
+		update: updateInstance,
+		finish: instanceAttributes,
+		remove: terminateInstance,
+		idle:   idleOfInstances,
+	},
+	"AWS::EC2::InstanceConnectEndpoint": {
+		id:     "InstanceConnectEndpointId",
+		tag:    "instance-connect-endpoint",
+		update: again,
+	},
 	"AWS::EC2::InternetGateway": {id: "InternetGatewayId", tag: "internet-gateway"},
+	"AWS::EC2::KeyPair":         {id: "KeyPairId", ref: "{KeyName}", tag: "key-pair", create: createKeyPair, remove: removeKeyPair},
+	"AWS::EC2::LaunchTemplate": {
+		id:      "LaunchTemplateId",
+		name:    "LaunchTemplateName",
+		longest: 128,
+		update:  newTemplateVersion,
+		remove:  removeTemplate,
+	},
 	"AWS::EC2::NatGateway": {
 		id:   "NatGatewayId",
 		tag:  "natgateway",
@@ -204,6 +229,23 @@ var rows = map[string]row{
 		ref:    "{NetworkAclId}|{RuleNumber}|{Egress}",
 		update: calling("ReplaceNetworkAclEntry"),
 		usual:  values{"Egress": false},
+	},
+	"AWS::EC2::NetworkInterface": {
+		id:     "NetworkInterfaceId",
+		tag:    "network-interface",
+		read:   "DescribeNetworkInterfaces network_interfaces",
+		create: createInterface,
+		update: updateInterface,
+		finish: interfaceAttributes,
+		idle:   []string{"ConnectionTrackingSpecification"},
+	},
+	"AWS::EC2::NetworkInterfaceAttachment": {
+		id:     "AttachmentId",
+		sole:   true,
+		create: making("AttachNetworkInterface"),
+		update: again,
+		remove: calling("DetachNetworkInterface"),
+		idle:   []string{"DeleteOnTermination", "EnaSrdSpecification"},
 	},
 	"AWS::EC2::PrefixList": {
 		id:     "PrefixListId",
@@ -254,6 +296,33 @@ var rows = map[string]row{
 		update: again,
 		remove: calling("DisassociateRouteTable"),
 	},
+	"AWS::EC2::TransitGateway": {
+		id:     "TransitGatewayId",
+		tag:    "transit-gateway",
+		create: createTransitGateway,
+		update: updateTransitGateway,
+		idle:   []string{"EncryptionSupport"},
+	},
+	"AWS::EC2::TransitGatewayAttachment": attachmentRow,
+	"AWS::EC2::TransitGatewayRoute": {
+		ref:    "{TransitGatewayRouteTableId}|{DestinationCidrBlock}",
+		sole:   true,
+		update: again,
+	},
+	"AWS::EC2::TransitGatewayRouteTable": {id: "TransitGatewayRouteTableId", tag: "transit-gateway-route-table"},
+	"AWS::EC2::TransitGatewayRouteTableAssociation": {
+		ref:    "{TransitGatewayRouteTableId}|{TransitGatewayAttachmentId}",
+		sole:   true,
+		create: making("AssociateTransitGatewayRouteTable"),
+		update: again,
+		remove: calling("DisassociateTransitGatewayRouteTable"),
+	},
+	"AWS::EC2::TransitGatewayRouteTablePropagation": {
+		ref:    "{TransitGatewayRouteTableId}|{TransitGatewayAttachmentId}",
+		create: making("EnableTransitGatewayRouteTablePropagation"),
+		remove: calling("DisableTransitGatewayRouteTablePropagation"),
+	},
+	"AWS::EC2::TransitGatewayVpcAttachment": attachmentRow,
 	"AWS::EC2::VPC": {
 		id:     "VpcId",
 		tag:    "vpc",
@@ -286,7 +355,8 @@ var rows = map[string]row{
 		id:     "VpcPeeringConnectionId",
 		tag:    "vpc-peering-connection",
 		create: peer,
-		idle:   []string{"AssumeRoleRegion", "PeerRoleArn", "VpcPeeringConnectionOptions"},
+		apart:  []separate{{property: "AssumeRoleRegion"}, {property: "PeerRoleArn"}},
+		idle:   []string{"VpcPeeringConnectionOptions"},
 	},
 	"AWS::EC2::VPNGateway": {id: "VpnGatewayId", tag: "vpn-gateway"},
 
@@ -408,6 +478,12 @@ var rows = map[string]row{
 	},
 	"AWS::Logs::LogStream": {name: "LogStreamName", longest: 512},
 
+	"AWS::RAM::ResourceShare": {
+		id:     "ResourceShareArn",
+		create: createShare,
+		update: updateShare,
+	},
+
 	"AWS::Route53::HostedZone": {
 		id:     "Id",
 		create: createZone,
@@ -424,6 +500,16 @@ var rows = map[string]row{
 		remove: removeRecords,
 	},
 	"AWS::Route53::RecordSetGroup": {create: createRecords, update: updateRecords, remove: removeRecords},
+
+	"AWS::Route53Resolver::ResolverEndpoint": {id: "ResolverEndpointId", create: createInResolver, update: updateResolverEndpoint},
+	"AWS::Route53Resolver::ResolverRule":     {id: "ResolverRuleId", create: createInResolver, update: updateResolverRule},
+	"AWS::Route53Resolver::ResolverRuleAssociation": {
+		id:     "ResolverRuleAssociationId",
+		sole:   true,
+		create: associateResolverRule,
+		update: again,
+		remove: calling("DisassociateResolverRule"),
+	},
 
 	"AWS::S3::Bucket": {
 		id:      "Bucket",

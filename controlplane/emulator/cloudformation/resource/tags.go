@@ -65,6 +65,10 @@ func (s *Step) retag() {
 		in["Resource"] = s.attributes["Arn"]
 	case "logs":
 		in["ResourceArn"] = s.arn("logs", "log-group:"+s.physical)
+	case "ram":
+		in["ResourceShareArn"] = s.physical
+	case "route53resolver":
+		in["ResourceArn"] = s.attributes["Arn"]
 	case "route53":
 		add, remove = "ChangeTagsForResource", "ChangeTagsForResource"
 		in["ResourceType"], in["ResourceId"] = "hostedzone", s.physical

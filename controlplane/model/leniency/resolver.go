@@ -1,0 +1,33 @@
+package leniency
+
+import (
+	"fmt"
+
+	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/controlplane/state"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// ResolverRoute is the leniency that lets a Resolver rule reach an inbound endpoint to which no route leads.
+const ResolverRoute Kind = "resolver-route"
+
+func resolverRoutes(v *state.View, account string) []Finding {
+	var all []Finding
+	for r := range records(v, statev1.Type_TYPE_RESOLVER_RULE, account) {
+		for _, target := range r.GetResolverRule().GetRule().GetTargetIps() {
+			way := reach.Forwards(v, r, target.GetIp()+target.GetIpv6())
+			if way.Blocked == nil {
+				continue
+			}
+			all = append(all, Finding{
+				Kind:    ResolverRoute,
+				Subject: state.KeyOf(r.GetKey()),
+				Message: fmt.Sprintf(
+					"The Resolver rule %s forwards to %s in %s, which its outbound endpoint cannot reach (%s: %s). On AWS, the queries "+
+						"time out. Connect the VPCs with a peering connection or a transit gateway, and add routes in both directions.",
+					r.GetKey().GetId(), target.GetIp(), way.VPC, way.Blocked.Subject, way.Blocked.Detail),
+			})
+		}
+	}
+	return all
+}
