@@ -179,6 +179,8 @@ var refusals = map[integration.Fault]struct {
 	},
 	integration.MediaType:        {415, "Unsupported Media Type", "Execution failed"},
 	integration.RequestTooLarge:  {413, "Request Too Long", "Execution failed: the request is too long"},
+	integration.BadPayload:       {400, "Could not process payload", "Execution failed"},
+	integration.FunctionError:    {502, "Internal server error", "Execution failed"},
 	integration.BadFunction:      {502, "Internal server error", "Execution failed"},
 	integration.ResponseTooLarge: {500, "Internal server error", "Execution failed: the response is too long"},
 }

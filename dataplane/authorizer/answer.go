@@ -20,6 +20,8 @@ type Answer struct {
 	Token *issuer.Token
 	// Context has the values of $context.authorizer, principalId among them.
 	Context map[string]string
+	// nulls lists the members of the function's context whose value is null. Only events contain them.
+	nulls []string
 	// UsageIdentifier is the API key that the authorizer returned. It is used if the API's key source is
 	// AUTHORIZER.
 	UsageIdentifier string
@@ -97,7 +99,9 @@ func (a *Answer) readContext(object []byte) error {
 		switch {
 		case ok:
 			a.Context[m.Name] = text
-		case m.Kind() != "null":
+		case m.Kind() == "null":
+			a.nulls = append(a.nulls, m.Name)
+		default:
 			return fmt.Errorf("the authorizer's context: %q must be a string, a number or a boolean", m.Name)
 		}
 	}

@@ -89,6 +89,11 @@ func TestParse(t *testing.T) {
 		if err == nil && (got.Context["n"] != "12345678901234567890" || got.Context["b"] != "true" || got.Context["s"] != "x" || len(got.Context) != 4) {
 			t.Errorf("%s: context %v", c.name, got.Context)
 		}
+		if err == nil {
+			if value, found := got.Event(0).(map[string]any)["z"]; !found || value != nil {
+				t.Errorf("%s: the event has %v, want a null for z", c.name, got.Event(0))
+			}
+		}
 	}
 	if _, err := Parse(lambda.Answer{Failed: true, Message: "Unauthorized"}); !errors.Is(err, ErrUnauthorized) {
 		t.Errorf("Unauthorized: got %v", err)

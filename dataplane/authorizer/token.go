@@ -52,6 +52,9 @@ func (a *Answer) Event(took time.Duration) any {
 		return map[string]any{"claims": a.Token.Claims}
 	}
 	event := make(map[string]any, len(a.Context)+1)
+	for _, name := range a.nulls {
+		event[name] = nil
+	}
 	event["integrationLatency"] = took.Milliseconds()
 	for name, value := range a.Context {
 		event[name] = value

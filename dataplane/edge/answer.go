@@ -154,8 +154,12 @@ func verdictOf(f integration.Fault) verdict {
 		return bodyInvalid
 	case integration.ResponseTooLarge:
 		return responseTooLong
-	case integration.BadFunction:
+	case integration.BadPayload:
+		return badPayload
+	case integration.FunctionError:
 		return functionFailed
+	case integration.BadFunction:
+		return functionMalformed
 	}
 	return misconfigured
 }

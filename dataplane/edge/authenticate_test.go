@@ -76,7 +76,7 @@ func TestSignatureErrors(t *testing.T) {
 		{name: "region", by: with(bob, func(s *signer) { s.region = "eu-west-1" }), kind: "InvalidSignatureException", body: `{"message":"Credential should be scoped to a valid region. "}`},
 		{name: "service", by: with(bob, func(s *signer) { s.service = "apigateway" }), kind: "InvalidSignatureException", body: `{"message":"Credential should be scoped to correct service: 'execute-api'. "}`},
 		{name: "bearer token", by: bob, change: func(r *http.Request) { r.Header.Set("Authorization", "Bearer abc") },
-			kind: "IncompleteSignatureException", body: `{"message":"Value (hashed with SHA-256 and encoded with Base64) not a valid key=value pair (missing equal-sign) in Authorization header: 'w1Xc6WwWEogNEZQP/dkBTThsJT4MNlKmzQanIm970rY='."}`},
+			kind: "IncompleteSignatureException", body: `{"message":"Invalid key=value pair (missing equal-sign) in Authorization header (hashed with SHA-256 and encoded with Base64): 'w1Xc6WwWEogNEZQP/dkBTThsJT4MNlKmzQanIm970rY='."}`},
 		{name: "another body", by: bob, change: func(r *http.Request) { r.Body = io.NopCloser(strings.NewReader("other")) }, kind: "InvalidSignatureException", body: mismatched},
 		{name: "another query", by: bob, change: func(r *http.Request) { r.URL.RawQuery = "a=b" }, kind: "InvalidSignatureException", body: mismatched},
 		{name: "another method", by: bob, change: func(r *http.Request) { r.Method = "GET" }, kind: "InvalidSignatureException", body: mismatched},

@@ -148,6 +148,11 @@ func (q *request) errorValue(name string) string {
 		if refusals[q.refused].body == `{"message":null}` {
 			return "null"
 		}
+		// AWS's default template is {"message":$context.error.messageString}. So if the default body has a
+		// space after the colon, that space is part of this value.
+		if strings.HasPrefix(q.defaultBody(), `{"message": `) {
+			return " " + quote(q.errorMessage())
+		}
 		return quote(q.errorMessage())
 	case "responseType":
 		return refusals[q.refused].kind
@@ -163,16 +168,20 @@ func (q *request) errorValue(name string) string {
 
 // errorMessage returns the message in the error response that the gateway itself generated.
 func (q *request) errorMessage() string {
-	body := refusals[q.refused].body
-	if body == "" {
-		body = q.message(q.refused)
-	}
 	// JSON decoding ignores case, so the field matches both "Message" and "message".
 	var answer struct{ Message string }
-	if json.Unmarshal([]byte(body), &answer) != nil {
+	if json.Unmarshal([]byte(q.defaultBody()), &answer) != nil {
 		return ""
 	}
 	return answer.Message
+}
+
+// defaultBody returns the body of the refusal if the API has no gateway response for it.
+func (q *request) defaultBody() string {
+	if body := refusals[q.refused].body; body != "" {
+		return body
+	}
+	return q.message(q.refused)
 }
 
 // LogValue returns a $context value for access logs. In addition to the values of ContextValue, logs can

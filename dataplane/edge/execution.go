@@ -221,7 +221,7 @@ func (x *execution) why() string {
 		return "Execution failed due to a timeout error"
 	case backendNetwork:
 		return "Execution failed due to a network error communicating with endpoint: " + reason
-	case functionFailed:
+	case functionFailed, functionMalformed:
 		if why, ok := strings.CutPrefix(reason, mapping.ErrMalformed.Error()+": "); ok {
 			return malformed + why
 		}

@@ -20,7 +20,7 @@ const maxWarning = 1024
 func (q *request) explanation(v verdict) string {
 	reason, detail := refusals[v].reason, q.detail()
 	switch v {
-	case functionFailed, authorizerFailed:
+	case functionFailed, functionMalformed, authorizerFailed:
 		// For these failures the detail already names the function that failed, so omit the general reason
 		// unless there is no detail.
 		return cmp.Or(detail, reason)

@@ -121,8 +121,11 @@ func TestFunctionEvent(t *testing.T) {
 			t.Errorf("%s is %v, want %v", v.name, v.got, v.want)
 		}
 	}
-	if _, there := identity["apiKey"]; !there {
+	if _, there := identity["userArn"]; !there {
 		t.Error("absent members of the identity must be null")
+	}
+	if _, there := identity["apiKey"]; there {
+		t.Error("the identity has the member apiKey without an API key")
 	}
 	if cipher, _ := headers["x-amzn-cipher-suite"].(string); !strings.HasPrefix(cipher, "ECDHE-") || strings.Contains(cipher, "_") {
 		t.Errorf("cipher suite is %q", cipher)

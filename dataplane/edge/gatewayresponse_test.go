@@ -41,7 +41,13 @@ func refusing(t *testing.T, w *world) {
 		<-r.Context().Done()
 	}))
 	t.Cleanup(slow.Close)
-	failing := httptest.NewServer(&backend{status: 200, failed: true, answer: `{"errorMessage":"tired"}`})
+	failing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		answer := `{"errorMessage":"tired"}`
+		if event, _ := io.ReadAll(r.Body); strings.Contains(string(event), "/fn/malformed") {
+			answer = `{"statusCode":999}`
+		}
+		_, _ = io.WriteString(w, answer)
+	}))
 	t.Cleanup(failing.Close)
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -72,6 +78,7 @@ func refusing(t *testing.T, w *world) {
 	add("/signed", mock(200)).AuthorizationType = proto.String("AWS_IAM")
 	add("/key", mock(200)).ApiKeyRequired = proto.Bool(true)
 	add("/mistake", mock(200)).MethodIntegration.RequestTemplates = nullable(`{}`)
+	add("/reading", mock(200)).MethodIntegration.RequestTemplates = nullable(`{"statusCode": $input.json('$.status')}`)
 	add("/echo", backendAt(slow.URL))
 	add("/closed", backendAt("http://"+closed.Addr().String()))
 	add("/json", mock(200)).MethodIntegration.PassthroughBehavior = proto.String("NEVER")
@@ -111,7 +118,9 @@ func TestGatewayResponses(t *testing.T) {
 		{"BAD_REQUEST_BODY", "/echo", http.Header{"Content-Encoding": {"gzip"}}, nil, 400, `"Invalid request body"`},
 		{"BAD_REQUEST_PARAMETERS", "/valid", nil, nil, 400, `"Missing required request parameters: [q]"`},
 		{"DEFAULT_4XX", "/signed", nil, &signer{id: "AKIANOBODY", secret: "x"}, 403, `"The security token included in the request is invalid."`},
-		{"DEFAULT_5XX", "/fn/1", nil, nil, 502, `"Internal server error"`},
+		{"DEFAULT_4XX", "/reading", http.Header{"Content-Type": {"application/json"}}, nil, 400, `"Could not process payload"`},
+		{"INTEGRATION_FAILURE", "/fn/1", nil, nil, 502, `"Internal server error"`},
+		{"DEFAULT_5XX", "/fn/malformed", nil, nil, 502, `"Internal server error"`},
 		{"EXPIRED_TOKEN", "/signed", nil, &over, 403, `"The security token included in the request is expired"`},
 		{"INTEGRATION_FAILURE", "/closed", nil, nil, 504, `"Network error communicating with endpoint"`},
 		{"INTEGRATION_TIMEOUT", "/echo", nil, nil, 504, `"Endpoint request timed out"`},
@@ -128,18 +137,20 @@ func TestGatewayResponses(t *testing.T) {
 				if c.by != nil {
 					return c.by.request(t, "POST", "https://"+privateHost+"/prod"+c.path, "body")
 				}
-				r := httptest.NewRequest("POST", "https://"+privateHost+"/prod"+c.path, strings.NewReader("body"))
+				r := httptest.NewRequest("POST", "https://"+privateHost+"/prod"+c.path, strings.NewReader(`{"status":`))
 				for name, values := range c.header {
 					r.Header[name] = values
 				}
 				return r
 			}
 			res := serveFrom(plain, viaA, request())
-			if got := strings.NewReplacer(`{"Message":`, "", `{"message":`, "", "}", "").Replace(res.Body.String()); res.Code != c.status || !strings.HasPrefix(strings.TrimSpace(got), c.message) {
+			// $context.error.messageString is exactly what the default body has after the colon.
+			got := strings.NewReplacer(`{"Message":`, "", `{"message":`, "", "}", "").Replace(res.Body.String())
+			if res.Code != c.status || !strings.HasPrefix(strings.TrimSpace(got), c.message) {
 				t.Errorf("by default: %d %s", res.Code, res.Body)
 			}
 			res = serveFrom(own, viaA, request())
-			if res.Code != 499 || !strings.HasPrefix(res.Body.String(), c.kind+" "+c.message) || res.Header().Get("X-Stage") != "prod" {
+			if res.Code != 499 || !strings.HasPrefix(res.Body.String(), c.kind+" "+got) || res.Header().Get("X-Stage") != "prod" {
 				t.Errorf("customized: %d %s %v", res.Code, res.Body, res.Header())
 			}
 		})

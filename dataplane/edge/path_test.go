@@ -94,7 +94,7 @@ func TestAstray(t *testing.T) {
 	url := "https://" + privateHost + "/prod/nope"
 	for authorization, want := range map[string]string{
 		"":           `{"message":"Missing Authentication Token"}`,
-		"Bearer abc": "not a valid key=value pair (missing equal-sign) in Authorization header",
+		"Bearer abc": "Invalid key=value pair (missing equal-sign) in Authorization header",
 		"signed":     `{"message":"Missing Authentication Token"}`,
 	} {
 		r := httptest.NewRequest(http.MethodGet, url, nil)

@@ -129,6 +129,11 @@ func (w *recorder) WriteHeader(status int) {
 		if missing || w.http1 && w.server.Draining() {
 			w.Header()["Connection"] = connectionClose
 		}
+		if !w.http1 {
+			// HTTP/2 clients reject a response with a connection-specific header (RFC 9113, section 8.2.2).
+			// mapping.ReturnHeader has renamed or dropped all of them but TE, which HTTP/1.1 clients get.
+			delete(w.Header(), "Te")
+		}
 	}
 	w.ResponseWriter.WriteHeader(status)
 }

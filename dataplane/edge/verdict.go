@@ -62,7 +62,9 @@ const (
 	backendTimeout
 	backendNetwork
 	responseTooLong
+	badPayload
 	functionFailed
+	functionMalformed
 
 	numVerdicts
 )
@@ -190,6 +192,10 @@ var refusals = [numVerdicts]refusal{
 		`{"message": "Network error communicating with endpoint"}`},
 		"allow", "the backend could not be reached, or did not respond"},
 	responseTooLong: {configurationError, "allow", "the backend's response is too long"},
-	functionFailed: {reply{502, "InternalServerErrorException", "DEFAULT_5XX", bodyInternal},
-		"allow", "the function failed, or its answer is malformed"},
+	functionFailed: {reply{502, "InternalServerErrorException", "INTEGRATION_FAILURE", bodyInternal},
+		"allow", "the function failed"},
+	functionMalformed: {reply{502, "InternalServerErrorException", "DEFAULT_5XX", bodyInternal},
+		"allow", "the function's answer is malformed"},
+	badPayload: {reply{400, "BadRequestException", "DEFAULT_4XX", `{"message": "Could not process payload"}`},
+		"allow", "the request template reads a body that is not JSON"},
 }

@@ -32,8 +32,11 @@ const (
 	BadBody
 	// ResponseTooLarge: the response's body exceeds MaxBody.
 	ResponseTooLarge
-	// BadFunction means that the Lambda function failed, or returned a result that can't be turned into a
-	// response.
+	// BadPayload means that a request template reads the request's body, which is not valid JSON.
+	BadPayload
+	// FunctionError means that the Lambda function of a proxy integration failed.
+	FunctionError
+	// BadFunction means that the Lambda function returned a result that can't be turned into a response.
 	BadFunction
 	// Aborted means that the call failed after the response had begun, or that the client disconnected. No
 	// error response can be sent.
@@ -101,8 +104,12 @@ func faultOf(err error) Fault {
 	switch {
 	case errors.Is(err, mapping.ErrMediaType):
 		return MediaType
-	case errors.Is(err, mapping.ErrFunction):
+	case errors.Is(err, mapping.ErrPayload):
+		return BadPayload
+	case errors.Is(err, mapping.ErrMalformed):
 		return BadFunction
+	case errors.Is(err, mapping.ErrFunction):
+		return FunctionError
 	}
 	return Misconfigured
 }

@@ -66,7 +66,6 @@ type identity []struct {
 }
 
 // identities lists the members of requestContext.identity in a Lambda event, by their names in $context.
-// The last two, vpcId and vpceId, apply only to private APIs and are omitted for other APIs.
 var identities = []string{
 	"identity.accessKey", "identity.accountId", "identity.apiKey", "identity.apiKeyId", "identity.caller",
 	"identity.cognitoAuthenticationProvider", "identity.cognitoAuthenticationType", "identity.cognitoIdentityId",
@@ -74,7 +73,15 @@ var identities = []string{
 	"identity.userArn", "identity.vpcId", "identity.vpceId",
 }
 
-const privateIdentities = 2
+// omittedWithoutValue reports whether an event omits a member of identities that has no value. All other
+// members are then null.
+func omittedWithoutValue(name string) bool {
+	switch name {
+	case "identity.apiKey", "identity.apiKeyId", "identity.vpcId", "identity.vpceId":
+		return true
+	}
+	return false
+}
 
 // event returns the event for a request.
 func (i *Integration) event(in *Input) ([]byte, error) {
@@ -144,7 +151,7 @@ func identityOf(context Context) identity {
 	for i, name := range identities {
 		var known bool
 		values[i], known = context.ContextValue(name)
-		if !known && i >= len(identities)-privateIdentities {
+		if !known && omittedWithoutValue(name) {
 			continue
 		}
 		out = out[:len(out)+1]

@@ -21,13 +21,14 @@ func names(list ...string) map[string]bool {
 var (
 	// hiddenFromMappings lists the headers that request mappings can't read.
 	hiddenFromMappings = names("Connection", "Content-Length", "Content-MD5", "Expect", "Max-Forwards",
-		"Proxy-Authenticate", "Server", "TE", "Trailer", "Transfer-Encoding", "Upgrade", "WWW-Authenticate")
+		"Proxy-Authenticate", "Server", "TE", "Trailer", "Transfer-Encoding", "Upgrade", "WWW-Authenticate",
+		"X-HTTP-Method-Override")
 
 	// notProxied lists the headers that are not passed to an HTTP_PROXY backend: those that AWS was
 	// observed to drop, hop-by-hop headers, and headers that only the gateway may set.
 	notProxied = names("Connection", "Content-Encoding", "Content-Length", "Content-MD5", "Expect", "Host",
 		"Max-Forwards", "Proxy-Authenticate", "Server", "TE", "Trailer", "Transfer-Encoding", "Upgrade", "Via",
-		"WWW-Authenticate", "Keep-Alive", "Proxy-Connection", "Proxy-Authorization",
+		"WWW-Authenticate", "Keep-Alive", "Proxy-Connection", "Proxy-Authorization", "X-HTTP-Method-Override",
 		"X-Amzn-Apigateway-Api-Id", "X-Amzn-Vpc-Id", "X-Amzn-Vpce-Id", "X-Amzn-Vpce-Config",
 		"X-Amzn-Cipher-Suite", "X-Amzn-Tls-Version", "X-Amzn-Vpce-Policy-Url")
 

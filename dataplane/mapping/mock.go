@@ -47,7 +47,7 @@ func (t *template) mockStatus(in *Input) (int, error) {
 	default:
 		// The output is discarded, so its buffer can be reused by the next request.
 		room := outputs.Get().(*[]byte)
-		text, err := t.renderTo((*room)[:0], in, in.Body)
+		text, err := t.renderTo((*room)[:0], in, in.Body, ofRequest)
 		if err == nil {
 			status, ok = mockStatus(text)
 		}

@@ -105,7 +105,7 @@ func (i *Integration) mapBody(in *Input, out *Outgoing) error {
 	case err != nil:
 		return err
 	case t != nil:
-		body, err := t.render(in, in.Body)
+		body, err := t.render(in, in.Body, ofRequest)
 		if err != nil {
 			return err
 		}

@@ -176,7 +176,7 @@ func (r *Response) body(in *Input, from *Result) (reply Reply, contentType []str
 	accept := in.Header["Accept"]
 	change := keep
 	if t := r.templates.pick(accept); t.replaces() {
-		if reply.Body, err = t.render(in, from.Body); err != nil {
+		if reply.Body, err = t.render(in, from.Body, ofResponse); err != nil {
 			return Reply{}, nil, err
 		}
 		reply.Replaced, reply.length = true, t.length

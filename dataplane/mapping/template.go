@@ -1,6 +1,7 @@
 package mapping
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"mime"
@@ -45,24 +46,40 @@ var typeJSON = []string{"application/json"}
 // template, or if the template is configured as null.
 func (t *template) replaces() bool { return t != nil && !t.null }
 
+// direction says whether a template transforms a request or a response.
+type direction bool
+
+const (
+	ofRequest  direction = true
+	ofResponse direction = false
+)
+
+// ErrPayload is wrapped in the error of a request template that reads a body which is not valid JSON. That
+// is the caller's error, not the API's.
+var ErrPayload = errors.New("the request template cannot process the payload")
+
 // render returns the output of a template that replaces the body. body is the template's input: the body of
 // the method's request or of the backend's response.
-func (t *template) render(in *Input, body []byte) ([]byte, error) {
+func (t *template) render(in *Input, body []byte, d direction) ([]byte, error) {
 	if t.constant || t.err != nil {
 		return t.body, t.err
 	}
-	return t.renderTo(make([]byte, 0, t.room.Load()), in, body)
+	return t.renderTo(make([]byte, 0, t.room.Load()), in, body, d)
 }
 
 // renderTo is render for a template that isn't constant. It appends the output to dst.
-func (t *template) renderTo(dst []byte, in *Input, body []byte) ([]byte, error) {
+func (t *template) renderTo(dst []byte, in *Input, body []byte, d direction) ([]byte, error) {
 	out, err := t.program.Render(dst, &vtl.Input{
 		Body:       body,
+		Request:    d == ofRequest,
 		Parameters: (*parameters)(in),
 		Context:    in.Context,
 		Variables:  t.variables,
 		Overrides:  &in.overrides,
 	})
+	if _, unreadable := errors.AsType[vtl.BodyError](err); unreadable && d == ofRequest {
+		err = fmt.Errorf("%w: %w", ErrPayload, err)
+	}
 	if n := int32(min(len(out), maxRoom)); n > t.room.Load() {
 		t.room.Store(n + n/8)
 	}

@@ -142,11 +142,11 @@ func (m *Models) Model(name string) (*Model, error) {
 // maxExplained is the largest body for which Check lists every error.
 const maxExplained = 64 << 10
 
-// Check returns nil if a body fits the model. An empty body counts as {}. The error's text is
+// Check returns nil if a body fits the model. An empty body fits no model. The error's text is
 // what API Gateway has in $context.error.validationErrorString.
 func (m *Model) Check(body []byte) error {
 	if len(body) == 0 {
-		body = []byte("{}")
+		return errUnreadable
 	}
 	if m.shape.accepts(body) {
 		return nil
@@ -156,7 +156,7 @@ func (m *Model) Check(body []byte) error {
 	}
 	document, err := jsonschema.UnmarshalJSON(bytes.NewReader(body))
 	if err != nil {
-		return errors.New("[Unknown error parsing request body]")
+		return errUnreadable
 	}
 	if m.quick.Validate(document) == nil {
 		return nil
@@ -205,3 +205,6 @@ func goPattern(pattern string) string {
 	}
 	return b.String()
 }
+
+// errUnreadable is AWS's validation error for a body that is empty or is not JSON.
+var errUnreadable = errors.New("[Unknown error parsing request body]")

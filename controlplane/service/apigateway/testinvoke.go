@@ -257,6 +257,10 @@ func failed(err error) service.TestResult {
 		r.Status = 415
 		r.Body = []byte(`{"message": "Unsupported Media Type"}`)
 		r.Failure = "Execution failed: " + err.Error()
+	case errors.Is(err, mapping.ErrPayload):
+		r.Status = 400
+		r.Body = []byte(`{"message": "Could not process payload"}`)
+		r.Failure = "Execution failed: " + err.Error()
 	case errors.As(err, &none):
 		r.Failure = fmt.Sprintf(
 			"Execution failed due to configuration error: No match for output mapping and no default output mapping configured. Endpoint Response Status Code: %d",

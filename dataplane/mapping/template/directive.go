@@ -195,6 +195,8 @@ func (p *parser) literal(start int) (node, error) {
 	return literalText(text[:strings.LastIndexByte(text, '#')]), nil
 }
 
+// macro checks the syntax of a macro's definition, and drops the definition. API Gateway does not allow
+// macros, so it prints a call as it is written.
 func (p *parser) macro(start int) error {
 	const example = "#macro(name $argument)"
 	if err := p.open("macro", example); err != nil {
@@ -202,15 +204,13 @@ func (p *parser) macro(start int) error {
 	}
 	p.space()
 	name, end := p.word(p.at)
-	m := p.names.macros[name]
 	switch {
-	case m == nil:
+	case !p.names.macros[name]:
 		return p.errorAt(p.at, "#macro needs a name: write %s", example)
 	case directives[name]:
 		return p.errorAt(p.at, "#%s is a directive: choose another name for the macro", name)
 	}
 	p.at = end
-	var params []int
 	for {
 		for p.space(); p.peek(0) == ','; p.space() {
 			p.at++
@@ -226,32 +226,26 @@ func (p *parser) macro(start int) error {
 		if param == nil || len(param.parts) > 0 {
 			return p.errorAt(at, "the arguments of a macro are variables: write %s", example)
 		}
-		params = append(params, param.slot)
 	}
 	if err := p.closing("macro"); err != nil {
 		return err
 	}
-	body, err := p.body("macro", start)
-	m.params, m.body = params, body
+	at := p.here(start)
+	p.names.doubts = append(p.names.doubts, &Error{
+		int(at.line), int(at.column),
+		"API Gateway has no macros, so #" + name + " is printed as it is written: repeat the text, or use #define",
+	})
+	_, err := p.body("macro", start)
 	return err
 }
 
-// call reads the arguments of a macro, and its block if it has one.
-func (p *parser) call(m *macro, start int, withBlock bool) (node, error) {
-	args, err := p.arguments()
-	if err != nil {
-		return nil, err
+// skipCall checks the syntax of a macro's call and moves past it. A call whose word begins with @ has a block.
+func (p *parser) skipCall(word string, start int) error {
+	_, err := p.arguments()
+	if err == nil && strings.HasPrefix(word, "@") {
+		_, err = p.body(word, start)
 	}
-	n := &call{macro: m, args: args, at: p.here(start)}
-	if withBlock {
-		body, err := p.body("@"+m.name, start)
-		if err != nil {
-			return nil, err
-		}
-		n.content = &defined{body: body, at: n.at}
-		n.slot = p.names.slot("bodyContent")
-	}
-	return n, nil
+	return err
 }
 
 // arguments reads values in parentheses, separated by blanks or commas, and the line

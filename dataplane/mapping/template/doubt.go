@@ -17,7 +17,7 @@ var members = map[int][]string{
 
 // Doubts returns the references that are probably errors, although they are valid syntax. These are
 // references to a member that $input or $util does not have, which always render as empty, and references
-// with an invalid JSON path, which fail the call.
+// with an invalid JSON path, which fail the call. The result also lists each #macro, which has no effect.
 func (t *Template) Doubts() []*Error { return t.doubts }
 
 // check records a warning (see Doubts) for a reference that can never have a value.

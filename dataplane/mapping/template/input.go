@@ -13,6 +13,8 @@ import (
 type Input struct {
 	// Body is the body of the request or, for a response template, of the backend's response.
 	Body []byte
+	// Request is true for a request template, which reads the body null like an empty body.
+	Request bool
 	// Parameters supplies the request's parameters. It may be nil.
 	Parameters Parameters
 	// Context supplies the values of $context. It may be nil.
@@ -119,7 +121,11 @@ func (s *state) selected(name string, path *jsonpath.Path) (any, error) {
 	if !s.parsed {
 		var err error
 		if s.document, err = s.room.Parse(string(s.in.Body)); err != nil {
+			s.unreadable = true
 			return nil, fmt.Errorf("the body can't be read as JSON: %w", err)
+		}
+		if s.empty = len(s.in.Body) == 0 || s.in.Request && s.document == nil; s.empty {
+			s.document = ""
 		}
 		s.parsed = true
 		if err := s.built(len(s.in.Body)); err != nil {
@@ -136,7 +142,7 @@ func (s *state) selected(name string, path *jsonpath.Path) (any, error) {
 	switch {
 	case !ok:
 		return `""`, nil
-	case v == "" && len(s.in.Body) == 0:
+	case v == "" && s.empty:
 		return "{}", nil
 	}
 	start := len(s.out)

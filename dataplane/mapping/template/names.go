@@ -20,13 +20,13 @@ const (
 
 var builtin = []string{"input", "context", "stageVariables", "util", "foreach", "velocityCount", "velocityHasNext"}
 
-// names holds a template's variable names, macros, line offsets and warnings during parsing. The template's
+// names holds a template's variable names, line offsets and warnings during parsing. The template's
 // parser shares it with the nested parsers for its double-quoted strings.
 type names struct {
 	// slots maps each variable name to the variable's index in the array of values used during rendering.
 	slots map[string]int
-	// macros includes the macros that are defined later in the template.
-	macros map[string]*macro
+	// macros contains the names in the template's #macro directives.
+	macros map[string]bool
 	lines  []int // offsets at which lines begin
 	doubts []*Error
 }
@@ -34,12 +34,12 @@ type names struct {
 var macroName = pattern.Lazy(`#(?:macro|\{macro\})\s*\(\s*([A-Za-z_][A-Za-z0-9_]*)`)
 
 func newNames(text string) *names {
-	n := &names{slots: make(map[string]int), macros: make(map[string]*macro), lines: []int{0}}
+	n := &names{slots: make(map[string]int), macros: make(map[string]bool), lines: []int{0}}
 	for i, name := range builtin {
 		n.slots[name] = i
 	}
 	for _, m := range macroName().FindAllStringSubmatch(text, -1) {
-		n.macros[m[1]] = &macro{name: m[1]}
+		n.macros[m[1]] = true
 	}
 	for i := range len(text) {
 		if text[i] == '\n' {

@@ -119,22 +119,19 @@ func (n *foreach) render(s *state) error {
 	default:
 		return nil
 	}
-	before, err := s.lookup(n.slot)
-	if err != nil {
-		return err
-	}
+	before := s.lookup(n.slot)
 	l := &loop{length: len(items), outer: s.loop}
 	s.loop = l
 	defer func() {
 		s.loop = l.outer
-		s.assign(n.slot, before)
+		s.vars[n.slot] = before
 	}()
 	for i, item := range items[:min(len(items), MaxRounds)] {
 		if err := s.spend(1); err != nil {
 			return err
 		}
 		l.index = i
-		s.assign(n.slot, item)
+		s.vars[n.slot] = item
 		switch err := n.body.render(s); {
 		case err == nil:
 		case errors.Is(err, errBreak) && (s.broken == nil || s.broken == l):
@@ -174,7 +171,7 @@ type defined struct {
 
 func (d *defined) render(s *state) error {
 	if s.depth++; s.depth > MaxCalls {
-		return d.at.errorf("blocks and macros use each other more than %d levels deep", MaxCalls)
+		return d.at.errorf("blocks use each other more than %d levels deep", MaxCalls)
 	}
 	err := d.body.render(s)
 	s.depth--
@@ -190,63 +187,6 @@ type define struct {
 }
 
 func (n *define) render(s *state) error {
-	s.assign(n.slot, n.value)
+	s.vars[n.slot] = n.value
 	return nil
-}
-
-type macro struct {
-	name   string
-	params []int
-	body   block
-}
-
-type call struct {
-	macro *macro
-	args  []expr
-	// content is the body of a block macro call, #@name(...) ... #end. It is nil for an ordinary call.
-	content *defined
-	// slot is the index of the variable $bodyContent, through which the macro reads content.
-	slot int
-	at   position
-}
-
-// frame holds the state of a running macro call. Arguments are passed by name: each use evaluates the
-// argument's expression again in the caller's scope, unless a #set has given the parameter a new value.
-type frame struct {
-	call  *call
-	set   []any
-	outer *frame
-}
-
-// param returns the position of the macro parameter whose variable index is slot, or -1 if that variable is
-// not a parameter.
-func (f *frame) param(slot int) int {
-	for i, p := range f.call.macro.params {
-		if p == slot && i < len(f.call.args) {
-			return i
-		}
-	}
-	return -1
-}
-
-func (n *call) render(s *state) error {
-	if s.depth++; s.depth > MaxCalls {
-		return n.at.errorf("macros call each other more than %d levels deep: #%s", MaxCalls, n.macro.name)
-	}
-	if err := s.spend(1 + len(n.args)); err != nil {
-		return err
-	}
-	if n.content != nil {
-		before := s.vars[n.slot]
-		s.vars[n.slot] = n.content
-		defer func() { s.vars[n.slot] = before }()
-	}
-	s.frame = &frame{call: n, outer: s.frame}
-	err := n.macro.body.render(s)
-	s.frame = s.frame.outer
-	s.depth--
-	if errors.Is(err, errBreak) && s.broken == nil {
-		return nil
-	}
-	return err
 }

@@ -140,7 +140,7 @@ func (p *parser) backslashes(o *output) error {
 			escaped = p.at
 		}
 	case '#':
-		if word, end := p.word(p.at + 1); directives[word] || p.names.macros[word] != nil {
+		if word, end := p.word(p.at + 1); directives[word] || p.names.macros[word] {
 			escaped = end
 		}
 	}
@@ -246,12 +246,10 @@ func (p *parser) hash(o *output) (ending, error) {
 		return ending{}, nil
 	}
 	word, end := p.word(start + 1)
-	if m := p.names.macros[strings.TrimPrefix(word, "@")]; m != nil && !directives[word] {
+	if p.names.macros[strings.TrimPrefix(word, "@")] && !directives[word] {
 		p.at = end
-		n, err := p.call(m, start, strings.HasPrefix(word, "@"))
-		if err == nil {
-			o.add(n)
-		}
+		err := p.skipCall(word, start)
+		o.text = append(o.text, p.text[start:p.at]...)
 		return ending{}, err
 	}
 	if !directives[word] || word == "set" && p.setAt(start) == 0 {

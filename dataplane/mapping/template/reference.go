@@ -58,7 +58,8 @@ func (r *reference) value(s *state) (any, error) {
 	if err := s.spend(1); err != nil {
 		return nil, err
 	}
-	v, err := s.lookup(r.slot)
+	v := s.lookup(r.slot)
+	var err error
 	for i := range r.parts {
 		if v == nil || err != nil {
 			break
@@ -195,7 +196,7 @@ func (r *reference) assign(s *state, v any) error {
 		return err
 	}
 	if len(r.parts) == 0 {
-		s.assign(r.slot, v)
+		s.vars[r.slot] = v
 		return nil
 	}
 	last := &r.parts[len(r.parts)-1]

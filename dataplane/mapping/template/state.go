@@ -21,10 +21,9 @@ type state struct {
 	limit int
 	// left is how much of the rendering's budget of MaxSteps remains.
 	left int
-	// depth is the nesting depth of macros and defined blocks.
+	// depth is the nesting depth of defined blocks.
 	depth int
 	vars  []any
-	frame *frame
 	loop  *loop
 	// broken is the loop that a pending #break exits. It is nil unless the #break named a particular loop.
 	broken *loop
@@ -40,7 +39,9 @@ type state struct {
 	// after rendering ends. The arena that holds the parsed body (the field room) must then not be reused.
 	kept   bool
 	parsed bool
-	params *jsonpath.Map
+	// empty is true if the body counts as empty, and unreadable if parsing the body has failed.
+	empty, unreadable bool
+	params            *jsonpath.Map
 }
 
 func (s *state) spend(n int) error {
@@ -55,25 +56,11 @@ func (s *state) spend(n int) error {
 func (s *state) built(n int) error { return s.spend(n / 16) }
 
 // lookup returns the value of a variable, and nil if it has none.
-func (s *state) lookup(slot int) (any, error) {
-	for f := s.frame; f != nil; f = f.outer {
-		i := f.param(slot)
-		if i < 0 {
-			continue
-		}
-		if f.set != nil && f.set[i] != nil {
-			return f.set[i], nil
-		}
-		inner := s.frame
-		s.frame = f.outer
-		v, err := f.call.args[i].eval(s)
-		s.frame = inner
-		return v, err
-	}
+func (s *state) lookup(slot int) any {
 	if v := s.vars[slot]; v != nil || slot > slotHasNext {
-		return v, nil
+		return v
 	}
-	return s.builtin(slot), nil
+	return s.builtin(slot)
 }
 
 func (s *state) builtin(slot int) any {
@@ -97,21 +84,6 @@ func (s *state) builtin(slot int) any {
 		return s.loop.index+1 < s.loop.length
 	}
 	return s.loop
-}
-
-// assign sets a variable. If the variable is a parameter of a running macro, assign sets both that
-// parameter and the template-wide variable of the same name, so the value persists after the macro returns.
-func (s *state) assign(slot int, v any) {
-	for f := s.frame; f != nil; f = f.outer {
-		if i := f.param(slot); i >= 0 {
-			if f.set == nil {
-				f.set = make([]any, len(f.call.args))
-			}
-			f.set[i] = v
-			break
-		}
-	}
-	s.vars[slot] = v
 }
 
 // capture renders a block to a string instead of to the output.

@@ -16,7 +16,7 @@ const (
 	MaxOutput = 10 << 20
 	// MaxRounds limits the iterations of a #foreach, which then ends without an error.
 	MaxRounds = 1000
-	// MaxCalls limits the depth of nested macro calls.
+	// MaxCalls limits the depth of nested blocks that #define has stored.
 	MaxCalls = 20
 	// MaxSteps limits the references, directives and operators evaluated. Building 16 bytes of text also
 	// counts as one step.
@@ -36,6 +36,12 @@ type Error struct {
 func (e *Error) Error() string {
 	return fmt.Sprintf("line %d, column %d: %s", e.Line, e.Column, e.Message)
 }
+
+// BodyError wraps the error of a template that reads a body which is not valid JSON.
+type BodyError struct{ error }
+
+// Unwrap returns the wrapped error.
+func (e BodyError) Unwrap() error { return e.error }
 
 // Template is a compiled template.
 type Template struct {
@@ -102,6 +108,9 @@ func (t *Template) render(dst []byte, in *Input, steps int) ([]byte, error) {
 	err := t.root.render(s)
 	if errors.Is(err, errStop) || errors.Is(err, errBreak) {
 		err = nil
+	}
+	if err != nil && s.unreadable {
+		err = BodyError{err}
 	}
 	dst = s.out
 	clear(s.vars)

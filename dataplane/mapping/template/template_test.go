@@ -190,8 +190,7 @@ func TestLimits(t *testing.T) {
 		{"long text", strings.ReplaceAll(long, "1..40", "1..25"), "steps"},
 		{"long sum", strings.ReplaceAll(long, `"$s$s"`, "$s + $s"), "is longer than 10485760 bytes"},
 		{"long output", "#foreach($a in [1..1000])#foreach($b in [1..1000])" + strings.Repeat("x", 100) + "#end#end", "is longer than 10485760 bytes"},
-		{"recursion", "#macro(m)#m()#end#m()", "more than 20 levels deep"},
-		{"recursion in arguments", `#macro(m $x)#m("$x$x$x$x")#end#m("y")`, "more than 20 levels deep"},
+		{"recursion", "#define($d)$d#end$d", "more than 20 levels deep"},
 		{"recursive block", "#define($d)$d#end$d", "more than 20 levels deep"},
 		{"map in itself", `#set($m = {})#set($m.a = $m)$m`, "too deeply nested"},
 		{"list in itself", `#set($l = [])#set($x = $l.add($l))$l.equals($l)`, "too deeply nested"},
@@ -294,7 +293,7 @@ func TestLiteral(t *testing.T) {
 
 // TestConcurrent renders one template in many goroutines, for the race detector.
 func TestConcurrent(t *testing.T) {
-	tpl, err := Parse(`#macro(m $x)[$x]#end#define($d)$context.stage#end#foreach($i in $input.path('$.l'))#m($i)$d#set($t = "$!t$i")#end$t`)
+	tpl, err := Parse(`#define($d)$context.stage#end#foreach($i in $input.path('$.l'))[$i]$d#set($t = "$!t$i")#end$t`)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -59,7 +59,7 @@ func (v *Verifier) Parse(r *http.Request) (*Claim, error) {
 	v.text = v.text[:0]
 	v.claim = Claim{}
 	c := &v.claim
-	if values := r.Header["Authorization"]; len(values) > 0 {
+	if values := r.Header["Authorization"]; len(values) > 0 && values[0] != "" {
 		if err := v.header(c, values[0], r.Header); err != nil {
 			return nil, err
 		}
@@ -77,15 +77,14 @@ func (v *Verifier) Parse(r *http.Request) (*Claim, error) {
 // header reads `AWS4-HMAC-SHA256 Credential=…, SignedHeaders=…, Signature=…`. The
 // spaces after the commas are optional, and the parts may be in any order.
 func (v *Verifier) header(c *Claim, value string, h http.Header) error {
-	rest, ok := strings.CutPrefix(value, Algorithm)
-	if !ok || rest == "" || rest[0] != ' ' && rest[0] != '\t' {
-		// The header does not begin with the supported algorithm. As AWS does, complain about a header that
-		// is not made of key=value pairs before complaining about the algorithm.
-		scheme, _, _ := strings.Cut(value, " ")
-		if !strings.Contains(value, "=") || !strings.HasPrefix(scheme, "AWS4") {
-			return noPair(value)
-		}
-		return incomplete("Unsupported AWS 'algorithm': '%s'.", quoted(scheme))
+	// As on AWS, the form of the header is checked before the name of the algorithm.
+	algorithm, rest := value, ""
+	if end := strings.IndexAny(value, " \t"); end >= 0 {
+		algorithm, rest = value[:end], value[end:]
+	}
+	if strings.Contains(algorithm, "=") {
+		return incomplete("Authorization header must begin with the algorithm name, which cannot include an equal-sign "+
+			"(hashed with SHA-256 and encoded with Base64): '%s'.", hashed(value))
 	}
 	var credential, signature string
 	var signed string
@@ -124,6 +123,9 @@ func (v *Verifier) header(c *Claim, value string, h http.Header) error {
 	}
 	if missing != "" {
 		return incomplete("%s(Hashed with SHA-256 and encoded with Base64) Authorization=%s", missing, hashed(value))
+	}
+	if algorithm != Algorithm {
+		return incomplete("Unsupported AWS 'algorithm': '%s'.", quoted(algorithm))
 	}
 	c.Token = v.keep(first(h["X-Amz-Security-Token"]))
 	c.signed = v.keep(signed)
@@ -356,11 +358,12 @@ func first(values []string) string {
 	return values[0]
 }
 
-// noPair returns AWS's "not a valid key=value pair" error for an Authorization header that is not a
+// noPair returns AWS's "Invalid key=value pair" error for an Authorization header that is not a
 // signature. The wording is kept because clients match on it, but the header's value is shown only as a
 // hash.
 func noPair(authorization string) *Error {
-	return incomplete("Value (hashed with SHA-256 and encoded with Base64) not a valid key=value pair (missing equal-sign) in Authorization header: '%s'.", hashed(authorization))
+	return incomplete("Invalid key=value pair (missing equal-sign) in Authorization header "+
+		"(hashed with SHA-256 and encoded with Base64): '%s'.", hashed(authorization))
 }
 
 // hashed returns the hash that errors show in place of an Authorization header. The header can be a token

@@ -367,12 +367,20 @@ func TestErrors(t *testing.T) {
 		code                      Code
 		message                   string
 	}{
-		{"bearer", "Bearer abc", "", IncompleteSignature, "Value (hashed with SHA-256 and encoded with Base64) not a valid key=value pair (missing equal-sign) in Authorization header: 'w1Xc6WwWEogNEZQP/dkBTThsJT4MNlKmzQanIm970rY='."},
-		{"other algorithm", "AWS4-HMAC-SHA1 Credential=K", "", IncompleteSignature, "Unsupported AWS 'algorithm': 'AWS4-HMAC-SHA1'."},
+		{"bearer", "Bearer abc", "", IncompleteSignature, "Invalid key=value pair (missing equal-sign) in Authorization header (hashed with SHA-256 and encoded with Base64): 'w1Xc6WwWEogNEZQP/dkBTThsJT4MNlKmzQanIm970rY='."},
+		{"pair in place of the algorithm", "a=b", "", IncompleteSignature,
+			"Authorization header must begin with the algorithm name, which cannot include an equal-sign " +
+				"(hashed with SHA-256 and encoded with Base64): 'QhRPOTnD/7vwv4sfEq/7XCOkxb1B4P9nLVSldU8GIFg='."},
+		{"one word", "allow", "20260102T030405Z", IncompleteSignature,
+			"Authorization header requires 'Credential' parameter. Authorization header requires 'Signature' parameter. " +
+				"Authorization header requires 'SignedHeaders' parameter. " +
+				"(Hashed with SHA-256 and encoded with Base64) Authorization=QQCDc1c1oQ5lihnt0XBOYGyd0RLiJYJbY/r+3tdmyLk="},
+		{"other algorithm", "AWS4-HMAC-SHA1 Credential=K, SignedHeaders=host, Signature=a", "20260102T030405Z",
+			IncompleteSignature, "Unsupported AWS 'algorithm': 'AWS4-HMAC-SHA1'."},
 		{"nothing", "AWS4-HMAC-SHA256 ", "", IncompleteSignature,
 			"Authorization header requires 'Credential' parameter. Authorization header requires 'Signature' parameter. Authorization header requires 'SignedHeaders' parameter. " +
 				"Authorization header requires existence of either a 'X-Amz-Date' or a 'Date' header. (Hashed with SHA-256 and encoded with Base64) Authorization=YI2YWea8FSxnksZL2ETHbs5elHm9HQufxTLK0W0ffV0="},
-		{"no pair", "AWS4-HMAC-SHA256 Credential", "", IncompleteSignature, "Value (hashed with SHA-256 and encoded with Base64) not a valid key=value pair (missing equal-sign) in Authorization header: 'KfSoC26UaBDGXxo5AUFS45c1cmAbyLKDOxOTKcZYWt4='."},
+		{"no pair", "AWS4-HMAC-SHA256 Credential", "", IncompleteSignature, "Invalid key=value pair (missing equal-sign) in Authorization header (hashed with SHA-256 and encoded with Base64): 'KfSoC26UaBDGXxo5AUFS45c1cmAbyLKDOxOTKcZYWt4='."},
 		{"short scope", "AWS4-HMAC-SHA256 Credential=K/20260102/aws4_request, SignedHeaders=host, Signature=" + signature, "20260102T030405Z", IncompleteSignature,
 			"Credential must have exactly 5 slash-delimited elements, e.g. keyid/date/region/service/term, got 'K/20260102/aws4_request'"},
 		{"no terminator", "AWS4-HMAC-SHA256 Credential=K/20260102/us-west-2/execute-api/aws3, SignedHeaders=host, Signature=" + signature, "20260102T030405Z", InvalidSignature,

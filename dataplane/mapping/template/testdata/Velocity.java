@@ -48,7 +48,7 @@ public class Velocity {
   public static void main(String[] args) throws Exception {
     VelocityEngine engine = new VelocityEngine();
     engine.setProperty("runtime.log.logsystem.class", "org.apache.velocity.runtime.log.NullLogChute");
-    engine.setProperty("velocimacro.permissions.allow.inline.local.scope", "true");
+    engine.setProperty("velocimacro.permissions.allow.inline", "false");
     engine.setProperty("directive.foreach.maxloops", "1000");
     engine.init();
     BufferedReader in = new BufferedReader(new InputStreamReader(System.in, "UTF-8"));
