@@ -39,6 +39,10 @@ func New(cfg service.Config, conn grpc.ClientConnInterface) *Handler {
 	return &Handler{cfg.WithDefaults(), lambdav1.NewLambdaClient(conn)}
 }
 
+// hopByHop lists the headers that describe a single connection. A function must not set them, because HTTP/2
+// clients reject a response that has one (RFC 9113, section 8.2.2).
+var hopByHop = []string{"Connection", "Keep-Alive", "Proxy-Connection", "Te", "Transfer-Encoding", "Upgrade"}
+
 func say(w http.ResponseWriter, status int, message string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
@@ -254,7 +258,9 @@ func reply(w http.ResponseWriter, payload []byte) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	for name, value := range said.Headers {
-		w.Header().Set(name, fmt.Sprint(value))
+		if !slices.Contains(hopByHop, http.CanonicalHeaderKey(name)) {
+			w.Header().Set(name, fmt.Sprint(value))
+		}
 	}
 	for _, cookie := range said.Cookies {
 		w.Header().Add("Set-Cookie", cookie)

@@ -97,3 +97,11 @@ func TestFunctionURL(t *testing.T) {
 		t.Errorf("without a signature: %d", status)
 	}
 }
+
+func TestHopByHopHeadersAreDropped(t *testing.T) {
+	w := httptest.NewRecorder()
+	reply(w, []byte(`{"statusCode": 200, "headers": {"te": "gzip", "keep-alive": "5", "x-order": "7"}}`))
+	if h := w.Header(); h.Get("TE") != "" || h.Get("Keep-Alive") != "" || h.Get("X-Order") != "7" {
+		t.Errorf("got the headers %v", h)
+	}
+}
