@@ -11,6 +11,7 @@ import (
 	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/controlplane/dnsfeed"
 	"github.com/posternhq/postern/controlplane/publish"
+	"github.com/posternhq/postern/controlplane/service/acm"
 	"github.com/posternhq/postern/controlplane/service/apigateway"
 	"github.com/posternhq/postern/controlplane/snapshot"
 	"github.com/posternhq/postern/controlplane/state"
@@ -84,13 +85,15 @@ func (s *Server) leaderView(ctx context.Context) (*state.View, error) {
 }
 
 // signCertificate signs an edge's request for a TLS server certificate. The request may name only the
-// default host names of APIs, in any region, and existing custom domain names.
+// default host names of APIs, in any region, existing custom domain names, and the names of requested certificates.
 func (s *Server) signCertificate(ctx context.Context, csr []byte) ([][]byte, error) {
 	if role, _, ok := auth.RoleOf(ctx); !ok || role != pki.RoleEdge {
 		return nil, status.Error(codes.PermissionDenied, "only edges can have certificates for the names of APIs")
 	}
 	v := s.node.StaleView()
-	chain, err := s.cfg.CA.SignServing(csr, nil, func(name string) bool { return apigateway.HasDomainName(v, name) })
+	chain, err := s.cfg.CA.SignServing(csr, nil, func(name string) bool {
+		return apigateway.HasDomainName(v, name) || acm.HasName(v, name)
+	})
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}

@@ -150,6 +150,7 @@ func New(cfg Config) (*Server, error) {
 	s.invoker = testinvoke.New(testinvoke.Config{
 		Network:     fenced,
 		Backends:    backends,
+		ClusterCAs:  cfg.CA.Pool,
 		Credentials: cfg.Credentials,
 		Relay:       s.relay.Call,
 		Logger:      cfg.Logger.With("component", "testinvoke", "node", cfg.ID),
@@ -197,6 +198,7 @@ func (s *Server) registerServices() {
 	route53v1.RegisterRoute53Server(s.rpc, route53.New(cfg))
 	ramv1.RegisterRAMServer(s.rpc, ram.New(cfg))
 	route53resolverv1.RegisterRoute53ResolverServer(s.rpc, resolver.New(resolver.Config{Config: cfg, Interfaces: ec2.ResolverInterfaces}))
+	s.registerBalancers()
 	group := membership{
 		Node:         s.node,
 		peer:         s.peers.Conn,

@@ -25,6 +25,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
+	"github.com/posternhq/postern/dataplane/balancer"
+	"github.com/posternhq/postern/dataplane/compile"
 	"github.com/posternhq/postern/dataplane/edge"
 	"github.com/posternhq/postern/dataplane/integration"
 	"github.com/posternhq/postern/dataplane/listen"
@@ -94,11 +96,12 @@ type Config struct {
 // Node is one edge: a gateway server that follows the control plane's configuration and serves API
 // requests.
 type Node struct {
-	cfg     Config
-	edge    *edge.Edge
-	receive *receive.Receiver
-	logs    *stagelog.Writer // nil without Config.APILog
-	removed atomic.Bool
+	cfg       Config
+	edge      *edge.Edge
+	balancers *balancer.Server
+	receive   *receive.Receiver
+	logs      *stagelog.Writer // nil without Config.APILog
+	removed   atomic.Bool
 }
 
 // New opens the data directory and assembles the edge. Nothing is started until Run is called.
@@ -116,6 +119,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	backends := integration.New(integration.Config{
 		Network:     netx.Fence(cfg.Network, n.assigned),
+		ClusterCAs:  cfg.Identity.Pool,
 		Credentials: cfg.Credentials,
 		Relay:       n.relay,
 	})
@@ -132,12 +136,21 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	n.balancers = balancer.New(balancer.Config{
+		AZs:         cfg.AZs,
+		Port:        uint16(cfg.Port),
+		Network:     cfg.Network,
+		Certificate: keeper.ForDomain,
+		Stale:       func() bool { return cfg.MaxStaleness > 0 && n.freshness() > cfg.MaxStaleness },
+		Logger:      logger.With("component", "balancer"),
+	})
 	first, _, _ := strings.Cut(cfg.Public, ",")
 	n.receive, err = receive.New(receive.Config{
 		ID: cfg.ID, AZ: strings.Join(cfg.AZs, ","), Address: first, Port: uint16(cfg.Port), MaxStaleness: cfg.MaxStaleness, VPCs: cfg.VPCs,
 		Dir: cfg.Dir, Seal: cfg.Seal, Faults: cfg.Faults, Servers: cfg.Servers, Dial: cfg.Dial, Verify: cfg.Identity.Verify,
 		Certificates: func() []*syncv1.Certificate { return append(cfg.Identity.Certificates(), keeper.Certificates()...) },
-		Installer:    n.edge,
+		Installer:    n,
+		Health:       n.balancers.Health,
 		Decisions:    n.edge,
 		Logs:         n.edge,
 		Usage:        n.edge.Usage(),
@@ -155,6 +168,13 @@ func New(cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("edge %s: %w", cfg.ID, err)
 	}
 	return n, nil
+}
+
+// Install implements receive.Installer. Endpoints come first, so that they admit the first health check of a new
+// load balancer.
+func (n *Node) Install(t *compile.Table) {
+	n.edge.Install(t)
+	n.balancers.Install(t)
 }
 
 // assigned returns the address ranges that the edge must not connect to when it calls integrations and
@@ -244,6 +264,7 @@ func (n *Node) Run(ctx context.Context) error {
 	defer n.writeLogs(ctx)()
 	g, gctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.edge.Run(gctx) })
+	g.Go(func() error { return n.balancers.Run(gctx) })
 	g.Go(func() error {
 		err := n.receive.Run(gctx)
 		if errors.Is(err, syncclient.ErrRemoved) {

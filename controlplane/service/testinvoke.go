@@ -39,8 +39,10 @@ type TestInvocation struct {
 	// Variables holds the stage variables.
 	Variables map[string]string
 	Settings  *statev1.Settings
-	// Targets are the load balancers of the integration's VPC link, nil if there is no such link.
-	Targets []string
+	// Link is the integration's VPC link, or nil if there is no such link.
+	Link *edgev1.VpcLink
+	// EdgePort is the port on which edges serve endpoints and load balancers.
+	EdgePort uint16
 	// Credentials is the role with which API Gateway invokes a Lambda function, or "".
 	Credentials string
 	// Permission is the policy that decides whether the API may invoke a Lambda function. It corresponds to the

@@ -69,9 +69,6 @@ func (b *Builder) all(v *state.View) {
 	for r := range v.All(statev1.Type_TYPE_USAGE_PLAN) {
 		b.usagePlan(v, state.KeyOf(r.GetKey()), r)
 	}
-	for r := range v.All(statev1.Type_TYPE_VPC_LINK) {
-		b.vpcLink(state.KeyOf(r.GetKey()), r)
-	}
 	for r := range v.All(statev1.Type_TYPE_DOMAIN_NAME) {
 		b.domain(v, state.KeyOf(r.GetKey()), r)
 	}
@@ -131,8 +128,9 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 			networks = true
 		case statev1.Type_TYPE_USAGE_PLAN:
 			b.usagePlan(v, c.Key, r)
-		case statev1.Type_TYPE_VPC_LINK:
-			b.vpcLink(c.Key, r)
+		case statev1.Type_TYPE_VPC_LINK, statev1.Type_TYPE_VPC_LINK_V2,
+			statev1.Type_TYPE_LOAD_BALANCER, statev1.Type_TYPE_TARGET_GROUP, statev1.Type_TYPE_ACM_CERTIFICATE:
+			networks = true
 		case statev1.Type_TYPE_USAGE_PLAN_KEY:
 			b.usagePlanKey(v, c.Key)
 		case statev1.Type_TYPE_USAGE:

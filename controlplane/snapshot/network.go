@@ -69,8 +69,8 @@ func networkOf(v *state.View) *network {
 	return n
 }
 
-// networks publishes the resources for all VPCs, security groups and endpoints. They are far fewer than
-// APIs and depend on each other in many ways, so all of them are rebuilt whenever one may have changed.
+// networks publishes the resources for all VPCs, security groups, endpoints, load balancers and VPC links.
+// They are far fewer than APIs and depend on each other in many ways, so all of them are rebuilt whenever one may have changed.
 func (b *Builder) networks(v *state.View) {
 	n := networkOf(v)
 	b.network = b.Remake(b.network, func() {
@@ -83,6 +83,10 @@ func (b *Builder) networks(v *state.View) {
 		for r := range v.All(statev1.Type_TYPE_VPC_ENDPOINT) {
 			b.endpoint(v, n, r)
 		}
+		for r := range v.All(statev1.Type_TYPE_LOAD_BALANCER) {
+			b.balancer(v, n, r)
+		}
+		b.vpcLinks(v)
 	})
 }
 

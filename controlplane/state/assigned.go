@@ -27,6 +27,7 @@ func AssignedAddresses(v *View) []string {
 	for r := range v.All(statev1.Type_TYPE_NETWORK_INTERFACE) {
 		eni := r.GetNetworkInterface()
 		add(eni.GetPrivateIpAddress())
+		add(eni.GetAssociation().GetPublicIp())
 		for _, a := range eni.GetPrivateIpAddresses() {
 			add(a.GetPrivateIpAddress())
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"io"
 	"log/slog"
@@ -35,6 +36,8 @@ type Config struct {
 	// Network connects to functions, token issuers and load balancers. Backends connects to the backends of
 	// HTTP integrations.
 	Network, Backends netx.Network
+	// ClusterCAs returns the certificates of the cluster's CA. It may be nil.
+	ClusterCAs func() *x509.CertPool
 	// Credentials sign the calls of functions.
 	Credentials aws.Credentials
 	// Relay sends the requests of AWS service integrations.
@@ -59,7 +62,7 @@ const maxInvocations = 16
 // New returns an Invoker. It opens no connection before the first call.
 func New(cfg Config) *Invoker {
 	t := &Invoker{
-		configured: integration.New(integration.Config{Network: cfg.Network, Credentials: cfg.Credentials}),
+		configured: integration.New(integration.Config{Network: cfg.Network, ClusterCAs: cfg.ClusterCAs, Credentials: cfg.Credentials}),
 		backends:   integration.New(integration.Config{Network: cfg.Backends, Relay: cfg.Relay}),
 		room:       make(chan struct{}, maxInvocations),
 	}
@@ -112,7 +115,9 @@ func (t *Invoker) Method(ctx context.Context, invocation service.TestInvocation,
 		call.Origin = &integration.Origin{Account: who.Account, Region: who.Region, AccessKeyID: who.AccessKeyID}
 	case i.Link != "":
 		pool = t.configured
-		if call.Balancer, err = loadbalancer.Compile(invocation.Settings.GetLoadBalancers()).Of(i.Link, invocation.Targets); err != nil {
+		call.EdgePort = invocation.EdgePort
+		balancers := loadbalancer.Compile(invocation.Settings.GetLoadBalancers())
+		if call.Balancer, err = balancers.Resolve(i.Link, invocation.Link, i.Target); err != nil {
 			return refusal(integration.Misconfigured, err)
 		}
 	}

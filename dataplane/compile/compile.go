@@ -41,6 +41,7 @@ type next struct {
 	principals *edit[*Principal]
 	plans      *edit[*UsagePlan]
 	links      *edit[*vpcLink]
+	balancers  *edit[*Balancer]
 	// planKeys holds the API keys of usage plans, keyed by "plan ID/key ID".
 	planKeys *edit[planKey]
 	// keysByHash is keyed by the hash of the API key's value.
@@ -57,7 +58,8 @@ type next struct {
 	relisten   bool
 	// revpc is true if the update has changed a VPC.
 	revpc bool
-	// redomain is true if the update has changed a custom domain name.
+	// redomain is true if the update has changed a custom domain name or a load balancer, either of which
+	// can change the names to certify.
 	redomain bool
 }
 
@@ -76,8 +78,9 @@ func newNext(prev *Table, full bool) *next {
 		callers: base.callers.edit(), principals: base.principals.edit(),
 		plans: base.plans.edit(), links: base.links.edit(), planKeys: base.planKeys.edit(), keysByHash: base.keysByHash.edit(),
 		domains: base.domains.edit(), domainsByKey: base.domainsByKey.edit(),
-		rejected: maps.Clone(base.rejected),
-		ownAPI:   map[string]bool{}, unresolved: map[string]bool{}, relisten: full, revpc: full, redomain: full,
+		balancers: base.balancers.edit(),
+		rejected:  maps.Clone(base.rejected),
+		ownAPI:    map[string]bool{}, unresolved: map[string]bool{}, relisten: full, revpc: full, redomain: full,
 	}
 }
 
@@ -125,10 +128,11 @@ func (n *next) finish(index uint64) *Table {
 		callers: n.callers.shards, principals: n.principals.shards,
 		plans: n.plans.shards, links: n.links.shards, planKeys: n.planKeys.shards, keysByHash: n.keysByHash.shards,
 		domains: n.domains.shards, domainsByKey: n.domainsByKey.shards, certified: n.prev.certified,
+		balancers: n.balancers.shards,
 		listeners: n.prev.listeners, servers: n.prev.servers, rejected: n.rejected,
 	}
 	if n.redomain {
-		t.certified = certified(&t.domains)
+		t.certified = certified(&t.domains, &t.balancers)
 	}
 	if n.relisten {
 		t.listeners = listenersOf(&t.endpoints)

@@ -143,8 +143,8 @@ func (n *next) removeDomain(id string) {
 
 // certified returns the names for which edges need a certificate of the cluster's CA,
 // sorted.
-func certified(domains *shards[*Domain]) []string {
-	var names []string
+func certified(domains *shards[*Domain], balancers *shards[*Balancer]) []string {
+	names := balancerNames(balancers)
 	for _, d := range domains.all() {
 		if d.Certificate == nil {
 			names = append(names, d.Name)

@@ -93,6 +93,10 @@ var kinds = map[string]kind{
 		func(n *next) *edit[*vpcLink] { return n.links },
 		func(t *Table) *shards[*vpcLink] { return &t.links },
 		nil)),
+	"balancer": plain(compileBalancer, ownShards(
+		func(n *next) *edit[*Balancer] { return n.balancers },
+		func(t *Table) *shards[*Balancer] { return &t.balancers },
+		func(n *next, _ string) { n.redomain = true })),
 	"domain": plain(compileDomain, store[*Domain]{
 		set:    (*next).setDomain,
 		remove: (*next).removeDomain,

@@ -38,6 +38,7 @@ type Table struct {
 	principals shards[*Principal]
 	plans      shards[*UsagePlan]
 	links      shards[*vpcLink]
+	balancers  shards[*Balancer]
 	// planKeys holds the API keys of usage plans, keyed by "plan ID/key ID".
 	planKeys shards[planKey]
 	// keysByHash is keyed by the hash of the API key's value.

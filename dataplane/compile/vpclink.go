@@ -6,20 +6,16 @@ import (
 )
 
 // vpcLink connects the integrations of an account in one region to load balancers.
-type vpcLink struct {
-	account, region string
-	targets         []string
-}
+type vpcLink struct{ *edgev1.VpcLink }
 
-func compileVPCLink(m *edgev1.VpcLink) (*vpcLink, error) {
-	return &vpcLink{m.GetAccount(), m.GetRegion(), m.GetTargetArns()}, nil
-}
+func compileVPCLink(m *edgev1.VpcLink) (*vpcLink, error) { return &vpcLink{m}, nil }
 
-// Balancer returns the addresses of a VPC link's load balancer. The error names whatever is missing.
-func (t *Table) Balancer(account, region, link string) ([]loadbalancer.Address, error) {
-	var targets []string
-	if l, ok := t.links.get(link); ok && l.account == account && l.region == region {
-		targets = l.targets
+// Balancer returns the load balancer that an integration calls through a VPC link. target is the
+// integration's integrationTarget. The error names whatever is missing.
+func (t *Table) Balancer(account, region, link, target string) (loadbalancer.Destination, error) {
+	var found *edgev1.VpcLink
+	if l, ok := t.links.get(link); ok && l.GetAccount() == account && l.GetRegion() == region {
+		found = l.VpcLink
 	}
-	return t.settings.Balancers.Of(link, targets)
+	return t.settings.Balancers.Resolve(link, found, target)
 }

@@ -61,7 +61,8 @@ func (e *Edge) answer(q *request, r *http.Request) verdict {
 	}
 	if id := q.method.Integration.Link; id != "" {
 		var err error
-		if q.outgoing.Balancer, err = q.in.Balancer(q.api.Account, q.api.Region, id); err != nil {
+		q.outgoing.EdgePort = e.cfg.Port
+		if q.outgoing.Balancer, err = q.in.Balancer(q.api.Account, q.api.Region, id, q.method.Integration.Target); err != nil {
 			q.reason = err.Error()
 			if e.cfg.Headers {
 				// Tell the client why the VPC link failed. The reason is not confidential, and AWS's

@@ -20,8 +20,9 @@ var (
 	vpceFlags = []string{"1"}
 )
 
-// forwarded adds the headers that describe the connection to a backend or function. X-Forwarded-For keeps
-// the addresses that the client sent, as other proxies do, so only its last address can be trusted.
+// forwarded adds the headers that describe the connection to a backend or function. For a public API,
+// X-Forwarded-For keeps the addresses that the client sent, as other proxies do, so only its last address can be
+// trusted. A VPC endpoint replaces the header with the address of its own client.
 // Requests to private APIs get headers that identify the endpoint instead of the port, protocol and trace
 // headers.
 func (q *request) forwarded(r *http.Request) {
@@ -35,7 +36,7 @@ func (q *request) forwarded(r *http.Request) {
 		delete(h, name)
 	}
 	source := q.arrival.Source.String()
-	if before := h["X-Forwarded-For"]; len(before) > 0 {
+	if before := h["X-Forwarded-For"]; len(before) > 0 && !q.arrival.Private() {
 		source = strings.Join(before, ", ") + ", " + source
 	}
 	values := []string{source, q.arrival.VPC, q.arrival.Endpoint}

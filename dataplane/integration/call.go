@@ -60,8 +60,10 @@ type Call struct {
 	TraceID string
 	// Servers finds backends in VPCs; nil if there are none.
 	Servers Servers
-	// Balancer holds the load balancer addresses of the integration's VPC link, if it has one.
-	Balancer []loadbalancer.Address
+	// Balancer is the load balancer behind the integration's VPC link, if it has one.
+	Balancer loadbalancer.Destination
+	// EdgePort is the port on which edges serve simulated load balancers.
+	EdgePort uint16
 	// Certificate is presented to backends that request a certificate. It may be nil.
 	Certificate *edgev1.ClientCertificate
 	// Function is required if the integration calls a Lambda function.

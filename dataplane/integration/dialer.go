@@ -3,6 +3,8 @@ package integration
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
 
@@ -15,6 +17,8 @@ import (
 type dialer struct {
 	network netx.Network
 	tls     *tls.Config
+	// clusterCAs is Config.ClusterCAs.
+	clusterCAs func() *x509.CertPool
 }
 
 func (d dialer) plain(ctx context.Context, network, address string) (*conn, error) {
@@ -27,6 +31,13 @@ func (d dialer) plain(ctx context.Context, network, address string) (*conn, erro
 func (d dialer) secured(ctx context.Context, network, address string) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, mapping.MaxTimeout)
 	defer cancel()
+	l := linkOf(ctx)
+	if l != nil {
+		// A load balancer may accept a connection and then fail to reach its target, so the handshake counts
+		// as part of connecting.
+		ctx, cancel = context.WithTimeout(ctx, linkTimeout)
+		defer cancel()
+	}
 	host, _, _ := net.SplitHostPort(address)
 	opts, name := dialOptions(ctx, host)
 	c, err := d.dial(ctx, network, address, opts)
@@ -35,9 +46,16 @@ func (d dialer) secured(ctx context.Context, network, address string) (*conn, er
 	}
 	own := d.tls.Clone()
 	own.ServerName = name
+	if l != nil && l.paths != nil && d.clusterCAs != nil && !own.InsecureSkipVerify {
+		trustAlso(own, d.clusterCAs())
+	}
 	if err := c.secure(ctx, own); err != nil {
 		_ = c.Close()
-		return nil, fmt.Errorf("TLS handshake with %s: %w", name, err)
+		err = fmt.Errorf("TLS handshake with %s: %w", name, err)
+		if l != nil {
+			err = fmt.Errorf("%w: %w", errLink, err)
+		}
+		return nil, err
 	}
 	return c, nil
 }
@@ -54,4 +72,22 @@ func (d dialer) dial(ctx context.Context, network, address string, opts []netx.O
 		return nil, err
 	}
 	return newConn(raw), nil
+}
+
+// trustAlso makes a client accept the certificates that more has signed, besides those that its RootCAs have.
+func trustAlso(config *tls.Config, more *x509.CertPool) {
+	// The default verification knows only one pool, so VerifyConnection replaces it.
+	config.InsecureSkipVerify = true
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		options := x509.VerifyOptions{DNSName: config.ServerName, Roots: more, Intermediates: x509.NewCertPool()}
+		for _, c := range state.PeerCertificates[1:] {
+			options.Intermediates.AddCert(c)
+		}
+		_, err := state.PeerCertificates[0].Verify(options)
+		if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
+			options.Roots = config.RootCAs
+			_, err = state.PeerCertificates[0].Verify(options)
+		}
+		return err
+	}
 }

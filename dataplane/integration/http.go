@@ -136,12 +136,12 @@ func outgoing(ctx *limited, c *Call) (*http.Request, Fault, error) {
 		out.Body = c.upload
 	}
 	if c.Integration.Link != "" {
-		out, err = toLink(out, c.Balancer, c.Servers)
+		out, err = toLink(out, c)
 	} else {
 		out, err = toServer(out, c.Servers)
 	}
 	switch {
-	case errors.Is(err, ErrNotListening):
+	case errors.Is(err, ErrNotListening) && c.Integration.Link == "":
 		return nil, Network, err
 	case err != nil:
 		return nil, Misconfigured, err
@@ -251,7 +251,7 @@ func failure(client, call context.Context, err error) (Fault, error) {
 		return Aborted, err
 	case call.Err() != nil:
 		return Timeout, err
-	case errors.As(err, &dns):
+	case errors.As(err, &dns), errors.Is(err, errLink):
 		return Misconfigured, err
 	}
 	return Network, err

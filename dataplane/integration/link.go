@@ -9,12 +9,14 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/dataplane/simpath"
 	"github.com/posternhq/postern/internal/netx"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
 // link is the destination of calls through a VPC link. They go to a load balancer regardless of the host in
@@ -26,7 +28,17 @@ type link struct {
 	name string
 	// hops are the addresses to try.
 	hops []hop
+	// paths replaces hops for a simulated load balancer, which edges serve on edgePort.
+	paths    []*edgev1.Path
+	edgePort uint16
 }
+
+// linkTimeout is how long API Gateway tries to connect through a VPC link.
+const linkTimeout = 10 * time.Second
+
+// errLink is wrapped by every failure to connect through a VPC link. AWS reports such a failure as a
+// configuration error, with status 500.
+var errLink = errors.New("no connection through the VPC link")
 
 // hop is an address of a load balancer.
 type hop struct {
@@ -47,9 +59,10 @@ var linkSeed = maphash.MakeSeed()
 // toLink redirects a request to the load balancer behind a VPC link. net/http pools connections by the
 // URL's host, so toLink replaces that host with a string that encodes both the destination addresses and
 // the name for certificate verification. The addresses may belong to local programs that act as servers in
-// a VPC, which it looks up in servers.
-func toLink(out *http.Request, at []loadbalancer.Address, servers Servers) (*http.Request, error) {
-	l := &link{host: out.URL.Host, name: out.URL.Hostname(), hops: make([]hop, 0, len(at))}
+// a VPC, which it looks up in c.Servers.
+func toLink(out *http.Request, c *Call) (*http.Request, error) {
+	at, servers := c.Balancer.Addresses, c.Servers
+	l := &link{host: out.URL.Host, name: out.URL.Hostname(), paths: c.Balancer.Paths(portOf(out.URL)), edgePort: c.EdgePort}
 	refused := errors.New("the VPC link leads to no address")
 	key := []byte(l.name)
 	for _, a := range at {
@@ -71,7 +84,11 @@ func toLink(out *http.Request, at []loadbalancer.Address, servers Servers) (*htt
 		l.hops = append(l.hops, h)
 		key = fmt.Appendf(key, " %s %s", h.address, h.from)
 	}
-	if len(l.hops) == 0 {
+	for _, p := range l.paths {
+		key = fmt.Appendf(key, " %s %s %s", p.GetTo().GetAddress(), p.GetFrom(), p.GetFailure())
+		key = strconv.AppendUint(key, uint64(p.GetTo().GetPort()), 10)
+	}
+	if len(l.hops) == 0 && len(l.paths) == 0 {
 		return out, refused
 	}
 	out.URL.Host = "link-" + strconv.FormatUint(maphash.Bytes(linkSeed, key), 16)
@@ -83,9 +100,39 @@ func linkOf(ctx context.Context) *link {
 	return l
 }
 
-// dial tries the load balancer's addresses in turn, starting at a random one, and returns the first
+// dial connects to the load balancer.
+func (l *link) dial(ctx context.Context, in netx.Network, network string) (conn net.Conn, err error) {
+	ctx, cancel := context.WithTimeout(ctx, linkTimeout)
+	defer cancel()
+	if l.paths != nil {
+		conn, err = l.dialPaths(ctx, in)
+	} else {
+		conn, err = l.dialHops(ctx, in, network)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errLink, err)
+	}
+	return conn, nil
+}
+
+// dialPaths tries the open paths to a simulated load balancer in turn, starting at a random one. If no path is
+// open, it fails as the first path does.
+func (l *link) dialPaths(ctx context.Context, in netx.Network) (conn net.Conn, err error) {
+	open := slices.DeleteFunc(slices.Clone(l.paths), func(p *edgev1.Path) bool { return p.GetTo() == nil })
+	if len(open) == 0 {
+		open = l.paths[:1]
+	}
+	for _, i := range rand.Perm(len(open)) {
+		if conn, err = simpath.Dial(ctx, in, open[i], l.edgePort); err == nil {
+			break
+		}
+	}
+	return conn, err
+}
+
+// dialHops tries the load balancer's addresses in turn, starting at a random one, and returns the first
 // connection that succeeds.
-func (l *link) dial(ctx context.Context, in netx.Network, network string) (net.Conn, error) {
+func (l *link) dialHops(ctx context.Context, in netx.Network, network string) (net.Conn, error) {
 	first := rand.IntN(len(l.hops))
 	var failed []string
 	for i := range l.hops {

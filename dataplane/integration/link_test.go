@@ -23,7 +23,8 @@ func linked(t *testing.T, p *Pool, uri string, at []loadbalancer.Address, server
 	in.ConnectionType, in.ConnectionId = new("VPC_LINK"), new("${stageVariables.link}")
 	r := httptest.NewRequest("GET", "https://api.example/prod/", nil)
 	c := &Call{
-		Request: r, Integration: mapping.Compile(in, mapping.API{Variables: map[string]string{"link": "abc"}}), Input: InputOf(r), Balancer: at, Servers: servers,
+		Request: r, Integration: mapping.Compile(in, mapping.API{Variables: map[string]string{"link": "abc"}}), Input: InputOf(r),
+		Balancer: loadbalancer.Destination{Addresses: at}, Servers: servers,
 		Trace: &Trace{Data: true},
 	}
 	c.Input.Path, c.Input.Context = &route.Params{}, contextOf{}
@@ -67,7 +68,7 @@ func TestLinkLeadsToTheBalancer(t *testing.T) {
 		{"back, on the connection that is kept", "http://orders.invalid/x", []loadbalancer.Address{addressOf(one)}, "one for orders.invalid", None},
 		{"port of the URI", "http://orders.invalid:" + portOfServer(two) + "/x", []loadbalancer.Address{{Host: "127.0.0.1"}}, "two for orders.invalid:" + portOfServer(two), None},
 		{"one address is down", "http://pay.invalid/x", []loadbalancer.Address{addressOf(closed), addressOf(two), addressOf(closed)}, "two for pay.invalid", None},
-		{"all are down", "http://orders.invalid/x", []loadbalancer.Address{addressOf(closed), addressOf(closed)}, "", Network},
+		{"all are down", "http://orders.invalid/x", []loadbalancer.Address{addressOf(closed), addressOf(closed)}, "", Misconfigured},
 		{"none", "http://orders.invalid/x", nil, "", Misconfigured},
 	} {
 		got, fault, err := linked(t, p, tt.uri, tt.at, nil)
@@ -93,7 +94,7 @@ func TestLinkVerifiesTheHostOfTheURI(t *testing.T) {
 	if got, fault, err := linked(t, p, "https://example.com/x", at, nil); got != "secure for example.com" || fault != None {
 		t.Errorf("got %q, fault %d, %v", got, fault, err)
 	}
-	if got, fault, err := linked(t, p, "https://other.invalid/x", at, nil); fault != Network || err == nil || !strings.Contains(err.Error(), "other.invalid") {
+	if got, fault, err := linked(t, p, "https://other.invalid/x", at, nil); fault != Misconfigured || err == nil || !strings.Contains(err.Error(), "other.invalid") {
 		t.Errorf("certificate of another host: got %q, fault %d, %v", got, fault, err)
 	}
 }
@@ -122,7 +123,7 @@ func TestLinkToServerInVPC(t *testing.T) {
 	if got != "program for balancer.invalid" || fault != None {
 		t.Errorf("got %q, fault %d, %v", got, fault, err)
 	}
-	if _, fault, _ = linked(t, p, "http://balancer.invalid/x", []loadbalancer.Address{{Host: "orders.internal", Port: 80}}, servers); fault != Network {
+	if _, fault, _ = linked(t, p, "http://balancer.invalid/x", []loadbalancer.Address{{Host: "orders.internal", Port: 80}}, servers); fault != Misconfigured {
 		t.Errorf("a port on which it does not listen: fault %d", fault)
 	}
 }

@@ -18,6 +18,9 @@ type Config struct {
 	Network netx.Network
 	// RootCAs verifies backends; nil means the system's.
 	RootCAs *x509.CertPool
+	// ClusterCAs returns the certificates of the cluster's CA. They are trusted in addition to RootCAs, but
+	// only behind simulated load balancers. It may be nil.
+	ClusterCAs func() *x509.CertPool
 	// Credentials sign the requests that invoke Lambda functions. They may be empty if the Lambda endpoint
 	// does not check signatures.
 	Credentials aws.Credentials
@@ -61,7 +64,7 @@ const (
 )
 
 func (p *Pool) resender(cfg *tls.Config) *resender {
-	dial := dialer{p.cfg.Network, cfg}
+	dial := dialer{network: p.cfg.Network, tls: cfg, clusterCAs: p.cfg.ClusterCAs}
 	once := transport(dial)
 	once.DisableKeepAlives = true
 	return &resender{direct: &direct{dial: dial, once: onceTimeout}, again: transport(dial), once: once}

@@ -26,7 +26,7 @@ func (s *Server) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, erro
 			return d.Certificate, nil
 		}
 		if s.cfg.Keeper != nil {
-			if cert := s.cfg.Keeper.forDomain(hello.Context(), d.Name); cert != nil {
+			if cert := s.cfg.Keeper.ForDomain(hello.Context(), d.Name); cert != nil {
 				return cert, nil
 			}
 		}
@@ -66,9 +66,9 @@ func (k *Keeper) Serve(names []string) {
 	}
 }
 
-// forDomain returns the certificate for a custom domain name. If the certificate is still being signed,
-// forDomain waits up to 3 seconds, and returns nil if it has not arrived by then.
-func (k *Keeper) forDomain(ctx context.Context, name string) *tls.Certificate {
+// ForDomain returns the certificate for a custom domain name. If the certificate is still being signed,
+// ForDomain waits up to 3 seconds, and returns nil if it has not arrived by then.
+func (k *Keeper) ForDomain(ctx context.Context, name string) *tls.Certificate {
 	deadline := time.NewTimer(handshakeWait)
 	defer deadline.Stop()
 	for {

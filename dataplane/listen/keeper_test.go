@@ -151,7 +151,7 @@ func TestKeeperAfterWrongClock(t *testing.T) {
 		if err := k.Ready(); err != nil {
 			t.Error(err)
 		}
-		if err := pki.Valid(k.forDomain(t.Context(), "api.example.com").Leaf, time.Now()); err != nil {
+		if err := pki.Valid(k.ForDomain(t.Context(), "api.example.com").Leaf, time.Now()); err != nil {
 			t.Error(err)
 		}
 	}

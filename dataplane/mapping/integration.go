@@ -45,6 +45,8 @@ type Integration struct {
 	Insecure bool
 	// Link is the id of the VPC link through which the backend is called; empty: none.
 	Link string
+	// Target is the ARN of the load balancer to call through a VPC link of version 2.
+	Target string
 	// Service is set if the backend is an AWS service other than Lambda.
 	Service *Service
 
@@ -100,6 +102,9 @@ func (i *Integration) compile(in *apigatewayv1.Integration, api API) (err error)
 		case "VPC_LINK":
 			if i.Link, err = FillVariables(in.GetConnectionId(), api.Variables); err != nil {
 				return fmt.Errorf("connectionId %w", err)
+			}
+			if i.Target, err = FillVariables(in.GetIntegrationTarget(), api.Variables); err != nil {
+				return fmt.Errorf("integrationTarget %w", err)
 			}
 			if i.Link == "" {
 				return errors.New("connectionId is not set: it names the VPC link")

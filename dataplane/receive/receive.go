@@ -91,6 +91,8 @@ type Config struct {
 	Decisions Decisions
 	// Logs answers the control plane's queries for request logs. It may be nil.
 	Logs Logs
+	// Health answers the control plane's queries about the targets of load balancers. It may be nil.
+	Health func(*edgev1.HealthQuery) *edgev1.HealthReport
 	// Usage enforces the edge's rate limits and quotas. If it is nil, nothing is counted.
 	Usage *usage.Meter
 	// Lacks returns the resources that compiled but are not being served, such as a VPC endpoint whose
@@ -127,7 +129,7 @@ func New(cfg Config) (*Receiver, error) {
 	var err error
 	config := syncclient.Config{
 		Domain:  syncv1.Domain_DOMAIN_EDGE,
-		Kinds:   []string{"usageplan", "vpclink", "domain"},
+		Kinds:   []string{"usageplan", "vpclink", "domain", "balancer"},
 		Carrier: cfg.ID,
 		VPCs:    cfg.VPCs,
 		Dir:     cfg.Dir,
@@ -185,6 +187,9 @@ func (r *Receiver) install(u delivery.Update) []delivery.Rejection {
 func (r *Receiver) answer(q *syncv1.Query) *syncv1.Answer {
 	if query := q.GetLogs(); query != nil && r.cfg.Logs != nil {
 		return &syncv1.Answer{Message: &syncv1.Answer_Logs{Logs: r.cfg.Logs.ReadLogs(query)}}
+	}
+	if query := q.GetHealth(); query != nil && r.cfg.Health != nil {
+		return &syncv1.Answer{Message: &syncv1.Answer_Health{Health: r.cfg.Health(query)}}
 	}
 	if r.cfg.Decisions == nil {
 		return nil

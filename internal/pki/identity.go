@@ -180,6 +180,9 @@ var errMismatch = errors.New("does not match the key")
 // roots returns the current certificates of the CA.
 func (i *Identity) roots() *x509.CertPool { return i.now.Load().pool }
 
+// Pool returns the certificates of the cluster's CA. Callers must not modify it.
+func (i *Identity) Pool() *x509.CertPool { return i.roots() }
+
 // certificate returns the role's current certificate and key.
 func (i *Identity) certificate() *tls.Certificate { return i.now.Load().cert }
 

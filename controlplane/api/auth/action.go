@@ -60,7 +60,8 @@ func actionsOf(method protoreflect.MethodDescriptor, req proto.Message, w lookup
 func apiGatewayActions(w lookup, _ string, method protoreflect.MethodDescriptor, req proto.Message) []action {
 	rule := httprule.Of(method)
 	arn := partition.ARN("apigateway", w.Region, "", "")
-	path := rule.PathFor(req.ProtoReflect())
+	// The ARNs of version 2 do not contain the version.
+	path := strings.TrimPrefix(rule.PathFor(req.ProtoReflect()), "/v2")
 	if tagged := text(req.ProtoReflect(), "resource_arn"); tagged != "" {
 		// As on AWS, the IAM resource of a tag operation is /tags/ followed by the URL-encoded ARN of the
 		// tagged resource. Rebuild that ARN from its path. The service ignores the partition in the

@@ -150,6 +150,9 @@ func (w lookup) describeAPI(r *policy.Request, req proto.Message) {
 			r.SetContext("apigateway:Resource/EndpointType", types...)
 		}
 	}
+	if len(names) > 2 && names[1] == "vpclinks" {
+		stored(statev1.Type_TYPE_VPC_LINK_V2, names[2])
+	}
 	// A stage's own tags override the tags of its API.
 	if len(names) > 4 && names[3] == "stages" {
 		stored(statev1.Type_TYPE_STAGE, names[2]+"/"+names[4])

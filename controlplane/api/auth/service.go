@@ -27,6 +27,7 @@ type terms struct {
 // services maps each service's signing name to its IAM mapping (see terms). Services without an entry, such
 // as Postern's own, have no resource-level permissions.
 var services = map[string]terms{
+	"acm": {actions: certificateActions, describe: describeBalancing},
 	"apigateway": {
 		actions: apiGatewayActions,
 		describe: func(w lookup, r *policy.Request, req proto.Message) {
@@ -40,7 +41,8 @@ var services = map[string]terms{
 		actions:  ec2Actions,
 		describe: func(w lookup, r *policy.Request, req proto.Message) { w.describeEC2(r, req.ProtoReflect()) },
 	},
-	"ecr": {actions: ecrActions, describe: onlyTags},
+	"ecr":                  {actions: ecrActions, describe: onlyTags},
+	"elasticloadbalancing": {actions: balancerActions, describe: describeBalancing},
 	"iam": {
 		actions: identityActions,
 		describe: func(w lookup, r *policy.Request, req proto.Message) {

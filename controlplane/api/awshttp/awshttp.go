@@ -143,6 +143,8 @@ type Gateway struct {
 	// siblings contains the AWS services that Postern does not implement, but that share a signing name
 	// with a service that it does.
 	siblings map[string][]*awsmodel.Service
+	// partial holds the implemented operations of those siblings that Postern serves in part, by service ID.
+	partial map[string]map[string]*operation
 }
 
 type extra struct {

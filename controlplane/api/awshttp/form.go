@@ -83,6 +83,9 @@ func (f *form) read(into protoreflect.Message, prefix string) *apierr.Error {
 	s := shapeOf(into.Descriptor())
 	for _, name := range slices.Sorted(maps.Keys(f.children)) {
 		m := s.query[name]
+		if m == nil && slices.ContainsFunc(s.lacking, func(l *member) bool { return l.query == name }) {
+			return lacking(name)
+		}
 		if m == nil {
 			return unknownParameter(prefix + name)
 		}

@@ -12,6 +12,10 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
+// classicBalancers is the API version of Classic Load Balancers, which share their signing name and many
+// operation names with application and network load balancers.
+const classicBalancers = "2012-06-01"
+
 // queryService serves one service of a query protocol: form in, XML out. It is
 // driven by the service's descriptor; no operation has code of its own.
 type queryService struct{ codec }
@@ -40,6 +44,8 @@ func (s *queryService) answer(header http.Header, r *http.Request, c *call, valu
 	switch {
 	case name == "":
 		return nil, apierr.New(apierr.KindInvalid, "MissingAction", "The request must contain the parameter Action")
+	case s.known.ID == "elbv2" && values.Get("Version") == classicBalancers:
+		return nil, apierr.Unsupported("Postern does not implement Classic Load Balancers: use elbv2%s", forwardHint)
 	case op == nil && s.known.Has(name):
 		return nil, lacking(name)
 	case op == nil:

@@ -12,12 +12,15 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/internal/aws/awsmodel"
+	acmv1 "github.com/posternhq/postern/proto/postern/acm/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	apigatewayv2v1 "github.com/posternhq/postern/proto/postern/apigatewayv2/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 	cloudcontrolv1 "github.com/posternhq/postern/proto/postern/cloudcontrol/v1"
 	cloudformationv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	ecrv1 "github.com/posternhq/postern/proto/postern/ecr/v1"
+	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 	logsv1 "github.com/posternhq/postern/proto/postern/logs/v1"
@@ -41,6 +44,9 @@ type row struct {
 	// --other-services provides a server for it, by name or with a URL that has no prefix, Postern forwards
 	// its requests there instead. That server has the complete service and the user's data.
 	yields bool
+	// partial marks a REST service of which Postern has only a few operations, and which shares its signing
+	// name with another service. Its other operations are treated like those of a missing service.
+	partial bool
 }
 
 // rows lists the AWS services that Postern serves. An unsigned request goes to the first service that
@@ -71,6 +77,12 @@ var rows = []row{
 	{id: "cloudformation", file: cloudformationv1.File_postern_cloudformation_v1_cloudformation_proto, yields: true},
 	{id: "cloudcontrol", file: cloudcontrolv1.File_postern_cloudcontrol_v1_cloudcontrol_proto, yields: true},
 	{id: "ec2", file: ec2v1.File_postern_ec2_v1_ec2_proto},
+	{id: "elbv2", file: elbv2v1.File_postern_elbv2_v1_elbv2_proto, yields: true},
+	{id: "acm", file: acmv1.File_postern_acm_v1_acm_proto, yields: true},
+	{
+		id: "apigatewayv2", file: apigatewayv2v1.File_postern_apigatewayv2_v1_apigatewayv2_proto, yields: true, partial: true,
+		unknown: apierr.New(apierr.KindNotFound, "UnknownOperationException", "The requested operation is not known"),
+	},
 }
 
 // These are the fallbacks for an unsigned request that matches no service's operations. defaultQuery
@@ -93,6 +105,7 @@ type service interface {
 // register creates the service for each row.
 func (g *Gateway) register(rows []row) error {
 	g.services, g.siblings = map[string][]service{}, map[string][]*awsmodel.Service{}
+	g.partial = map[string]map[string]*operation{}
 	rows = slices.DeleteFunc(slices.Clone(rows), func(r row) bool {
 		return r.yields && g.forward.Replaces(protocolOf(r.file.Services().Get(0)).GetSigningName())
 	})
@@ -100,6 +113,9 @@ func (g *Gateway) register(rows []row) error {
 		c, err := newCodec(g, row)
 		if err != nil {
 			return err
+		}
+		if row.partial {
+			g.partial[row.id] = c.operations
 		}
 		var s service
 		switch kind := c.protocol.GetKind(); kind {
@@ -121,7 +137,7 @@ func (g *Gateway) register(rows []row) error {
 	}
 	for name := range g.services {
 		g.siblings[name] = slices.DeleteFunc(awsmodel.Signed(name), func(other *awsmodel.Service) bool {
-			return slices.ContainsFunc(rows, func(row row) bool { return row.id == other.ID })
+			return slices.ContainsFunc(rows, func(row row) bool { return row.id == other.ID && !row.partial })
 		})
 	}
 	return nil
@@ -143,6 +159,10 @@ func (g *Gateway) signed(name string, r *http.Request, action string) service {
 		return nil
 	}
 	if len(all) > 1 {
+		if other, _ := g.sibling(r, name); other != nil {
+			// The first service reports the missing operations of its siblings.
+			return all[0]
+		}
 		if i := slices.IndexFunc(all, func(s service) bool { return s.claims(r, action) }); i > 0 {
 			return all[i]
 		}
@@ -154,7 +174,7 @@ func (g *Gateway) signed(name string, r *http.Request, action string) service {
 // with a service that Postern serves. It returns that service and the operation, or nil.
 func (g *Gateway) sibling(r *http.Request, name string) (*awsmodel.Service, string) {
 	for _, s := range g.siblings[name] {
-		if operation := s.Match(r); operation != "" {
+		if operation := s.Match(r); operation != "" && g.partial[s.ID][operation] == nil {
 			return s, operation
 		}
 	}

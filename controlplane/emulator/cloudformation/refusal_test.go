@@ -132,9 +132,9 @@ func TestStackWithTypos(t *testing.T) {
 func TestStackInventsReferences(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	template := "Resources:" + anAPI + aRole + `
-  Certificate: {Type: AWS::CertificateManager::Certificate}
+  Certificate: {Type: AWS::CertificateManager::Certificate, Properties: {DomainName: it.example}}
   Pool: {Type: AWS::Cognito::UserPool}
-  Balancer: {Type: AWS::ElasticLoadBalancingV2::LoadBalancer}
+  Balancer: {Type: AWS::ElasticLoadBalancingV2::LoadBalancer, Properties: {Type: gateway}}
   Secret: {Type: AWS::SecretsManager::Secret}
   Topic: {Type: AWS::SNS::Topic}
   Table: {Type: AWS::DynamoDB::Table}

@@ -46,6 +46,8 @@ const (
 	ClientKey Secret = "client-certificate"
 	// CertificateKey is the private key of a domain name's certificate.
 	CertificateKey Secret = "domain-name"
+	// ImportedKey is the private key of a certificate in Certificate Manager.
+	ImportedKey Secret = "acm-certificate"
 	// Parameter is the value of a parameter.
 	Parameter Secret = "parameter"
 	// Environment is the environment variables of a function.

@@ -23,6 +23,10 @@ type trace struct {
 	req    *adminv1.ExplainConnectionRequest
 	client client
 	target target
+	// balancers counts the load balancers that the trace has passed.
+	balancers int
+	// unverified is set if the sender of the request does not verify certificates, as a load balancer does not.
+	unverified bool
 }
 
 // ExplainConnection reports, hop by hop, whether a client can reach a target. It writes nothing. If the

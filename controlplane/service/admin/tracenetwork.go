@@ -21,14 +21,20 @@ const hopPort = "port"
 func (t *trace) followAddress(p *adminv1.ConnectionPath, address netip.Addr, resolved *reach.Hop) error {
 	to, inVPC := t.interfaceAt(address)
 	endpoint := endpointOf(t.view, to)
+	public, node := t.publicBalancer(address)
 	if resolved != nil {
 		switch {
+		case public != nil:
+			resolved.Detail += ", the public address of a load balancer"
 		case endpoint != nil:
 			resolved.Detail += " of " + endpoint.GetVpcEndpointId()
 		case !inVPC:
 			resolved.Detail += ", outside of VPCs"
 		}
 		addHops(p, *resolved)
+	}
+	if public != nil {
+		return t.enterBalancer(p, public, node, true)
 	}
 	if !inVPC {
 		return t.followOutside(p, address)
@@ -38,6 +44,9 @@ func (t *trace) followAddress(p *adminv1.ConnectionPath, address netip.Addr, res
 
 // followInterface adds to p the hops from the client to a network interface, and those of the request that follows.
 func (t *trace) followInterface(p *adminv1.ConnectionPath, to reach.Interface) error {
+	if b := reach.BalancerAt(t.view, to); b != nil {
+		return t.enterBalancer(p, b, to, false)
+	}
 	endpoint := endpointOf(t.view, to)
 	if api := t.target.api; endpoint != nil && api != nil && !isPrivate(api) {
 		addHops(p, captured(api, endpoint))
@@ -73,15 +82,22 @@ func (t *trace) followOutside(p *adminv1.ConnectionPath, address netip.Addr) err
 	return nil
 }
 
-// network returns the hops from the client to a port of an interface. It withholds the details of another account's rules.
+// network returns the hops from the client to a port of an interface.
 func (t *trace) network(to reach.Interface, port int32) []reach.Hop {
-	hops := t.client.path(t.view, to, port)
+	return t.withheld(to, t.client.path(t.view, to, port))
+}
+
+// destinationKinds lists the kinds of hops that the destination's account controls.
+var destinationKinds = []string{reach.KindBack, reach.KindGatewayBack, reach.KindACL, reach.KindIngress, reach.KindTarget}
+
+// withheld removes the details of another account's rules from the hops that lead to an interface.
+func (t *trace) withheld(to reach.Interface, hops []reach.Hop) []reach.Hop {
 	if !t.admin.cfg.Guarded {
 		return hops
 	}
 	for i, h := range hops {
 		owner := h.GatewayOwner
-		if owner == "" && slices.Contains([]string{reach.KindBack, reach.KindGatewayBack, reach.KindACL, reach.KindIngress}, h.Kind) {
+		if owner == "" && slices.Contains(destinationKinds, h.Kind) {
 			owner = to.VPC().GetAccount()
 		}
 		if owner != "" && owner != t.caller.Account {

@@ -56,11 +56,15 @@ func (t *trace) followRequest(p *adminv1.ConnectionPath, at arrival) error {
 		addUnchecked(p, hopAPI, "", "no edge has answered, so the request was not followed beyond the network")
 		return nil
 	}
-	addHops(p, t.handshake(probe, result))
-	if p.GetReached() {
-		t.addSteps(p, probe, result)
+	if !t.unverified {
+		if addHops(p, t.handshake(probe, result)); !p.GetReached() {
+			return nil
+		}
 	}
-	return nil
+	if t.addSteps(p, probe, result); !p.GetReached() {
+		return nil
+	}
+	return t.followLink(p, result.GetDecision())
 }
 
 func (t *trace) newProbe(at arrival) *edgev1.Probe {

@@ -20,7 +20,7 @@ const (
 
 	anyTLS = "edges never accept versions before TLS 1.2"
 
-	ownCertificate = "ACM certificates are not available: edges get a certificate from the cluster's CA"
+	ownCertificate = "the certificate is not used: edges get a certificate for the domain name from the cluster's CA"
 )
 
 // gaps lists the settings that an API can store but edges do not implement. Saving or deploying such a

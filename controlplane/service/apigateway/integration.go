@@ -38,7 +38,7 @@ func isHTTP(kind string) bool { return kind == integrationHTTP || kind == integr
 
 func (s *server) PutIntegration(ctx context.Context, req *apigatewayv1.PutIntegrationRequest) (*apigatewayv1.Integration, error) {
 	return service.Change(ctx, s.cfg, req, inMethod(req.GetRestApiId(), req.GetResourceId(), req.GetResourceMethod(), errNoMethod(), func(
-		_ *restAPI, m *apigatewayv1.Method,
+		api *restAPI, m *apigatewayv1.Method,
 	) (*apigatewayv1.Integration, error) {
 		in := &apigatewayv1.Integration{
 			Type:                 new(req.GetType()),
@@ -46,6 +46,7 @@ func (s *server) PutIntegration(ctx context.Context, req *apigatewayv1.PutIntegr
 			Uri:                  given(req.Uri),
 			ConnectionType:       given(req.ConnectionType),
 			ConnectionId:         given(req.ConnectionId),
+			IntegrationTarget:    given(req.IntegrationTarget),
 			Credentials:          given(req.Credentials),
 			RequestParameters:    proto.CloneOf(req.RequestParameters),
 			RequestTemplates:     storedTemplates(req.RequestTemplates),
@@ -73,6 +74,9 @@ func (s *server) PutIntegration(ctx context.Context, req *apigatewayv1.PutIntegr
 			in.ConnectionType = new("INTERNET")
 		}
 		if err := checkIntegration(m, in); err != nil {
+			return nil, err
+		}
+		if err := checkLinkTarget(api.view, api.who, in); err != nil {
 			return nil, err
 		}
 		m.MethodIntegration = in
@@ -108,6 +112,9 @@ func checkIntegration(m *apigatewayv1.Method, in *apigatewayv1.Integration) erro
 	}
 	if in.GetConnectionType() == "VPC_LINK" && in.ConnectionId == nil {
 		return apierr.BadRequest("ConnectionId must be specified for connection type VPC_LINK")
+	}
+	if target := in.GetIntegrationTarget(); target != "" && !isBalancerARN(target) {
+		return apierr.BadRequest("%s is not a valid ALB or NLB arn", target)
 	}
 	if err := checkTemplates(in.GetRequestTemplates().GetEntries()); err != nil {
 		return err
@@ -185,7 +192,7 @@ func (s *server) DeleteIntegration(ctx context.Context, req *apigatewayv1.Delete
 
 func (s *server) UpdateIntegration(ctx context.Context, req *apigatewayv1.UpdateIntegrationRequest) (*apigatewayv1.Integration, error) {
 	return service.Change(ctx, s.cfg, req, inMethod(req.GetRestApiId(), req.GetResourceId(), req.GetHttpMethod(), errNoIntegration(), func(
-		_ *restAPI, m *apigatewayv1.Method,
+		api *restAPI, m *apigatewayv1.Method,
 	) (*apigatewayv1.Integration, error) {
 		if m.MethodIntegration == nil {
 			return nil, errNoIntegration()
@@ -196,6 +203,9 @@ func (s *server) UpdateIntegration(ctx context.Context, req *apigatewayv1.Update
 			return nil, err
 		}
 		if err := checkIntegration(m, after); err != nil {
+			return nil, err
+		}
+		if err := checkLinkTarget(api.view, api.who, after); err != nil {
 			return nil, err
 		}
 		m.MethodIntegration = after
@@ -233,6 +243,7 @@ func integrationPatch(m *apigatewayv1.Method) *patchTable[*apigatewayv1.Integrat
 			in.ConnectionType = new(p.value)
 			if p.value == "INTERNET" {
 				in.ConnectionId = nil
+				in.IntegrationTarget = nil
 			}
 			return nil
 		}},
@@ -240,7 +251,7 @@ func integrationPatch(m *apigatewayv1.Method) *patchTable[*apigatewayv1.Integrat
 			return &in.TimeoutInMillis
 		}, minTimeout, maxTimeout, func(*patch) error { return errTimeout() })},
 		{"/responseTransferMode", opsReplace, setString(func(in integration) **string { return &in.ResponseTransferMode })},
-		{"/integrationTarget", opsReplaceRemove, lacks[integration]("integrationTarget")},
+		{"/integrationTarget", opsReplaceRemove, setString(func(in integration) **string { return &in.IntegrationTarget })},
 		{"/contentHandling", opsReplaceRemove, patchContentHandling(func(in integration) **string { return &in.ContentHandling })},
 		{"/requestParameters/{}", opsEdit, parameters.apply},
 		{"/requestTemplates/{}", opsEdit, templates.apply},

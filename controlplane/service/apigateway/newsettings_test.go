@@ -35,7 +35,6 @@ func TestNewSettingsAreKept(t *testing.T) {
 	}
 	for change, lacked := range map[string]string{
 		"replace /responseTransferMode STREAM": "the responseTransferMode STREAM",
-		"replace /integrationTarget arn:x":     "integrationTarget",
 	} {
 		if err := integration(change); err == nil || !strings.Contains(err.Error(), "Postern does not implement "+lacked) {
 			t.Errorf("%s: %v", change, err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/model/functionaccess"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/dataplane/permission"
@@ -183,7 +184,13 @@ func (t *testInvocation) answer(ctx context.Context, invocation service.TestInvo
 		return t.mock()
 	}
 	if link := t.integration.Link; link != "" {
-		invocation.Targets = t.api.view.Get(t.api.who.Key(statev1.Type_TYPE_VPC_LINK, link)).GetVpcLink().GetTargetArns()
+		v := t.api.view
+		invocation.Link = reach.Link(v, reach.FindLink(v, t.api.who.Account, t.api.who.Region, link))
+		for r := range v.All(statev1.Type_TYPE_PLACE) {
+			if p := r.GetPlace(); p.GetKind() == "edge" && p.GetVpcPort() != 0 {
+				invocation.EdgePort = uint16(p.GetVpcPort())
+			}
+		}
 	}
 	// A test invocation skips the method's authorization, so it has no caller whose credentials could be checked.
 	if in := t.stage.GetRoutes()[0].GetMethod().GetMethodIntegration(); !permission.UsesCaller(in.GetCredentials()) {

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane/mapping"
@@ -113,14 +114,35 @@ func (s *server) DeleteVpcLink(ctx context.Context, req *apigatewayv1.DeleteVpcL
 	return service.Change(ctx, s.cfg, req, service.On(findVPCLink, req.GetVpcLinkId(), func(
 		v *state.View, who service.Caller, r *statev1.Record,
 	) (*service.Decision[*apigatewayv1.Empty], error) {
-		id := req.GetVpcLinkId()
-		if users := usersOfLink(v, who, id); len(users) > 0 {
-			return nil, apierr.BadRequest(
-				"Cannot delete vpc link. Vpc link '%s', is referenced in [%s] in format of [RESTApiId:Method:Resource:Stage].",
-				id, strings.Join(users, ", "))
+		if err := CheckLinkUnused(v, who, req.GetVpcLinkId()); err != nil {
+			return nil, err
 		}
 		return service.Decided(service.Removed(r), &apigatewayv1.Empty{}), nil
 	}))
+}
+
+// CheckLinkUnused returns an error if a deployed method uses the VPC link, of either version, with the given ID.
+func CheckLinkUnused(v *state.View, who service.Caller, id string) error {
+	if users := usersOfLink(v, who, id); len(users) > 0 {
+		return apierr.BadRequest(
+			"Cannot delete vpc link. Vpc link '%s', is referenced in [%s] in format of [RESTApiId:Method:Resource:Stage].",
+			id, strings.Join(users, ", "))
+	}
+	return nil
+}
+
+// checkLinkTarget requires an integration with a VPC link of version 2 to name its load balancer.
+func checkLinkTarget(v *state.View, who service.Caller, in *apigatewayv1.Integration) error {
+	v2 := v.Get(who.Key(statev1.Type_TYPE_VPC_LINK_V2, in.GetConnectionId())) != nil
+	if v2 && in.GetConnectionType() == "VPC_LINK" && in.GetIntegrationTarget() == "" {
+		return apierr.BadRequest("IntegrationTarget is required for VpcLinkV2")
+	}
+	return nil
+}
+
+// isBalancerARN reports whether an integrationTarget is the ARN of a load balancer, or contains a stage variable.
+func isBalancerARN(target string) bool {
+	return strings.HasPrefix(target, "arn:") && strings.Contains(target, ":loadbalancer/") || strings.Contains(target, "${")
 }
 
 // maxLinkUsers is the maximum number of methods listed in the error for deleting a link that is in use.
@@ -171,16 +193,27 @@ func brokenLinks(v *state.View, who service.Caller, d *statev1.Deployment, stage
 			if in.GetConnectionType() != "VPC_LINK" {
 				continue
 			}
-			link, err := mapping.FillVariables(in.GetConnectionId(), stage.GetVariables().GetEntries())
-			if err != nil {
-				err = fmt.Errorf("connectionId %w", err)
-			} else {
-				_, err = balancers.Of(link, v.Get(who.Key(statev1.Type_TYPE_VPC_LINK, link)).GetVpcLink().GetTargetArns())
-			}
+			err := checkLink(v, who, balancers, in, stage.GetVariables().GetEntries())
 			if err != nil {
 				out = append(out, verb+" "+r.GetPath()+": "+err.Error())
 			}
 		}
 	}
 	return out
+}
+
+// checkLink returns the reason why an integration's VPC link leads to no load balancer, or nil.
+func checkLink(
+	v *state.View, who service.Caller, balancers *loadbalancer.Balancers, in *apigatewayv1.Integration, variables map[string]string,
+) error {
+	id, err := mapping.FillVariables(in.GetConnectionId(), variables)
+	if err != nil {
+		return fmt.Errorf("connectionId %w", err)
+	}
+	target, err := mapping.FillVariables(in.GetIntegrationTarget(), variables)
+	if err != nil {
+		return fmt.Errorf("integrationTarget %w", err)
+	}
+	_, err = balancers.Resolve(id, reach.Link(v, reach.FindLink(v, who.Account, who.Region, id)), target)
+	return err
 }

@@ -65,6 +65,11 @@ func publicAddress(v *state.View, id string) (free netip.Addr, ok bool) {
 	for r := range v.All(statev1.Type_TYPE_INSTANCE) {
 		used[r.GetInstance().GetInstance().GetPublicIpAddress()] = true
 	}
+	for r := range v.All(statev1.Type_TYPE_NETWORK_INTERFACE) {
+		if public := r.GetNetworkInterface().GetAssociation().GetPublicIp(); public != "" {
+			used[public] = true
+		}
+	}
 	if len(used) >= publicAddresses {
 		return netip.Addr{}, false
 	}

@@ -69,7 +69,7 @@ func plainSet(set *statev1.ResourceRecordSet) *statev1.RRset {
 	case set == nil:
 		return nil
 	case set.GetAlias() != nil:
-		return &statev1.RRset{Alias: set.GetAlias().GetDnsName()}
+		return &statev1.RRset{Alias: aliasedName(set.GetAlias())}
 	case set.GetType() == "A":
 		return &statev1.RRset{Ttl: set.GetTtl(), Addresses: set.GetValues()}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/dnsprop/rdata"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/aws/partition"
 	route53v1 "github.com/posternhq/postern/proto/postern/route53/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -48,7 +49,7 @@ func (b *batch) checkAlias(set *statev1.ResourceRecordSet) {
 }
 
 // aliasZone returns the apex of the hosted zone that an alias record points to. The possible zones are the
-// alias's own zone, a region's zone for VPC endpoints or for APIs, and CloudFront's zone.
+// alias's own zone, a region's zone for VPC endpoints, APIs or load balancers, and CloudFront's zone.
 func (b *batch) aliasZone(target *statev1.ZoneAlias) (apex string, ok bool) {
 	if target.GetHostedZoneId() == b.zone.GetId() {
 		return b.zone.GetName(), true
@@ -58,6 +59,11 @@ func (b *batch) aliasZone(target *statev1.ZoneAlias) (apex string, ok bool) {
 	}
 	labels := strings.Split(target.GetDnsName(), ".")
 	for i := range labels {
+		for _, network := range []bool{false, true} {
+			if envelope.IsRegion(labels[i]) && target.GetHostedZoneId() == dnschange.BalancerZone(labels[i], network) {
+				return loadbalancer.Domain(labels[i], network) + ".", true
+			}
+		}
 		if labels[i] != "execute-api" || i+2 >= len(labels) || !envelope.IsRegion(labels[i+1]) {
 			continue
 		}
@@ -70,4 +76,13 @@ func (b *batch) aliasZone(target *statev1.ZoneAlias) (apex string, ok bool) {
 		}
 	}
 	return "", false
+}
+
+// aliasedName returns the name whose records an alias serves. In an alias to a load balancer, the prefix
+// "dualstack." selects the same IPv4 addresses as the balancer's own name.
+func aliasedName(target *statev1.ZoneAlias) string {
+	if name, ok := strings.CutPrefix(target.GetDnsName(), "dualstack."); ok && loadbalancer.IsHost(name) {
+		return name
+	}
+	return target.GetDnsName()
 }

@@ -1,5 +1,6 @@
-// Package loadbalancer locates the network load balancers that VPC links point to. Postern does not
-// implement load balancers; a setting supplies their addresses.
+// Package loadbalancer holds what the control plane and the edges both know about load balancers: their
+// names and attributes, how listener rules match a request, and which balancer a VPC link leads to. That is
+// either a simulated balancer, or a server whose address a setting supplies.
 package loadbalancer
 
 import (

@@ -123,7 +123,7 @@ func (p *Proxy) placeFor(ctx context.Context, where Where, to netip.AddrPort) (P
 	// Fetch the configuration again if the cached one may predate the VPC, network interface or server that
 	// has this address.
 	known := place.knows(address)
-	if known && (place.mayLack(to) || !address.IsPrivate()) || !known && https && address.IsPrivate() {
+	if known && (place.mayLack(to) || !address.IsPrivate()) || !known && (https && address.IsPrivate() || simulatedPublic.Contains(address)) {
 		return get(ctx, where, asked)
 	}
 	return place, nil
@@ -134,8 +134,9 @@ func (p *Proxy) placeFor(ctx context.Context, where Where, to netip.AddrPort) (P
 // at the address.
 func (p *Proxy) simulates(ctx context.Context, place Placement, to netip.AddrPort) bool {
 	address := to.Addr()
+	_, listener := place.listener(to)
 	switch {
-	case address.IsLoopback():
+	case address.IsLoopback(), listener:
 		return true
 	case !place.knows(address), !address.IsPrivate() && !place.Assigned.Contains(address):
 		return false

@@ -113,6 +113,9 @@ func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
 	if place.Assigned, err = netx.ParseAssigned(answer.GetAssignedAddresses()); err != nil {
 		return Placement{}, err
 	}
+	if place.Balancers, err = balancersOf(answer); err != nil {
+		return Placement{}, err
+	}
 	place.Servers, err = serversOf(answer)
 	return place, err
 }

@@ -50,10 +50,13 @@ func (p *Placement) hasServer(address netip.Addr) bool {
 	return ok
 }
 
-// mayLack reports whether to could be a server in a VPC that was registered after this Placement was
-// fetched: it is a private address that is not among the known servers. Port 443 is excluded, because it is
-// the port of VPC endpoints.
+// mayLack reports whether to could be a server or a load balancer's listener that was created after this
+// Placement was fetched. Port 443 of a known private address is excluded, because it is the port of VPC endpoints.
 func (p *Placement) mayLack(to netip.AddrPort) bool {
-	_, known := p.Servers[to]
-	return !known && to.Port() != 443 && to.Addr().IsPrivate()
+	_, server := p.Servers[to]
+	_, listener := p.listener(to)
+	if server || listener {
+		return false
+	}
+	return simulatedPublic.Contains(to.Addr()) || to.Addr().IsPrivate() && (to.Port() != portHTTPS || !p.Assigned.Contains(to.Addr()))
 }

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/vpc/intercept"
 )
@@ -46,10 +47,10 @@ func IsAWSName(name string) bool {
 }
 
 // isServiceName reports whether name is the host name of an AWS service, whose requests go to the listeners
-// in Services. The names of APIs and of their VPC endpoints do not count, because the simulated DNS
+// in Services. The names of APIs, VPC endpoints and load balancers do not count, because the simulated DNS
 // resolves them.
 func isServiceName(name string) bool {
-	return IsAWSName(name) && !strings.Contains(strings.ToLower(name), ".execute-api.")
+	return IsAWSName(name) && !strings.Contains(strings.ToLower(name), ".execute-api.") && !loadbalancer.IsHost(name)
 }
 
 // questionName returns the name that a query asks for, or "" if the query is malformed.

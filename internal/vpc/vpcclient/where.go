@@ -141,6 +141,8 @@ type Placement struct {
 	Mappings []Mapping
 	// Servers are the programs of this host that are servers in the VPCs.
 	Servers Servers
+	// Balancers holds the listeners of load balancers.
+	Balancers Balancers
 	// Assigned holds the addresses that the cluster has assigned, also in VPCs that Mappings lacks.
 	Assigned netx.Assigned
 	// Region is the client's region.
@@ -166,6 +168,9 @@ type Mapping struct {
 // target returns the address to dial on this host for an address in the
 // network. It returns false for a private address that belongs to no VPC.
 func (p *Placement) target(a netip.AddrPort) (netip.AddrPort, bool) {
+	if at, ok := p.listener(a); ok {
+		return at, true
+	}
 	addr, port := a.Addr().Unmap(), a.Port()
 	if at, ok := p.Servers[netip.AddrPortFrom(addr, port)]; ok {
 		return at, true
@@ -221,10 +226,10 @@ func (p *Placement) isResolver(to netip.AddrPort) bool {
 	return to == p.Resolver || slices.Contains(p.Fallbacks, to)
 }
 
-// covers reports whether an address on this host belongs to the cluster: to a VPC, to
+// covers reports whether an address on this host belongs to the cluster: to a VPC, to a load balancer, to
 // the client's resolver, or to public APIs.
 func (p *Placement) covers(to netip.AddrPort) bool {
-	if p.isResolver(to) || to == netip.AddrPortFrom(publicAPIs, p.EdgePort) {
+	if p.isResolver(to) || p.isListener(to) || to == netip.AddrPortFrom(publicAPIs, p.EdgePort) {
 		return true
 	}
 	for _, m := range p.Mappings {

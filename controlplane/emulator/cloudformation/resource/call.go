@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"strconv"
@@ -83,7 +84,7 @@ var reads = pattern.Lazy(`^(Get|List|Describe)`)
 
 func methodOf(operation string) (protoreflect.MethodDescriptor, error) {
 	service, name, _ := strings.Cut(operation, ".")
-	fullName := protoreflect.FullName("postern." + service + ".v1." + serviceNames[service])
+	fullName := protoreflect.FullName("postern." + cmp.Or(protoPackages[service], service) + ".v1." + serviceNames[service])
 	found, err := protoregistry.GlobalFiles.FindDescriptorByName(fullName)
 	if err != nil {
 		return nil, apierr.Unsupported("Postern has no service %s", service)
@@ -98,20 +99,26 @@ func methodOf(operation string) (protoreflect.MethodDescriptor, error) {
 	return nil, apierr.Unsupported("Postern has no operation %s", operation)
 }
 
+// protoPackages holds the protobuf packages whose names differ from their service's name in resource types.
+var protoPackages = map[string]string{"certificatemanager": "acm", "elasticloadbalancingv2": "elbv2"}
+
 var serviceNames = map[string]string{
-	"apigateway":      "ApiGateway",
-	"cloudformation":  "CloudFormation",
-	"ec2":             "EC2",
-	"ecr":             "ECR",
-	"iam":             "IAM",
-	"lambda":          "Lambda",
-	"logs":            "Logs",
-	"ram":             "RAM",
-	"route53resolver": "Route53Resolver",
-	"route53":         "Route53",
-	"s3":              "S3",
-	"ssm":             "SSM",
-	"sts":             "STS",
+	"apigateway":             "ApiGateway",
+	"apigatewayv2":           "ApiGatewayV2",
+	"certificatemanager":     "ACM",
+	"cloudformation":         "CloudFormation",
+	"ec2":                    "EC2",
+	"ecr":                    "ECR",
+	"elasticloadbalancingv2": "LoadBalancing",
+	"iam":                    "IAM",
+	"lambda":                 "Lambda",
+	"logs":                   "Logs",
+	"ram":                    "RAM",
+	"route53":                "Route53",
+	"route53resolver":        "Route53Resolver",
+	"s3":                     "S3",
+	"ssm":                    "SSM",
+	"sts":                    "STS",
 }
 
 // plainName normalizes a name, so that the property VpcId and the protobuf field vpc_id compare equal.
@@ -144,6 +151,9 @@ func fill(m protoreflect.Message, in values) error {
 	return nil
 }
 
+// queryCondition is the message of a listener rule that looks like a tag, but whose keys may repeat or be absent.
+const queryCondition = "QueryStringKeyValuePair"
+
 func set(m protoreflect.Message, f protoreflect.FieldDescriptor, v any) error {
 	if f.IsMap() {
 		entries := m.Mutable(f).Map()
@@ -160,7 +170,7 @@ func set(m protoreflect.Message, f protoreflect.FieldDescriptor, v any) error {
 		items := tree.List(v)
 		if words, ok := v.([]string); ok {
 			items = tree.Words(words)
-		} else if f.Kind() == protoreflect.MessageKind && fieldOf(f.Message(), "Key") != nil {
+		} else if f.Kind() == protoreflect.MessageKind && fieldOf(f.Message(), "Key") != nil && f.Message().Name() != queryCondition {
 			items = tree.TagList(v)
 		}
 		list := m.Mutable(f).List()

@@ -15,7 +15,7 @@ import (
 var references = map[string]string{
 	"AWS::CertificateManager::Certificate":      "acm:@:certificate/{uuid}",
 	"AWS::ElasticLoadBalancingV2::Listener":     "elasticloadbalancing:@:listener/net/{word}/{word}/{word}",
-	"AWS::ElasticLoadBalancingV2::LoadBalancer": "elasticloadbalancing:@:loadbalancer/net/{word}/{word}",
+	"AWS::ElasticLoadBalancingV2::LoadBalancer": "elasticloadbalancing:@:loadbalancer/net/{name}/{word}",
 	"AWS::SNS::Topic":                           "sns:@:{name}",
 	"AWS::SecretsManager::Secret":               "secretsmanager:@:secret:{name}",
 	"AWS::Serverless::StateMachine":             "states:@:stateMachine:{name}",

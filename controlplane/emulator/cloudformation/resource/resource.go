@@ -151,6 +151,11 @@ func (s *Step) Create(properties values) error {
 		_ = s.remove()
 	}
 	s.takeBack()
+	if s.canLeaveOut(err) {
+		s.err = nil
+		leaveOut(s, apierr.FromGRPC(err).Message)
+		return nil
+	}
 	return err
 }
 

@@ -40,6 +40,9 @@ type row struct {
 	put bool
 	// wait is true if creation and deletion continue after the service has responded.
 	wait bool
+	// partial is true if Postern refuses some resources of this type, which a stack that skips unknown types
+	// skips too.
+	partial bool
 	// idle lists the properties that Postern accepts but that have no effect. The stack's events tell the
 	// user about them.
 	idle []string
@@ -166,6 +169,16 @@ var rows = map[string]row{
 	},
 	"AWS::ApiGateway::UsagePlanKey": {ref: "{KeyId}:{UsagePlanId}"},
 	"AWS::ApiGateway::VpcLink":      {id: "VpcLinkId"},
+
+	"AWS::ApiGatewayV2::VpcLink": {id: "VpcLinkId", read: "GetVpcLink", partial: true},
+
+	"AWS::CertificateManager::Certificate": {
+		id:      "CertificateArn",
+		partial: true,
+		idle:    []string{"DomainValidationOptions"},
+		create:  requestCertificate,
+		update:  nothing,
+	},
 
 	"AWS::CDK::Metadata":                       {create: nameOnly, update: nothing, remove: nothing},
 	customResource:                             {create: custom("Create"), update: custom("Update"), remove: custom("Delete")},
@@ -361,6 +374,39 @@ var rows = map[string]row{
 	"AWS::EC2::VPNGateway": {id: "VpnGatewayId", tag: "vpn-gateway"},
 
 	"AWS::ECR::Repository": {name: "RepositoryName", longest: 256, lower: true, allIdle: true},
+
+	"AWS::ElasticLoadBalancingV2::Listener": {id: "ListenerArn", partial: true, create: createListener, update: updateListener},
+	"AWS::ElasticLoadBalancingV2::ListenerCertificate": {
+		partial: true,
+		sole:    true,
+		create:  making("AddListenerCertificates"),
+		update:  again,
+		remove:  calling("RemoveListenerCertificates"),
+	},
+	"AWS::ElasticLoadBalancingV2::ListenerRule": {
+		id:      "RuleArn",
+		noun:    "Rule",
+		partial: true,
+		create:  createListenerRule,
+		update:  updateListenerRule,
+	},
+	"AWS::ElasticLoadBalancingV2::LoadBalancer": {
+		id:      "LoadBalancerArn",
+		name:    "Name",
+		longest: 32,
+		partial: true,
+		idle:    []string{"EnableCapacityReservationProvisionStabilize", "Ipv4IpamPoolId", "MinimumLoadBalancerCapacity"},
+		create:  createBalancer,
+		update:  updateBalancer,
+	},
+	"AWS::ElasticLoadBalancingV2::TargetGroup": {
+		id:      "TargetGroupArn",
+		name:    "Name",
+		longest: 32,
+		partial: true,
+		create:  createTargetGroup,
+		update:  updateTargetGroup,
+	},
 
 	"AWS::IAM::Group": {
 		name:    "GroupName",

@@ -53,6 +53,15 @@ func (s *Step) retag() {
 			}
 			in["ResourceArn"] = partition.ARN(of, service.CallerOf(s.ctx).Region, "", path)
 		}
+	case "apigatewayv2":
+		in["ResourceArn"] = partition.ARN("apigateway", service.CallerOf(s.ctx).Region, "", "/vpclinks/"+s.physical)
+	case "certificatemanager":
+		add, remove = "AddTagsToCertificate", "RemoveTagsFromCertificate"
+		in["CertificateArn"] = s.physical
+		removed = values{"Tags": tree.Only(before, gone...)}
+	case "elasticloadbalancingv2":
+		add, remove = "AddTags", "RemoveTags"
+		in["ResourceArns"] = s.physical
 	case "ec2":
 		add, remove = "CreateTags", "DeleteTags"
 		in["ResourceIds"] = tree.Or(s.attributes[s.row.id], s.physical)

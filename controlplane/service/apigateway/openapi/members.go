@@ -64,13 +64,7 @@ var integrationMembers = table[*apigatewayv1.Integration]{
 	wordRow("responseTransferMode", func(in *apigatewayv1.Integration) **string {
 		return &in.ResponseTransferMode
 	}, false, "", "BUFFERED", "STREAM"),
-	{
-		name: "integrationTarget",
-		read: func(r *reader, v *document.Value, _ *apigatewayv1.Integration) {
-			r.wrong(v, "Postern does not implement integrationTarget")
-		},
-		write: func(*writer, *apigatewayv1.Integration) *document.Value { return nil },
-	},
+	textRow("integrationTarget", func(in *apigatewayv1.Integration) **string { return &in.IntegrationTarget }),
 	{
 		name: "tlsConfig",
 		read: func(r *reader, v *document.Value, in *apigatewayv1.Integration) {

@@ -1,0 +1,85 @@
+package auth
+
+import (
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/posternhq/postern/controlplane/model/balancing"
+	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/internal/aws/partition"
+	acmv1 "github.com/posternhq/postern/proto/postern/acm/v1"
+	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
+)
+
+// balancerActions returns the IAM actions that a request of Elastic Load Balancing needs. As on AWS, the
+// operations that describe resources have no resource-level permissions.
+func balancerActions(w lookup, name string, method protoreflect.MethodDescriptor, req proto.Message) []action {
+	if strings.HasPrefix(string(method.Name()), "Describe") {
+		return []action{{name, []string{"*"}}}
+	}
+	arn := func(resource string) string {
+		return partition.ARN("elasticloadbalancing", w.Region, w.Account, resource)
+	}
+	var all []string
+	switch r := req.(type) {
+	case *elbv2v1.CreateLoadBalancerRequest:
+		kind := "app"
+		if r.GetType() == balancing.Network {
+			kind = "net"
+		}
+		all = []string{arn("loadbalancer/" + kind + "/" + r.GetName() + "/*")}
+	case *elbv2v1.CreateTargetGroupRequest:
+		all = []string{arn("targetgroup/" + r.GetName() + "/*")}
+	case *elbv2v1.SetRulePrioritiesRequest:
+		for _, p := range r.GetRulePriorities() {
+			all = append(all, p.GetRuleArn())
+		}
+	case interface{ GetResourceArns() []string }:
+		all = r.GetResourceArns()
+	default:
+		for _, field := range []protoreflect.Name{"load_balancer_arn", "target_group_arn", "listener_arn", "rule_arn"} {
+			if named := text(req.ProtoReflect(), field); named != "" {
+				all = append(all, named)
+			}
+		}
+	}
+	if len(all) == 0 {
+		all = []string{"*"}
+	}
+	return []action{{name, all}}
+}
+
+// certificateActions returns the IAM actions that a request of Certificate Manager needs.
+func certificateActions(w lookup, name string, _ protoreflect.MethodDescriptor, req proto.Message) []action {
+	resource := "*"
+	if named := text(req.ProtoReflect(), "certificate_arn"); named != "" {
+		resource = named
+	} else if _, ok := req.(*acmv1.ImportCertificateRequest); ok {
+		resource = partition.ARN("acm", w.Region, w.Account, "certificate/*")
+	}
+	return []action{{name, []string{resource}}}
+}
+
+// describeBalancing sets the condition keys for the tags of the request, and for the tags of the load balancer,
+// listener, rule, target group or certificate that it names.
+func describeBalancing(w lookup, r *policy.Request, req proto.Message) {
+	requestTags(r, req.ProtoReflect())
+	if m, ok := req.(*acmv1.RequestCertificateRequest); ok {
+		r.SetContext("acm:DomainNames", append([]string{m.GetDomainName()}, m.GetSubjectAlternativeNames()...)...)
+	}
+	arn := string(r.Resource)
+	key := balancing.KeyOf(w.Account, w.Region, arn)
+	if key.ID == "" {
+		return
+	}
+	tags := tagValues{}
+	if stored := balancing.TagsOf(w.View.Get(key), arn); stored != nil {
+		for key, value := range *stored {
+			tags.add(key, value)
+		}
+	}
+	tags.set(r, "aws:ResourceTag/")
+	tags.set(r, "elasticloadbalancing:ResourceTag/")
+}

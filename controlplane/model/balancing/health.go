@@ -1,0 +1,58 @@
+package balancing
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// IndexOf returns the position of a target in a group, or -1 if it is not registered. A target without a
+// port has the group's port.
+func IndexOf(g *statev1.TargetGroup, target *elbv2v1.TargetDescription) int {
+	port := cmp.Or(target.GetPort(), g.GetGroup().GetPort())
+	return slices.IndexFunc(g.GetTargets(), func(t *elbv2v1.TargetDescription) bool {
+		return t.GetId() == target.GetId() && t.GetPort() == port
+	})
+}
+
+// Health returns the health of a target. user is the load balancer that forwards to the group, or nil.
+//
+// Every edge checks the target for itself. The target is unhealthy if any edge reports that, because that
+// edge's requests to it would fail.
+func Health(
+	user *statev1.LoadBalancer, g *statev1.TargetGroup, target *elbv2v1.TargetDescription, reports []*edgev1.HealthReport,
+) *elbv2v1.TargetHealthDescription {
+	described := func(state, reason, text string) *elbv2v1.TargetHealthDescription {
+		return &elbv2v1.TargetHealthDescription{
+			Target:          target,
+			HealthCheckPort: new(strconv.Itoa(int(cmp.Or(CheckPort(g.GetGroup(), target), g.GetGroup().GetPort())))),
+			TargetHealth:    &elbv2v1.TargetHealth{State: &state, Reason: &reason, Description: &text},
+		}
+	}
+	i := IndexOf(g, target)
+	if i < 0 {
+		return described(loadbalancer.Unused, "Target.NotRegistered", "Target is not registered to the target group")
+	}
+	target = g.GetTargets()[i]
+	switch {
+	case user == nil:
+		return described(loadbalancer.Unused, "Target.NotInUse", "Target group is not configured to receive traffic from the load balancer")
+	case !IsInUse(user, target):
+		return described(loadbalancer.Unused, "Target.NotInUse", "Target is in an Availability Zone that is not enabled for the load balancer")
+	}
+	out := described(loadbalancer.Initial, "Elb.InitialHealthChecking", "Initial health checks in progress")
+	for _, report := range reports {
+		for _, t := range report.GetTargets() {
+			same := t.GetTarget().GetId() == target.GetId() && t.GetTarget().GetPort() == target.GetPort()
+			if same && out.GetTargetHealth().GetState() != loadbalancer.Unhealthy {
+				out.TargetHealth = t.GetTargetHealth()
+			}
+		}
+	}
+	return out
+}

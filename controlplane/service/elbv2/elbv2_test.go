@@ -1,0 +1,138 @@
+package elbv2_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/service/ec2"
+	"github.com/posternhq/postern/controlplane/service/elbv2"
+	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
+	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
+	"github.com/posternhq/postern/test/servicetest"
+)
+
+// lab has a VPC with two subnets, and an application load balancer that forwards port 80 to a target group.
+type lab struct {
+	ctx                       context.Context
+	ec2                       ec2v1.EC2Server
+	elb                       elbv2v1.LoadBalancingServer
+	vpc                       *string
+	subnets                   []string
+	balancer, group, listener *string
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func forwardTo(group *string) []*elbv2v1.Action {
+	return []*elbv2v1.Action{{Type: new("forward"), TargetGroupArn: group}}
+}
+
+func newLab(t *testing.T) *lab {
+	cfg := service.Config{Cluster: servicetest.NewCluster()}.WithDefaults()
+	l := &lab{
+		ctx: servicetest.As(t.Context(), "123456789012", "us-west-2"),
+		ec2: ec2.New(cfg),
+		elb: elbv2.New(elbv2.Config{Config: cfg, Interfaces: ec2.ManagedInterfaces}),
+	}
+	l.vpc = must(l.ec2.CreateVpc(l.ctx, &ec2v1.CreateVpcRequest{CidrBlock: new("10.1.0.0/16")})).GetVpc().VpcId
+	for zone, cidr := range map[string]string{"us-west-2a": "10.1.1.0/24", "us-west-2b": "10.1.2.0/24"} {
+		made := must(l.ec2.CreateSubnet(l.ctx, &ec2v1.CreateSubnetRequest{VpcId: l.vpc, CidrBlock: &cidr, AvailabilityZone: &zone}))
+		l.subnets = append(l.subnets, made.GetSubnet().GetSubnetId())
+	}
+	l.balancer = must(l.createBalancer("shop", "internal", l.subnets)).GetLoadBalancers()[0].LoadBalancerArn
+	l.group = must(l.createGroup("web", "HTTP", "ip")).GetTargetGroups()[0].TargetGroupArn
+	l.listener = must(l.createListener(80, "HTTP", l.group)).GetListeners()[0].ListenerArn
+	return l
+}
+
+func (l *lab) createBalancer(name, scheme string, subnets []string) (*elbv2v1.CreateLoadBalancerResponse, error) {
+	return l.elb.CreateLoadBalancer(l.ctx, &elbv2v1.CreateLoadBalancerRequest{Name: &name, Scheme: &scheme, Subnets: subnets})
+}
+
+func (l *lab) createGroup(name, protocol, targetType string) (*elbv2v1.CreateTargetGroupResponse, error) {
+	return l.elb.CreateTargetGroup(l.ctx, &elbv2v1.CreateTargetGroupRequest{
+		Name: &name, Protocol: &protocol, Port: new(int32(80)), VpcId: l.vpc, TargetType: &targetType,
+	})
+}
+
+func (l *lab) createListener(port int32, protocol string, group *string) (*elbv2v1.CreateListenerResponse, error) {
+	return l.elb.CreateListener(l.ctx, &elbv2v1.CreateListenerRequest{
+		LoadBalancerArn: l.balancer, Port: &port, Protocol: &protocol, DefaultActions: forwardTo(group),
+	})
+}
+
+func (l *lab) createRule(priority int32) (*elbv2v1.CreateRuleResponse, error) {
+	return l.elb.CreateRule(l.ctx, &elbv2v1.CreateRuleRequest{
+		ListenerArn: l.listener,
+		Priority:    &priority,
+		Conditions:  []*elbv2v1.RuleCondition{{Field: new("path-pattern"), Values: []string{"/a"}}},
+		Actions:     forwardTo(l.group),
+	})
+}
+
+func (l *lab) register(address string) (*elbv2v1.RegisterTargetsResponse, error) {
+	targets := []*elbv2v1.TargetDescription{{Id: &address, AvailabilityZone: new("all")}}
+	return l.elb.RegisterTargets(l.ctx, &elbv2v1.RegisterTargetsRequest{TargetGroupArn: l.group, Targets: targets})
+}
+
+// code returns the code of an error, or its kind if it has no code.
+func code[T any](_ T, err error) string {
+	e, ok := errors.AsType[*apierr.Error](err)
+	switch {
+	case !ok:
+		return ""
+	case e.Kind == apierr.KindUnsupported:
+		return "unsupported"
+	}
+	return e.Code
+}
+
+func TestRefusals(t *testing.T) {
+	l := newLab(t)
+	must(l.createRule(1))
+	tcp := must(l.createGroup("tcp", "TCP", "ip")).GetTargetGroups()[0].TargetGroupArn
+	other := must(l.createGroup("other", "HTTP", "ip")).GetTargetGroups()[0].TargetGroupArn
+	stranger := servicetest.As(t.Context(), "444455556666", "us-west-2")
+	for _, c := range []struct{ name, got, want string }{
+		{"the same balancer again", code(l.createBalancer("shop", "internal", l.subnets)), ""},
+		{"one zone", code(l.createBalancer("b", "internal", l.subnets[:1])), "ValidationError"},
+		{"no internet gateway", code(l.createBalancer("b", "internet-facing", l.subnets)), "InvalidSubnet"},
+		{"unknown subnet", code(l.createBalancer("b", "internal", []string{"subnet-1"})), "SubnetNotFound"},
+		{"instances", code(l.createGroup("g", "HTTP", "instance")), "unsupported"},
+		{"another group of the name", code(l.createGroup("web", "HTTPS", "ip")), "DuplicateTargetGroupName"},
+		{"port in use", code(l.createListener(80, "HTTP", other)), "DuplicateListener"},
+		{"TCP group", code(l.createListener(81, "HTTP", tcp)), "IncompatibleProtocols"},
+		{"TCP listener", code(l.createListener(81, "TCP", tcp)), "UnsupportedProtocol"},
+		{"no certificate", code(l.createListener(443, "HTTPS", l.group)), "ValidationError"},
+		{"priority in use", code(l.createRule(1)), "PriorityInUse"},
+		{"loopback target", code(l.register("127.0.0.1")), "ValidationError"},
+		{"public target", code(l.register("192.0.2.1")), "ValidationError"},
+		{"group in use", code(l.elb.DeleteTargetGroup(l.ctx, &elbv2v1.DeleteTargetGroupRequest{TargetGroupArn: l.group})), "ResourceInUse"},
+		{"subnet in use", code(l.ec2.DeleteSubnet(l.ctx, &ec2v1.DeleteSubnetRequest{SubnetId: &l.subnets[0]})), "DependencyViolation"},
+		{"another account", code(l.elb.DeleteListener(stranger, &elbv2v1.DeleteListenerRequest{ListenerArn: l.listener})), "ListenerNotFound"},
+	} {
+		if c.got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, c.got, c.want)
+		}
+	}
+}
+
+func TestDeletingABalancerFreesItsParts(t *testing.T) {
+	l := newLab(t)
+	must(l.register("10.1.1.50"))
+	must(l.elb.DeleteLoadBalancer(l.ctx, &elbv2v1.DeleteLoadBalancerRequest{LoadBalancerArn: l.balancer}))
+	health := must(l.elb.DescribeTargetHealth(l.ctx, &elbv2v1.DescribeTargetHealthRequest{TargetGroupArn: l.group}))
+	if got := health.GetTargetHealthDescriptions()[0].GetTargetHealth().GetReason(); got != "Target.NotInUse" {
+		t.Errorf("the target's reason is %q, want Target.NotInUse", got)
+	}
+	must(l.elb.DeleteTargetGroup(l.ctx, &elbv2v1.DeleteTargetGroupRequest{TargetGroupArn: l.group}))
+	must(l.ec2.DeleteSubnet(l.ctx, &ec2v1.DeleteSubnetRequest{SubnetId: &l.subnets[0]}))
+}

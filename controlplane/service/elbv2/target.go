@@ -1,0 +1,106 @@
+package elbv2
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"slices"
+
+	"github.com/posternhq/postern/controlplane/model/balancing"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+const maxTargets = 1000
+
+// sharedAddresses is the range of RFC 6598, which AWS accepts for targets besides the private ranges.
+var sharedAddresses = netip.MustParsePrefix("100.64.0.0/10")
+
+func (s *server) RegisterTargets(ctx context.Context, req *elbv2v1.RegisterTargetsRequest) (*elbv2v1.RegisterTargetsResponse, error) {
+	return editGroup(ctx, s, req, req.GetTargetGroupArn(), func(w *write, g *statev1.TargetGroup) (*elbv2v1.RegisterTargetsResponse, error) {
+		for _, given := range req.GetTargets() {
+			target, err := w.newTarget(g.GetGroup(), given)
+			if err != nil {
+				return nil, err
+			}
+			if balancing.IndexOf(g, target) < 0 {
+				g.Targets = append(g.Targets, target)
+			}
+		}
+		if len(g.Targets) > maxTargets {
+			return nil, refuse("TooManyTargets", "A target group can have at most %d targets", maxTargets)
+		}
+		return &elbv2v1.RegisterTargetsResponse{}, nil
+	})
+}
+
+// newTarget validates a target, and returns it with its port and its availability zone.
+func (s scope) newTarget(g *elbv2v1.TargetGroup, given *elbv2v1.TargetDescription) (*elbv2v1.TargetDescription, error) {
+	address, err := netip.ParseAddr(given.GetId())
+	if err != nil || !address.Is4() {
+		return nil, invalid("The IP address '%s' is not a valid IPv4 address", given.GetId())
+	}
+	target := &elbv2v1.TargetDescription{Id: given.Id, Port: cmp.Or(given.Port, g.Port)}
+	for r := range s.view.List(statev1.Type_TYPE_SUBNET, s.caller.Account, s.caller.Region, g.GetVpcId()+"/") {
+		if p, err := netip.ParsePrefix(r.GetSubnet().GetCidrBlock()); err == nil && p.Contains(address) {
+			target.AvailabilityZone = r.GetSubnet().AvailabilityZone
+			return target, nil
+		}
+	}
+	vpc := s.view.Get(s.caller.Key(statev1.Type_TYPE_VPC, g.GetVpcId())).GetVpc().GetVpc()
+	if p, err := netip.ParsePrefix(vpc.GetCidrBlock()); err == nil && p.Contains(address) {
+		return nil, invalid("The IP address '%s' is not within a subnet of the VPC %s", address, g.GetVpcId())
+	}
+	if !address.IsPrivate() && !sharedAddresses.Contains(address) {
+		return nil, invalid("The IP address '%s' must be in a subnet of the VPC, in a range of RFC 1918 or in %s", address, sharedAddresses)
+	}
+	if given.GetAvailabilityZone() == "" {
+		return nil, invalid("The Availability Zone is required for IP address '%s' because it is not in the VPC: specify a zone or 'all'", address)
+	}
+	target.AvailabilityZone = given.AvailabilityZone
+	return target, nil
+}
+
+// DeregisterTargets removes targets at once. Their open connections may finish.
+func (s *server) DeregisterTargets(ctx context.Context, req *elbv2v1.DeregisterTargetsRequest) (*elbv2v1.DeregisterTargetsResponse, error) {
+	return editGroup(ctx, s, req, req.GetTargetGroupArn(), func(_ *write, g *statev1.TargetGroup) (*elbv2v1.DeregisterTargetsResponse, error) {
+		for _, target := range req.GetTargets() {
+			if i := balancing.IndexOf(g, target); i >= 0 {
+				g.Targets = slices.Delete(g.Targets, i, i+1)
+			}
+		}
+		return &elbv2v1.DeregisterTargetsResponse{}, nil
+	})
+}
+
+func (s *server) DescribeTargetHealth(
+	ctx context.Context, req *elbv2v1.DescribeTargetHealthRequest,
+) (*elbv2v1.DescribeTargetHealthResponse, error) {
+	in, err := s.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r, err := in.group(req.GetTargetGroupArn())
+	if err != nil {
+		return nil, err
+	}
+	g := r.GetTargetGroup()
+	user := balancing.UserOf(in.view, r).GetLoadBalancer()
+	var reports []*edgev1.HealthReport
+	if user != nil && len(g.GetTargets()) > 0 {
+		query := &edgev1.HealthQuery{TargetGroupArn: req.GetTargetGroupArn(), Index: in.view.Index()}
+		if reports, err = s.cfg.Health(ctx, query); err != nil {
+			return nil, err
+		}
+	}
+	targets := req.GetTargets()
+	if len(targets) == 0 {
+		targets = g.GetTargets()
+	}
+	answer := &elbv2v1.DescribeTargetHealthResponse{}
+	for _, target := range targets {
+		answer.TargetHealthDescriptions = append(answer.TargetHealthDescriptions, balancing.Health(user, g, target, reports))
+	}
+	return answer, nil
+}

@@ -1,0 +1,222 @@
+package balancer
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/posternhq/postern/dataplane/compile"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/internal/delivery"
+	"github.com/posternhq/postern/internal/netx"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
+	"github.com/posternhq/postern/test/poll"
+)
+
+// anyPort is a network whose listeners get a free port. It remembers the address of the last one.
+type anyPort struct {
+	netx.Network
+	address atomic.Pointer[string]
+}
+
+func (n *anyPort) Listen(ctx context.Context, network, _ string, _ ...netx.Option) (net.Listener, error) {
+	l, err := n.Network.Listen(ctx, network, "127.0.0.1:0")
+	if err == nil {
+		n.address.Store(new(l.Addr().String()))
+	}
+	return l, err
+}
+
+// lab is a Server with one load balancer, which has one listener and one target group.
+type lab struct {
+	*testing.T
+	*Server
+	balancer *edgev1.Balancer
+	index    uint64
+	url      string
+}
+
+func newLab(t *testing.T, protocol string, targets ...*edgev1.Target) *lab {
+	network := &anyPort{Network: netx.Host()}
+	l := &lab{T: t, Server: New(Config{Network: network, Logger: slog.New(slog.DiscardHandler)})}
+	forward := &elbv2v1.Action{
+		Type:          new(loadbalancer.Forward),
+		ForwardConfig: &elbv2v1.ForwardActionConfig{TargetGroups: []*elbv2v1.TargetGroupTuple{{TargetGroupArn: new("g"), Weight: new(int32(1))}}},
+	}
+	l.balancer = &edgev1.Balancer{
+		Id:         "b",
+		Attributes: map[string]string{loadbalancer.ForwardedFor: "append"},
+		Interfaces: []*edgev1.BalancerInterface{{Id: "eni"}},
+		Listeners: []*edgev1.BalancerListener{{
+			Port:     80,
+			Protocol: protocol,
+			Rules:    []*elbv2v1.Rule{{Actions: []*elbv2v1.Action{forward}}},
+			Entrances: []*edgev1.Entrance{{
+				Socket:      &edgev1.Socket{Address: "127.0.0.1"},
+				InterfaceId: "eni",
+				Clients:     map[string]string{"127.0.0.1": "10.0.0.9"},
+			}},
+		}},
+		Groups: []*edgev1.TargetGroup{{Instant: true, Targets: targets, Group: &elbv2v1.TargetGroup{
+			TargetGroupArn:            new("g"),
+			Protocol:                  &protocol,
+			HealthCheckProtocol:       new(loadbalancer.HTTP),
+			HealthCheckPath:           new("/health"),
+			HealthCheckTimeoutSeconds: new(int32(60)),
+			Matcher:                   &elbv2v1.Matcher{HttpCode: new("200")},
+		}}},
+	}
+	l.install()
+	done := make(chan error)
+	go func() { done <- l.Server.Run(t.Context()) }()
+	t.Cleanup(func() {
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+	poll.Until(t, "the listener is open", func() bool { return network.address.Load() != nil })
+	l.url = "http://" + *network.address.Load()
+	return l
+}
+
+func (l *lab) install() {
+	body, err := proto.Marshal(l.balancer)
+	if err != nil {
+		l.Fatal(err)
+	}
+	l.index++
+	table, rejected := compile.Compile(nil, delivery.Update{Index: l.index, Changed: []delivery.Resource{{Name: "balancer/b", Body: body}}})
+	if len(rejected) > 0 {
+		l.Fatal(rejected)
+	}
+	l.Install(table)
+}
+
+// get returns the status and the body of a response, or the error. It uses a new connection.
+func (l *lab) get(ctx context.Context) string {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, l.url+"/a%2Fb?x=1;y", nil)
+	if err != nil {
+		return err.Error()
+	}
+	request.Host = "shop.example:80"
+	request.Header.Set("X-Forwarded-For", "192.0.2.1")
+	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+	if err != nil {
+		return err.Error()
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	return fmt.Sprint(response.StatusCode, " ", string(body), " ", err)
+}
+
+func (l *lab) want(prefix string) {
+	l.Helper()
+	if got := l.get(l.Context()); !strings.HasPrefix(got, prefix) {
+		l.Errorf("got %q, want %q", got, prefix)
+	}
+}
+
+// awaitHealth waits until the targets have the given states, each followed by its reason.
+func (l *lab) awaitHealth(want string) {
+	l.Helper()
+	poll.Until(l, "the targets are "+want, func() bool {
+		var states []string
+		for _, t := range l.Health(&edgev1.HealthQuery{TargetGroupArn: "g", Index: l.index}).GetTargets() {
+			states = append(states, t.GetTargetHealth().GetState()+t.GetTargetHealth().GetReason())
+		}
+		return strings.Join(states, " ") == want
+	})
+}
+
+func targetAt(address string, path *edgev1.Path) *edgev1.Target {
+	paths := map[string]*edgev1.Path{"eni": path}
+	return &edgev1.Target{Address: address, Port: 80, Traffic: paths, Checks: paths}
+}
+
+// backend returns a target that describes each request, and answers health checks with the given status.
+func backend(t *testing.T, address string, health int) *edgev1.Target {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/health" {
+			w.WriteHeader(health)
+			return
+		}
+		fmt.Fprint(w, address, " ", r.Host, r.RequestURI, " ", r.Header["X-Forwarded-For"], r.Header["X-Forwarded-Proto"])
+	}))
+	t.Cleanup(server.Close)
+	at := netip.MustParseAddrPort(server.Listener.Addr().String())
+	return targetAt(address, &edgev1.Path{To: &edgev1.Socket{Address: at.Addr().String(), Port: uint32(at.Port())}})
+}
+
+func TestOnlyHealthyTargetsGetRequests(t *testing.T) {
+	dropped := targetAt("10.0.0.3", &edgev1.Path{Failure: "blocked"})
+	l := newLab(t, loadbalancer.HTTP, backend(t, "10.0.0.1", 403), backend(t, "10.0.0.2", 200), dropped)
+	l.awaitHealth("unhealthyTarget.ResponseCodeMismatch healthy unhealthyTarget.Timeout")
+	for range 3 {
+		l.want("200 10.0.0.2 shop.example/a%2Fb?x=1;y [192.0.2.1, 10.0.0.9] [http]")
+	}
+
+	g := l.balancer.Groups[0]
+	g.Targets = g.Targets[:1]
+	l.install()
+	l.want("200 10.0.0.1 ") // No target is healthy, so all get requests.
+
+	g.Targets = []*edgev1.Target{targetAt("10.0.0.1", &edgev1.Path{Failure: "closed", Refused: true})}
+	l.install()
+	l.want("502 ")
+
+	g.Targets = nil
+	l.install()
+	l.want("503 ")
+}
+
+func TestTCPListenerChangesNothing(t *testing.T) {
+	newLab(t, loadbalancer.TCP, backend(t, "10.0.0.1", 200)).want("200 10.0.0.1 shop.example:80/a%2Fb?x=1;y [192.0.2.1] []")
+}
+
+func TestClientWaitsUntilItIsAdmitted(t *testing.T) {
+	l := newLab(t, loadbalancer.HTTP, backend(t, "10.0.0.1", 200))
+	e := l.balancer.Listeners[0].Entrances[0]
+	admitted := e.Clients
+	e.Clients = nil
+	l.install()
+	response := make(chan string, 1)
+	go func() { response <- l.get(t.Context()) }()
+	poll.Until(t, "the client waits", func() bool { return l.waiting.Load() == 1 })
+	poll.Never(t, 50*time.Millisecond, "the client gets a response", func() bool { return len(response) > 0 })
+	e.Clients = admitted
+	l.install()
+	if got := <-response; !strings.HasPrefix(got, "200 ") {
+		t.Errorf("got %q, want 200", got)
+	}
+}
+
+func TestThresholds(t *testing.T) {
+	g := &group{TargetGroup: &edgev1.TargetGroup{Group: &elbv2v1.TargetGroup{
+		HealthyThresholdCount:   new(int32(3)),
+		UnhealthyThresholdCount: new(int32(2)),
+	}}}
+	// Each letter is a result or a state: healthy, unhealthy or initial.
+	for results, want := range map[string]string{"huhuuhhuhhh": "hhhhuuuuuuh", "uuh": "iuu", "uh": "ih"} {
+		var health target
+		got := ""
+		for _, result := range results {
+			health.record(g, &elbv2v1.TargetHealth{State: new(map[rune]string{'h': loadbalancer.Healthy, 'u': loadbalancer.Unhealthy}[result])})
+			got += (health.state().GetState() + "i")[:1]
+		}
+		if got != want {
+			t.Errorf("results %s: states %s, want %s", results, got, want)
+		}
+	}
+}

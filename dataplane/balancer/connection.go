@@ -1,0 +1,178 @@
+package balancer
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/netip"
+	"strconv"
+	"time"
+
+	"github.com/pires/go-proxyproto"
+
+	"github.com/posternhq/postern/dataplane/simpath"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/vpc/relay"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+)
+
+const (
+	// maxConnections limits the open connections of all load balancers, and maxWaiting those among them whose
+	// clients are not admitted.
+	maxConnections = 4096
+	maxWaiting     = 512
+	// silence is how long a client that is not admitted gets no response. Linux gives up after about this time
+	// if its packets are dropped.
+	silence = 130 * time.Second
+	// connectTimeout is how long a load balancer waits for a connection to a target, or for a TLS handshake.
+	connectTimeout = 10 * time.Second
+)
+
+// client is an admitted connection.
+type client struct {
+	net.Conn
+	// source is the client's address in its own network.
+	source netip.AddrPort
+	// socket is the address at which the connection arrived, which is the key of its entrance.
+	socket string
+}
+
+func (s *Server) accept(ctx context.Context, socket net.Listener, address string) {
+	for {
+		conn, err := netx.Accept(socket)
+		if err != nil {
+			// The socket was closed.
+			return
+		}
+		s.work.Go(func() {
+			defer conn.Close()
+			defer s.connections.Add(-1)
+			if s.connections.Add(1) > maxConnections {
+				return
+			}
+			defer context.AfterFunc(ctx, func() { conn.Close() })()
+			s.serve(ctx, conn, address)
+		})
+	}
+}
+
+func (s *Server) serve(ctx context.Context, conn net.Conn, socket string) {
+	peer, err := netip.ParseAddrPort(conn.RemoteAddr().String())
+	if err != nil || s.cfg.Stale != nil && s.cfg.Stale() {
+		return
+	}
+	e, source := s.admit(ctx, socket, peer.Addr().Unmap())
+	if e == nil {
+		return
+	}
+	c := client{Conn: conn, source: netip.AddrPortFrom(source, peer.Port()), socket: socket}
+	if loadbalancer.IsEncrypted(e.listener.GetProtocol()) {
+		secured := tls.Server(conn, s.tlsConfig(e))
+		if err := handshake(ctx, secured); err != nil {
+			s.cfg.Logger.Debug("TLS handshake with a client failed", "balancer", e.balancer.GetArn(), "error", err)
+			return
+		}
+		c.Conn = secured
+	}
+	if loadbalancer.IsHTTP(e.listener.GetProtocol()) {
+		s.serveHTTP(ctx, e, c)
+	} else if err := s.serveTCP(ctx, e, c); err != nil {
+		s.cfg.Logger.Debug("connection was not forwarded", "balancer", e.balancer.GetArn(), "error", err)
+	}
+}
+
+// admit returns the entrance of a socket and the peer's address as the load balancer sees it. If the peer
+// may not connect, admit waits without responding, as if the packets were dropped. A newer configuration
+// can still admit the peer, just as a repeated packet would then get through. Otherwise the entrance is nil.
+func (s *Server) admit(ctx context.Context, socket string, peer netip.Addr) (*entrance, netip.Addr) {
+	var timeout <-chan time.Time
+	for {
+		c := s.current.Load()
+		e := c.entrances[socket]
+		if e == nil {
+			return nil, peer
+		}
+		if source, ok := e.Admit(peer); ok {
+			return e, source
+		}
+		if timeout == nil {
+			defer s.waiting.Add(-1)
+			if s.waiting.Add(1) > maxWaiting {
+				return nil, peer
+			}
+			timeout = time.After(silence)
+		}
+		select {
+		case <-c.replaced:
+		case <-timeout:
+			return nil, peer
+		case <-ctx.Done():
+			return nil, peer
+		}
+	}
+}
+
+var errNoTargets = errors.New("the target group has no targets")
+
+// serveTCP passes the bytes of a connection to a target, and back.
+func (s *Server) serveTCP(ctx context.Context, e *entrance, c client) error {
+	g := e.balancer.chooseGroup(loadbalancer.Action(e.listener.Rules.Match(&loadbalancer.Request{})))
+	t := g.chooseTarget()
+	if t == nil {
+		return errNoTargets
+	}
+	conn, err := s.dial(ctx, t.GetTraffic()[g.sourceOf(t, e.node).GetId()])
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	upstream := conn
+	if g.GetAttributes()[loadbalancer.ProxyProtocol] == "true" {
+		called := &net.TCPAddr{IP: net.ParseIP(t.GetAddress()), Port: int(e.listener.GetPort())}
+		if _, err := proxyproto.HeaderProxyFromAddrs(2, net.TCPAddrFromAddrPort(c.source), called).WriteTo(conn); err != nil {
+			return err
+		}
+	}
+	if g.GetGroup().GetProtocol() == loadbalancer.TLS {
+		config := targetTLS()
+		if secured, ok := c.Conn.(*tls.Conn); ok && secured.ConnectionState().NegotiatedProtocol != "" {
+			config.NextProtos = []string{secured.ConnectionState().NegotiatedProtocol}
+		}
+		secured := tls.Client(conn, config)
+		if err := handshake(ctx, secured); err != nil {
+			return err
+		}
+		upstream = secured
+	}
+	relay.Both(c.Conn, c.Conn, upstream, seconds(e.listener.GetAttributes()[loadbalancer.TCPIdleTimeout], 350))
+	return nil
+}
+
+// dial opens a connection along a path.
+func (s *Server) dial(ctx context.Context, path *edgev1.Path) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	return simpath.Dial(ctx, s.cfg.Network, path, s.cfg.Port)
+}
+
+func handshake(ctx context.Context, conn *tls.Conn) error {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	return conn.HandshakeContext(ctx)
+}
+
+// seconds converts the value of an attribute to a duration. An empty value means the default.
+func seconds(value string, byDefault int) time.Duration {
+	n, err := strconv.Atoi(value)
+	if err != nil {
+		n = byDefault
+	}
+	return time.Duration(n) * time.Second
+}
+
+func (b *balancer) idleTimeout() time.Duration {
+	return seconds(b.GetAttributes()[loadbalancer.IdleTimeout], 60)
+}

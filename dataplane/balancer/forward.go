@@ -1,0 +1,113 @@
+package balancer
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+)
+
+// transport holds the connections from one network interface of a load balancer to HTTP targets. A changed
+// balancer gets new transports, so that no request reuses a connection that a security group now forbids.
+type transport struct{ http.Transport }
+
+// pathKey is the context key of the path along which a request reaches its target.
+type pathKey struct{}
+
+func (s *Server) newTransport(idle time.Duration) *transport {
+	return &transport{http.Transport{
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			path, _ := ctx.Value(pathKey{}).(*edgev1.Path)
+			return s.dial(ctx, path)
+		},
+		TLSClientConfig:        targetTLS(),
+		TLSHandshakeTimeout:    connectTimeout,
+		ResponseHeaderTimeout:  idle,
+		IdleConnTimeout:        idle,
+		MaxIdleConnsPerHost:    64,
+		MaxResponseHeaderBytes: maxHeaderBytes,
+		DisableCompression:     true,
+	}}
+}
+
+// forward sends a request to a target of a group, and the target's response to the client.
+func (s *Server) forward(w http.ResponseWriter, r *request, g *group) {
+	t := g.chooseTarget()
+	if t == nil {
+		r.respondWithPage(w, http.StatusServiceUnavailable)
+		return
+	}
+	node := g.sourceOf(t, r.node).GetId()
+	proxy := &httputil.ReverseProxy{
+		Transport:     r.balancer.transports[node],
+		FlushInterval: -1,
+		ErrorLog:      slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
+		Rewrite: func(p *httputil.ProxyRequest) {
+			p.Out.URL.Scheme = strings.ToLower(g.GetGroup().GetProtocol())
+			p.Out.URL.Host = net.JoinHostPort(t.GetAddress(), strconv.Itoa(int(t.GetPort())))
+			// ReverseProxy has removed the parameters that it cannot parse.
+			p.Out.URL.RawQuery = r.URL.RawQuery
+			p.Out.Host = r.targetHost()
+			r.addForwardedHeaders(p.Out.Header)
+		},
+		ModifyResponse: func(response *http.Response) error {
+			r.addResponseHeaders(response.Header)
+			return nil
+		},
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			s.cfg.Logger.Debug("request was not forwarded", "balancer", r.balancer.GetArn(), "target", t.GetAddress(), "error", err)
+			status := http.StatusBadGateway
+			if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
+				status = http.StatusGatewayTimeout
+			}
+			r.respondWithPage(w, status)
+		},
+	}
+	// Keep net/http from guessing a Content-Type that the target has not sent.
+	w.Header()["Content-Type"] = nil
+	proxy.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), pathKey{}, t.GetTraffic()[node])))
+}
+
+// targetHost returns the Host header for the target. Unless an attribute preserves the header, AWS removes
+// its port on the listener ports 80 and 443, and adds a missing port on all others.
+func (r *request) targetHost() string {
+	usual := r.port() == "80" || r.port() == "443"
+	if r.balancer.GetAttributes()[loadbalancer.PreserveHost] == "true" || !usual && r.Host != r.hostname() {
+		return r.Host
+	}
+	return withoutDefaultPort(r.hostname(), r.port())
+}
+
+// addForwardedHeaders adds the headers that describe the client to a request for a target.
+func (r *request) addForwardedHeaders(h http.Header) {
+	// ReverseProxy has removed these headers, but AWS passes them on.
+	for _, name := range []string{"Forwarded", "X-Forwarded-Host", "X-Forwarded-For"} {
+		if values := r.Header[name]; values != nil {
+			h[name] = values
+		}
+	}
+	attributes := r.balancer.GetAttributes()
+	switch attributes[loadbalancer.ForwardedFor] {
+	case "remove":
+		h.Del("X-Forwarded-For")
+	case "append":
+		source := r.client.source.Addr().String()
+		if attributes[loadbalancer.ClientPort] == "true" {
+			source = r.client.source.String()
+		}
+		h.Set("X-Forwarded-For", strings.Join(append(h.Values("X-Forwarded-For"), source), ", "))
+	}
+	h.Set("X-Forwarded-Proto", r.scheme())
+	h.Set("X-Forwarded-Port", r.port())
+	if h.Get("X-Amzn-Trace-Id") == "" {
+		h.Set("X-Amzn-Trace-Id", traceID())
+	}
+}

@@ -1,0 +1,172 @@
+package balancer
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/internal/sched"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
+)
+
+// targetKey identifies a target across versions of the configuration.
+type targetKey struct {
+	group, address string
+	port           uint32
+}
+
+func (m *member) key() targetKey {
+	return targetKey{m.group.GetGroup().GetTargetGroupArn(), m.GetAddress(), m.GetPort()}
+}
+
+// target tracks the health of a target. One goroutine runs its checks.
+type target struct {
+	// wake requests a check at once. stop is closed when the target is no longer registered.
+	wake, stop chan struct{}
+
+	mu     sync.Mutex
+	member *member
+	// health is nil until the first result is known.
+	health *elbv2v1.TargetHealth
+	// streak counts the consecutive results that contradict health.
+	streak int32
+	// next is closed when a check that has not begun yet has ended.
+	next chan struct{}
+}
+
+// watch starts the health checks of a new target, or gives the checks of a known target its new description.
+// The caller holds mu.
+func (s *Server) watch(m *member) {
+	t := s.targets[m.key()]
+	if t == nil {
+		t = &target{wake: make(chan struct{}, 1), stop: make(chan struct{}), member: m, next: make(chan struct{})}
+		m.health = t
+		s.targets[m.key()] = t
+		s.spawn(func(ctx context.Context) { s.runChecks(ctx, t) })
+		return
+	}
+	m.health = t
+	t.mu.Lock()
+	before := t.member
+	t.member = m
+	t.mu.Unlock()
+	if !proto.Equal(before.group.TargetGroup, m.group.TargetGroup) {
+		sched.Signal(t.wake)
+	}
+}
+
+// dropTargets stops the health checks of the targets that a configuration lacks. The caller holds mu.
+func (s *Server) dropTargets(c *configuration) {
+	wanted := map[targetKey]bool{}
+	for _, g := range c.groups {
+		for _, m := range g.members {
+			wanted[m.key()] = true
+		}
+	}
+	for key, t := range s.targets {
+		if !wanted[key] {
+			delete(s.targets, key)
+			close(t.stop)
+		}
+	}
+}
+
+func (s *Server) runChecks(ctx context.Context, t *target) {
+	for {
+		t.mu.Lock()
+		m, done := t.member, t.next
+		t.next = make(chan struct{})
+		t.mu.Unlock()
+		t.record(m.group, s.check(ctx, m))
+		close(done)
+
+		var due <-chan time.Time
+		if interval := time.Duration(m.group.GetCheckInterval()); interval > 0 {
+			due = time.After(interval)
+		}
+		select {
+		case <-due:
+		case <-t.wake:
+		case <-t.stop:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// record applies the result of a check. The state changes after as many consecutive results as the group's
+// threshold demands. As on AWS, a new target is healthy after its first successful check.
+func (t *target) record(g *group, result *elbv2v1.TargetHealth) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	healthy := result.GetState() == loadbalancer.Healthy
+	threshold := g.GetGroup().GetUnhealthyThresholdCount()
+	if healthy {
+		threshold = g.GetGroup().GetHealthyThresholdCount()
+	}
+	t.streak++
+	if result.GetState() == t.health.GetState() || g.GetInstant() || healthy && t.health == nil || t.streak >= threshold {
+		t.health = result
+		t.streak = 0
+	}
+}
+
+func (t *target) state() *elbv2v1.TargetHealth {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.health
+}
+
+// reportPatience limits how long Health waits for a version and for checks. The control plane waits two seconds.
+const reportPatience = 1500 * time.Millisecond
+
+// Health reports the states of a group's targets, except those that are still in their initial checks. If
+// every check decides a target's state, Health first checks the targets again.
+func (s *Server) Health(q *edgev1.HealthQuery) *edgev1.HealthReport {
+	ctx, cancel := context.WithTimeout(context.Background(), reportPatience)
+	defer cancel()
+	wait := func(until <-chan struct{}) {
+		select {
+		case <-until:
+		case <-ctx.Done():
+		}
+	}
+	c := s.current.Load()
+	for ; c.index < q.GetIndex() && ctx.Err() == nil; c = s.current.Load() {
+		wait(c.replaced)
+	}
+	report := &edgev1.HealthReport{}
+	g := c.groups[q.GetTargetGroupArn()]
+	if g == nil {
+		return report
+	}
+	if g.GetInstant() {
+		var checks []<-chan struct{}
+		for _, m := range g.members {
+			checks = append(checks, m.health.checkNow())
+		}
+		for _, done := range checks {
+			wait(done)
+		}
+	}
+	for _, m := range g.members {
+		if health := m.health.state(); health != nil {
+			target := &elbv2v1.TargetDescription{Id: new(m.GetAddress()), Port: new(int32(m.GetPort()))}
+			report.Targets = append(report.Targets, &elbv2v1.TargetHealthDescription{Target: target, TargetHealth: health})
+		}
+	}
+	return report
+}
+
+// checkNow requests a check. It returns a channel that is closed when that check has ended.
+func (t *target) checkNow() <-chan struct{} {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	sched.Signal(t.wake)
+	return t.next
+}

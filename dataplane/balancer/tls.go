@@ -1,0 +1,70 @@
+package balancer
+
+import (
+	"crypto/tls"
+	"errors"
+	"strings"
+
+	"github.com/posternhq/postern/dataplane/compile"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
+)
+
+// alpnPolicies maps the ALPN policies of TLS listeners to the protocols that they offer.
+var alpnPolicies = map[string][]string{
+	"HTTP1Only":      {"http/1.1", "http/1.0"},
+	"HTTP2Only":      {"h2"},
+	"HTTP2Optional":  {"http/1.1", "http/1.0", "h2"},
+	"HTTP2Preferred": {"h2", "http/1.1", "http/1.0"},
+}
+
+// tlsConfig returns the configuration for the handshakes of a listener. The name of its security policy
+// decides whether TLS 1.3 is forbidden, allowed or required. Versions before 1.2 are never accepted.
+func (s *Server) tlsConfig(e *entrance) *tls.Config {
+	config := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: alpnPolicies[e.listener.GetAlpnPolicy()]}
+	switch policy := e.listener.GetSslPolicy(); {
+	case strings.Contains(policy, "-TLS13-1-3"):
+		config.MinVersion = tls.VersionTLS13
+	case !strings.Contains(policy, "-TLS13-"):
+		config.MaxVersion = tls.VersionTLS12
+	}
+	if e.listener.GetProtocol() == loadbalancer.HTTPS {
+		config.NextProtos = alpnPolicies["HTTP1Only"]
+		if e.balancer.GetAttributes()[loadbalancer.HTTP2] == "true" {
+			config.NextProtos = alpnPolicies["HTTP2Preferred"]
+		}
+	}
+	config.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+		if len(e.listener.Certificates) == 0 {
+			return nil, errors.New("the listener has no certificate")
+		}
+		c, name := chooseCertificate(e.listener.Certificates, hello.ServerName)
+		if c.Imported != nil {
+			return c.Imported, nil
+		}
+		if issued := s.cfg.Certificate(hello.Context(), name); issued != nil {
+			return issued, nil
+		}
+		return nil, errors.New("the cluster's CA has not yet signed a certificate for " + name)
+	}
+	return config
+}
+
+// chooseCertificate returns the certificate for the host that a client asks for, and the name in it that
+// covers the host. If no certificate covers the host, it returns the default certificate and its first name.
+func chooseCertificate(all []compile.BalancerCertificate, host string) (compile.BalancerCertificate, string) {
+	for _, c := range all {
+		if name := loadbalancer.Covering(c.Names, host); name != "" {
+			return c, name
+		}
+	}
+	for _, name := range all[0].Names {
+		return all[0], name
+	}
+	return all[0], ""
+}
+
+// targetTLS returns the configuration for a handshake with a target. As on AWS, the target's certificate is not
+// verified.
+func targetTLS() *tls.Config {
+	return &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}
+}

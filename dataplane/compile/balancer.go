@@ -1,0 +1,131 @@
+package compile
+
+import (
+	"crypto/tls"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"iter"
+	"net/netip"
+	"slices"
+
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+)
+
+// Balancer is a load balancer. Package dataplane/balancer serves it.
+type Balancer struct {
+	*edgev1.Balancer
+	Listeners []*BalancerListener
+}
+
+// BalancerListener is a listener of a load balancer.
+type BalancerListener struct {
+	*edgev1.BalancerListener
+	Rules     loadbalancer.Rules
+	Entrances []*Entrance
+	// Certificates begins with the default certificate.
+	Certificates []BalancerCertificate
+}
+
+// BalancerCertificate is a certificate of a listener.
+type BalancerCertificate struct {
+	Names []string
+	// Imported is nil if the cluster's CA certifies the names.
+	Imported *tls.Certificate
+}
+
+// Entrance is the socket for one address of a listener.
+type Entrance struct {
+	Socket *edgev1.Socket
+	// Interface is the id of the balancer's network interface that has the address.
+	Interface string
+
+	clients map[string]string
+	ranges  []netip.Prefix
+}
+
+// Admit reports whether a peer on this host may connect. It also returns the peer's address as the load
+// balancer sees it.
+func (e *Entrance) Admit(peer netip.Addr) (source netip.Addr, ok bool) {
+	if source, err := netip.ParseAddr(e.clients[peer.String()]); err == nil {
+		return source, true
+	}
+	return peer, slices.ContainsFunc(e.ranges, func(p netip.Prefix) bool { return p.Contains(peer) })
+}
+
+func compileBalancer(m *edgev1.Balancer) (*Balancer, error) {
+	b := &Balancer{Balancer: m}
+	for _, l := range m.GetListeners() {
+		listener, err := compileListener(l)
+		if err != nil {
+			return nil, fmt.Errorf("listener on port %d: %w", l.GetPort(), err)
+		}
+		b.Listeners = append(b.Listeners, listener)
+	}
+	return b, nil
+}
+
+func compileListener(m *edgev1.BalancerListener) (*BalancerListener, error) {
+	if !slices.Contains([]string{loadbalancer.HTTP, loadbalancer.HTTPS, loadbalancer.TCP, loadbalancer.TLS}, m.GetProtocol()) {
+		return nil, fmt.Errorf("unknown protocol %q", m.GetProtocol())
+	}
+	rules, err := loadbalancer.CompileRules(m.GetRules())
+	if err != nil {
+		return nil, err
+	}
+	l := &BalancerListener{BalancerListener: m, Rules: rules}
+	for _, e := range m.GetEntrances() {
+		ranges, err := prefixes(e.GetCidrs())
+		if err != nil {
+			return nil, err
+		}
+		l.Entrances = append(l.Entrances, &Entrance{Socket: e.GetSocket(), Interface: e.GetInterfaceId(), clients: e.GetClients(), ranges: ranges})
+	}
+	for _, c := range m.GetCertificates() {
+		certificate := BalancerCertificate{Names: c.GetNames()}
+		if len(c.GetChain()) > 0 {
+			var chain []byte
+			for _, der := range c.GetChain() {
+				chain = append(chain, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+			}
+			pair, err := tls.X509KeyPair(chain, []byte(c.GetPrivateKey()))
+			if err != nil {
+				// The error could contain part of the private key.
+				return nil, errors.New("an imported certificate or its key is invalid")
+			}
+			certificate.Imported = &pair
+		}
+		l.Certificates = append(l.Certificates, certificate)
+	}
+	return l, nil
+}
+
+// Balancers returns all load balancers in no particular order.
+func (t *Table) Balancers() iter.Seq[*Balancer] {
+	return func(yield func(*Balancer) bool) {
+		if t == nil {
+			return
+		}
+		for _, b := range t.balancers.all() {
+			if !yield(b) {
+				return
+			}
+		}
+	}
+}
+
+// balancerNames returns the names in the listeners' certificates that the cluster's CA must certify.
+func balancerNames(balancers *shards[*Balancer]) []string {
+	var names []string
+	for _, b := range balancers.all() {
+		for _, l := range b.Listeners {
+			for _, c := range l.Certificates {
+				if c.Imported == nil {
+					names = append(names, c.Names...)
+				}
+			}
+		}
+	}
+	return names
+}
