@@ -312,7 +312,9 @@ func (r *run) records() map[state.Key]bool {
 	}
 	all := map[state.Key]bool{}
 	for record := range v.Records() {
-		if k := state.KeyOf(record.GetKey()); k.Account == r.account && k.Type != statev1.Type_TYPE_TOKEN {
+		// As on AWS, a terminated instance remains visible for a while.
+		terminated := record.GetInstance().GetTerminatedAt() != 0
+		if k := state.KeyOf(record.GetKey()); k.Account == r.account && k.Type != statev1.Type_TYPE_TOKEN && !terminated {
 			all[k] = true
 		}
 	}

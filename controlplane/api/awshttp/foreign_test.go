@@ -50,7 +50,7 @@ func TestForeignRequestsArePassedOn(t *testing.T) {
 		"the other API Gateway":        {service: "apigateway", method: "GET", url: "http://localhost/v2/apis", want: "elsewhere localhost/v2/apis "},
 		"API Gateway":                  {service: "apigateway", method: "GET", url: "http://localhost/restapis"},
 		"API Gateway, not signed":      {method: "GET", url: "http://localhost/restapis"},
-		"an operation that is lacking": {service: "ec2", method: "POST", url: "http://localhost/?Action=RunInstances"},
+		"an operation that is lacking": {service: "ec2", method: "POST", url: "http://localhost/?Action=CreateVolume"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := httptest.NewRequest(c.method, c.url, strings.NewReader(c.body))

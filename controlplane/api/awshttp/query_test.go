@@ -105,7 +105,7 @@ func TestQueryErrors(t *testing.T) {
 	}{
 		{"no action", "Version=2016-11-15", nil, 400, "MissingAction", "The request must contain the parameter Action"},
 		{"unknown action", "Action=MakeCoffee", nil, 400, "InvalidAction", "The action MakeCoffee is not valid for this web service."},
-		{"action that Postern lacks", "Action=RunInstances", nil, 501, "NotImplemented", "Postern does not implement RunInstances"},
+		{"action that Postern lacks", "Action=CreateVolume", nil, 501, "NotImplemented", "Postern does not implement CreateVolume"},
 		{"unknown parameter", "Action=DescribeVpcs&Colour=red", nil, 400, "UnknownParameter", "The parameter Colour is not recognized"},
 		{"unknown parameter inside", "Action=DescribeVpcs&Filter.1.Colour=red", nil, 400, "UnknownParameter", "The parameter Filter.1.Colour is not recognized"},
 		{"list without number", "Action=DescribeVpcs&VpcId=vpc-1", nil, 400, "UnknownParameter", "The parameter VpcId is not recognized"},

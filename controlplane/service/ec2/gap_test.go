@@ -32,7 +32,7 @@ func TestEveryStoredFieldIsServedOrNamed(t *testing.T) {
 		RouteTable              associations routes route_table_id
 		RouteTableAssociation   main subnet_id
 		Route                   destination_cidr_block destination_ipv6_cidr_block egress_only_internet_gateway_id gateway_id nat_gateway_id
-		Route                   network_interface_id vpc_peering_connection_id state
+		Route                   network_interface_id vpc_peering_connection_id state destination_prefix_list_id transit_gateway_id
 		InternetGateway         attachments
 		InternetGatewayAttachment vpc_id
 		NatGateway              state
@@ -79,7 +79,7 @@ func TestEveryStoredFieldIsServedOrNamed(t *testing.T) {
 		PropagatingVgw          gateway_id
 		RouteTableAssociation   route_table_association_id route_table_id gateway_id association_state
 		AssociationState        state status_message
-		Route                   destination_prefix_list_id instance_id instance_owner_id transit_gateway_id local_gateway_id carrier_gateway_id
+		Route                   instance_id instance_owner_id local_gateway_id carrier_gateway_id
 		Route                   core_network_arn origin
 		InternetGateway         internet_gateway_id owner_id tags
 		InternetGatewayAttachment state

@@ -210,7 +210,7 @@ func (l *launcher) launch(index int32) (*ec2v1.Instance, error) {
 		}
 		if len(enis) == 0 {
 			instance.SubnetId = eni.SubnetId
-			instance.Placement.AvailabilityZone = cmp.Or(instance.Placement.AvailabilityZone, eni.AvailabilityZone)
+			instance.Placement.AvailabilityZone = new(cmp.Or(instance.GetPlacement().GetAvailabilityZone(), eni.GetAvailabilityZone()))
 		}
 		if err := l.attach(instance, eni, spec.GetDeviceIndex()); err != nil {
 			return nil, err

@@ -125,7 +125,7 @@ func TestRoutesRefused(t *testing.T) {
 		{"another VPC's gateway", "InvalidParameterValue", create("0.0.0.0/0", foreign)},
 		{"no gateway", "InvalidGatewayID.NotFound", create("0.0.0.0/0", "igw-00000000")},
 		{"the word local", "InvalidGatewayID.NotFound", create("0.0.0.0/0", "local")},
-		{"an instance", "", func(ctx context.Context) error {
+		{"no instance", "InvalidInstanceID.NotFound", func(ctx context.Context) error {
 			_, err := l.CreateRoute(ctx, &ec2v1.CreateRouteRequest{RouteTableId: &table, DestinationCidrBlock: new("0.0.0.0/0"), InstanceId: new("i-00000000")})
 			return err
 		}},
