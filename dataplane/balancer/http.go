@@ -159,7 +159,8 @@ var titles = map[int]string{
 }
 
 func (r *request) respondWithPage(w http.ResponseWriter, status int) {
-	const page = "<html>\r\n<head><title>%[1]d %[2]s</title></head>\r\n<body>\r\n<center><h1>%[1]d %[2]s</h1></center>\r\n</body>\r\n</html>\r\n"
+	const page = "<html>\r\n<head><title>%[1]d %[2]s</title></head>\r\n" +
+		"<body>\r\n<center><h1>%[1]d %[2]s</h1></center>\r\n</body>\r\n</html>\r\n"
 	r.respond(w, status, "text/html", fmt.Sprintf(page, status, cmp.Or(titles[status], http.StatusText(status))))
 }
 

@@ -80,7 +80,8 @@ func compileListener(m *edgev1.BalancerListener) (*BalancerListener, error) {
 		if err != nil {
 			return nil, err
 		}
-		l.Entrances = append(l.Entrances, &Entrance{Socket: e.GetSocket(), Interface: e.GetInterfaceId(), clients: e.GetClients(), ranges: ranges})
+		entrance := &Entrance{Socket: e.GetSocket(), Interface: e.GetInterfaceId(), clients: e.GetClients(), ranges: ranges}
+		l.Entrances = append(l.Entrances, entrance)
 	}
 	for _, c := range m.GetCertificates() {
 		certificate := BalancerCertificate{Names: c.GetNames()}

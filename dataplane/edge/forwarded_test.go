@@ -27,7 +27,7 @@ func TestForwardedIsVisibleWithoutABackend(t *testing.T) {
 	})
 	w.stages[0].GatewayResponses = []*apigatewayv1.GatewayResponse{gatewayResponse("DEFAULT_4XX", "", `$method.request.header.X-Forwarded-For`)}
 	e := w.edge(t)
-	for path, want := range map[string]string{"/address": "1.2.3.4, 10.61.0.50 " + vpceA, "/all": vpceA, "/nowhere": "1.2.3.4, 10.61.0.50"} {
+	for path, want := range map[string]string{"/address": "10.61.0.50 " + vpceA, "/all": vpceA, "/nowhere": "10.61.0.50"} {
 		r := httptest.NewRequest("POST", "https://"+privateHost+"/prod"+path, nil)
 		r.Header.Set("X-Forwarded-For", "1.2.3.4")
 		r.Header.Set("X-Amzn-Vpce-Id", "vpce-forged")

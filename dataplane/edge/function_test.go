@@ -105,7 +105,7 @@ func TestFunctionEvent(t *testing.T) {
 		{"stage variable", b.event["stageVariables"].(map[string]any)["fn"], "pets"},
 		{"body", b.event["body"], "café \uFFFD"},
 		{"isBase64Encoded", b.event["isBase64Encoded"], false},
-		{"X-Forwarded-For", headers["X-Forwarded-For"], "1.2.3.4, 10.61.0.50"},
+		{"X-Forwarded-For", headers["X-Forwarded-For"], "10.61.0.50"},
 		{"X-Forwarded-Port", headers["X-Forwarded-Port"], nil},
 		{"endpoint", headers["x-amzn-vpce-id"], vpceA},
 		{"TLS", headers["x-amzn-tls-version"], "TLSv1.2"},
@@ -280,8 +280,7 @@ func TestFunctionAnswers(t *testing.T) {
 	}
 }
 
-// The addresses that a client claims are preserved for backends that trust them, but the address that the
-// gateway saw comes last.
+// An endpoint replaces the addresses that a client claims with the address that it saw.
 func TestForwarded(t *testing.T) {
 	var seen http.Header
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { seen = r.Header }))
@@ -293,8 +292,8 @@ func TestForwarded(t *testing.T) {
 		want string
 	}{
 		{"none", nil, "10.61.0.50"},
-		{"one", []string{"6.6.6.6"}, "6.6.6.6, 10.61.0.50"},
-		{"several lines", []string{"6.6.6.6", "7.7.7.7, 8.8.8.8"}, "6.6.6.6, 7.7.7.7, 8.8.8.8, 10.61.0.50"},
+		{"one", []string{"6.6.6.6"}, "10.61.0.50"},
+		{"several lines", []string{"6.6.6.6", "7.7.7.7, 8.8.8.8"}, "10.61.0.50"},
 	} {
 		call := privateCall()
 		call.path, call.header = "/prod/proxy/x", http.Header{"X-Forwarded-For": c.sent}

@@ -70,7 +70,8 @@ func TestALBWithCustomDomain(t *testing.T) {
 	wantSource(t, get(url), a.addresses(network["BalancerGroupId"]))
 	wantParts(t, get("-i", url+"admin/users"), " 404", "Not here")
 	wantParts(t, get("-i", "http://orders.example.com/a?b=c"), " 301", "https://orders.example.com:443/a?b=c")
-	wantParts(t, a.postern("vpc", "why", vpc, url), "HTTPS on port 443", "forwards the request", "2 of 2 targets are healthy", "allow the request")
+	wantParts(t, a.postern("vpc", "why", vpc, url),
+		"HTTPS on port 443", "forwards the request", "2 of 2 targets are healthy", "allow the request")
 
 	a.remove("balancer")
 	a.remove("api")

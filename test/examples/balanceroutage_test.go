@@ -25,7 +25,8 @@ func TestBalancerSurvivesOutages(t *testing.T) {
 		}
 	}
 	binary := build(t)
-	c, err := clusters.New(clusters.Config{Binary: binary, Dir: t.TempDir(), Nodes: 3, Edges: 2, NodeArgs: []string{"--dns-profile", "instant"}})
+	instant := []string{"--dns-profile", "instant"}
+	c, err := clusters.New(clusters.Config{Binary: binary, Dir: t.TempDir(), Nodes: 3, Edges: 2, NodeArgs: instant})
 	must(err)
 	t.Cleanup(func() { must(c.Close()) })
 	must(c.Start(t.Context()))

@@ -41,6 +41,9 @@ func TestRequestMembersAreKnown(t *testing.T) {
 				if path == "parameters" {
 					continue // a map of other members in the query
 				}
+				if operation == "acm RequestCertificate" && path == "ManagedBy" {
+					continue // only CloudFront sets it
+				}
 				if !hasMember(m.Input(), strings.Split(path, ".")) {
 					t.Errorf("%s: %s is dropped in silence", operation, path)
 				}

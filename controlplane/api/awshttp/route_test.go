@@ -138,6 +138,8 @@ func TestSharedSigningName(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.order = nil
+	// The test has its own rows for the services that Postern serves in part.
+	rows = slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return r.partial })
 	if err := g.register(rows); err != nil {
 		t.Fatal(err)
 	}

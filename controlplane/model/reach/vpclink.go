@@ -26,7 +26,9 @@ func Link(v *state.View, r *statev1.Record) *edgev1.VpcLink {
 		return nil
 	}
 	k := state.KeyOf(r.GetKey())
-	m := &edgev1.VpcLink{Id: k.ID, Account: k.Account, Region: k.Region, TargetArns: r.GetVpcLink().GetTargetArns(), V2: r.GetVpcLinkV2() != nil}
+	m := &edgev1.VpcLink{Id: k.ID, Account: k.Account, Region: k.Region}
+	m.TargetArns = r.GetVpcLink().GetTargetArns()
+	m.V2 = r.GetVpcLinkV2() != nil
 	for record := range v.List(statev1.Type_TYPE_LOAD_BALANCER, k.Account, k.Region, "") {
 		arn := record.GetLoadBalancer().GetBalancer().GetLoadBalancerArn()
 		if !m.V2 && !slices.Contains(m.TargetArns, arn) {

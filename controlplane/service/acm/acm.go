@@ -82,7 +82,9 @@ func (s *server) describe(v *state.View, r *statev1.Record) *acmv1.CertificateDe
 	return d
 }
 
-func (s *server) DescribeCertificate(ctx context.Context, req *acmv1.DescribeCertificateRequest) (*acmv1.DescribeCertificateResponse, error) {
+func (s *server) DescribeCertificate(
+	ctx context.Context, req *acmv1.DescribeCertificateRequest,
+) (*acmv1.DescribeCertificateResponse, error) {
 	v, _, r, err := service.Read(ctx, s.cfg, find, req.GetCertificateArn())
 	if err != nil {
 		return nil, err
@@ -130,7 +132,8 @@ func (s *server) ListCertificates(ctx context.Context, req *acmv1.ListCertificat
 	}
 	answer := &acmv1.ListCertificatesResponse{}
 	size := int(cmp.Or(req.GetMaxItems(), maxItems))
-	answer.CertificateSummaryList, answer.NextToken = service.Page(all, (*acmv1.CertificateSummary).GetCertificateArn, req.GetNextToken(), size)
+	order := (*acmv1.CertificateSummary).GetCertificateArn
+	answer.CertificateSummaryList, answer.NextToken = service.Page(all, order, req.GetNextToken(), size)
 	return answer, nil
 }
 
@@ -175,7 +178,9 @@ func withTags(tags map[string]string, more []*acmv1.Tag) (map[string]string, err
 	return all, nil
 }
 
-func (s *server) AddTagsToCertificate(ctx context.Context, req *acmv1.AddTagsToCertificateRequest) (*acmv1.AddTagsToCertificateResponse, error) {
+func (s *server) AddTagsToCertificate(
+	ctx context.Context, req *acmv1.AddTagsToCertificateRequest,
+) (*acmv1.AddTagsToCertificateResponse, error) {
 	return service.Edit(ctx, s.cfg, req, find, req.GetCertificateArn(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (_ *acmv1.AddTagsToCertificateResponse, err error) {

@@ -39,7 +39,8 @@ func (s *server) store(
 	// Never report the underlying error, because it could contain part of the private key.
 	pair, err := tls.X509KeyPair(slices.Concat(req.GetCertificate(), []byte("\n"), req.GetCertificateChain()), req.GetPrivateKey())
 	if err != nil {
-		return nil, apierr.Validation("Certificate and CertificateChain must be certificates in PEM, and PrivateKey the unencrypted key of Certificate.")
+		return nil, apierr.Validation(
+			"Certificate and CertificateChain must be certificates in PEM, and PrivateKey the unencrypted key of Certificate.")
 	}
 	algorithm := keyAlgorithm(pair.Leaf)
 	if algorithm == "" {

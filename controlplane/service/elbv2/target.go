@@ -56,7 +56,8 @@ func (s scope) newTarget(g *elbv2v1.TargetGroup, given *elbv2v1.TargetDescriptio
 		return nil, invalid("The IP address '%s' must be in a subnet of the VPC, in a range of RFC 1918 or in %s", address, sharedAddresses)
 	}
 	if given.GetAvailabilityZone() == "" {
-		return nil, invalid("The Availability Zone is required for IP address '%s' because it is not in the VPC: specify a zone or 'all'", address)
+		return nil, invalid(
+			"The Availability Zone is required for IP address '%s' because it is not in the VPC: specify a zone or 'all'", address)
 	}
 	target.AvailabilityZone = given.AvailabilityZone
 	return target, nil

@@ -184,7 +184,8 @@ func setHealthCheck(g *elbv2v1.TargetGroup, req *elbv2v1.ModifyTargetGroupReques
 	g.HealthCheckPath = new(cmp.Or(req.GetHealthCheckPath(), g.GetHealthCheckPath(), "/"))
 	g.Matcher = &elbv2v1.Matcher{HttpCode: new(cmp.Or(req.GetMatcher().GetHttpCode(), g.GetMatcher().GetHttpCode(), codes))}
 	if path := g.GetHealthCheckPath(); path[0] != '/' || len(path) > 1024 || strings.ContainsFunc(path, isNotPrintable) {
-		return invalid("Health check path '%s' must begin with a '/' character and can only contain printable ASCII characters, without spaces", path)
+		return invalid(
+			"Health check path '%s' must begin with a '/' character and can only contain printable ASCII characters, without spaces", path)
 	}
 	if _, err := loadbalancer.ParseMatcher(g.GetMatcher().GetHttpCode(), highest); err != nil {
 		return invalid("Health check matcher %v", err)

@@ -139,7 +139,10 @@ func main() {
 		if err != nil {
 			log.Fatal(err)
 		}
-		if slices.Contains([]string{"apigateway", "cloudcontrol", "ecr", "lambda", "logs", "ram", "route53", "route53resolver", "ssm"}, s.Name()) {
+		checked := []string{
+			"acm", "apigateway", "apigatewayv2", "cloudcontrol", "ecr", "lambda", "logs", "ram", "route53", "route53resolver", "ssm",
+		}
+		if slices.Contains(checked, s.Name()) {
 			for _, op := range slices.Sorted(maps.Keys(m.Operations)) {
 				names := slices.Compact(slices.Sorted(slices.Values(m.members(m.Operations[op].Input.Shape, ""))))
 				requests += strings.Join(append([]string{s.Name(), op}, names...), " ") + "\n"
@@ -210,7 +213,7 @@ func write(b *strings.Builder, name string, m *model) {
 			// path for them. It includes the names only for the services below, which Postern serves.
 			// Postern uses the names to distinguish an unimplemented operation from an operation that AWS
 			// does not have.
-			served := []string{"cloudcontrol", "cloudformation", "ec2", "ecr", "iam", "logs", "route53resolver", "ssm", "sts"}
+			served := []string{"acm", "cloudcontrol", "cloudformation", "ec2", "ecr", "elbv2", "iam", "logs", "route53resolver", "ssm", "sts"}
 			if slices.Contains(served, name) {
 				b.WriteString(op + "\n")
 			}
