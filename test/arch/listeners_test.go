@@ -15,6 +15,7 @@ import (
 var ownServers = map[string]string{
 	"internal/httpguard/server.go": "it creates the guarded servers",
 	"controlplane/listen.go":       "the gateway applies httpguard's checks per route",
+	"dataplane/balancer/http.go":   "load balancers serve users' applications, and answer browsers as AWS does",
 	"dataplane/listen/server.go":   "edges serve users' APIs, and answer browsers as AWS does",
 }
 

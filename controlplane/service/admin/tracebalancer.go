@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"fmt"
-	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -158,9 +157,9 @@ func (t *trace) chooseRule(p *adminv1.ConnectionPath, l *statev1.Listener, sourc
 		return nil, err
 	}
 	request := &loadbalancer.Request{
-		Method: strings.ToUpper(cmp.Or(t.req.GetMethod(), http.MethodGet)),
+		Method: strings.ToUpper(cmp.Or(t.req.GetMethod(), "GET")),
 		URL:    t.target.url,
-		Header: http.Header{},
+		Header: map[string][]string{},
 		Source: source,
 	}
 	for name, value := range t.req.GetHeaders() {
