@@ -22,7 +22,7 @@ func TestEveryStoredFieldIsServedOrNamed(t *testing.T) {
 		Method                authorization_type api_key_required request_validator_id request_parameters request_models method_integration
 		RequestValidator      id validate_request_parameters validate_request_body
 		Model                 name
-		Integration           type credentials connection_type connection_id http_method uri request_parameters request_templates passthrough_behavior content_handling timeout_in_millis integration_responses tls_config cache_namespace cache_key_parameters
+		Integration           type credentials connection_type connection_id integration_target http_method uri request_parameters request_templates passthrough_behavior content_handling timeout_in_millis integration_responses tls_config cache_namespace cache_key_parameters
 		TlsConfig             insecure_skip_verification
 		IntegrationResponse   status_code selection_pattern response_parameters response_templates content_handling
 		Stage                 deployment_id stage_name method_settings variables canary_settings access_log_settings cache_cluster_enabled cache_cluster_size cache_flushes authorizer_flushes client_certificate_id
