@@ -9,8 +9,6 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-const egressGap = "egress rules are stored but not enforced: the ingress rules of an endpoint and network ACLs decide who reaches it"
-
 // gaps lists the EC2 settings that Postern stores but does not implement. Requests that need IPAM or
 // unsupported endpoint types are rejected instead.
 var gaps = service.NewGaps(service.GapRows{
@@ -41,9 +39,4 @@ var gaps = service.NewGaps(service.GapRows{
 	"postern.ec2.v1.PeeringConnectionOptions.allow_dns_resolution_from_remote_vpc": service.GapIf(
 		(*ec2v1.PeeringConnectionOptions).GetAllowDnsResolutionFromRemoteVpc,
 		"allowDnsResolutionFromRemoteVpc: instances have no public host names"),
-	"postern.ec2.v1.SecurityGroupRule.is_egress": service.GapIf(func(r *ec2v1.SecurityGroupRule) bool {
-		everything := allTraffic()
-		everything.cidr4 = "0.0.0.0/0"
-		return r.GetIsEgress() && !specOf(r).same(everything)
-	}, egressGap),
 })

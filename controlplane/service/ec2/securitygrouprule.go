@@ -363,11 +363,9 @@ func (s *server) RevokeSecurityGroupEgress(
 		if err != nil {
 			return nil, err
 		}
-		// Return warnings for a revocation too. On AWS, removing an egress rule blocks traffic, but Postern
-		// does not enforce egress rules.
 		return service.Decided(txn, &ec2v1.RevokeSecurityGroupEgressResponse{
 			Return:               new(true),
 			UnknownIpPermissions: unknown,
-		}, egressGap), nil
+		}), nil
 	})
 }
