@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/model/cause"
@@ -106,21 +105,6 @@ func addHops(path *adminv1.ConnectionPath, hops ...reach.Hop) {
 			Detail:  h.Detail,
 		})
 	}
-}
-
-func (a *server) clientEnd(v *state.View, c service.Caller, req *adminv1.ExplainConnectionRequest) (reach.Interface, error) {
-	if strings.HasPrefix(req.GetClient(), "eni-") {
-		return a.interfaceEnd(v, c, req.GetClient())
-	}
-	client, err := a.findClient(v, c, req.GetClient(), req.GetSubnet(), req.GetSecurityGroups())
-	if err != nil {
-		return reach.Interface{}, err
-	}
-	at, ok := reach.At(v, client.vpc.GetKey(), client.eni)
-	if !ok {
-		return at, noInterface(req.GetClient())
-	}
-	return at, nil
 }
 
 func noInterface(name string) error {

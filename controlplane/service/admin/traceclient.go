@@ -8,6 +8,7 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/controlplane/service/iam"
 	"github.com/posternhq/postern/controlplane/state"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -37,7 +38,7 @@ func (t *trace) findClient() (client, error) {
 	case placeOnPrem:
 		return t.onPremClient()
 	}
-	at, err := t.admin.clientEnd(t.view, t.caller, t.req)
+	c, err := t.vpcClient()
 	if isNotFound(err) {
 		function, err := t.admin.functionNamed(t.view, t.caller, t.req.GetClient())
 		if err != nil {
@@ -47,7 +48,29 @@ func (t *trace) findClient() (client, error) {
 			return t.functionClient(function)
 		}
 	}
-	return client{address: at.Address(), at: at, inVPC: true}, err
+	return c, err
+}
+
+// vpcClient returns the client that is named by a network interface, a VPC or an instance.
+func (t *trace) vpcClient() (client, error) {
+	name := t.req.GetClient()
+	if strings.HasPrefix(name, "eni-") {
+		at, err := t.admin.interfaceEnd(t.view, t.caller, name)
+		return client{address: at.Address(), at: at, inVPC: true}, err
+	}
+	named, err := t.admin.findClient(t.view, t.caller, name, t.req.GetSubnet(), t.req.GetSecurityGroups())
+	if err != nil {
+		return client{}, err
+	}
+	at, ok := reach.At(t.view, named.vpc.GetKey(), named.eni)
+	if !ok {
+		return client{}, noInterface(name)
+	}
+	c := client{address: at.Address(), at: at, inVPC: true}
+	if named.instance != "" {
+		c.role = iam.InstanceRoleARN(t.view, t.view.Find(statev1.Type_TYPE_INSTANCE, "", named.instance))
+	}
+	return c, nil
 }
 
 // onPremClient returns the on-premises client with the request's routes. If it does not exist yet, it gets the address

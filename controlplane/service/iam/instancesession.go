@@ -47,6 +47,20 @@ func InstanceSession(
 	return response, txn, nil
 }
 
+// InstanceRoleARN returns the ARN of the role whose credentials an instance has, or "" if it has none.
+func InstanceRoleARN(v *state.View, record *statev1.Record) string {
+	k := state.KeyOf(record.GetKey())
+	instance := record.GetInstance().GetInstance()
+	if instance.GetIamInstanceProfile() == nil {
+		return ""
+	}
+	role, err := instanceRole(v, k, instance)
+	if err != nil {
+		return ""
+	}
+	return identity.RoleARN(k.Account, role.GetPath(), role.GetName())
+}
+
 // instanceRole returns the role in an instance's profile, or the reason why programs at the instance cannot get
 // that role's credentials.
 func instanceRole(v *state.View, k state.Key, instance *ec2v1.Instance) (*statev1.Role, error) {
