@@ -15,7 +15,13 @@ const (
 	AttachmentAvailable = "available"
 	AttachmentPending   = "pendingAcceptance"
 	AttachmentRejected  = "rejected"
+	AttachmentDeleted   = "deleted"
 )
+
+// Ended reports whether an attachment was rejected or deleted. Its record remains, because clients wait for these states.
+func Ended(a *ec2v1.TransitGatewayVpcAttachment) bool {
+	return a.GetState() == AttachmentRejected || a.GetState() == AttachmentDeleted
+}
 
 // Enable is the value of an option of a gateway or an attachment that is turned on.
 const Enable = "enable"
@@ -43,16 +49,20 @@ func (g Gateway) children(t statev1.Type) []*statev1.Record {
 	return slices.Collect(g.View.List(t, k.Account, k.Region, k.ID))
 }
 
-// Attachment returns an attachment of the gateway, or nil if there is none.
+// Attachment returns an attachment of the gateway, or nil if there is none or it has ended.
 func (g Gateway) Attachment(id string) *ec2v1.TransitGatewayVpcAttachment {
-	return g.View.Get(g.ChildKey(statev1.Type_TYPE_TRANSIT_GATEWAY_ATTACHMENT, id)).GetTransitGatewayAttachment()
+	a := g.View.Get(g.ChildKey(statev1.Type_TYPE_TRANSIT_GATEWAY_ATTACHMENT, id)).GetTransitGatewayAttachment()
+	if Ended(a) {
+		return nil
+	}
+	return a
 }
 
-// Attachments returns the gateway's attachments, except those that its owner has rejected.
+// Attachments returns the gateway's attachments, except those that have ended.
 func (g Gateway) Attachments() []*ec2v1.TransitGatewayVpcAttachment {
 	var all []*ec2v1.TransitGatewayVpcAttachment
 	for _, r := range g.children(statev1.Type_TYPE_TRANSIT_GATEWAY_ATTACHMENT) {
-		if a := r.GetTransitGatewayAttachment(); a.GetState() != AttachmentRejected {
+		if a := r.GetTransitGatewayAttachment(); !Ended(a) {
 			all = append(all, a)
 		}
 	}

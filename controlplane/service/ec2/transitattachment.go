@@ -50,6 +50,9 @@ func openAttachment(cfg service.Config, v *state.View, c service.Caller, id stri
 		return nil, err
 	}
 	a := proto.CloneOf(r.GetTransitGatewayAttachment())
+	if a.GetState() == reach.AttachmentDeleted {
+		return nil, ec2kind.TransitGatewayAttachment.Missing(id)
+	}
 	w := &attachmentWrite{
 		gatewayWrite: newGatewayWrite(cfg, reach.FindGateway(v, c.Region, a.GetTransitGatewayId())),
 		attachment:   a,
@@ -82,11 +85,6 @@ func (w *attachmentWrite) save() *statev1.Txn {
 		w.txn.Guards = append(w.txn.Guards, &statev1.Guard{Key: key.Proto(), ModifyIndex: stored.GetModifyIndex()})
 		w.txn.Puts = append(w.txn.Puts, state.NewRecord(key, a))
 	}
-	return w.merged()
-}
-
-// merged returns one transaction with the changes to the gateway and to the VPC.
-func (w *attachmentWrite) merged() *statev1.Txn {
 	txn := w.done()
 	if w.vpc != nil {
 		proto.Merge(txn, w.vpc.done())
@@ -168,6 +166,16 @@ func (w *attachmentWrite) activate() {
 	}
 }
 
+// forgetEnded removes the records of the gateway's ended attachments whose VPC is gone or is being attached again.
+func (w *attachmentWrite) forgetEnded() {
+	for r := range w.View.FindPrefix(statev1.Type_TYPE_TRANSIT_GATEWAY_ATTACHMENT, "", w.gateway.GetTransitGatewayId()+"/") {
+		a := r.GetTransitGatewayAttachment()
+		if reach.Ended(a) && (a.GetVpcId() == w.vpc.id() || w.View.Find(statev1.Type_TYPE_VPC, "", a.GetVpcId()) == nil) {
+			w.txn.Deletes = append(w.txn.Deletes, r.GetKey())
+		}
+	}
+}
+
 // CreateTransitGatewayVpcAttachment attaches a VPC to a gateway. The attachment to another account's gateway
 // waits until that account accepts it, unless the gateway has AutoAcceptSharedAttachments.
 func (s *server) CreateTransitGatewayVpcAttachment(
@@ -212,6 +220,7 @@ func (s *server) CreateTransitGatewayVpcAttachment(
 		if err := cmp.Or(w.setOptions(req.GetOptions()), w.placeIn(req.GetSubnetIds())); err != nil {
 			return nil, err
 		}
+		w.forgetEnded()
 		response := &ec2v1.CreateTransitGatewayVpcAttachmentResponse{TransitGatewayVpcAttachment: w.attachment}
 		if w.gateway.GetOwnerId() == c.Account || w.gateway.GetOptions().GetAutoAcceptSharedAttachments() == reach.Enable {
 			w.activate()
@@ -292,7 +301,8 @@ func (s *server) ModifyTransitGatewayVpcAttachment(
 	})
 }
 
-// DeleteTransitGatewayVpcAttachment deletes an attachment at once. Static routes to it become blackholes.
+// DeleteTransitGatewayVpcAttachment deletes an attachment at once. Static routes to it become blackholes. The
+// attachment is still listed, in the state "deleted", until forgetEnded or the gateway's deletion removes it.
 func (s *server) DeleteTransitGatewayVpcAttachment(
 	ctx context.Context, req *ec2v1.DeleteTransitGatewayVpcAttachmentRequest,
 ) (*ec2v1.DeleteTransitGatewayVpcAttachmentResponse, error) {
@@ -313,10 +323,8 @@ func (s *server) DeleteTransitGatewayVpcAttachment(
 			t.Associations = edited(t.Associations, nil, []string{w.id()})
 			t.Propagations = edited(t.Propagations, nil, []string{w.id()})
 		}
-		for _, key := range w.keys() {
-			w.txn.Deletes = append(w.txn.Deletes, key.Proto())
-		}
-		return service.Decided(w.merged(), &response{TransitGatewayVpcAttachment: deleted}), nil
+		w.attachment.State = new(reach.AttachmentDeleted)
+		return service.Decided(w.save(), &response{TransitGatewayVpcAttachment: deleted}), nil
 	})
 }
 

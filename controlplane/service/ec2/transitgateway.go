@@ -288,8 +288,8 @@ func (s *server) DeleteTransitGateway(
 			key := w.ChildKey(statev1.Type_TYPE_TRANSIT_GATEWAY_ROUTE_TABLE, table.GetTransitGatewayRouteTableId())
 			txn.Deletes = append(txn.Deletes, key.Proto())
 		}
-		for rejected := range v.FindPrefix(statev1.Type_TYPE_TRANSIT_GATEWAY_ATTACHMENT, "", id+"/") {
-			txn.Deletes = append(txn.Deletes, rejected.GetKey())
+		for ended := range v.FindPrefix(statev1.Type_TYPE_TRANSIT_GATEWAY_ATTACHMENT, "", id+"/") {
+			txn.Deletes = append(txn.Deletes, ended.GetKey())
 		}
 		w.gateway.State = new("deleting")
 		return service.Decided(txn, &ec2v1.DeleteTransitGatewayResponse{TransitGateway: w.gateway}), nil

@@ -137,7 +137,7 @@ const maxTags = 200
 // more than maxTags tags.
 func withTags(tags, more []*resolverv1.Tag) ([]*resolverv1.Tag, error) {
 	for _, t := range more {
-		if strings.HasPrefix(strings.ToLower(t.GetKey()), "aws:") || !utf8.ValidString(t.GetKey()) {
+		if service.ReservedTag(t.GetKey()) || !utf8.ValidString(t.GetKey()) {
 			return nil, apierr.New(apierr.KindInvalid, "InvalidTagException",
 				"The tag key '%s' is invalid: the prefix aws: is reserved", t.GetKey())
 		}
