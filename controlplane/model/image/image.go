@@ -40,7 +40,7 @@ const (
 	windows     = "801119661308"
 )
 
-// Published is the creation date of all images.
+// Published is the start of the day on which all images were created.
 var Published = time.Date(2025, time.February, 20, 0, 0, 0, 0, time.UTC)
 
 type entry struct {
@@ -49,6 +49,8 @@ type entry struct {
 	parameters []string
 }
 
+// catalog lists the images from the newest to the oldest. Tools such as Terraform pick the newest image whose name
+// matches a pattern. The x86_64 images come first, because patterns that name no architecture are written for them.
 var catalog = func() []entry {
 	var all []entry
 	for _, arch := range []string{X86, ARM} {
@@ -121,8 +123,12 @@ func debianImages(arch string) []entry {
 
 func (e entry) id(region string) string { return service.DerivedID("ami", region, e.name) }
 
-func (e entry) image(region string) *ec2v1.Image {
+// describe returns the image at a position of the catalog. No two images have the same creation time.
+func describe(region string, position int) *ec2v1.Image {
+	e := catalog[position]
+	created := Published.Add(time.Duration(len(catalog)-position) * time.Second)
 	image := Unlisted(e.id(region))
+	image.CreationDate = new(service.Timestamp(created))
 	image.Name = &e.name
 	image.Description = &e.name
 	image.ImageLocation = new("amazon/" + e.name)
@@ -173,17 +179,17 @@ func Unlisted(id string) *ec2v1.Image {
 // All returns the images of the catalog in a region.
 func All(region string) []*ec2v1.Image {
 	var all []*ec2v1.Image
-	for _, e := range catalog {
-		all = append(all, e.image(region))
+	for position := range catalog {
+		all = append(all, describe(region, position))
 	}
 	return all
 }
 
 // Find returns the image of the catalog with an ID, or nil if there is none.
 func Find(region, id string) *ec2v1.Image {
-	for _, e := range catalog {
+	for position, e := range catalog {
 		if e.id(region) == id {
-			return e.image(region)
+			return describe(region, position)
 		}
 	}
 	return nil
