@@ -6,7 +6,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/state"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
+	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	resolverv1 "github.com/posternhq/postern/proto/postern/route53resolver/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -18,6 +20,11 @@ func resolverEndpoint(i int) *statev1.Record {
 		Endpoint:  &resolverv1.ResolverEndpoint{Id: &id, Direction: proto.String("INBOUND"), HostVpcId: proto.String(vpcID)},
 		Addresses: []*resolverv1.IpAddressResponse{{Ip: proto.String(fmt.Sprintf("10.7.1.%d", i))}},
 	}}}
+}
+
+func resolverInterface(vpc, address string) *statev1.Record {
+	k := state.KeyOf(key(statev1.Type_TYPE_NETWORK_INTERFACE, vpc+"/eni-"+address))
+	return state.NewRecord(k, &ec2v1.NetworkInterface{VpcId: &vpc, PrivateIpAddress: &address})
 }
 
 func resolverRule(i int, target string) *statev1.Record {
@@ -51,10 +58,43 @@ func TestForwardRules(t *testing.T) {
 	if got := rules().GetForwardRules(); len(got) != 1 || !proto.Equal(got[0], want) {
 		t.Errorf("%v, want %v", got, want)
 	}
-	w.put(resolverEndpoint(3))
+	w.put(resolverEndpoint(3), resolverInterface(vpcID, "10.7.1.3"))
 	w.update()
 	want.Targets[0].Vpc = vpcID
 	if m := rules(); !proto.Equal(m.GetForwardRules()[0], want) || len(m.GetInboundAddresses()) != 1 {
 		t.Errorf("%v, want %v", m, want)
+	}
+}
+
+// Under --strict, a rule reaches no inbound endpoint to which its outbound endpoint has no route.
+func TestStrictForwardingNeedsRoute(t *testing.T) {
+	const far = "vpc-0b"
+	farVPC := vpc()
+	farVPC.Key.Id = far
+	farVPC.GetVpc().Vpc = &ec2v1.Vpc{VpcId: new(far), CidrBlock: new("10.8.0.0/16")}
+	outbound := resolverEndpoint(4)
+	outbound.GetResolverEndpoint().Endpoint = &resolverv1.ResolverEndpoint{Direction: new("OUTBOUND"), HostVpcId: new(far)}
+	outbound.GetResolverEndpoint().Addresses[0].Ip = new("10.8.1.4")
+	rule := resolverRule(1, "10.7.1.3")
+	rule.GetResolverRule().Rule.ResolverEndpointId = &outbound.Key.Id
+	w := newWorld(t)
+	w.put(vpc(), farVPC, rule, ruleAssociation(1, 1), resolverEndpoint(3), outbound,
+		resolverInterface(vpcID, "10.7.1.3"), resolverInterface(far, "10.8.1.4"))
+	for _, c := range []struct {
+		strict bool
+		want   *dnsv1.ForwardTarget
+	}{
+		{false, &dnsv1.ForwardTarget{Address: "10.7.1.3:53", Vpc: vpcID}},
+		{true, &dnsv1.ForwardTarget{Address: "10.7.1.3:53", Assigned: true}},
+	} {
+		w.put(state.NewRecord(state.SettingsKey(), &statev1.Settings{Strict: c.strict}))
+		w.update()
+		m := new(dnsv1.Vpc)
+		if err := proto.Unmarshal(w.has["vpc/"+vpcID].Body, m); err != nil {
+			t.Fatal(err)
+		}
+		if got := m.GetForwardRules()[0].GetTargets()[0]; !proto.Equal(got, c.want) {
+			t.Errorf("strict %v: target %v, want %v", c.strict, got, c.want)
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/state"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -59,12 +60,18 @@ func TestClientsOfPeeredVPCsAreRouted(t *testing.T) {
 	expect(f, "vpc/vpc-2", &edgev1.Vpc{}, want)
 }
 
-// A rule that refers to a group in a peered VPC admits the group's current members.
+// A rule that refers to a group in a peered VPC admits the group's current members, while the VPCs are peered.
 func TestGroupOfPeeredVPC(t *testing.T) {
 	r := rule("tcp", 443, 443, "sg-clients")
 	r.ReferencedGroupInfo.UserId, r.ReferencedGroupInfo.VpcId = proto.String(account), proto.String("vpc-1")
 	r.ReferencedGroupInfo.VpcPeeringConnectionId = proto.String("pcx-1")
+	connection := state.NewRecord(state.KeyOf(key(statev1.Type_TYPE_VPC_PEERING_CONNECTION, "pcx-1")), &ec2v1.VpcPeeringConnection{
+		RequesterVpcInfo: &ec2v1.VpcPeeringConnectionVpcInfo{VpcId: new("vpc-1")},
+		AccepterVpcInfo:  &ec2v1.VpcPeeringConnectionVpcInfo{VpcId: new("vpc-2")},
+		Status:           &ec2v1.VpcPeeringConnectionStateReason{Code: new("active")},
+	})
 	f := newFeed(t)
+	f.apply(puts(connection))
 	f.apply(puts(vpc("vpc-1", "10.1.0.0/16", 1), vpc("vpc-2", "10.2.0.0/16", 2), group("vpc-1", "sg-clients"), group("vpc-2", "sg-1", r),
 		eni("vpc-1", "eni-client", "10.1.0.4", "sg-clients"), eni("vpc-2", "eni-1", "10.2.0.4"), endpoint("vpc-2", "vpce-1", []string{"eni-1"}, []string{"sg-1"})))
 	admitted := func(want ...string) {
@@ -80,4 +87,6 @@ func TestGroupOfPeeredVPC(t *testing.T) {
 	admitted("10.1.0.4/32", "10.1.0.5/32")
 	f.apply(puts(vpc("vpc-1", "10.1.0.0/16", 1)), key(statev1.Type_TYPE_NETWORK_INTERFACE, "vpc-1/eni-client"))
 	admitted("10.1.0.5/32")
+	f.apply(nil, connection.GetKey())
+	admitted()
 }

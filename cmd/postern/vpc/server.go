@@ -37,7 +37,8 @@ func (c *serverFlags) serve(
 	case where.VPC == "onprem" || where.VPC == "internet":
 		return nil, cli.Usagef("vpc exec: --name needs a VPC, because only a VPC has private names, not %s", where.VPC)
 	case place.Instance != "":
-		return nil, cli.Usagef("vpc exec: --name needs a VPC, because a server gets an address of its own: use %s instead of the instance", place.VPC)
+		return nil, cli.Usagef(
+			"vpc exec: --name needs a VPC, because a server gets an address of its own: use %s instead of the instance", place.VPC)
 	case place.Via != nil:
 		return nil, errors.New("vpc exec: --name needs a cluster on this host: the one at --api can't connect to programs here")
 	}

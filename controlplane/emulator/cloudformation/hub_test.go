@@ -85,7 +85,8 @@ Resources:
     Properties: {AllocationId: !GetAtt Spare.AllocationId, NetworkInterfaceId: !Ref Extra}
   Connect: {Type: AWS::EC2::InstanceConnectEndpoint, Properties: {SubnetId: !Ref A, SecurityGroupIds: [!Ref Group]}}
 Outputs:
-  All: {Value: !Sub "${Template.LatestVersionNumber} ${Host.AvailabilityZone} ${Host.PrivateIp} ${Share.Arn} ${Extra.PrimaryPrivateIpAddress}"}
+  All:
+    Value: !Sub "${Template.LatestVersionNumber} ${Host.AvailabilityZone} ${Host.PrivateIp} ${Share.Arn} ${Extra.PrimaryPrivateIpAddress}"
 `
 
 func TestHubAndInstanceTypes(t *testing.T) {

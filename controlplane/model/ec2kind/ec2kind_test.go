@@ -62,7 +62,9 @@ func TestEveryTaggedRecordHasARow(t *testing.T) {
 }
 
 // associations lists the ID prefixes that do not belong to resources.
-var associations = []string{"vpc-cidr-assoc", "subnet-cidr-assoc", "eipassoc", "rtbassoc", "aclassoc", "ela-attach", "eni-attach", "iip-assoc", "r"}
+var associations = []string{
+	"vpc-cidr-assoc", "subnet-cidr-assoc", "eipassoc", "rtbassoc", "aclassoc", "ela-attach", "eni-attach", "iip-assoc", "r",
+}
 
 // Everything to which the EC2 service assigns an ID has a row, as do the operations that assign IDs.
 func TestEveryIDHasARow(t *testing.T) {

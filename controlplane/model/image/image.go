@@ -88,7 +88,9 @@ func amazonImages(arch string) []entry {
 		recommended = "/arm64" + recommended
 	}
 	return append(all,
-		entry{amazonECS, "amzn2-ami-ecs-hvm-2.0.20250220-" + arch + "-ebs", arch, []string{"ecs/optimized-ami/amazon-linux-2" + recommended}},
+		entry{amazonECS, "amzn2-ami-ecs-hvm-2.0.20250220-" + arch + "-ebs", arch, []string{
+			"ecs/optimized-ami/amazon-linux-2" + recommended,
+		}},
 		entry{
 			amazonECS, "al2023-ami-ecs-hvm-2023.0.20250220-kernel-6.1-" + arch, arch,
 			[]string{"ecs/optimized-ami/amazon-linux-2023" + recommended},

@@ -154,7 +154,8 @@ func ReferableThroughGateways(v *state.View, vpc *statev1.Key) []*statev1.Record
 	}
 	var all []*statev1.Record
 	for _, g := range gatewaysOf(v, vpc) {
-		if g.Record.GetTransitGateway().GetOptions().GetSecurityGroupReferencingSupport() != Enable || !supports(g.AttachmentOf(vpc.GetId())) {
+		options := g.Record.GetTransitGateway().GetOptions()
+		if options.GetSecurityGroupReferencingSupport() != Enable || !supports(g.AttachmentOf(vpc.GetId())) {
 			continue
 		}
 		for _, a := range g.Attachments() {

@@ -111,7 +111,8 @@ func (s *server) CreateDomainNameAccessAssociation(
 		d, err := domainByARN(v, who.Region, req.GetDomainNameArn())
 		if err != nil || !d.admits(who) {
 			return nil, apierr.NotFound(
-				"Invalid domain name ARN specified: %s is neither a PRIVATE domain name of account %s nor one whose managementPolicy allows the account %s, "+
+				"Invalid domain name ARN specified: %s is neither a PRIVATE domain name of account %s "+
+					"nor one whose managementPolicy allows the account %s, "+
 					"nor one that is shared with it through RAM",
 				req.GetDomainNameArn(), who.Account, associateAction)
 		}

@@ -150,7 +150,8 @@ func (s *server) StopInstances(ctx context.Context, req *ec2v1.StopInstancesRequ
 			i := r.GetInstance()
 			if i.GetDisableApiStop() {
 				return notPermitted(
-					"The instance '%s' may not be stopped. Modify its 'disableApiStop' instance attribute and try again.", r.GetKey().GetId())
+					"The instance '%s' may not be stopped. Modify its 'disableApiStop' instance attribute and try again.",
+					r.GetKey().GetId())
 			}
 			i.Instance.State = instanceState(instanceStopped)
 			i.Instance.PublicIpAddress = nil
@@ -182,7 +183,8 @@ func (w *vpcWrite) terminate(r *statev1.Record) error {
 	i := r.GetInstance()
 	if i.GetDisableApiTermination() {
 		return notPermitted(
-			"The instance '%s' may not be terminated. Modify its 'disableApiTermination' instance attribute and try again.", r.GetKey().GetId())
+			"The instance '%s' may not be terminated. Modify its 'disableApiTermination' instance attribute and try again.",
+			r.GetKey().GetId())
 	}
 	for _, eni := range InstanceInterfaces(w.view, r) {
 		if eni.GetAttachment().GetDeleteOnTermination() {

@@ -30,9 +30,11 @@ func findProfile(v *state.View, c service.Caller, spec *ec2v1.IamInstanceProfile
 		arn := partition.Of(c.Region).Local(identity.InstanceProfileARN(c.Account, p.GetPath(), p.GetName()))
 		return &ec2v1.IamInstanceProfile{Arn: &arn, Id: new(p.GetId())}, nil
 	case spec.GetArn() != "":
-		return nil, invalidValue("Value (%s) for parameter iamInstanceProfile.arn is invalid. Invalid IAM Instance Profile ARN", spec.GetArn())
+		return nil, invalidValue(
+			"Value (%s) for parameter iamInstanceProfile.arn is invalid. Invalid IAM Instance Profile ARN", spec.GetArn())
 	}
-	return nil, invalidValue("Value (%s) for parameter iamInstanceProfile.name is invalid. Invalid IAM Instance Profile name", spec.GetName())
+	return nil, invalidValue(
+		"Value (%s) for parameter iamInstanceProfile.name is invalid. Invalid IAM Instance Profile name", spec.GetName())
 }
 
 func profileAssociation(i *statev1.Instance, state string) *ec2v1.IamInstanceProfileAssociation {

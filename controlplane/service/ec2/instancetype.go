@@ -50,7 +50,8 @@ func (s *server) DescribeInstanceTypes(
 	response := &ec2v1.DescribeInstanceTypesResponse{}
 	for _, name := range req.GetInstanceTypes() {
 		if !typeFormat().MatchString(name) {
-			return nil, apierr.New(apierr.KindInvalid, "InvalidInstanceType", "The following supplied instance types do not exist: [%s]", name)
+			return nil, apierr.New(apierr.KindInvalid, "InvalidInstanceType",
+				"The following supplied instance types do not exist: [%s]", name)
 		}
 		response.InstanceTypes = append(response.InstanceTypes, &ec2v1.InstanceTypeInfo{
 			InstanceType:                  &name,

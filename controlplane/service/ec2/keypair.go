@@ -65,7 +65,8 @@ func describeKey(public ssh.PublicKey, name string) (*ec2v1.KeyPairInfo, error) 
 		info.KeyType = new("rsa")
 		info.KeyFingerprint = new(colonHex(sum[:]))
 	default:
-		return nil, apierr.New(apierr.KindInvalid, "InvalidKey.Format", "The key has the type %s, but must be RSA or ED25519", public.Type())
+		return nil, apierr.New(apierr.KindInvalid, "InvalidKey.Format",
+			"The key has the type %s, but must be RSA or ED25519", public.Type())
 	}
 	return info, nil
 }

@@ -61,10 +61,12 @@ func (s *server) CreateLaunchTemplate(
 		name := req.GetLaunchTemplateName()
 		if !templateName().MatchString(name) {
 			return nil, apierr.New(apierr.KindInvalid, "InvalidLaunchTemplateName.MalformedException",
-				"A launch template name must be between 3 and 128 characters, and may contain letters, numbers, and the following characters: - ( ) . / _.")
+				"A launch template name must be between 3 and 128 characters, "+
+					"and may contain letters, numbers, and the following characters: - ( ) . / _.")
 		}
 		if _, err := templateNamed(v, c, name); err == nil {
-			return nil, apierr.New(apierr.KindExists, "InvalidLaunchTemplateName.AlreadyExistsException", "Launch template name already in use.")
+			return nil, apierr.New(apierr.KindExists, "InvalidLaunchTemplateName.AlreadyExistsException",
+				"Launch template name already in use.")
 		}
 		id := s.cfg.EC2ID("lt")
 		t := &statev1.LaunchTemplate{Template: &ec2v1.LaunchTemplate{

@@ -283,7 +283,8 @@ func (s *server) DeleteTransitGateway(
 		for _, t := range w.Tables() {
 			table := shownTable(w.gateway, t)
 			if !table.GetDefaultAssociationRouteTable() && !table.GetDefaultPropagationRouteTable() {
-				return nil, incorrectState("%s has non-deleted Transit Gateway Route Tables: %s.", id, table.GetTransitGatewayRouteTableId())
+				return nil, incorrectState(
+					"%s has non-deleted Transit Gateway Route Tables: %s.", id, table.GetTransitGatewayRouteTableId())
 			}
 			key := w.ChildKey(statev1.Type_TYPE_TRANSIT_GATEWAY_ROUTE_TABLE, table.GetTransitGatewayRouteTableId())
 			txn.Deletes = append(txn.Deletes, key.Proto())

@@ -21,8 +21,7 @@ const maxAssociations = 1000
 
 // organizationARN matches the ARN of an organization or of an organizational unit, and captures the ID of the
 // organization.
-var organizationARN = pattern.Lazy(
-	`^arn:[a-z-]+:organizations::[0-9]{12}:(?:organization/(o-[a-z0-9]{10,32})|ou/(o-[a-z0-9]{10,32})/ou-[a-z0-9]{4,32}-[a-z0-9]{8,32})$`)
+var organizationARN = pattern.Lazy(`^arn:[a-z-]+:organizations::\d{12}:(?:organization/(o-\w{10,32})|ou/(o-\w{10,32})/ou-[\w-]{13,65})$`)
 
 func indexOfPrincipal(one *statev1.ResourceShare, principal string) int {
 	return slices.IndexFunc(one.GetPrincipals(), func(p *statev1.SharePrincipal) bool { return p.GetPrincipal() == principal })
@@ -177,7 +176,9 @@ func (s *server) DisassociateResourceShare(
 			ResourceShareAssociations: changing(v, one, entities, "DISASSOCIATING"),
 			ClientToken:               req.ClientToken,
 		}
-		one.Resources = slices.DeleteFunc(one.Resources, func(r *statev1.SharedResource) bool { return slices.Contains(entities, r.GetArn()) })
+		one.Resources = slices.DeleteFunc(one.Resources, func(r *statev1.SharedResource) bool {
+			return slices.Contains(entities, r.GetArn())
+		})
 		one.Principals = slices.DeleteFunc(one.Principals, func(p *statev1.SharePrincipal) bool {
 			return slices.Contains(entities, p.GetPrincipal())
 		})
@@ -223,7 +224,9 @@ func (s *server) ListPrincipals(ctx context.Context, req *ramv1.ListPrincipalsRe
 		}
 		principals := one.GetPrincipals()
 		if req.GetResourceOwner() != self {
-			principals = []*statev1.SharePrincipal{{Principal: one.GetShare().GetOwningAccountId(), AddedAt: int64(one.GetShare().GetCreationTime())}}
+			principals = []*statev1.SharePrincipal{{
+				Principal: one.GetShare().GetOwningAccountId(), AddedAt: int64(one.GetShare().GetCreationTime()),
+			}}
 		}
 		for _, p := range principals {
 			if selects(req.GetPrincipals(), p.GetPrincipal()) && p.GetInvitation().GetStatus() != share.Rejected {

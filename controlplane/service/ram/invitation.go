@@ -71,7 +71,9 @@ func (s *server) AcceptResourceShareInvitation(
 		_ *state.View, c service.Caller, r *statev1.Record,
 	) (*ramv1.AcceptResourceShareInvitationResponse, error) {
 		i := invitationOf(r, c.Account)
-		return &ramv1.AcceptResourceShareInvitationResponse{ResourceShareInvitation: i, ClientToken: req.ClientToken}, respond(i, share.Accepted)
+		return &ramv1.AcceptResourceShareInvitationResponse{
+			ResourceShareInvitation: i, ClientToken: req.ClientToken,
+		}, respond(i, share.Accepted)
 	})
 }
 
@@ -82,6 +84,8 @@ func (s *server) RejectResourceShareInvitation(
 		_ *state.View, c service.Caller, r *statev1.Record,
 	) (*ramv1.RejectResourceShareInvitationResponse, error) {
 		i := invitationOf(r, c.Account)
-		return &ramv1.RejectResourceShareInvitationResponse{ResourceShareInvitation: i, ClientToken: req.ClientToken}, respond(i, share.Rejected)
+		return &ramv1.RejectResourceShareInvitationResponse{
+			ResourceShareInvitation: i, ClientToken: req.ClientToken,
+		}, respond(i, share.Rejected)
 	})
 }

@@ -29,7 +29,8 @@ func TestWhoSeesASharedGateway(t *testing.T) {
 	made, err := l.CreateTransitGateway(l.Ctx(), &ec2v1.CreateTransitGatewayRequest{})
 	gateway := servicetest.Must(t, made, err).GetTransitGateway()
 	sees := func(account string) bool {
-		found, err := l.DescribeTransitGateways(servicetest.As(t.Context(), account, servicetest.Region), &ec2v1.DescribeTransitGatewaysRequest{})
+		ctx := servicetest.As(t.Context(), account, servicetest.Region)
+		found, err := l.DescribeTransitGateways(ctx, &ec2v1.DescribeTransitGatewaysRequest{})
 		return len(servicetest.Must(t, found, err).GetTransitGateways()) == 1
 	}
 	request := &ramv1.CreateResourceShareRequest{
@@ -61,9 +62,13 @@ func TestWhoSeesASharedGateway(t *testing.T) {
 		t.Fatalf("the invited account does not see the gateway: %v", err)
 	}
 
-	_, err = s.DisassociateResourceShare(invited, &ramv1.DisassociateResourceShareRequest{ResourceShareArn: arn, Principals: request.Principals})
+	_, err = s.DisassociateResourceShare(invited, &ramv1.DisassociateResourceShareRequest{
+		ResourceShareArn: arn, Principals: request.Principals,
+	})
 	servicetest.WantCode(t, err, "OperationNotPermittedException")
-	_, err = s.DisassociateResourceShare(invited, &ramv1.DisassociateResourceShareRequest{ResourceShareArn: arn, Principals: []string{outsider}})
+	_, err = s.DisassociateResourceShare(invited, &ramv1.DisassociateResourceShareRequest{ResourceShareArn: arn, Principals: []string{
+		outsider,
+	}})
 	if err != nil || sees(outsider) || !sees(member) {
 		t.Errorf("after leaving: outsider %v, member %v, error %v", sees(outsider), sees(member), err)
 	}

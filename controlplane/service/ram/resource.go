@@ -40,7 +40,8 @@ var resourceTypes = []resourceType{
 func typeOf(v *state.View, in *statev1.ResourceShare, arn string) (resourceType, error) {
 	parts := strings.SplitN(arn, ":", 6)
 	if len(parts) < 6 || parts[0] != "arn" {
-		return resourceType{}, apierr.New(apierr.KindInvalid, "MalformedArnException", "The specified resource ARN %.200s is not valid.", arn)
+		return resourceType{}, apierr.New(apierr.KindInvalid, "MalformedArnException",
+			"The specified resource ARN %.200s is not valid.", arn)
 	}
 	owner := in.GetShare().GetOwningAccountId()
 	region := regionOf(in)
@@ -106,8 +107,10 @@ func (s *server) ListResources(ctx context.Context, req *ramv1.ListResourcesRequ
 // checkPermissions accepts only the default permissions, which are the only ones for these types of resources.
 func checkPermissions(arns []string) error {
 	for _, arn := range arns {
-		if !slices.ContainsFunc(resourceTypes, func(t resourceType) bool { return strings.HasSuffix(arn, ":ram::aws:permission/"+t.permission) }) {
-			return apierr.Unsupported("Postern has only the default permission of each resource type, not %.200s: leave out permissionArns", arn)
+		isIt := func(t resourceType) bool { return strings.HasSuffix(arn, ":ram::aws:permission/"+t.permission) }
+		if !slices.ContainsFunc(resourceTypes, isIt) {
+			return apierr.Unsupported(
+				"Postern has only the default permission of each resource type, not %.200s: leave out permissionArns", arn)
 		}
 	}
 	return nil

@@ -81,7 +81,9 @@ func checkName(name string) error {
 	return nil
 }
 
-func (s *server) CreateResourceShare(ctx context.Context, req *ramv1.CreateResourceShareRequest) (*ramv1.CreateResourceShareResponse, error) {
+func (s *server) CreateResourceShare(
+	ctx context.Context, req *ramv1.CreateResourceShareRequest,
+) (*ramv1.CreateResourceShareResponse, error) {
 	return service.Create(ctx, s.cfg, req, func(
 		v *state.View, c service.Caller,
 	) (*service.Decision[*ramv1.CreateResourceShareResponse], error) {
@@ -110,7 +112,9 @@ func (s *server) CreateResourceShare(ctx context.Context, req *ramv1.CreateResou
 	})
 }
 
-func (s *server) UpdateResourceShare(ctx context.Context, req *ramv1.UpdateResourceShareRequest) (*ramv1.UpdateResourceShareResponse, error) {
+func (s *server) UpdateResourceShare(
+	ctx context.Context, req *ramv1.UpdateResourceShareRequest,
+) (*ramv1.UpdateResourceShareResponse, error) {
 	return service.Edit(ctx, s.cfg, req, findShare, req.GetResourceShareArn(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*ramv1.UpdateResourceShareResponse, error) {
@@ -127,11 +131,15 @@ func (s *server) UpdateResourceShare(ctx context.Context, req *ramv1.UpdateResou
 }
 
 // DeleteResourceShare deletes a share at once. Attachments and associations that other accounts have made remain.
-func (s *server) DeleteResourceShare(ctx context.Context, req *ramv1.DeleteResourceShareRequest) (*ramv1.DeleteResourceShareResponse, error) {
+func (s *server) DeleteResourceShare(
+	ctx context.Context, req *ramv1.DeleteResourceShareRequest,
+) (*ramv1.DeleteResourceShareResponse, error) {
 	return service.Change(ctx, s.cfg, req, service.On(findShare, req.GetResourceShareArn(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*service.Decision[*ramv1.DeleteResourceShareResponse], error) {
-		return service.Decided(service.Removed(r), &ramv1.DeleteResourceShareResponse{ReturnValue: new(true), ClientToken: req.ClientToken}), nil
+		return service.Decided(service.Removed(r), &ramv1.DeleteResourceShareResponse{
+			ReturnValue: new(true), ClientToken: req.ClientToken,
+		}), nil
 	}))
 }
 
@@ -147,9 +155,10 @@ func (s *server) GetResourceShares(ctx context.Context, req *ramv1.GetResourceSh
 			// Tags are visible only to the account that set them.
 			shown.Tags = nil
 		}
-		hasPermission := req.PermissionArn == nil || slices.ContainsFunc(permissionsOf(v, one), func(p *ramv1.ResourceSharePermissionSummary) bool {
-			return p.GetArn() == req.GetPermissionArn()
-		})
+		hasPermission := req.PermissionArn == nil ||
+			slices.ContainsFunc(permissionsOf(v, one), func(p *ramv1.ResourceSharePermissionSummary) bool {
+				return p.GetArn() == req.GetPermissionArn()
+			})
 		if matches(req.GetName(), shown.GetName()) && matches(req.GetResourceShareStatus(), shown.GetStatus()) &&
 			hasTags(shown, req.GetTagFilters()) && hasPermission {
 			all = append(all, shown)

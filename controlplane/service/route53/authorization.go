@@ -62,7 +62,9 @@ func (s *server) CreateVPCAssociationAuthorization(
 	ctx context.Context, req *route53v1.CreateVPCAssociationAuthorizationRequest,
 ) (*route53v1.CreateVPCAssociationAuthorizationResponse, error) {
 	type response = route53v1.CreateVPCAssociationAuthorizationResponse
-	return service.Edit(ctx, s.cfg, req, findZone, req.GetId(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*response, error) {
+	return service.Edit(ctx, s.cfg, req, findZone, req.GetId(), func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*response, error) {
 		z := r.GetHostedZone()
 		vpc := req.GetVpc()
 		switch {
@@ -87,7 +89,9 @@ func (s *server) DeleteVPCAssociationAuthorization(
 	ctx context.Context, req *route53v1.DeleteVPCAssociationAuthorizationRequest,
 ) (*route53v1.DeleteVPCAssociationAuthorizationResponse, error) {
 	type response = route53v1.DeleteVPCAssociationAuthorizationResponse
-	return service.Edit(ctx, s.cfg, req, findZone, req.GetId(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*response, error) {
+	return service.Edit(ctx, s.cfg, req, findZone, req.GetId(), func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*response, error) {
 		z := r.GetHostedZone()
 		i := indexOfVPC(z.GetAuthorizedVpcs(), req.GetVpc())
 		if i < 0 {

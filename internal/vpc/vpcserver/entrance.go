@@ -127,7 +127,8 @@ func (s *Server) admits(ctx context.Context, source netip.Addr, port uint16) boo
 	client, ok := clientOf(known, source, port)
 	switch {
 	case !ok:
-		s.tellOnce(fmt.Sprint(source), fmt.Sprintf("a connection to port %d was dropped: its source %s is not in %s, and no route leads from there",
+		s.tellOnce(fmt.Sprint(source), fmt.Sprintf(
+			"a connection to port %d was dropped: its source %s is not in %s, and no route leads from there",
 			port, source, known.GetServer().GetVpcId()))
 		return false
 	case allowed(known, client, port):

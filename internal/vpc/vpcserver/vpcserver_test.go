@@ -48,7 +48,9 @@ func TestAllowed(t *testing.T) {
 	known := &adminv1.KeepServerResponse{
 		Mapping: &adminv1.AddressMapping{Cidr: "10.7.0.0/16", LoopbackOctet: 7},
 		Routed:  []string{"192.168.0.10"},
-		Ingress: []*adminv1.Ingress{{FromPort: 80, ToPort: 81, Sources: []string{"10.7.1.0/24", "192.168.0.0/16"}}},
+		Ingress: []*adminv1.Ingress{{FromPort: 80, ToPort: 81, Sources: []string{"10.7.1.0/24", "192.168.0.0/16", "10.9.0.0/16"}}},
+
+		RemoteClients: []*adminv1.RemoteClient{{Address: "10.9.1.4", BindAddress: "127.9.1.4", Ports: []uint32{80}}},
 	}
 	for _, test := range []struct {
 		source string
@@ -61,11 +63,13 @@ func TestAllowed(t *testing.T) {
 		{"127.7.2.9", 80, "10.7.2.9", false},
 		{"127.255.0.10", 81, "192.168.0.10", true},
 		{"127.255.0.11", 81, "invalid IP", false}, // on-premises, without a route
+		{"127.9.1.4", 80, "10.9.1.4", true},       // in a connected VPC
+		{"127.9.1.4", 81, "invalid IP", false},
 		{"127.8.1.9", 80, "invalid IP", false},
 		{"127.0.0.1", 80, "invalid IP", false},
 		{"10.7.1.9", 80, "invalid IP", false}, // a real network, not the VPC
 	} {
-		client, ok := clientOf(known, netip.MustParseAddr(test.source))
+		client, ok := clientOf(known, netip.MustParseAddr(test.source), test.port)
 		if got := ok && allowed(known, client, test.port); got != test.want || client.String() != test.client {
 			t.Errorf("%s to port %d: %v as %s, want %v as %s", test.source, test.port, got, client, test.want, test.client)
 		}
