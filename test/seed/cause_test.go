@@ -34,8 +34,8 @@ func (w *world) stops(req *adminv1.ExplainConnectionRequest, kind, text string) 
 // arrives checks that nothing stops a request, and that every hop was checked.
 func (w *world) arrives(req *adminv1.ExplainConnectionRequest) {
 	w.Helper()
-	if path, last := w.lastHop(req); !path.GetReached() || last.GetKind() != "policies" {
-		w.Errorf("%v ends with %v, want it to pass the policies", req, last)
+	if path, last := w.lastHop(req); !path.GetReached() || last.GetKind() != "integration" || last.GetUnchecked() {
+		w.Errorf("%v ends with %v, want it to reach the integration", req, last)
 	}
 }
 
@@ -101,6 +101,34 @@ func TestCausesOfRefusals(t *testing.T) {
 	}))
 	w.settle()
 	w.arrives(signed)
+}
+
+// A request that the policies allow still fails if the integration cannot work.
+func TestCausesInIntegrations(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	const prefix = "arn:aws:apigateway:" + region
+	for want, in := range map[string]*apigateway.PutIntegrationInput{
+		"does not exist": {
+			Type: types.IntegrationTypeAwsProxy,
+			Uri:  aws.String(prefix + ":lambda:path/2015-03-31/functions/arn:aws:lambda:" + region + ":" + ownAccount + ":function:gone/invocations"),
+		},
+		"must exist and trust": {
+			Type:        types.IntegrationTypeAws,
+			Uri:         aws.String(prefix + ":dynamodb:action/Scan"),
+			Credentials: aws.String("arn:aws:iam::" + ownAccount + ":role/gone"),
+		},
+	} {
+		a := w.publicAPI(types.EndpointTypeRegional)
+		in.RestApiId = &a.id
+		in.ResourceId = &a.root
+		in.HttpMethod = aws.String("GET")
+		in.IntegrationHttpMethod = aws.String("POST")
+		must[*apigateway.PutIntegrationOutput](w, "change the integration")(w.api.PutIntegration(w.ctx, in))
+		w.deploy(a)
+		w.settle()
+		w.stops(from(internet, a.url()), "integration", want)
+	}
 }
 
 func TestCausesOfNames(t *testing.T) {

@@ -64,7 +64,7 @@ func (t *trace) followRequest(p *adminv1.ConnectionPath, at arrival) error {
 	if t.addSteps(p, probe, result); !p.GetReached() {
 		return nil
 	}
-	return t.followLink(p, result.GetDecision())
+	return t.followIntegration(p, result.GetDecision())
 }
 
 func (t *trace) newProbe(at arrival) *edgev1.Probe {
