@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"io"
@@ -217,6 +218,55 @@ func TestThresholds(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("results %s: states %s, want %s", results, got, want)
+		}
+	}
+}
+
+func TestOpenConnectionsFollowTheConfiguration(t *testing.T) {
+	block := func(b *edgev1.Balancer) {
+		b.Groups[0].Targets[0] = targetAt("10.0.0.1", &edgev1.Path{Failure: "closed", Refused: true})
+	}
+	for _, protocol := range []string{loadbalancer.TCP, loadbalancer.HTTP} {
+		for _, c := range []struct {
+			name   string
+			change func(*edgev1.Balancer)
+			passes bool
+		}{
+			{"unrelated change", func(b *edgev1.Balancer) { b.Attributes[loadbalancer.IdleTimeout] = "600" }, true},
+			{"blocked target", block, false},
+			{"deregistered target", func(b *edgev1.Balancer) { b.Groups[0].Targets = nil }, false},
+			{"blocked client", func(b *edgev1.Balancer) { b.Listeners[0].Entrances[0].Clients = nil }, false},
+			{"deleted listener", func(b *edgev1.Balancer) { b.Listeners = nil }, false},
+		} {
+			t.Run(protocol+"/"+c.name, func(t *testing.T) {
+				l := newLab(t, protocol, backend(t, "10.0.0.1", 200))
+				conn, err := netx.Host().Dial(t.Context(), "tcp", strings.TrimPrefix(l.url, "http://"))
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer conn.Close()
+				in := bufio.NewReader(conn)
+				passes := func() bool {
+					if _, err := io.WriteString(conn, "GET / HTTP/1.1\r\nHost: shop.example\r\n\r\n"); err != nil {
+						return false
+					}
+					response, err := http.ReadResponse(in, nil)
+					if err != nil {
+						return false
+					}
+					defer response.Body.Close()
+					_, err = io.Copy(io.Discard, response.Body)
+					return err == nil && response.StatusCode == http.StatusOK
+				}
+				if !passes() {
+					t.Fatal("the first request failed")
+				}
+				c.change(l.balancer)
+				l.install()
+				if got := passes(); got != c.passes {
+					t.Errorf("the second request passes: %t, want %t", got, c.passes)
+				}
+			})
 		}
 	}
 }

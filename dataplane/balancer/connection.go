@@ -67,6 +67,8 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, socket string) {
 	if e == nil {
 		return
 	}
+	admitted := flow{conn: conn, socket: socket, peer: peer.Addr().Unmap(), entrance: e}
+	defer s.track(&admitted)()
 	c := client{Conn: conn, source: netip.AddrPortFrom(source, peer.Port()), socket: socket}
 	if loadbalancer.IsEncrypted(e.listener.GetProtocol()) {
 		secured := tls.Server(conn, s.tlsConfig(e))
@@ -78,7 +80,7 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, socket string) {
 	}
 	if loadbalancer.IsHTTP(e.listener.GetProtocol()) {
 		s.serveHTTP(ctx, e, c)
-	} else if err := s.serveTCP(ctx, e, c); err != nil {
+	} else if err := s.serveTCP(ctx, admitted, c); err != nil {
 		s.cfg.Logger.Debug("connection was not forwarded", "balancer", e.balancer.GetArn(), "error", err)
 	}
 }
@@ -117,13 +119,16 @@ func (s *Server) admit(ctx context.Context, socket string, peer netip.Addr) (*en
 var errNoTargets = errors.New("the target group has no targets")
 
 // serveTCP passes the bytes of a connection to a target, and back.
-func (s *Server) serveTCP(ctx context.Context, e *entrance, c client) error {
-	g := e.balancer.chooseGroup(loadbalancer.Action(e.listener.Rules.Match(&loadbalancer.Request{})))
+func (s *Server) serveTCP(ctx context.Context, f flow, c client) error {
+	e := f.entrance
+	g := e.balancer.chooseGroup(e.defaultAction())
 	t := g.chooseTarget()
 	if t == nil {
 		return errNoTargets
 	}
-	conn, err := s.dial(ctx, t.GetTraffic()[g.sourceOf(t, e.node).GetId()])
+	f.target = t
+	defer s.track(&f)()
+	conn, err := s.dial(ctx, e.pathTo(t))
 	if err != nil {
 		return err
 	}

@@ -46,6 +46,10 @@ type Server struct {
 	// sockets holds the listening sockets by address. An address that could not be bound has a nil entry.
 	sockets map[string]net.Listener
 	targets map[targetKey]*target
+
+	// flowsMu guards flows. It can be locked while mu is held.
+	flowsMu sync.Mutex
+	flows   map[*flow]struct{}
 }
 
 // configuration is what a Server serves at one version. It is immutable.
@@ -79,13 +83,13 @@ type entrance struct {
 
 // New returns a Server without load balancers.
 func New(cfg Config) *Server {
-	s := &Server{cfg: cfg, sockets: map[string]net.Listener{}, targets: map[targetKey]*target{}}
+	s := &Server{cfg: cfg, sockets: map[string]net.Listener{}, targets: map[targetKey]*target{}, flows: map[*flow]struct{}{}}
 	s.current.Store(&configuration{replaced: make(chan struct{})})
 	return s
 }
 
-// Install replaces the configuration. When it returns, the new listeners accept connections. A nil table
-// removes all load balancers.
+// Install replaces the configuration. When it returns, the new listeners accept connections, and the
+// connections that the new configuration forbids are closed. A nil table removes all load balancers.
 func (s *Server) Install(t *compile.Table) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,6 +150,7 @@ func (s *Server) follow() {
 	s.current.Store(next)
 	close(old.replaced)
 	s.bind(next)
+	s.closeForbidden(next)
 	s.dropTargets(next)
 	for compiled, b := range old.balancers {
 		if next.balancers[compiled] == nil {

@@ -1,0 +1,102 @@
+package balancer
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
+)
+
+// flow is an open connection, with the decisions that have let it through. Clients and VPC links reuse
+// connections, so every new configuration must confirm these decisions. A flow is immutable.
+type flow struct {
+	// conn is the client's TCP connection.
+	conn     net.Conn
+	socket   string
+	peer     netip.Addr
+	entrance *entrance
+	// target receives the connection's bytes. It is nil for an application load balancer, which chooses a target
+	// for each request from the current configuration, and before a network load balancer has chosen one.
+	target *member
+}
+
+// track records a flow until release is called. If the current configuration already forbids the flow, track
+// closes its connection.
+func (s *Server) track(f *flow) (release func()) {
+	s.flowsMu.Lock()
+	defer s.flowsMu.Unlock()
+	s.flows[f] = struct{}{}
+	if !s.current.Load().allows(f) {
+		f.conn.Close()
+	}
+	return func() {
+		s.flowsMu.Lock()
+		defer s.flowsMu.Unlock()
+		delete(s.flows, f)
+	}
+}
+
+// closeForbidden closes the connections that a configuration does not allow. c must already be current.
+func (s *Server) closeForbidden(c *configuration) {
+	s.flowsMu.Lock()
+	defer s.flowsMu.Unlock()
+	for f := range s.flows {
+		if !c.allows(f) {
+			f.conn.Close()
+		}
+	}
+}
+
+// allows reports whether a new connection of the same client could take the same way as f.
+func (c *configuration) allows(f *flow) bool {
+	before, now := f.entrance, c.entrances[f.socket]
+	switch {
+	case now == nil:
+		return false
+	case now.balancer == before.balancer:
+		return true
+	case now.balancer.GetArn() != before.balancer.GetArn(),
+		now.listener.GetProtocol() != before.listener.GetProtocol(),
+		now.listener.GetSslPolicy() != before.listener.GetSslPolicy():
+		return false
+	}
+	if _, ok := now.Admit(f.peer); !ok {
+		return false
+	}
+	if f.target == nil {
+		return true
+	}
+	m := now.forwardsTo(f.target.key())
+	return m != nil && proto.Equal(now.pathTo(m), before.pathTo(f.target)) &&
+		m.group.GetAttributes()[loadbalancer.ProxyProtocol] == f.target.group.GetAttributes()[loadbalancer.ProxyProtocol]
+}
+
+// defaultAction returns the action of a network load balancer's listener, which has no other rules.
+func (e *entrance) defaultAction() *elbv2v1.Action {
+	return loadbalancer.Action(e.listener.Rules.Match(&loadbalancer.Request{}))
+}
+
+// forwardsTo returns the target with a key, or nil if a network load balancer's listener does not forward to it.
+func (e *entrance) forwardsTo(key targetKey) *member {
+	g := e.balancer.groups[key.group]
+	used := func(t *elbv2v1.TargetGroupTuple) bool { return t.GetTargetGroupArn() == key.group && t.GetWeight() > 0 }
+	if g == nil || !slices.ContainsFunc(e.defaultAction().GetForwardConfig().GetTargetGroups(), used) {
+		return nil
+	}
+	for _, m := range g.members {
+		if m.key() == key {
+			return m
+		}
+	}
+	return nil
+}
+
+// pathTo returns the path to a target for a client that has arrived at this entrance.
+func (e *entrance) pathTo(m *member) *edgev1.Path {
+	return m.GetTraffic()[m.group.sourceOf(m, e.node).GetId()]
+}
