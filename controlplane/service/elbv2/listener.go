@@ -15,10 +15,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-const (
-	maxListeners     = 50
-	defaultSSLPolicy = "ELBSecurityPolicy-2016-08"
-)
+const maxListeners = 50
 
 // listenerIn returns the listener with the given ARN, or nil if the load balancer has none.
 func listenerIn(b *statev1.LoadBalancer, arn string) *statev1.Listener {
@@ -162,8 +159,8 @@ func (w *write) setTLS(l *statev1.Listener, req *elbv2v1.ModifyListenerRequest) 
 	if m.GetProtocol() == loadbalancer.HTTPS {
 		m.MutualAuthentication = &elbv2v1.MutualAuthenticationAttributes{Mode: new("off")}
 	}
-	m.SslPolicy = new(cmp.Or(req.GetSslPolicy(), m.GetSslPolicy(), defaultSSLPolicy))
-	if !strings.HasPrefix(m.GetSslPolicy(), "ELBSecurityPolicy-") {
+	m.SslPolicy = new(cmp.Or(req.GetSslPolicy(), m.GetSslPolicy(), balancing.DefaultSSLPolicy))
+	if !balancing.IsSSLPolicy(m.GetSslPolicy()) {
 		return refuse("SSLPolicyNotFound", "SSL policy '%s' not found", m.GetSslPolicy())
 	}
 	if alpn := req.GetAlpnPolicy(); len(alpn) > 0 {
