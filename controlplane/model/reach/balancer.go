@@ -9,6 +9,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/netx"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -280,6 +281,22 @@ func (b *Balancer) Target(node Interface, address string, port int32) Leg {
 	}
 	hop.Passes = leg.Socket != nil
 	leg.Hops = append(leg.Hops, hop)
+	return leg
+}
+
+// Forward is like Target, and also checks that the target can read what the group g sends. Edges do not need this
+// check, because they send the bytes and the target rejects them.
+func (b *Balancer) Forward(node Interface, g *statev1.TargetGroup, address string, port int32) Leg {
+	leg := b.Target(node, address, port)
+	if !leg.Passes() || !leg.To.address.IsValid() || balancing.GroupAttributes(g)[loadbalancer.ProxyProtocol] != "true" {
+		return leg
+	}
+	to, id, _ := b.findTarget(node, address)
+	other := BalancerAt(b.view, to)
+	if apiEndpointOf(b.view, to.VPC(), id) != "" || other != nil && other.GetBalancer().GetType() == balancing.Application {
+		leg.Hops = append(leg.Hops, Hop{Kind: KindTarget, Subject: g.GetGroup().GetTargetGroupName(), Detail: fmt.Sprintf(
+			"the group sends a PROXY protocol header, which %s does not accept: set %s to false", address, loadbalancer.ProxyProtocol)})
+	}
 	return leg
 }
 

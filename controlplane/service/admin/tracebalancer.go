@@ -216,7 +216,7 @@ func (t *trace) chooseTarget(b *reach.Balancer, node reach.Interface, action *el
 			if i := slices.IndexFunc(b.Nodes, inZone); i >= 0 && !crossZone {
 				choice.from = b.Nodes[i]
 			}
-			if choice.leg = b.Target(choice.from, target.GetId(), target.GetPort()); !choice.leg.Passes() {
+			if choice.leg = b.Forward(choice.from, g, target.GetId(), target.GetPort()); !choice.leg.Passes() {
 				return choice, nil
 			}
 		}

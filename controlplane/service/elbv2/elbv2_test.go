@@ -3,20 +3,25 @@ package elbv2_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/balancing"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/ec2"
 	"github.com/posternhq/postern/controlplane/service/elbv2"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 	"github.com/posternhq/postern/test/servicetest"
 )
 
 // lab has a VPC with two subnets, and an application load balancer that forwards port 80 to a target group.
 type lab struct {
 	ctx                       context.Context
+	cluster                   service.Cluster
 	ec2                       ec2v1.EC2Server
 	elb                       elbv2v1.LoadBalancingServer
 	vpc                       *string
@@ -38,9 +43,10 @@ func forwardTo(group *string) []*elbv2v1.Action {
 func newLab(t *testing.T) *lab {
 	cfg := service.Config{Cluster: servicetest.NewCluster()}.WithDefaults()
 	l := &lab{
-		ctx: servicetest.As(t.Context(), "123456789012", "us-west-2"),
-		ec2: ec2.New(cfg),
-		elb: elbv2.New(elbv2.Config{Config: cfg, Interfaces: ec2.ManagedInterfaces}),
+		ctx:     servicetest.As(t.Context(), "123456789012", "us-west-2"),
+		cluster: cfg.Cluster,
+		ec2:     ec2.New(cfg),
+		elb:     elbv2.New(elbv2.Config{Config: cfg, Interfaces: ec2.ManagedInterfaces}),
 	}
 	l.vpc = must(l.ec2.CreateVpc(l.ctx, &ec2v1.CreateVpcRequest{CidrBlock: new("10.1.0.0/16")})).GetVpc().VpcId
 	for zone, cidr := range map[string]string{"us-west-2a": "10.1.1.0/24", "us-west-2b": "10.1.2.0/24"} {
@@ -135,4 +141,43 @@ func TestDeletingABalancerFreesItsParts(t *testing.T) {
 	}
 	must(l.elb.DeleteTargetGroup(l.ctx, &elbv2v1.DeleteTargetGroupRequest{TargetGroupArn: l.group}))
 	must(l.ec2.DeleteSubnet(l.ctx, &ec2v1.DeleteSubnetRequest{SubnetId: &l.subnets[0]}))
+}
+
+func TestSSLPolicyMustExist(t *testing.T) {
+	l := newLab(t)
+	// A request with a real policy gets as far as the check for a certificate.
+	for name, want := range map[string]string{
+		"ELBSecurityPolicy-TLS13-1-2-2021-06": "ValidationError",
+		"ELBSecurityPolicy-TLS13-1-2-2021-07": "SSLPolicyNotFound",
+	} {
+		got := code(l.elb.ModifyListener(l.ctx, &elbv2v1.ModifyListenerRequest{ListenerArn: l.listener, Protocol: new("HTTPS"), SslPolicy: &name}))
+		if got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}
+
+func TestEndpointRejectsTheProxyProtocol(t *testing.T) {
+	l := newLab(t)
+	request := servicetest.EndpointRequest(*l.vpc, l.subnets[0])
+	request.PrivateDnsEnabled = new(false)
+	endpoint := must(l.ec2.CreateVpcEndpoint(l.ctx, request)).GetVpcEndpoint()
+	v := l.cluster.StaleView()
+	var address string
+	for r := range v.All(statev1.Type_TYPE_NETWORK_INTERFACE) {
+		if eni := r.GetNetworkInterface(); eni.GetNetworkInterfaceId() == endpoint.GetNetworkInterfaceIds()[0] {
+			address = eni.GetPrivateIpAddress()
+		}
+	}
+	b := reach.BalancerOf(v, balancing.Find(v, "123456789012", "us-west-2", *l.balancer))
+	for enabled, passes := range map[string]bool{"false": true, "true": false} {
+		g := &statev1.TargetGroup{
+			Group:      &elbv2v1.TargetGroup{Protocol: new("TCP")},
+			Attributes: map[string]string{"proxy_protocol_v2.enabled": enabled},
+		}
+		leg := b.Forward(b.Nodes[0], g, address, 443)
+		if leg.Passes() != passes || !passes && !strings.Contains(leg.Path().GetFailure(), "PROXY protocol") {
+			t.Errorf("proxy protocol %s: %v", enabled, leg.Hops)
+		}
+	}
 }
