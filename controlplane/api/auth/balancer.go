@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/aws/partition"
 	acmv1 "github.com/posternhq/postern/proto/postern/acm/v1"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
@@ -62,13 +64,14 @@ func certificateActions(w lookup, name string, _ protoreflect.MethodDescriptor, 
 	return []action{{name, []string{resource}}}
 }
 
-// describeBalancing sets the condition keys for the tags of the request, and for the tags of the load balancer,
-// listener, rule, target group or certificate that it names.
+// describeBalancing sets the condition keys for the values and tags in the request, and for the tags of the load
+// balancer, listener, rule, target group or certificate that it names.
 func describeBalancing(w lookup, r *policy.Request, req proto.Message) {
 	requestTags(r, req.ProtoReflect())
 	if m, ok := req.(*acmv1.RequestCertificateRequest); ok {
 		r.SetContext("acm:DomainNames", append([]string{m.GetDomainName()}, m.GetSubjectAlternativeNames()...)...)
 	}
+	describeBalancerSettings(r, req)
 	arn := string(r.Resource)
 	key := balancing.KeyOf(w.Account, w.Region, arn)
 	if key.ID == "" {
@@ -82,4 +85,39 @@ func describeBalancing(w lookup, r *policy.Request, req proto.Message) {
 	}
 	tags.set(r, "aws:ResourceTag/")
 	tags.set(r, "elasticloadbalancing:ResourceTag/")
+}
+
+// describeBalancerSettings sets the condition keys for the values that a request gives a load balancer or a listener.
+// If a request that creates one leaves out the scheme or the security policy, the key has the default value.
+func describeBalancerSettings(r *policy.Request, req proto.Message) {
+	set := func(key string, values ...string) {
+		if len(values) > 0 && values[0] != "" {
+			r.SetContext("elasticloadbalancing:"+key, values...)
+		}
+	}
+	setSubnets := func(subnets []string, mappings []*elbv2v1.SubnetMapping) {
+		all := append([]string(nil), subnets...)
+		for _, m := range mappings {
+			all = append(all, m.GetSubnetId())
+		}
+		set("Subnet", all...)
+	}
+	switch m := req.(type) {
+	case *elbv2v1.CreateLoadBalancerRequest:
+		set("Scheme", cmp.Or(m.GetScheme(), balancing.InternetFacing))
+		set("SecurityGroup", m.GetSecurityGroups()...)
+		setSubnets(m.GetSubnets(), m.GetSubnetMappings())
+	case *elbv2v1.SetSubnetsRequest:
+		setSubnets(m.GetSubnets(), m.GetSubnetMappings())
+	case *elbv2v1.SetSecurityGroupsRequest:
+		set("SecurityGroup", m.GetSecurityGroups()...)
+	case *elbv2v1.CreateListenerRequest:
+		set("ListenerProtocol", m.GetProtocol())
+		if loadbalancer.IsEncrypted(m.GetProtocol()) {
+			set("SecurityPolicy", cmp.Or(m.GetSslPolicy(), balancing.DefaultSSLPolicy))
+		}
+	case *elbv2v1.ModifyListenerRequest:
+		set("ListenerProtocol", m.GetProtocol())
+		set("SecurityPolicy", m.GetSslPolicy())
+	}
 }
