@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/tlspolicy"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
@@ -36,7 +37,14 @@ func domainNames(v *state.View, account string) []Finding {
 				Message: fmt.Sprintf(format, args...),
 			})
 		}
-		if d.GetCertificateArn() == "" && d.GetRegionalCertificateArn() == "" && r.GetDomainName().GetCertificate() == nil {
+		arn := balancing.DomainCertificateARN(d)
+		switch certificate, err := balancing.DomainCertificate(v, k.GetAccount(), d); {
+		case err != nil:
+			add(DomainCertificate, "AWS refuses to create the domain name %s, because %v. Request a certificate for this name.", name, err)
+		case arn != "" && certificate == nil:
+			add(DomainCertificate, "AWS refuses to create the domain name %s unless the certificate %s exists, and Postern does not have it. "+
+				"Create one with `aws acm request-certificate`.", name, arn)
+		case arn == "" && r.GetDomainName().GetCertificate() == nil:
 			add(DomainCertificate, "AWS refuses to create the domain name %s without a certificate. Give it the ARN of an ACM certificate.", name)
 		}
 		security := tlspolicy.Policy(d.GetSecurityPolicy())

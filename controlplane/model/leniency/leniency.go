@@ -41,6 +41,7 @@ var checks = []func(v *state.View, account string) []Finding{
 	egressRules,
 	securityPolicies,
 	domainNames,
+	linkTargets,
 	resolverRoutes,
 }
 

@@ -64,7 +64,7 @@ func HasName(v *state.View, name string) bool {
 	return false
 }
 
-// describe returns a certificate with its current status and the load balancers that use it.
+// describe returns a certificate with its current status and the load balancers and custom domain names that use it.
 func (s *server) describe(v *state.View, r *statev1.Record) *acmv1.CertificateDetail {
 	d := proto.CloneOf(r.GetAcmCertificate().GetDetail())
 	if d.GetType() == imported && d.GetNotAfter() < float64(s.cfg.Now().Unix()) {
@@ -77,6 +77,14 @@ func (s *server) describe(v *state.View, r *statev1.Record) *acmv1.CertificateDe
 		}
 		if slices.ContainsFunc(b.GetListeners(), uses) {
 			d.InUseBy = append(d.InUseBy, b.GetBalancer().GetLoadBalancerArn())
+		}
+	}
+	// An edge-optimized domain name uses a certificate in us-east-1, so look in all regions.
+	for user := range v.All(statev1.Type_TYPE_DOMAIN_NAME) {
+		domain := user.GetDomainName().GetDomain()
+		used := []string{balancing.DomainCertificateARN(domain), domain.GetOwnershipVerificationCertificateArn()}
+		if user.GetKey().GetAccount() == r.GetKey().GetAccount() && slices.Contains(used, d.GetCertificateArn()) {
+			d.InUseBy = append(d.InUseBy, cmp.Or(domain.GetDomainNameArn(), domain.GetDomainName()))
 		}
 	}
 	return d

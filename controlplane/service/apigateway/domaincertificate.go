@@ -75,8 +75,7 @@ func checkLeaf(leaf *x509.Certificate, name string) error {
 }
 
 // checkCertificateARNs checks that a domain name sets only the certificate fields for its endpoint type,
-// and that the certificates are in the right region. An ARN from another account is harmless, because edges
-// get the name's certificate from the cluster's CA regardless of the ARN.
+// and that the certificates are in the right region. useDomainCertificate checks the certificate itself.
 func checkCertificateARNs(d *apigatewayv1.DomainName, who service.Caller, kind string) error {
 	arn, region := d.GetCertificateArn(), who.Region
 	switch kind {

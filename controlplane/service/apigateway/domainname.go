@@ -118,6 +118,9 @@ func (s *server) CreateDomainName(ctx context.Context, req *apigatewayv1.CreateD
 			return nil, err
 		}
 		txn := service.Added(key, stored)
+		if err := useDomainCertificate(v, who, d, txn); err != nil {
+			return nil, err
+		}
 		if d.DomainNameId == nil {
 			reserved := reservation(who.Region, d.GetDomainName())
 			if v.Get(reserved) != nil {

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane/policy"
@@ -39,6 +40,11 @@ func (s *server) UpdateDomainName(ctx context.Context, req *apigatewayv1.UpdateD
 		stored.Domain = after
 		key := state.KeyOf(d.record.Key)
 		txn := &statev1.Txn{Guards: []*statev1.Guard{service.Guard(d.record)}, Puts: []*statev1.Record{state.NewRecord(key, stored)}}
+		if balancing.DomainCertificateARN(after) != balancing.DomainCertificateARN(d.DomainName) {
+			if err := useDomainCertificate(d.view, who, after, txn); err != nil {
+				return nil, err
+			}
+		}
 		txn.Puts = append(txn.Puts, s.changes.OfDomain(d.view, d.DomainName, after, key)...)
 		return decided(txn, after), nil
 	}))

@@ -2,6 +2,8 @@ package apigateway
 
 import (
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/balancing"
+	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/tlspolicy"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
@@ -28,4 +30,23 @@ func requireCertificate(v *state.View, d *statev1.DomainName) error {
 			domain.GetEndpointConfiguration().GetTypes().GetValues()[0])
 	}
 	return nil
+}
+
+// useDomainCertificate refuses a domain name whose certificate belongs to another account or does not cover the
+// name. In every mode, it makes txn rewrite the certificate's record, so that a concurrent deletion conflicts.
+func useDomainCertificate(v *state.View, who service.Caller, d *apigatewayv1.DomainName, txn *statev1.Txn) error {
+	r, err := balancing.DomainCertificate(v, who.Account, d)
+	if err != nil && v.Settings().GetStrict() {
+		return apierr.BadRequest("Invalid certificate: %v. Request one for this name with `aws acm request-certificate`.", err)
+	}
+	if r != nil {
+		txn.Guards = append(txn.Guards, service.Guard(r))
+		txn.Puts = append(txn.Puts, state.NewRecord(state.KeyOf(r.GetKey()), r.GetAcmCertificate()))
+	}
+	return nil
+}
+
+// lacksBalancer reports whether a new VPC link must fail because its load balancer does not exist.
+func lacksBalancer(v *state.View, who service.Caller, arn string) bool {
+	return v.Settings().GetStrict() && !balancing.IsLinkTarget(v, who.Account, who.Region, arn)
 }

@@ -52,8 +52,12 @@ func (s *server) CreateVpcLink(ctx context.Context, req *apigatewayv1.CreateVpcL
 		answer := proto.CloneOf(made)
 		answer.Status, answer.Tags = new(linkPending), nil
 		made.Status, made.StatusMessage = new(linkAvailable), new("Your vpc link is ready for use")
-		if !strings.Contains(made.TargetArns[0], ":loadbalancer/net/") {
+		switch arn := made.TargetArns[0]; {
+		case !strings.Contains(arn, ":loadbalancer/net/"):
 			made.Status, made.StatusMessage = new(linkFailed), new("NLB ARN is malformed")
+		case lacksBalancer(v, who, arn):
+			made.Status = new(linkFailed)
+			made.StatusMessage = new(fmt.Sprintf("Account %s has no load balancer %s in %s", who.Account, arn, who.Region))
 		}
 		key := who.Key(statev1.Type_TYPE_VPC_LINK, made.GetId())
 		txn := service.Added(key, made)

@@ -106,7 +106,7 @@ func TestDeleteVPCLinkInUse(t *testing.T) {
 	}{
 		{nil, `GET /: connectionId requires stage variable "link"`},
 		{map[string]string{"link": "other"}, `GET /: there is no VPC link "other"`},
-		{map[string]string{"link": id}, "GET /: no address is set for the load balancer orders"},
+		{map[string]string{"link": id}, "GET /: the account has no load balancer " + balancerARN},
 	} {
 		headers := &servicetest.Headers{}
 		must(a.CreateDeployment(grpc.NewContextWithServerTransportStream(a.ctx, headers), &apigatewayv1.CreateDeploymentRequest{

@@ -110,8 +110,9 @@ func (b *Balancers) Of(link string, targets []string) ([]Address, error) {
 	}
 	if len(all) == 0 {
 		name := nameOf(targets[0])
-		return nil, fmt.Errorf("no address is set for the load balancer %s of VPC link %s: run postern api balancer set %s HOST:PORT, or start with --load-balancer %s=HOST:PORT",
-			name, link, name, name)
+		return nil, fmt.Errorf("the account has no load balancer %s, and no address is set for the load balancer %s of VPC link %s: "+
+			"use a load balancer of the API's account and region, run postern api balancer set %s HOST:PORT, "+
+			"or start with --load-balancer %s=HOST:PORT", targets[0], name, link, name, name)
 	}
 	return all, nil
 }

@@ -1,0 +1,12 @@
+package balancing
+
+import (
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
+)
+
+// IsLinkTarget reports whether a VPC link in an account and region can lead to the load balancer with an ARN. It can
+// if the load balancer exists there, or if a setting gives it addresses.
+func IsLinkTarget(v *state.View, account, region, arn string) bool {
+	return Find(v, account, region, arn).GetLoadBalancer() != nil || loadbalancer.Compile(v.Settings().GetLoadBalancers()).Find(arn) != nil
+}

@@ -1,0 +1,30 @@
+package leniency
+
+import (
+	"fmt"
+
+	"github.com/posternhq/postern/controlplane/model/balancing"
+	"github.com/posternhq/postern/controlplane/state"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// LinkTarget is the leniency of a VPC link whose load balancer does not exist.
+const LinkTarget Kind = "link-target"
+
+// linkTargets finds the VPC links of version 1 that lead to no load balancer.
+func linkTargets(v *state.View, account string) []Finding {
+	var found []Finding
+	for r := range records(v, statev1.Type_TYPE_VPC_LINK, account) {
+		k := state.KeyOf(r.GetKey())
+		for _, arn := range r.GetVpcLink().GetTargetArns() {
+			if balancing.IsLinkTarget(v, k.Account, k.Region, arn) {
+				continue
+			}
+			found = append(found, Finding{Kind: LinkTarget, Subject: k, Message: fmt.Sprintf(
+				"On AWS, the VPC link %s fails, because account %s has no load balancer %s in %s. "+
+					"Create the load balancer before the link, or give it an address with `postern api balancer set`.",
+				k.ID, k.Account, arn, k.Region)})
+		}
+	}
+	return found
+}
