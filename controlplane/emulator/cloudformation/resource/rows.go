@@ -99,7 +99,7 @@ var rows = map[string]row{
 		remove:  removePlan,
 	},
 	"AWS::ApiGateway::UsagePlanKey": {ref: "{KeyId}:{UsagePlanId}"},
-	"AWS::ApiGateway::VpcLink":      {id: "VpcLinkId"},
+	"AWS::ApiGateway::VpcLink":      {id: "VpcLinkId", create: createLink},
 
 	"AWS::ApiGatewayV2::VpcLink": {id: "VpcLinkId", read: "GetVpcLink", partial: true},
 
