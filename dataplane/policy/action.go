@@ -31,7 +31,7 @@ var knownActions = []serviceActions{
 	{"postern", true, strings.Fields(`
 		AddPeer AdvanceDns ClearDnsFaults CreateAccount CreateConsoleLink CreateInstanceSession
 		EnsureClient EnsureFunctionSession ExplainConnection
-		ExplainDecision ExplainName FollowDnsChanges GetCanaryCounts GetSettings HashState KeepServer
+		ExplainDecision ExplainName FollowDnsChanges GetCanaryCounts GetSettings GetTraffic HashState KeepServer
 		ListAccounts ListAuditEvents ListCertificates ListDecisions ListDnsChanges ListDnsFaults
 		ListPeers ListServers ListWarnings
 		ReadLogs RegisterPlaces RemovePeer RemovePlace RemoveServer Reset RevokeCertificate SaveSnapshot SetDnsFault Status

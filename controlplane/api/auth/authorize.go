@@ -58,6 +58,7 @@ var ownAccount = map[string]bool{
 	"postern:ListWarnings":          true,
 	"postern:TryPolicy":             true,
 	"postern:GetCanaryCounts":       true,
+	"postern:GetTraffic":            true,
 }
 
 // judge authorizes a call, and returns the error if the call is denied. It also records the denial.

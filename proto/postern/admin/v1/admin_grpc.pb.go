@@ -48,6 +48,7 @@ const (
 	Admin_ListDecisions_FullMethodName         = "/postern.admin.v1.Admin/ListDecisions"
 	Admin_TryPolicy_FullMethodName             = "/postern.admin.v1.Admin/TryPolicy"
 	Admin_GetCanaryCounts_FullMethodName       = "/postern.admin.v1.Admin/GetCanaryCounts"
+	Admin_GetTraffic_FullMethodName            = "/postern.admin.v1.Admin/GetTraffic"
 	Admin_ReadLogs_FullMethodName              = "/postern.admin.v1.Admin/ReadLogs"
 	Admin_ExplainName_FullMethodName           = "/postern.admin.v1.Admin/ExplainName"
 	Admin_ExplainConnection_FullMethodName     = "/postern.admin.v1.Admin/ExplainConnection"
@@ -123,6 +124,9 @@ type AdminClient interface {
 	TryPolicy(ctx context.Context, in *TryPolicyRequest, opts ...grpc.CallOption) (*TryPolicyResponse, error)
 	// GetCanaryCounts returns each edge's counts of the requests that a stage and its canary have served.
 	GetCanaryCounts(ctx context.Context, in *GetCanaryCountsRequest, opts ...grpc.CallOption) (*GetCanaryCountsResponse, error)
+	// GetTraffic returns how many requests all edges have answered in the last minutes. With authentication,
+	// an account gets the requests to its own APIs.
+	GetTraffic(ctx context.Context, in *GetTrafficRequest, opts ...grpc.CallOption) (*GetTrafficResponse, error)
 	// ReadLogs returns the requests that a stage has logged, from all edges.
 	ReadLogs(ctx context.Context, in *ReadLogsRequest, opts ...grpc.CallOption) (*ReadLogsResponse, error)
 	// ExplainName returns what every place answers for a name, from which source,
@@ -445,6 +449,16 @@ func (c *adminClient) GetCanaryCounts(ctx context.Context, in *GetCanaryCountsRe
 	return out, nil
 }
 
+func (c *adminClient) GetTraffic(ctx context.Context, in *GetTrafficRequest, opts ...grpc.CallOption) (*GetTrafficResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetTrafficResponse)
+	err := c.cc.Invoke(ctx, Admin_GetTraffic_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *adminClient) ReadLogs(ctx context.Context, in *ReadLogsRequest, opts ...grpc.CallOption) (*ReadLogsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReadLogsResponse)
@@ -644,6 +658,9 @@ type AdminServer interface {
 	TryPolicy(context.Context, *TryPolicyRequest) (*TryPolicyResponse, error)
 	// GetCanaryCounts returns each edge's counts of the requests that a stage and its canary have served.
 	GetCanaryCounts(context.Context, *GetCanaryCountsRequest) (*GetCanaryCountsResponse, error)
+	// GetTraffic returns how many requests all edges have answered in the last minutes. With authentication,
+	// an account gets the requests to its own APIs.
+	GetTraffic(context.Context, *GetTrafficRequest) (*GetTrafficResponse, error)
 	// ReadLogs returns the requests that a stage has logged, from all edges.
 	ReadLogs(context.Context, *ReadLogsRequest) (*ReadLogsResponse, error)
 	// ExplainName returns what every place answers for a name, from which source,
@@ -767,6 +784,9 @@ func (UnimplementedAdminServer) TryPolicy(context.Context, *TryPolicyRequest) (*
 }
 func (UnimplementedAdminServer) GetCanaryCounts(context.Context, *GetCanaryCountsRequest) (*GetCanaryCountsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetCanaryCounts not implemented")
+}
+func (UnimplementedAdminServer) GetTraffic(context.Context, *GetTrafficRequest) (*GetTrafficResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetTraffic not implemented")
 }
 func (UnimplementedAdminServer) ReadLogs(context.Context, *ReadLogsRequest) (*ReadLogsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadLogs not implemented")
@@ -1307,6 +1327,24 @@ func _Admin_GetCanaryCounts_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Admin_GetTraffic_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetTrafficRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServer).GetTraffic(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Admin_GetTraffic_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServer).GetTraffic(ctx, req.(*GetTrafficRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Admin_ReadLogs_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReadLogsRequest)
 	if err := dec(in); err != nil {
@@ -1644,6 +1682,10 @@ var Admin_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetCanaryCounts",
 			Handler:    _Admin_GetCanaryCounts_Handler,
+		},
+		{
+			MethodName: "GetTraffic",
+			Handler:    _Admin_GetTraffic_Handler,
 		},
 		{
 			MethodName: "ReadLogs",

@@ -694,6 +694,7 @@ type Answer struct {
 	//	*Answer_Trial
 	//	*Answer_Certificates
 	//	*Answer_Canary
+	//	*Answer_Traffic
 	//	*Answer_Health
 	//	*Answer_Probe
 	Message       isAnswer_Message `protobuf_oneof:"message"`
@@ -826,6 +827,15 @@ func (x *Answer) GetCanary() *v1.CanaryCounts {
 	return nil
 }
 
+func (x *Answer) GetTraffic() *v1.Traffic {
+	if x != nil {
+		if x, ok := x.Message.(*Answer_Traffic); ok {
+			return x.Traffic
+		}
+	}
+	return nil
+}
+
 func (x *Answer) GetHealth() *v1.HealthReport {
 	if x != nil {
 		if x, ok := x.Message.(*Answer_Health); ok {
@@ -885,6 +895,10 @@ type Answer_Canary struct {
 	Canary *v1.CanaryCounts `protobuf:"bytes,10,opt,name=canary,proto3,oneof"`
 }
 
+type Answer_Traffic struct {
+	Traffic *v1.Traffic `protobuf:"bytes,11,opt,name=traffic,proto3,oneof"`
+}
+
 type Answer_Health struct {
 	Health *v1.HealthReport `protobuf:"bytes,110,opt,name=health,proto3,oneof"`
 }
@@ -910,6 +924,8 @@ func (*Answer_Trial) isAnswer_Message() {}
 func (*Answer_Certificates) isAnswer_Message() {}
 
 func (*Answer_Canary) isAnswer_Message() {}
+
+func (*Answer_Traffic) isAnswer_Message() {}
 
 func (*Answer_Health) isAnswer_Message() {}
 
@@ -1555,6 +1571,7 @@ type Query struct {
 	//	*Query_Trial
 	//	*Query_Certificates
 	//	*Query_Canary
+	//	*Query_Traffic
 	//	*Query_Health
 	//	*Query_Probe
 	Question      isQuery_Question `protobuf_oneof:"question"`
@@ -1678,6 +1695,15 @@ func (x *Query) GetCanary() *v1.CanaryQuery {
 	return nil
 }
 
+func (x *Query) GetTraffic() *v1.TrafficQuery {
+	if x != nil {
+		if x, ok := x.Question.(*Query_Traffic); ok {
+			return x.Traffic
+		}
+	}
+	return nil
+}
+
 func (x *Query) GetHealth() *v1.HealthQuery {
 	if x != nil {
 		if x, ok := x.Question.(*Query_Health); ok {
@@ -1733,6 +1759,10 @@ type Query_Canary struct {
 	Canary *v1.CanaryQuery `protobuf:"bytes,9,opt,name=canary,proto3,oneof"`
 }
 
+type Query_Traffic struct {
+	Traffic *v1.TrafficQuery `protobuf:"bytes,10,opt,name=traffic,proto3,oneof"`
+}
+
 type Query_Health struct {
 	Health *v1.HealthQuery `protobuf:"bytes,110,opt,name=health,proto3,oneof"`
 }
@@ -1756,6 +1786,8 @@ func (*Query_Trial) isQuery_Question() {}
 func (*Query_Certificates) isQuery_Question() {}
 
 func (*Query_Canary) isQuery_Question() {}
+
+func (*Query_Traffic) isQuery_Question() {}
 
 func (*Query_Health) isQuery_Question() {}
 
@@ -2017,7 +2049,7 @@ var File_postern_sync_v1_sync_proto protoreflect.FileDescriptor
 
 const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\n" +
-	"\x1apostern/sync/v1/sync.proto\x12\x0fpostern.sync.v1\x1a\x1cpostern/dns/v1/explain.proto\x1a\x1epostern/edge/v1/balancer.proto\x1a\x1cpostern/edge/v1/canary.proto\x1a\x1epostern/edge/v1/decision.proto\x1a\x19postern/edge/v1/log.proto\x1a\x1bpostern/edge/v1/probe.proto\x1a\x1bpostern/edge/v1/usage.proto\"\x87\x02\n" +
+	"\x1apostern/sync/v1/sync.proto\x12\x0fpostern.sync.v1\x1a\x1cpostern/dns/v1/explain.proto\x1a\x1epostern/edge/v1/balancer.proto\x1a\x1cpostern/edge/v1/canary.proto\x1a\x1epostern/edge/v1/decision.proto\x1a\x19postern/edge/v1/log.proto\x1a\x1bpostern/edge/v1/probe.proto\x1a\x1dpostern/edge/v1/traffic.proto\x1a\x1bpostern/edge/v1/usage.proto\"\x87\x02\n" +
 	"\x10SubscribeRequest\x12.\n" +
 	"\x05hello\x18\x01 \x01(\v2\x16.postern.sync.v1.HelloH\x00R\x05hello\x12(\n" +
 	"\x03ack\x18\x02 \x01(\v2\x14.postern.sync.v1.AckH\x00R\x03ack\x12+\n" +
@@ -2064,7 +2096,7 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\tRejection\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05since\x18\x03 \x01(\x04R\x05since\"\xa2\x05\n" +
+	"\x05since\x18\x03 \x01(\x04R\x05since\"\xd8\x05\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x127\n" +
 	"\bdecision\x18\x02 \x01(\v2\x19.postern.edge.v1.DecisionH\x00R\bdecision\x129\n" +
@@ -2076,7 +2108,8 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\x05trial\x18\b \x01(\v2\x1c.postern.edge.v1.TrialResultH\x00R\x05trial\x12C\n" +
 	"\fcertificates\x18\t \x01(\v2\x1d.postern.sync.v1.CertificatesH\x00R\fcertificates\x127\n" +
 	"\x06canary\x18\n" +
-	" \x01(\v2\x1d.postern.edge.v1.CanaryCountsH\x00R\x06canary\x127\n" +
+	" \x01(\v2\x1d.postern.edge.v1.CanaryCountsH\x00R\x06canary\x124\n" +
+	"\atraffic\x18\v \x01(\v2\x18.postern.edge.v1.TrafficH\x00R\atraffic\x127\n" +
 	"\x06health\x18n \x01(\v2\x1d.postern.edge.v1.HealthReportH\x00R\x06health\x124\n" +
 	"\x05probe\x18d \x01(\v2\x1c.postern.edge.v1.ProbeResultH\x00R\x05probeB\t\n" +
 	"\amessage\"P\n" +
@@ -2121,7 +2154,7 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\";\n" +
 	"\aRefused\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
-	"\aremoved\x18\x02 \x01(\bR\aremoved\"\xc4\x04\n" +
+	"\aremoved\x18\x02 \x01(\bR\aremoved\"\xff\x04\n" +
 	"\x05Query\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
 	"\bdecision\x18\x02 \x01(\tH\x00R\bdecision\x12.\n" +
@@ -2131,7 +2164,9 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\tdecisions\x18\x06 \x01(\v2\x1e.postern.edge.v1.DecisionQueryH\x00R\tdecisions\x124\n" +
 	"\x05trial\x18\a \x01(\v2\x1c.postern.edge.v1.PolicyTrialH\x00R\x05trial\x12J\n" +
 	"\fcertificates\x18\b \x01(\v2$.postern.sync.v1.CertificateQuestionH\x00R\fcertificates\x126\n" +
-	"\x06canary\x18\t \x01(\v2\x1c.postern.edge.v1.CanaryQueryH\x00R\x06canary\x126\n" +
+	"\x06canary\x18\t \x01(\v2\x1c.postern.edge.v1.CanaryQueryH\x00R\x06canary\x129\n" +
+	"\atraffic\x18\n" +
+	" \x01(\v2\x1d.postern.edge.v1.TrafficQueryH\x00R\atraffic\x126\n" +
 	"\x06health\x18n \x01(\v2\x1c.postern.edge.v1.HealthQueryH\x00R\x06health\x12.\n" +
 	"\x05probe\x18d \x01(\v2\x16.postern.edge.v1.ProbeH\x00R\x05probeB\n" +
 	"\n" +
@@ -2208,16 +2243,18 @@ var file_postern_sync_v1_sync_proto_goTypes = []any{
 	(*v1.DecisionList)(nil),         // 30: postern.edge.v1.DecisionList
 	(*v1.TrialResult)(nil),          // 31: postern.edge.v1.TrialResult
 	(*v1.CanaryCounts)(nil),         // 32: postern.edge.v1.CanaryCounts
-	(*v1.HealthReport)(nil),         // 33: postern.edge.v1.HealthReport
-	(*v1.ProbeResult)(nil),          // 34: postern.edge.v1.ProbeResult
-	(*v11.Question)(nil),            // 35: postern.dns.v1.Question
-	(*v11.ProgressQuestion)(nil),    // 36: postern.dns.v1.ProgressQuestion
-	(*v1.LogQuery)(nil),             // 37: postern.edge.v1.LogQuery
-	(*v1.DecisionQuery)(nil),        // 38: postern.edge.v1.DecisionQuery
-	(*v1.PolicyTrial)(nil),          // 39: postern.edge.v1.PolicyTrial
-	(*v1.CanaryQuery)(nil),          // 40: postern.edge.v1.CanaryQuery
-	(*v1.HealthQuery)(nil),          // 41: postern.edge.v1.HealthQuery
-	(*v1.Probe)(nil),                // 42: postern.edge.v1.Probe
+	(*v1.Traffic)(nil),              // 33: postern.edge.v1.Traffic
+	(*v1.HealthReport)(nil),         // 34: postern.edge.v1.HealthReport
+	(*v1.ProbeResult)(nil),          // 35: postern.edge.v1.ProbeResult
+	(*v11.Question)(nil),            // 36: postern.dns.v1.Question
+	(*v11.ProgressQuestion)(nil),    // 37: postern.dns.v1.ProgressQuestion
+	(*v1.LogQuery)(nil),             // 38: postern.edge.v1.LogQuery
+	(*v1.DecisionQuery)(nil),        // 39: postern.edge.v1.DecisionQuery
+	(*v1.PolicyTrial)(nil),          // 40: postern.edge.v1.PolicyTrial
+	(*v1.CanaryQuery)(nil),          // 41: postern.edge.v1.CanaryQuery
+	(*v1.TrafficQuery)(nil),         // 42: postern.edge.v1.TrafficQuery
+	(*v1.HealthQuery)(nil),          // 43: postern.edge.v1.HealthQuery
+	(*v1.Probe)(nil),                // 44: postern.edge.v1.Probe
 }
 var file_postern_sync_v1_sync_proto_depIdxs = []int32{
 	2,  // 0: postern.sync.v1.SubscribeRequest.hello:type_name -> postern.sync.v1.Hello
@@ -2239,35 +2276,37 @@ var file_postern_sync_v1_sync_proto_depIdxs = []int32{
 	31, // 16: postern.sync.v1.Answer.trial:type_name -> postern.edge.v1.TrialResult
 	9,  // 17: postern.sync.v1.Answer.certificates:type_name -> postern.sync.v1.Certificates
 	32, // 18: postern.sync.v1.Answer.canary:type_name -> postern.edge.v1.CanaryCounts
-	33, // 19: postern.sync.v1.Answer.health:type_name -> postern.edge.v1.HealthReport
-	34, // 20: postern.sync.v1.Answer.probe:type_name -> postern.edge.v1.ProbeResult
-	10, // 21: postern.sync.v1.Certificates.certificates:type_name -> postern.sync.v1.Certificate
-	12, // 22: postern.sync.v1.SubscribeResponse.snapshot:type_name -> postern.sync.v1.Snapshot
-	14, // 23: postern.sync.v1.SubscribeResponse.current:type_name -> postern.sync.v1.Current
-	16, // 24: postern.sync.v1.SubscribeResponse.refused:type_name -> postern.sync.v1.Refused
-	17, // 25: postern.sync.v1.SubscribeResponse.query:type_name -> postern.sync.v1.Query
-	15, // 26: postern.sync.v1.SubscribeResponse.recorded:type_name -> postern.sync.v1.Recorded
-	13, // 27: postern.sync.v1.Snapshot.resources:type_name -> postern.sync.v1.Resource
-	35, // 28: postern.sync.v1.Query.name:type_name -> postern.dns.v1.Question
-	36, // 29: postern.sync.v1.Query.progress:type_name -> postern.dns.v1.ProgressQuestion
-	37, // 30: postern.sync.v1.Query.logs:type_name -> postern.edge.v1.LogQuery
-	38, // 31: postern.sync.v1.Query.decisions:type_name -> postern.edge.v1.DecisionQuery
-	39, // 32: postern.sync.v1.Query.trial:type_name -> postern.edge.v1.PolicyTrial
-	18, // 33: postern.sync.v1.Query.certificates:type_name -> postern.sync.v1.CertificateQuestion
-	40, // 34: postern.sync.v1.Query.canary:type_name -> postern.edge.v1.CanaryQuery
-	41, // 35: postern.sync.v1.Query.health:type_name -> postern.edge.v1.HealthQuery
-	42, // 36: postern.sync.v1.Query.probe:type_name -> postern.edge.v1.Probe
-	0,  // 37: postern.sync.v1.CachedSnapshot.domain:type_name -> postern.sync.v1.Domain
-	12, // 38: postern.sync.v1.CachedSnapshot.snapshot:type_name -> postern.sync.v1.Snapshot
-	1,  // 39: postern.sync.v1.EdgeSync.Subscribe:input_type -> postern.sync.v1.SubscribeRequest
-	21, // 40: postern.sync.v1.EdgeSync.SignCertificate:input_type -> postern.sync.v1.SignCertificateRequest
-	11, // 41: postern.sync.v1.EdgeSync.Subscribe:output_type -> postern.sync.v1.SubscribeResponse
-	22, // 42: postern.sync.v1.EdgeSync.SignCertificate:output_type -> postern.sync.v1.SignCertificateResponse
-	41, // [41:43] is the sub-list for method output_type
-	39, // [39:41] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	33, // 19: postern.sync.v1.Answer.traffic:type_name -> postern.edge.v1.Traffic
+	34, // 20: postern.sync.v1.Answer.health:type_name -> postern.edge.v1.HealthReport
+	35, // 21: postern.sync.v1.Answer.probe:type_name -> postern.edge.v1.ProbeResult
+	10, // 22: postern.sync.v1.Certificates.certificates:type_name -> postern.sync.v1.Certificate
+	12, // 23: postern.sync.v1.SubscribeResponse.snapshot:type_name -> postern.sync.v1.Snapshot
+	14, // 24: postern.sync.v1.SubscribeResponse.current:type_name -> postern.sync.v1.Current
+	16, // 25: postern.sync.v1.SubscribeResponse.refused:type_name -> postern.sync.v1.Refused
+	17, // 26: postern.sync.v1.SubscribeResponse.query:type_name -> postern.sync.v1.Query
+	15, // 27: postern.sync.v1.SubscribeResponse.recorded:type_name -> postern.sync.v1.Recorded
+	13, // 28: postern.sync.v1.Snapshot.resources:type_name -> postern.sync.v1.Resource
+	36, // 29: postern.sync.v1.Query.name:type_name -> postern.dns.v1.Question
+	37, // 30: postern.sync.v1.Query.progress:type_name -> postern.dns.v1.ProgressQuestion
+	38, // 31: postern.sync.v1.Query.logs:type_name -> postern.edge.v1.LogQuery
+	39, // 32: postern.sync.v1.Query.decisions:type_name -> postern.edge.v1.DecisionQuery
+	40, // 33: postern.sync.v1.Query.trial:type_name -> postern.edge.v1.PolicyTrial
+	18, // 34: postern.sync.v1.Query.certificates:type_name -> postern.sync.v1.CertificateQuestion
+	41, // 35: postern.sync.v1.Query.canary:type_name -> postern.edge.v1.CanaryQuery
+	42, // 36: postern.sync.v1.Query.traffic:type_name -> postern.edge.v1.TrafficQuery
+	43, // 37: postern.sync.v1.Query.health:type_name -> postern.edge.v1.HealthQuery
+	44, // 38: postern.sync.v1.Query.probe:type_name -> postern.edge.v1.Probe
+	0,  // 39: postern.sync.v1.CachedSnapshot.domain:type_name -> postern.sync.v1.Domain
+	12, // 40: postern.sync.v1.CachedSnapshot.snapshot:type_name -> postern.sync.v1.Snapshot
+	1,  // 41: postern.sync.v1.EdgeSync.Subscribe:input_type -> postern.sync.v1.SubscribeRequest
+	21, // 42: postern.sync.v1.EdgeSync.SignCertificate:input_type -> postern.sync.v1.SignCertificateRequest
+	11, // 43: postern.sync.v1.EdgeSync.Subscribe:output_type -> postern.sync.v1.SubscribeResponse
+	22, // 44: postern.sync.v1.EdgeSync.SignCertificate:output_type -> postern.sync.v1.SignCertificateResponse
+	43, // [43:45] is the sub-list for method output_type
+	41, // [41:43] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_postern_sync_v1_sync_proto_init() }
@@ -2292,6 +2331,7 @@ func file_postern_sync_v1_sync_proto_init() {
 		(*Answer_Trial)(nil),
 		(*Answer_Certificates)(nil),
 		(*Answer_Canary)(nil),
+		(*Answer_Traffic)(nil),
 		(*Answer_Health)(nil),
 		(*Answer_Probe)(nil),
 	}
@@ -2311,6 +2351,7 @@ func file_postern_sync_v1_sync_proto_init() {
 		(*Query_Trial)(nil),
 		(*Query_Certificates)(nil),
 		(*Query_Canary)(nil),
+		(*Query_Traffic)(nil),
 		(*Query_Health)(nil),
 		(*Query_Probe)(nil),
 	}
