@@ -30,6 +30,8 @@ func (h holding) ListDecisions(*edgev1.DecisionQuery) *edgev1.DecisionList { ret
 
 func (h holding) TryPolicy(*edgev1.PolicyTrial) (*edgev1.TrialResult, error) { return nil, nil }
 
+func (h holding) Probe(*edgev1.Probe) (*edgev1.ProbeResult, error) { return nil, nil }
+
 func (h holding) CanaryCounts(*edgev1.CanaryQuery) *edgev1.CanaryCounts { return nil }
 
 func askFor(ctx context.Context, n *node, decision string) []*clusterv1.Reply {
