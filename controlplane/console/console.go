@@ -80,6 +80,7 @@ func New(cfg Config) *Console {
 	}
 	for pattern, show := range map[string]func(*visit) error{
 		"GET /console/{$}":                (*visit).apis,
+		"GET /console/apis":               (*visit).apis,
 		"GET /console/apis/{api}":         (*visit).api,
 		"POST /console/apis/{api}/policy": (*visit).effectOf,
 		"POST /console/apis/{api}/call":   (*visit).try,

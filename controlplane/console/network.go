@@ -55,15 +55,6 @@ func (v vpc) free() string {
 	return netip.PrefixFrom(netip.AddrFrom4([4]byte(binary.BigEndian.AppendUint32(nil, next))), max(of.Bits(), 24)).String()
 }
 
-func nameOf(tags []*ec2v1.Tag) string {
-	for _, t := range tags {
-		if t.GetKey() == "Name" {
-			return t.GetValue()
-		}
-	}
-	return ""
-}
-
 // network shows the VPCs with their endpoints for private APIs.
 func (v *visit) network() error {
 	all, err := v.vpcs(Prefix + "network")
@@ -117,7 +108,7 @@ func (v *visit) vpcs(next string) ([]vpc, error) {
 	}
 	var all []vpc
 	for _, found := range found.GetVpcs() {
-		one := vpc{Vpc: found, Name: nameOf(found.GetTags())}
+		one := vpc{Vpc: found, Name: nameTag(found.GetTags())}
 		for _, s := range subnets.GetSubnets() {
 			if s.GetVpcId() == found.GetVpcId() {
 				one.Subnets = append(one.Subnets, s)
@@ -161,7 +152,7 @@ func (v *visit) endpoints() ([]*ec2v1.VpcEndpoint, error) {
 func endpointOptions(endpoints []*ec2v1.VpcEndpoint) (list []option) {
 	for _, e := range endpoints {
 		label := e.GetVpcEndpointId() + " in " + e.GetVpcId()
-		if name := nameOf(e.GetTags()); name != "" {
+		if name := nameTag(e.GetTags()); name != "" {
 			label = name + " · " + label
 		}
 		list = append(list, option{Value: e.GetVpcEndpointId(), Label: label})

@@ -12,6 +12,7 @@ import (
 	"mime"
 	"net/http"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -39,6 +40,8 @@ type visit struct {
 	// ctx is the context for calls made on behalf of the user.
 	ctx  context.Context
 	User user
+	// mu guards version, warnings and denied, so that a page can make calls concurrently.
+	mu sync.Mutex
 	// version is the newest version in any response so far. The page is at least that recent.
 	version uint64
 	// warnings collects the warnings of all responses.
@@ -55,6 +58,8 @@ type visit struct {
 func (v *visit) Invoke(ctx context.Context, method string, request, answer any, options ...grpc.CallOption) error {
 	var md metadata.MD
 	err := v.cfg.Conn.Invoke(ctx, method, request, answer, append(options, grpc.Header(&md))...)
+	v.mu.Lock()
+	defer v.mu.Unlock()
 	if values := md[envelope.Version]; len(values) > 0 {
 		if n, err := strconv.ParseUint(values[0], 10, 64); err == nil {
 			v.version = max(v.version, n)
@@ -71,7 +76,11 @@ func (v *visit) without(err error) error {
 		return nil
 	}
 	if e := apierr.FromGRPC(err); e.Kind == apierr.KindAccessDenied {
-		v.denied = append(v.denied, e.Message)
+		v.mu.Lock()
+		defer v.mu.Unlock()
+		if !slices.Contains(v.denied, e.Message) {
+			v.denied = append(v.denied, e.Message)
+		}
 		return nil
 	}
 	return err
@@ -104,6 +113,12 @@ func (c *Console) page(show func(*visit) error) http.HandlerFunc {
 type frame struct {
 	*visit
 	Title string
+	// Subtitle is shown beside the title, such as the object's ID.
+	Subtitle string
+	// Crumbs lead to the pages above this page.
+	Crumbs []ref
+	// Actions are the buttons beside the title. The first is the page's main action.
+	Actions []ref
 	// Live lists the record types whose changes reload the page, named as in the audit log, such as
 	// "rest-api stage". Every is the interval of periodic reloads in seconds, or 0 for none.
 	Live  string
@@ -121,14 +136,6 @@ func (f frame) Rest() int {
 
 // Version returns the version of the state that the page shows.
 func (f frame) Version() string { return strconv.FormatUint(f.version, 10) }
-
-// In reports whether the page belongs to the section of the console with the given path prefix, for the
-// navigation links.
-func (f frame) In(prefix string) bool {
-	return f.r.URL.Path == prefix ||
-		prefix != Prefix && strings.HasPrefix(f.r.URL.Path, prefix) ||
-		prefix == Prefix && strings.HasPrefix(f.r.URL.Path, Prefix+"apis/")
-}
 
 // show responds with the template pages/NAME.html, rendered inside the common frame.
 func (v *visit) show(name string, f frame) error { return v.answer(http.StatusOK, name, f) }
@@ -160,7 +167,7 @@ func (v *visit) fail(err error) {
 		v.cfg.Logger.Warn("a page failed", "component", "console", "path", v.r.URL.Path, "error", err)
 	}
 	problem := struct{ Code, Message string }{code, e.Message}
-	page := frame{Title: "Not done", Data: problem}
+	page := frame{Title: http.StatusText(status), Data: problem}
 	switch renewed := v.inPlace() && v.r.Method == http.MethodGet; {
 	case status >= http.StatusInternalServerError && renewed:
 		// Respond with 204, so that the browser leaves the open page unchanged and retries later.
@@ -202,9 +209,11 @@ var templates = sync.OnceValue(func() map[string]*template.Template {
 			return time.Unix(0, unixNano).UTC().Format("2006-01-02 15:04:05") + " UTC"
 		},
 		"moment": moment,
+		"ago":    ago,
+		"plural": plural,
 		"kinds":  kindsOf,
 		"join":   func(list []string) string { return strings.Join(list, ", ") },
-	}).ParseFS(files, "pages/frame.html", "pages/form.html", "pages/parts.html", "pages/whydecision.html"))
+	}).ParseFS(files, "pages/frame.html", "pages/form.html", "pages/parts.html", "pages/list.html", "pages/whydecision.html"))
 	names, err := fs.Glob(files, "pages/*.html")
 	if err != nil {
 		panic(err)
@@ -227,19 +236,32 @@ var assets = sync.OnceValue(func() map[string]asset {
 	if err != nil {
 		panic(err)
 	}
+	// The browser gets all style sheets as one, which begins with the shared styles.
+	content := map[string][]byte{}
+	var styles []byte
 	for _, f := range names {
 		data, err := files.ReadFile("assets/" + f.Name())
 		if err != nil {
 			panic(err)
 		}
+		if path.Ext(f.Name()) == ".css" && f.Name() != styleSheet {
+			styles = append(styles, data...)
+		} else {
+			content[f.Name()] = data
+		}
+	}
+	content[styleSheet] = append(content[styleSheet], styles...)
+	for name, data := range content {
 		sum := sha256.Sum256(data)
-		all[f.Name()] = asset{hex.EncodeToString(sum[:6]), mime.TypeByExtension(path.Ext(f.Name())), data}
+		all[name] = asset{hex.EncodeToString(sum[:6]), mime.TypeByExtension(path.Ext(name)), data}
 	}
 	return all
 })
 
+const styleSheet = "console.css"
+
 // Style returns the console's style sheet, so that other pages can use the same look.
-func Style() string { return string(assets()["console.css"].data) }
+func Style() string { return string(assets()[styleSheet].data) }
 
 func serveAsset(w http.ResponseWriter, r *http.Request) {
 	a, ok := assets()[r.PathValue("name")]

@@ -67,7 +67,7 @@ func (v *visit) explainNoAnswer(n *noAnswer) error {
 		return err
 	}
 	for _, one := range vpcs.GetVpcs() {
-		label := vpc{Vpc: one, Name: nameOf(one.GetTags())}.Label()
+		label := vpc{Vpc: one, Name: nameTag(one.GetTags())}.Label()
 		n.Clients = append(n.Clients, option{Value: one.GetVpcId(), Label: label, Chosen: one.GetVpcId() == n.From})
 	}
 	n.Clients = append(n.Clients, option{fromInternet, "outside of all VPCs", n.From == fromInternet},
