@@ -14,6 +14,8 @@ import (
 // Drawing is an SVG under construction. Coordinates are pixels from the top left corner.
 type Drawing struct {
 	b strings.Builder
+	// styleFrom and styleTo delimit the style sheet and the background in b.
+	styleFrom, styleTo int
 }
 
 // Style is the style of a line, bar or curve.
@@ -41,13 +43,16 @@ func Series(n int) Style { return Style(fmt.Sprintf("s%d", n%len(colors))) }
 func New(width, height int, title string) *Drawing {
 	d := &Drawing{}
 	fmt.Fprintf(&d.b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %d %d" font-family="sans-serif" role="img">`+"\n", width, height, width, height)
-	fmt.Fprintf(&d.b, "<title>%s</title>\n<style>\n", escaped.Replace(title))
+	fmt.Fprintf(&d.b, "<title>%s</title>\n", escaped.Replace(title))
+	d.styleFrom = d.b.Len()
+	d.b.WriteString("<style>\n")
 	d.b.WriteString(".paper{fill:#fff} text{fill:#333} .ink{stroke:#333} .grid{stroke:#e4e7eb} path{fill:none;stroke-linejoin:round} path,.key{stroke-width:2} .dashed{stroke-dasharray:5 4}\n")
 	for i, color := range colors {
 		fmt.Fprintf(&d.b, "rect.s%d{fill:%s} path.s%d,line.s%d{stroke:%s}\n", i, color, i, i, color)
 	}
 	d.b.WriteString("@media (prefers-color-scheme:dark){.paper{fill:#16191d} text{fill:#dde1e6} .ink{stroke:#dde1e6} .grid{stroke:#31363d}}\n</style>\n")
 	fmt.Fprintf(&d.b, `<rect class="paper" width="%d" height="%d"/>`+"\n", width, height)
+	d.styleTo = d.b.Len()
 	return d
 }
 
@@ -106,6 +111,13 @@ func level(a, b Point) bool { return math.Abs(a.Y-b.Y) < 0.01 }
 
 // String returns the complete SVG.
 func (d *Drawing) String() string { return d.b.String() + "</svg>\n" }
+
+// Unstyled returns the SVG without its style sheet and background. It is for HTML pages whose content
+// security policy forbids inline styles. The page's own style sheet must style the drawing's classes.
+func (d *Drawing) Unstyled() string {
+	svg := d.String()
+	return svg[:d.styleFrom] + svg[d.styleTo:]
+}
 
 // LogTicks returns round numbers from low to high as ticks of a logarithmic
 // axis. low must be positive.
