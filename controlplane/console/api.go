@@ -42,8 +42,7 @@ type apiPage struct {
 	CreateMethods                  []form
 	CreateResource, Deploy, Delete form
 	DeleteResource, DeleteStage    form
-	// Associate is the form that associates a VPC endpoint with the API.
-	Associate form
+	Associations                   associationPanel
 }
 
 // method is a row of the table of methods.
@@ -111,6 +110,7 @@ func (v *visit) api() error {
 	if page.OnAWS, err = v.warningsAbout(id); err != nil {
 		return err
 	}
+	page.Associations = v.associationsOf(found, page.VPCs, here)
 	page.Call = v.callOf(page)
 	authorizers, err := v.gateway.GetAuthorizers(v.ctx, &apigatewayv1.GetAuthorizersRequest{RestApiId: id, Limit: mostListed})
 	if err != nil {
@@ -123,6 +123,7 @@ func (v *visit) api() error {
 	return v.show("api", frame{
 		Title: cmp.Or(found.GetName(), id),
 		Live:  "rest-api resource authorizer model request-validator gateway-response stage deployment vpc-endpoint vpc subnet",
+		Every: page.Associations.Every,
 		Data:  page,
 	})
 }
@@ -201,20 +202,6 @@ func (p *apiPage) forms(here, function string) {
 		Options: p.Removable(),
 	})
 	p.DeleteStage = p.remove("delete-stage", here, field{Name: "stage_name", Label: "Stage", Kind: "choice", Options: options(stages...)})
-	p.Associate = form{
-		As: p.as, Operations: []string{"apigateway update-rest-api"}, Submit: "Associate", Next: here,
-		Fields: []field{
-			hidden("rest_api_id", id), hidden("patch_operations.0.op", "add"),
-			hidden("patch_operations.0.path", "/endpointConfiguration/vpcEndpointIds"),
-			{
-				Name:    "patch_operations.0.value",
-				Label:   "VPC endpoint",
-				Kind:    "choice",
-				Options: p.Policy.Endpoints,
-				Hint:    "The endpoint gets a dedicated DNS name for the API, which works without private DNS",
-			},
-		},
-	}
 	p.Delete = form{
 		As:         p.as,
 		Operations: []string{"apigateway delete-rest-api"},

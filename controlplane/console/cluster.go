@@ -71,10 +71,46 @@ type overview struct {
 	Offers       []offer
 	DirFlag      string
 	Experiment   string
+	// AllProcesses is true if the user asked for the complete list of processes.
+	AllProcesses bool
 }
 
 // offer is a button on the cluster page: a description of a fault, and the command that injects it.
 type offer struct{ What, Command string }
+
+// Label returns the text of the offer's button.
+func (o offer) Label() string {
+	switch {
+	case strings.HasPrefix(o.Command, "cluster kill"):
+		return "Kill leader"
+	case strings.HasPrefix(o.Command, "cluster partition"):
+		return "Isolate leader"
+	case strings.HasPrefix(o.Command, "cluster heal"):
+		return "Heal partitions"
+	}
+	return "Inject fault"
+}
+
+// OfferedCommands returns the commands behind the buttons that inject faults, each below its description.
+func (o overview) OfferedCommands() string {
+	var lines []string
+	for _, offer := range o.Offers {
+		lines = append(lines, "# "+offer.What, "postern "+offer.Command+o.DirFlag)
+	}
+	return strings.Join(lines, "\n")
+}
+
+// Listed returns the processes that the page shows. In a large cluster, it omits the edges that are ready,
+// unless the user asked for all processes.
+func (o overview) Listed() []process {
+	if len(o.Processes) <= manyServers {
+		return o.Processes
+	}
+	return slices.DeleteFunc(slices.Clone(o.Processes), func(p process) bool { return p.Role == string(fault.Edge) && p.Ready && !o.AllProcesses })
+}
+
+// Omitted returns the number of processes that Listed omits.
+func (o overview) Omitted() int { return len(o.Processes) - len(o.Listed()) }
 
 // On returns the command with the word "leader" replaced by the current leader's name. If the command kills
 // the node that serves the request, the browser gets no response and sends the request again. With the name
@@ -92,14 +128,14 @@ func (o offer) On(leader string) string {
 // dnsOffers apply to every cluster. processOffers apply only to a cluster that has a supervisor.
 var (
 	dnsOffers = []offer{
-		{"A name server does not answer", "fault add dns ns2 down --for 10m"},
+		{"A name server stops responding", "fault add dns ns2 down --for 10m"},
 		{"A name server gets changes five minutes late", "fault add dns ns3 lag 5m --for 10m"},
-		{"Changes of names never arrive", "fault add dns all lost --for 1m"},
+		{"DNS changes never reach the name servers", "fault add dns all lost --for 1m"},
 		{"New endpoints accept connections late", "fault add endpoints all late 30s --for 10m"},
 	}
 	processOffers = []offer{
-		{"The leader dies", "cluster kill leader"},
-		{"The leader is cut off from all others", "cluster partition leader"},
+		{"The leader crashes", "cluster kill leader"},
+		{"The leader is cut off from all other processes", "cluster partition leader"},
 		{"All network partitions are healed", "cluster heal"},
 		{"The leader's links are slow", "fault add links leader followers delay 200ms --for 1m"},
 		{"The leader's disk hangs", "fault add disk leader hang --for 10s"},
@@ -120,9 +156,10 @@ func (v *visit) cluster() error {
 		Edges:          lookAt(edges, status.GetIndex()),
 		Resolvers:      lookAt(resolvers, status.GetIndex()),
 		Offers:         dnsOffers,
+		AllProcesses:   v.r.URL.Query().Has("all"),
 	}
 	for _, f := range status.GetDns().GetFaults() {
-		left := "until it is ended"
+		left := "until it is cleared"
 		if ends := f.GetEndsAtUnixNano(); ends != 0 {
 			left = "for " + progress.For(time.Duration(ends-status.GetDns().GetNowUnixNano())) + " of the DNS clock"
 		}
@@ -149,7 +186,7 @@ func (o *overview) supervise(v *visit) {
 	records := o.Faults
 	o.Faults = nil
 	for _, f := range s.Faults {
-		left := "until it is ended"
+		left := "until it is cleared"
 		if f.Renewed {
 			left = "while its command runs"
 		} else if f.LeftMS > 0 {
@@ -203,7 +240,8 @@ func (o overview) Sentence() string {
 			}
 		}
 		return fmt.Sprintf(
-			"No node leads: %d of %d voters can be reached, and an election needs %d. Until a leader is elected nothing can be changed, and edges serve their last configuration.",
+			"The cluster has no leader: %d of %d voters are reachable, and an election needs %d. "+
+				"Until a leader is elected, nothing can be changed and edges serve their last configuration.",
 			reachable, voters, voters/2+1)
 	}
 	edges, _ := split(o.GetPlaces())
@@ -211,11 +249,11 @@ func (o overview) Sentence() string {
 	edges = slices.DeleteFunc(edges, func(p *adminv1.Place) bool { return slices.Contains(troubled, p.GetId()) })
 	text := o.GetLeader() + " is the only node."
 	if n := len(o.GetNodes()); n > 1 {
-		text = fmt.Sprintf("%s leads %d nodes.", o.GetLeader(), n)
+		text = fmt.Sprintf("%s is the leader of %d nodes.", o.GetLeader(), n)
 	}
 	text += fmt.Sprintf(" Version %d is on %s.", o.GetIndex(), ofAll(progress.Shows(edges, o.GetIndex()), all, "edge"))
 	if len(troubled) > 0 {
-		text += " In trouble: " + progress.Names(troubled, 4) + "."
+		text += " Needs attention: " + progress.Names(troubled, 4) + "."
 	}
 	return text
 }
@@ -259,5 +297,5 @@ func (v *visit) logs() error {
 		return apierr.BadRequest("%v", err)
 	}
 	slices.Reverse(page.Lines)
-	return v.show("logs", frame{Title: "Logs", Data: page})
+	return v.show("logs", frame{Title: "Logs", Crumbs: []ref{{Label: "Cluster", URL: Prefix + "cluster"}}, Data: page})
 }

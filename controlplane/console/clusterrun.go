@@ -36,7 +36,7 @@ func (v *visit) run() error {
 		v.redirect("/console/cluster")
 		return nil
 	}
-	return v.part(http.StatusOK, "cluster", "done", said)
+	return v.part(http.StatusOK, "cluster", "ran", said)
 }
 
 func (v *visit) carryOut(words []string, said *done) error {

@@ -29,6 +29,7 @@ func (v *visit) experiment() error {
 		DirFlag       string
 		Report        template.HTML
 	}{latest.Running, latest.Died, v.cfg.Supervisor.DirFlag(), report}}
+	page.Crumbs = []ref{{Label: "Cluster", URL: Prefix + "cluster"}}
 	if latest.Title != "" {
 		page.Title = latest.Title
 	}

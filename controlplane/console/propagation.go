@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math"
 	"slices"
@@ -14,14 +15,17 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// maxWrites is how many writes a page lists.
-const maxWrites = 50
+// maxWrites is the number of the latest writes that the propagation page can search. It is the largest page
+// of the audit log.
+const maxWrites = 1000
 
-// write is an entry of the audit log, with the number of edges, name servers and resolvers that have
-// applied it.
+// write is an entry of the audit log.
 type write struct {
 	*adminv1.AuditEvent
-	Shown, Places int
+	// Words describes the write, such as "Deployed pets to prod".
+	Words string
+	// Objects refers to the objects that the write changed, if they have pages.
+	Objects []ref
 }
 
 // Records names the records that were changed, at most the first few.
@@ -41,7 +45,13 @@ func (w write) Records() string {
 }
 
 // Who returns the caller's ARN without the prefix that all callers share.
-func (w write) Who() string { return strings.TrimPrefix(w.GetPrincipal(), "arn:aws:iam::") }
+func (w write) Who() string {
+	if !strings.HasPrefix(w.GetPrincipal(), "arn:") {
+		return cmp.Or(w.GetPrincipal(), "Postern")
+	}
+	_, who, _ := strings.Cut(w.GetPrincipal(), "::")
+	return who
+}
 
 // Program returns the first word of the caller's user agent.
 func (w write) Program() string {
@@ -67,7 +77,8 @@ func (r *refusals) note(err error) {
 	}
 }
 
-// writes lists the latest writes.
+// writes lists the latest writes, and shows the staleness chart of the latest DNS change. It prefers a change
+// that is still pending.
 func (v *visit) writes() error {
 	audit, err := v.admin.ListAuditEvents(v.ctx, &adminv1.ListAuditEventsRequest{Newest: true, Limit: maxWrites})
 	if err != nil {
@@ -75,19 +86,77 @@ func (v *visit) writes() error {
 	}
 	var page struct {
 		Refused refusals
-		Writes  []write
+		List    list
+		// Latest is the DNS change to chart, and LatestRef links to its page.
+		Latest    *journey
+		LatestRef ref
 	}
 	status, err := v.admin.Status(v.ctx, &adminv1.StatusRequest{})
 	page.Refused.note(err)
-	every := 0
-	for _, e := range slices.Backward(audit.GetEvents()) {
-		w := write{e, progress.Shows(status.GetPlaces(), e.GetIndex()), len(status.GetPlaces())}
-		page.Writes = append(page.Writes, w)
-		if w.Shown < w.Places {
-			every = renewal(status.GetPlaces(), e.GetIndex())
+	dns, err := v.admin.ListDnsChanges(v.ctx, &adminv1.ListDnsChangesRequest{})
+	page.Refused.note(err)
+	pending := map[uint64]bool{}
+	var latest *adminv1.DnsChangeStatus
+	for _, change := range dns.GetChanges() {
+		if change.GetStatus() != "INSYNC" {
+			pending[change.GetIndex()] = true
+		}
+		if pending[change.GetIndex()] || !pending[latest.GetIndex()] {
+			latest = change
 		}
 	}
+	words := newNarrator(v.directory(), dns.GetChanges())
+	edges, servers := split(status.GetPlaces())
+	every := 0
+	var rows [][]cell
+	for _, e := range slices.Backward(audit.GetEvents()) {
+		version := strconv.FormatUint(e.GetIndex(), 10)
+		link := ref{Label: words.describe(e), URL: Prefix + "changes/" + version}
+		if e.GetIndex() == latest.GetIndex() {
+			page.LatestRef = link
+		}
+		state, live := stateOfWrite(e, edges, servers, pending[e.GetIndex()])
+		if !live {
+			every = renewal(status.GetPlaces(), e.GetIndex())
+		}
+		rows = append(rows, []cell{
+			{Ref: link},
+			state,
+			{Text: moment(e.GetTimeUnixNano()), Class: "time"},
+			{Text: write{AuditEvent: e}.Who(), Class: "id"},
+			{Text: version, Class: "number"},
+		})
+	}
+	page.List = v.newList("", []string{"Change", "Status", "Time", "Made by", "Version"}, rows, "Nothing has been changed yet.")
+	if page.LatestRef.URL != "" {
+		ctx, cancel := context.WithTimeout(v.ctx, dnsPatience)
+		defer cancel()
+		followed, err := v.admin.FollowDnsChanges(ctx, &adminv1.FollowDnsChangesRequest{Index: latest.GetIndex()})
+		page.Refused.note(err)
+		page.Latest = &journey{Version: latest.GetIndex(), DNS: status.GetDns(), Changes: followed.GetChanges(), Steps: progress.Steps(followed)}
+	}
 	return v.show("changes", frame{Title: "Propagation", Live: anything, Every: every, Data: page})
+}
+
+// stateOfWrite returns the status of a write for the list, and whether there is nothing left to wait for.
+// A DNS server's version stays below its oldest unfinished change, so a server that is behind says little
+// about a write that did not change DNS.
+func stateOfWrite(e *adminv1.AuditEvent, edges, servers []*adminv1.Place, dnsPending bool) (state cell, live bool) {
+	shown := progress.Shows(edges, e.GetIndex())
+	changesDNS := len(changedIDs(e, "dns-change")) > 0
+	switch {
+	case len(edges)+len(servers) == 0:
+		return cell{Text: "Unknown", Class: "tag"}, true
+	case shown < len(edges):
+		return cell{Text: "On " + ofAll(shown, len(edges), "edge"), Class: "tag warn"}, false
+	case dnsPending:
+		return cell{Text: "Propagating in DNS", Class: "tag warn"}, false
+	case progress.Shows(servers, e.GetIndex()) == len(servers):
+		return cell{Text: "Live", Class: "tag good"}, true
+	case changesDNS:
+		return cell{Text: "Waiting for DNS servers", Class: "tag warn"}, false
+	}
+	return cell{Text: "Live on edges", Class: "tag good"}, false
 }
 
 // These are reload intervals in seconds. A page uses the short one while a change is progressing, and the
@@ -121,6 +190,9 @@ type journey struct {
 	Refused refusals
 }
 
+// maxWritesOfVersion limits the writes on the page of one version. Concurrent writes can share a version.
+const maxWritesOfVersion = 50
+
 // change shows the propagation of one version.
 func (v *visit) change() error {
 	version, err := strconv.ParseUint(v.r.PathValue("version"), 10, 64)
@@ -141,22 +213,34 @@ func (v *visit) change() error {
 	j.Edges, _ = split(status.GetPlaces())
 	audit, err := v.admin.ListAuditEvents(v.ctx, &adminv1.ListAuditEventsRequest{
 		After: fmt.Sprintf("%020d.000000", version),
-		Limit: maxWrites,
+		Limit: maxWritesOfVersion,
 	})
 	j.Refused.note(err)
-	for _, e := range audit.GetEvents() {
-		if e.GetIndex() == version {
-			j.Writes = append(j.Writes, write{AuditEvent: e})
-		}
-	}
 	names, err := v.admin.FollowDnsChanges(v.ctx, &adminv1.FollowDnsChangesRequest{Index: version})
 	j.Refused.note(err)
+	words := newNarrator(v.directory(), names.GetChanges())
+	for _, e := range audit.GetEvents() {
+		if e.GetIndex() == version {
+			j.Writes = append(j.Writes, write{e, words.describe(e), words.objects(e)})
+		}
+	}
 	j.Changes, j.Steps = names.GetChanges(), progress.Steps(names)
 	if len(j.Changes) > 0 {
 		j.Unasked = names.GetUnreached()
 	}
 	j.Refused.note(v.privateDNS(j))
-	return v.show("change", frame{Title: fmt.Sprintf("Version %d", version), Live: "place settings dns-fault", Every: j.renewal(), Data: j})
+	page := frame{
+		Title:  fmt.Sprintf("Version %d", version),
+		Crumbs: []ref{{Label: "Propagation", URL: Prefix + "changes"}},
+		Live:   "place settings dns-fault",
+		Every:  j.renewal(),
+		Data:   j,
+	}
+	if len(j.Writes) == 1 {
+		page.Subtitle = page.Title
+		page.Title = j.Writes[0].Words
+	}
+	return v.show("change", page)
 }
 
 // split separates the edges from the name servers and resolvers. It sorts numbers in names by value, so
@@ -224,27 +308,6 @@ func (j *journey) Waiting() []progress.Step {
 	return waiting
 }
 
-// timeline is the width of a step's progress bar. The bar spans the time from the commit until the last
-// step finishes.
-const timeline = 160
-
-// Mark returns the position of an instant on the progress bar.
-func (j *journey) Mark(at time.Time) int {
-	first, last := time.Now(), time.Now()
-	for _, s := range j.Steps {
-		if committed := time.Unix(0, s.Change.GetSubmittedAtUnixNano()); committed.Before(first) {
-			first = committed
-		}
-		if s.UntilWall.After(last) {
-			last = s.UntilWall
-		}
-	}
-	return int(timeline * at.Sub(first) / max(last.Sub(first), 1))
-}
-
-// Now returns the position of the current time on the progress bar.
-func (j *journey) Now() int { return j.Mark(time.Now()) }
-
 // Done returns the names of the name servers and resolvers that already serve the change.
 func (j *journey) Done() (names []string) {
 	for _, s := range j.Steps {
@@ -266,6 +329,12 @@ type look struct {
 }
 
 type tag struct{ Name, Class string }
+
+// Many reports whether there are so many servers that a page should fold their labels away.
+func (l look) Many() bool { return len(l.Tags) > manyServers }
+
+// manyServers is the largest number of edges or DNS servers that a page lists without folding the list.
+const manyServers = 24
 
 func lookAt(places []*adminv1.Place, version uint64) look {
 	l := look{Remarks: progress.Remarks(places, version)}
@@ -337,7 +406,7 @@ func left(t time.Time) string {
 func ofAll(n, all int, noun string) string {
 	switch {
 	case all == 0:
-		return "no " + noun + ": there is none"
+		return "no " + noun + "s, because the cluster has none"
 	case all == 1 && n == 1:
 		return "the only " + noun
 	case n == all:

@@ -59,7 +59,7 @@ func TestJourney(t *testing.T) {
 			{"everywhere", edges(200, 42), nil, "Live on all 200 edges", true, 0},
 			{"two edges lag", edges(200, 50, 41, 41), nil, "Live on 198 of 200 edges", false, often},
 			{"one edge", edges(1, 42), []progress.Step{ns1}, "Live on the only edge, and everywhere in DNS", true, 0},
-			{"no edge", nil, nil, "Live on no edge: there is none", true, 0},
+			{"no edge", nil, nil, "Live on no edges, because the cluster has none", true, 0},
 			{
 				"on its way", edges(200, 42, 41, 41),
 				[]progress.Step{ns1, step("dns1-ns3", "authority", "waiting", 40*time.Second), step("dns1-ns2", "authority", "waiting", 10*time.Second), step("dns1-resolver", "resolver", "waiting", 15*time.Minute)},
@@ -88,11 +88,6 @@ func TestJourney(t *testing.T) {
 		if look := j.Look(); j.Sentence() != "Live on 1 of 2 edges" || j.Live() || len(look.Remarks) != 1 || look.Tags[0].Class != "good" || look.Tags[1].Class != "bad" {
 			t.Errorf("with a rejection: %s, %+v", j.Sentence(), look)
 		}
-
-		j.Steps = []progress.Step{step("dns1-ns1", "authority", "waiting", time.Minute), step("dns1-ns2", "authority", "waiting", 3*time.Minute)}
-		if now, ns1, ns2 := j.Now(), j.Mark(j.Steps[0].UntilWall), j.Mark(j.Steps[1].UntilWall); now != timeline/4 || ns1 != timeline/2 || ns2 != timeline {
-			t.Errorf("the drawing has now at %d and the instants at %d and %d", now, ns1, ns2)
-		}
 	})
 }
 
@@ -103,19 +98,19 @@ func TestOverview(t *testing.T) {
 		return overview{StatusResponse: s, Edges: lookAt(edges, s.GetIndex())}
 	}
 	o := of(&adminv1.StatusResponse{Index: 42, Nodes: nodes, Places: edges(200, 41)})
-	if got := o.Sentence(); len(o.Troubled()) == 0 || got != "No node leads: 1 of 3 voters can be reached, and an election needs 2. Until a leader is elected nothing can be changed, and edges serve their last configuration." {
+	if got := o.Sentence(); len(o.Troubled()) == 0 || got != "The cluster has no leader: 1 of 3 voters are reachable, and an election needs 2. Until a leader is elected, nothing can be changed and edges serve their last configuration." {
 		t.Error(got)
 	}
 	for _, n := range nodes {
 		n.Reachable = true
 	}
 	o = of(&adminv1.StatusResponse{Index: 42, Leader: "n1", Nodes: nodes, Places: edges(200, 42, 41)})
-	if got := o.Sentence(); len(o.Troubled()) != 0 || got != "n1 leads 4 nodes. Version 42 is on 199 of 200 edges." {
+	if got := o.Sentence(); len(o.Troubled()) != 0 || got != "n1 is the leader of 4 nodes. Version 42 is on 199 of 200 edges." {
 		t.Error(got)
 	}
 	o = of(&adminv1.StatusResponse{Index: 42, Leader: "n1", Nodes: nodes, Places: edges(200, 42)})
 	o.Processes = []process{{Name: "n1", Ready: true}, {Name: "edge7"}}
-	if got := o.Sentence(); got != "n1 leads 4 nodes. Version 42 is on 199 of 200 edges. In trouble: edge7." {
+	if got := o.Sentence(); got != "n1 is the leader of 4 nodes. Version 42 is on 199 of 200 edges. Needs attention: edge7." {
 		t.Error(got)
 	}
 	if got := (offer{Command: "fault add links leader followers cut"}).On("n2"); got != "fault add links n2 followers cut" {
@@ -166,8 +161,8 @@ func TestRefusedParts(t *testing.T) {
 		{"/console/changes", "Status", http.StatusOK, "Nothing has been changed yet"},
 		{"/console/changes/42", "ListAuditEvents", http.StatusOK, "Live on all 2 edges"},
 		{"/console/changes/42", "FollowDnsChanges", http.StatusOK, "Live on all 2 edges"},
-		{"/console/changes/42", "Status", http.StatusForbidden, "Not done"},
-		{"/console/cluster", "Status", http.StatusForbidden, "Not done"},
+		{"/console/changes/42", "Status", http.StatusForbidden, "Forbidden"},
+		{"/console/cluster", "Status", http.StatusForbidden, "Forbidden"},
 	} {
 		c := New(Config{Conn: policies{denied: []string{test.denied}}, Done: t.Context(), Logger: slog.New(slog.DiscardHandler)})
 		w := httptest.NewRecorder()
@@ -218,9 +213,9 @@ func (supervisor) DirFlag() string { return "" }
 func TestFaultsOfSupervisor(t *testing.T) {
 	status := supervisor(`{"members": [{"name": "n1", "state": "running", "ready": true}], "faults": [
 		{"id": "1", "fault": "dns ns2 down", "left_ms": 60000}, {"id": "2", "fault": "dns ns2 down", "renewed": true}, {"id": "3", "fault": "links edge1 n1 blackhole"}]}`)
-	o := overview{Faults: []inForce{{ID: "dns-down@ns2", Text: "dns ns2 down"}, {ID: "dns-lag@ns3", Text: "dns ns3 lag 5m", Left: "until it is ended"}}}
+	o := overview{Faults: []inForce{{ID: "dns-down@ns2", Text: "dns ns2 down"}, {ID: "dns-lag@ns3", Text: "dns ns3 lag 5m", Left: "until it is cleared"}}}
 	o.supervise(&visit{Console: New(Config{Supervisor: status})})
-	want := []inForce{{"1", "dns ns2 down", "for 1m0s"}, {"2", "dns ns2 down", "while its command runs"}, {"3", "links edge1 n1 blackhole", "until it is ended"}, {"dns-lag@ns3", "dns ns3 lag 5m", "until it is ended"}}
+	want := []inForce{{"1", "dns ns2 down", "for 1m0s"}, {"2", "dns ns2 down", "while its command runs"}, {"3", "links edge1 n1 blackhole", "until it is cleared"}, {"dns-lag@ns3", "dns ns3 lag 5m", "until it is cleared"}}
 	if !slices.Equal(o.Faults, want) || len(o.Processes) != 1 {
 		t.Errorf("%+v", o)
 	}

@@ -20,6 +20,9 @@ type whyPage struct {
 	// Of selects an API, or a stage in the form API/stage.
 	Of string
 
+	// Names finds the names of the objects that the page mentions.
+	Names directory
+
 	Refused []*edgev1.Decision
 	// Problem explains why Refused is empty.
 	Problem string
@@ -42,7 +45,7 @@ func (v *visit) why() error {
 		v.redirect(Prefix + "why/" + url.PathEscape(id))
 		return nil
 	}
-	page := whyPage{Of: strings.TrimSpace(in.Get("of"))}
+	page := whyPage{Of: strings.TrimSpace(in.Get("of")), Names: v.directory()}
 	apis, err := v.gateway.GetRestApis(v.ctx, &apigatewayv1.GetRestApisRequest{Limit: new(int32(500))})
 	if err = v.without(err); err != nil {
 		return err
@@ -86,7 +89,12 @@ func (v *visit) whyRefused() error {
 	if err != nil {
 		return err
 	}
-	return v.show("whyrefused", frame{Title: "Why was the call refused?", Data: d})
+	return v.show("whyrefused", frame{
+		Title:    "Why was the call refused?",
+		Subtitle: "Decision " + d.GetId(),
+		Crumbs:   []ref{{Label: "Refused calls", URL: Prefix + "why"}},
+		Data:     d,
+	})
 }
 
 // failures holds the latest calls to a stage that got a 5xx status, with their log lines.
@@ -145,7 +153,7 @@ func (v *visit) explainFailures(f *failures) {
 		return cmp.Or(cmp.Compare(b.GetTimeUnixNano(), a.GetTimeUnixNano()), cmp.Compare(a.GetId(), b.GetId()))
 	})
 	if len(f.Calls) == 0 {
-		f.Problem = "No edge remembers a call of this stage that failed."
+		f.Problem = "No recent call to this stage has failed."
 	}
 	f.Calls = f.Calls[:min(len(f.Calls), refusedRows)]
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
@@ -27,6 +28,8 @@ type noAnswer struct {
 	Places      []place
 	NameProblem string
 	Unreached   map[string]string
+	// Causes lists the parts of the configuration that keep the name from resolving.
+	Causes []string
 
 	// Target is the address that the name resolved to, if the connection was traced to that address.
 	Target      string
@@ -70,8 +73,8 @@ func (v *visit) explainNoAnswer(n *noAnswer) error {
 		label := vpc{Vpc: one, Name: nameTag(one.GetTags())}.Label()
 		n.Clients = append(n.Clients, option{Value: one.GetVpcId(), Label: label, Chosen: one.GetVpcId() == n.From})
 	}
-	n.Clients = append(n.Clients, option{fromInternet, "outside of all VPCs", n.From == fromInternet},
-		option{fromEverywhere, "everywhere: all name servers and resolvers", n.From == fromEverywhere})
+	n.Clients = append(n.Clients, option{fromInternet, "The internet (outside all VPCs)", n.From == fromInternet},
+		option{fromEverywhere, "All name servers and resolvers", n.From == fromEverywhere})
 	if n.Name == "" {
 		return nil
 	}
@@ -108,6 +111,7 @@ func (v *visit) resolve(n *noAnswer) (addresses []string) {
 		return nil
 	}
 	n.Unreached = answer.GetUnreached()
+	n.Causes = answer.GetCauses()
 	for _, server := range answer.GetServers() {
 		e := server.GetExplanation()
 		for _, p := range e.GetPlaces() {
@@ -154,6 +158,11 @@ func (v *visit) connect(n *noAnswer, addresses []string) {
 		return
 	}
 	n.Paths, n.Captured = answer.GetPaths(), answer.GetCapturedApis()
+}
+
+// Unchecked reports whether a path contains a hop whose result is unknown.
+func (noAnswer) Unchecked(path *adminv1.ConnectionPath) bool {
+	return slices.ContainsFunc(path.GetHops(), (*adminv1.Hop).GetUnchecked)
 }
 
 // Commands returns the CLI commands that show the same information.

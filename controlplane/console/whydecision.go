@@ -17,6 +17,8 @@ import (
 type decision struct {
 	*edgev1.Decision
 	Evidence []evidence
+	// Names finds the names of the API, the VPC and the endpoint.
+	Names directory
 }
 
 // evidence is the result of evaluating one policy for the call.
@@ -45,7 +47,7 @@ func (v *visit) decisionOf(id string) (decision, error) {
 	if err != nil {
 		return decision{}, err
 	}
-	d := decision{Decision: answer.GetDecision()}
+	d := decision{Decision: answer.GetDecision(), Names: v.directory()}
 	for _, p := range answer.GetDecision().GetPolicies() {
 		d.Evidence = append(d.Evidence, evidenceOf(p))
 	}
@@ -109,14 +111,6 @@ func (d decision) Caller() string {
 	return cmp.Or(d.GetPrincipal(), "anonymous")
 }
 
-// From returns where the call came from.
-func (d decision) From() string {
-	if d.GetEndpoint() == "" {
-		return d.GetSource() + ", outside of all VPCs"
-	}
-	return d.GetSource() + " in " + d.GetVpc() + " through " + d.GetEndpoint()
-}
-
 // DecidedBy explains the policy's effect, such as "by statement 1 (OnlyOurs)". It returns "" if the reason
 // is unknown.
 func (e evidence) DecidedBy() string {
@@ -124,7 +118,7 @@ func (e evidence) DecidedBy() string {
 	case e.GetStatement() < 0 && e.GetUnexplained() != "":
 		return ""
 	case e.GetStatement() < 0:
-		return "since no statement applies"
+		return "because no statement applies"
 	}
 	text := "by statement " + strconv.Itoa(int(e.GetStatement()))
 	if e.GetSid() != "" {

@@ -18,7 +18,7 @@ func TestDecidingLines(t *testing.T) {
 		{&edgev1.PolicyEvidence{Statement: 0, Sid: "a}"}, "3", "by statement 0 (a})"},
 		{&edgev1.PolicyEvidence{Statement: 1}, "345", "by statement 1"},
 		{&edgev1.PolicyEvidence{Statement: 2}, "6", "by statement 2"},
-		{&edgev1.PolicyEvidence{Statement: -1}, "", "since no statement applies"},
+		{&edgev1.PolicyEvidence{Statement: -1}, "", "because no statement applies"},
 		{&edgev1.PolicyEvidence{Statement: -1, Unexplained: "this policy is missing"}, "", ""},
 	} {
 		tt.p.Document = document

@@ -54,7 +54,7 @@ func (r reader) shows(path, want string) {
 // press submits a button's command.
 func (r reader) press(command string) {
 	r.Helper()
-	if status, text := r.read("/console/cluster/run", url.Values{"command": {command}}); status != http.StatusOK || !strings.Contains(text, "<h1>Cluster</h1>") {
+	if status, text := r.read("/console/cluster/run", url.Values{"command": {command}}); status != http.StatusOK || !strings.Contains(text, "<title>Cluster") {
 		r.Errorf("%s: %d %s", command, status, text)
 	}
 }
@@ -71,7 +71,7 @@ func TestChangesAndFaults(t *testing.T) {
 	if _, err := zones.CreateHostedZone(t.Context(), &route53.CreateHostedZoneInput{Name: aws.String("pets.example"), CallerReference: aws.String("1")}); err != nil {
 		t.Fatal(err)
 	}
-	r.shows("/console/changes", "route53:CreateHostedZone")
+	r.shows("/console/changes", "Created hosted zone pets.example")
 	_, list := r.read("/console/changes", nil)
 	_, after, _ := strings.Cut(list, `<a href="/console/changes/`) // the latest comes first
 	version, _, _ := strings.Cut(after, `"`)
@@ -89,7 +89,7 @@ func TestChangesAndFaults(t *testing.T) {
 	r.press("fault add dns ns2 down --for 10m")
 	r.shows("/console/cluster", "<code>dns ns2 down</code>")
 	r.press("fault clear dns-down@ns2")
-	r.shows("/console/cluster", "No fault is in force")
+	r.shows("/console/cluster", "No fault is active")
 	for _, test := range []struct {
 		path   string
 		form   url.Values
@@ -121,13 +121,13 @@ func TestFaultByButton(t *testing.T) {
 	l := start(t)
 	b := openTab(t, "http://"+l.Addresses().API)
 	b.goTo("/console/cluster")
-	b.press("Do it")
-	b.until("Done, as by postern fault add dns ns2 down --for 10m")
-	b.press("End")
-	b.until("No fault is in force")
-	b.until("Done, as by postern fault add")
+	b.press("Inject fault")
+	b.until("Ran postern fault add dns ns2 down --for 10m")
+	b.press("Clear")
+	b.until("No fault is active")
+	b.until("Ran postern fault add")
 	b.fill("Another fault", "dns ns3 lag 5m"+kb.Enter)
-	b.until("Done, as by postern fault add dns ns3 lag 5m --for 1m")
-	b.press("End all")
-	b.until("No fault is in force")
+	b.until("Ran postern fault add dns ns3 lag 5m --for 1m")
+	b.press("Clear all faults")
+	b.until("No fault is active")
 }

@@ -61,12 +61,12 @@ rollbacks:
 		t.Fatal(err)
 	}
 	b.goTo("/console/cluster")
-	b.until("The experiment The shop stays open is breaking this cluster")
+	b.until("The experiment The shop stays open is running on this cluster")
 	b.goTo("/console/experiment")
 	b.until("disk n1 slow 1ms") // The page shows the fault as soon as it is active.
 	b.until("during exit code 1")
 	b.as(400, "dark")
-	b.press("Stop, and roll back")
+	b.press("Stop and roll back")
 	b.until("was stopped by the console after")
 	var exit *exec.ExitError
 	if err := run.Wait(); !errors.As(err, &exit) || exit.ExitCode() != 2 {
@@ -79,7 +79,7 @@ rollbacks:
 		t.Errorf("the terminal, which is none, said:\n%s", said.String())
 	}
 	b.goTo("/console/cluster")
-	b.until("No fault is in force")
+	b.until("No fault is active")
 	b.goTo("/console/experiment")
 	b.until("was stopped by the console after")
 	b.accessible("the outcome")

@@ -156,7 +156,7 @@ func TestWhy(t *testing.T) {
 	network := ec2.New(ec2.Options{BaseEndpoint: base, Region: l.region, Credentials: keys})
 	apis := apigateway.New(apigateway.Options{BaseEndpoint: base, Region: l.region, Credentials: keys})
 
-	l.shows("why", "No edge remembers a refused call.", "outside of all VPCs")
+	l.shows("why", "No call has been refused recently.", "outside all VPCs")
 
 	vpcs := must(network.DescribeVpcs(t.Context(), &ec2.DescribeVpcsInput{}))(t)
 	vpc := *vpcs.Vpcs[0].VpcId
@@ -179,7 +179,7 @@ func TestWhy(t *testing.T) {
 	if refused == "" {
 		t.Fatal("the call was not refused")
 	}
-	source := l.shows("why", "GET "+host+"/prod/pets", endpoint, "the resource policy denies")
+	source := l.shows("why", *api.Name+" "+id+" GET /prod/pets", endpoint, "the resource policy denies")
 	if !strings.Contains(source, `href="/console/why/`+refused+`"`) {
 		t.Errorf("the list has no link to %s", refused)
 	}

@@ -57,7 +57,7 @@ func TestConsoleBreaksProcesses(t *testing.T) {
 	press("fault add disk n2 slow 1ms --for 10m")
 	shows("", "<code>disk n2 slow 1ms</code>")
 	press("fault clear")
-	shows("", "No fault is in force")
+	shows("", "No fault is active")
 	shows("/logs?process=edge1", "process starts")
 	shows("/logs?process=edge1&level=ERROR", `<option selected>ERROR`)
 }
