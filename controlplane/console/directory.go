@@ -60,13 +60,17 @@ func (d directory) Endpoint(id string) ref { return known(d.endpoints(), id, end
 
 // Subjects returns references to the objects in the subject of a hop, which is a comma-separated list.
 func (d directory) Subjects(subject string) (refs []ref) {
-	for id := range strings.SplitSeq(subject, ", ") {
+	for id := range strings.SplitSeq(subject, ",") {
+		id = strings.TrimSpace(id)
 		switch {
 		case strings.HasPrefix(id, "vpce-"):
 			refs = append(refs, d.Endpoint(id))
 		case strings.HasPrefix(id, "vpc-"):
 			refs = append(refs, d.VPC(id))
-		case id != "":
+		case id == "":
+		case integrationName(id) != id:
+			refs = append(refs, ref{Label: integrationName(id)})
+		default:
 			refs = append(refs, ref{ID: id})
 		}
 	}
