@@ -68,8 +68,8 @@ race: ## the tests under the race detector, but for those that start processes o
 	CGO_ENABLED=1 $(GO) test -race -short -timeout 25m $$($(GO) list ./... | grep -vE '^github.com/posternhq/postern/(test/(apis|arch|bench|clients|conformance|console|dashboard|deploy|packages|procs|readme|release|resolvers|seed|smoke|stacks|terraform)|chaos|cmd/postern|dataplane/policy(/.+)?|controlplane/service/(apigateway|ec2|iam|resolver|route53)(/.+)?|controlplane/emulator/(cloudformation|lambda)(/.+)?)$$')
 
 .PHONY: screenshots
-screenshots: ## the pictures in README, taken while a test uses the console; needs Chromium
-	$(GO) test -count=1 -run TestPrivateFlow ./test/console -screenshots $(CURDIR)/docs
+screenshots: ## the pictures in README and the manual, taken while tests use the console; needs Chromium
+	$(GO) test -count=1 -run 'TestPrivateFlow|TestNetworkMap|TestEveryPage|TestOverview' ./test/console -screenshots $(CURDIR)/docs
 
 .PHONY: chart
 chart: ## the staleness chart in README, measured on a real cluster; needs the AWS CLI

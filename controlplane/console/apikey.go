@@ -13,5 +13,5 @@ func (v *visit) apiKey() error {
 	if err != nil {
 		return err
 	}
-	return v.show("apikey", frame{Title: "API key " + cmp.Or(key.GetName(), key.GetId()), Data: key})
+	return v.show("apikey", frame{Crumbs: []ref{{Label: "API keys", URL: Prefix + "api-keys"}}, Title: "API key " + cmp.Or(key.GetName(), key.GetId()), Data: key})
 }

@@ -3,41 +3,49 @@ package console
 import (
 	"slices"
 	"strings"
+	"time"
 
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
-// shownAPIs is the maximum number of APIs in the list. Users find the rest with the filter.
-const shownAPIs = 200
+var endpointTypeNames = map[string]string{"PRIVATE": "Private", "REGIONAL": "Regional", "EDGE": "Edge-optimized"}
+
+// endpointTypeName returns the name that AWS's console has for the endpoint type of an API or a domain name.
+func endpointTypeName(c *apigatewayv1.EndpointConfiguration) string {
+	return endpointTypeNames[strings.Join(c.GetTypes().GetValues(), "")]
+}
 
 // apis lists the APIs of the account and region.
 func (v *visit) apis() error {
-	var data struct {
-		APIs     []*apigatewayv1.RestApi
-		Filter   string
-		Found    int
-		All      int
-		Create   form
-		Warnings awsWarnings
-	}
 	all, err := v.allAPIs()
 	if err != nil {
 		return err
 	}
-	endpoints, err := v.endpoints()
-	if err = v.without(err); err != nil {
-		return err
+	var rows [][]cell
+	for _, a := range all {
+		rows = append(rows, []cell{
+			{Ref: apiRef(a.GetId(), a.GetName())},
+			{Text: endpointTypeName(a.GetEndpointConfiguration())},
+			dateCell(time.Unix(int64(a.GetCreatedDate()), 0).Format(time.RFC3339)),
+			{Text: a.GetDescription(), Class: "prose"},
+		})
 	}
-	if data.Warnings, err = v.warningsAbout(""); err != nil {
-		return err
+	var data struct {
+		APIs     list
+		Creating bool
+		Create   form
 	}
-	data.Filter, data.All = strings.TrimSpace(v.r.FormValue("filter")), len(all)
-	wanted := strings.ToLower(data.Filter)
-	data.APIs = slices.DeleteFunc(all, func(a *apigatewayv1.RestApi) bool {
-		return !strings.Contains(strings.ToLower(a.GetName()+" "+a.GetId()+" "+a.GetDescription()), wanted)
-	})
-	data.Found = len(data.APIs)
-	data.APIs = data.APIs[:min(len(data.APIs), shownAPIs)]
+	data.APIs = v.newList("", []string{"Name", "Endpoint type", "Created (UTC)", "Description"}, rows,
+		"There is no API in this account and region yet.")
+	data.Creating = len(all) == 0 || v.r.URL.Query().Has("create")
+	var endpoints []*ec2v1.VpcEndpoint
+	if data.Creating {
+		endpoints, err = v.endpoints()
+		if err = v.without(err); err != nil {
+			return err
+		}
+	}
 	data.Create = form{
 		As:         v.User,
 		Operations: []string{"apigateway create-rest-api"},
@@ -48,7 +56,7 @@ func (v *visit) apis() error {
 				Name:    "endpoint_configuration.types",
 				Label:   "API endpoint type",
 				Kind:    "choice",
-				Options: options("PRIVATE", "REGIONAL", "EDGE"),
+				Options: []option{{Value: "PRIVATE", Label: "Private"}, {Value: "REGIONAL", Label: "Regional"}, {Value: "EDGE", Label: "Edge-optimized"}},
 			},
 			{
 				Name:    "endpoint_configuration.vpc_endpoint_ids",
@@ -59,7 +67,8 @@ func (v *visit) apis() error {
 		},
 		Submit: "Create API", Next: Prefix + "apis/{id}",
 	}
-	return v.show("apis", frame{Title: "APIs", Live: "rest-api", Data: data})
+	actions := []ref{{Label: "Create API", URL: Prefix + "apis?create"}, {Label: "Import API", URL: Prefix + "import"}}
+	return v.show("apis", frame{Title: "APIs", Actions: actions, Live: "rest-api", Data: data})
 }
 
 // allAPIs returns the APIs of the account and region, sorted by name.

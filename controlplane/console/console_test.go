@@ -168,7 +168,7 @@ func textOf(n *html.Node) string {
 // TestPrivateAPI creates a private API without JavaScript, using the forms' default values.
 func TestPrivateAPI(t *testing.T) {
 	b := open(t)
-	page := b.get("/console/")
+	page := b.get("/console/apis")
 	if !strings.Contains(page, "There is no API in this account") {
 		t.Error(page)
 	}
@@ -177,7 +177,7 @@ func TestPrivateAPI(t *testing.T) {
 		values url.Values
 		want   string
 	}{
-		{"Create API", url.Values{"name": {"Simple PetStore (Console, Private)"}}, "<h1>Simple PetStore (Console, Private)</h1>"},
+		{"Create API", url.Values{"name": {"Simple PetStore (Console, Private)"}}, "<h1><bdi>Simple PetStore (Console, Private)</bdi></h1>"},
 		{"Create endpoint", nil, "available"},
 		{"Create resource", url.Values{"path_part": {"pets"}}, ">/pets<"},
 		{"Create method", nil, "<td>MOCK"},
@@ -197,7 +197,7 @@ func TestPrivateAPI(t *testing.T) {
 func TestTwoRegions(t *testing.T) {
 	b := open(t)
 	b.Jar = must(cookiejar.New(nil))(t)
-	page := b.submit(b.get("/console/"), "Switch", url.Values{"region": {"eu-west-1"}})
+	page := b.submit(b.get("/console/apis"), "Switch", url.Values{"region": {"eu-west-1"}})
 	if !strings.Contains(page, "123456789012 · eu-west-1") {
 		t.Error(page)
 	}
@@ -206,10 +206,10 @@ func TestTwoRegions(t *testing.T) {
 	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	request.Header.Set("X-Postern-Scope", "123456789012/us-west-2") // as console.js does
 	b.read(must(b.Do(request))(t), http.StatusOK)
-	if strings.Contains(b.get("/console/"), "orders") {
+	if strings.Contains(b.get("/console/apis"), "orders") {
 		t.Error("the API is in the region of the other page")
 	}
-	if page = b.submit(b.get("/console/"), "Switch", url.Values{"region": {"us-west-2"}}); !strings.Contains(page, "orders") {
+	if page = b.submit(b.get("/console/apis"), "Switch", url.Values{"region": {"us-west-2"}}); !strings.Contains(page, "orders") {
 		t.Error("the API is not in the region of its page")
 	}
 }
@@ -256,8 +256,8 @@ func BenchmarkPages(b *testing.B) {
 		}
 		site.read(answer, http.StatusOK)
 	}
-	api := regexp.MustCompile(`/console/apis/[a-z0-9]{10}`).FindString(site.get("/console/"))
-	for name, path := range map[string]string{"list": "/console/", "api": api, "network": "/console/network"} {
+	api := regexp.MustCompile(`/console/apis/[a-z0-9]{10}`).FindString(site.get("/console/apis"))
+	for name, path := range map[string]string{"list": "/console/apis", "api": api, "network": "/console/network"} {
 		b.Run(name, func(b *testing.B) {
 			size := 0
 			for b.Loop() {

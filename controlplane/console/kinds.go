@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/aws/partition"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
@@ -103,7 +104,7 @@ var kinds = []kind{
 	},
 	{
 		Path:    "gateway-responses",
-		Title:   "Gateway Responses",
+		Title:   "Gateway responses",
 		OfAPI:   true,
 		Live:    "gateway-response",
 		Columns: []string{"Type", "Status", "Origin"},
@@ -141,7 +142,7 @@ var kinds = []kind{
 		},
 	},
 	{
-		Path: "usage-plans", Title: "Usage Plans", Live: "usage-plan", Columns: []string{"ID", "Name", "Stages", "Throttle", "Quota"},
+		Path: "usage-plans", Title: "Usage plans", Live: "usage-plan", Columns: []string{"ID", "Name", "Stages", "Throttle", "Quota"},
 		list: func(v *visit, _ string) ([][]string, error) {
 			all, err := pages(func(position *string) ([]*apigatewayv1.UsagePlan, string, error) {
 				answer, err := v.gateway.GetUsagePlans(v.ctx, &apigatewayv1.GetUsagePlansRequest{Limit: mostListed, Position: position})
@@ -183,7 +184,7 @@ var kinds = []kind{
 		},
 	},
 	{
-		Path: "api-keys", Title: "API Keys", Live: "api-key", Columns: []string{"ID", "Name", "Enabled", "Description"},
+		Path: "api-keys", Title: "API keys", Live: "api-key", Columns: []string{"ID", "Name", "Enabled", "Description"},
 		Reveal: "Show value",
 		list: func(v *visit, _ string) ([][]string, error) {
 			all, err := pages(func(position *string) ([]*apigatewayv1.ApiKey, string, error) {
@@ -204,7 +205,7 @@ var kinds = []kind{
 		},
 	},
 	{
-		Path: "vpc-links", Title: "VPC Links", Live: "vpc-link", Columns: []string{"ID", "Name", "Status", "Target"},
+		Path: "vpc-links", Title: "VPC links", Live: "vpc-link", Columns: []string{"ID", "Name", "Status", "Target"},
 		list: func(v *visit, _ string) ([][]string, error) {
 			all, err := pages(func(position *string) ([]*apigatewayv1.VpcLink, string, error) {
 				answer, err := v.gateway.GetVpcLinks(v.ctx, &apigatewayv1.GetVpcLinksRequest{Limit: mostListed, Position: position})
@@ -263,7 +264,7 @@ func kindsOf(api bool) (some []kind) {
 func (k kind) show(v *visit) error {
 	// api is "" for resource types that belong to the account instead of to an API.
 	api := v.r.PathValue("api")
-	list, err := k.list(v, api)
+	found, err := k.list(v, api)
 	if err != nil {
 		return err
 	}
@@ -272,17 +273,23 @@ func (k kind) show(v *visit) error {
 		here, of = Prefix+"apis/"+api+"/"+k.Path, []field{hidden("rest_api_id", api)}
 	}
 	var ids []option
-	for _, row := range list {
+	for _, row := range found {
 		ids = append(ids, option{Value: row[0], Label: strings.Join(slices.Compact(slices.Clone(row[:2])), " · ")})
 	}
-	return v.show("kind", frame{Title: k.Title, Live: k.Live, Data: struct {
+	f := frame{Title: k.Title, Live: k.Live, Actions: []ref{{Label: "Create " + k.Noun(), URL: here + "?create"}}}
+	if k.OfAPI {
+		// A user who may not read the API sees its ID instead of its name.
+		parent, _ := v.gateway.GetRestApi(v.ctx, &apigatewayv1.GetRestApiRequest{RestApiId: api})
+		f.Crumbs = []ref{{Label: "APIs", URL: Prefix + "apis"}, apiRef(api, parent.GetName())}
+	}
+	f.Data = struct {
 		kind
-		API            string
-		Rows           [][]string
+		List           list
+		Creating       bool
 		Create, Delete form
 		Join           form
 	}{
-		k, api, list,
+		k, k.table(v, found), len(found) == 0 || v.r.URL.Query().Has("create"),
 		form{
 			As:         v.User,
 			Operations: []string{"apigateway " + k.operation},
@@ -301,7 +308,50 @@ func (k kind) show(v *visit) error {
 		form{As: v.User, Operations: []string{"apigateway " + k.join}, Fields: []field{
 			{Name: k.member, Label: k.Title, Kind: "choice", Options: ids}, k.joined, hidden("key_type", "API_KEY"),
 		}, Submit: "Add", Next: here},
-	}})
+	}
+	return v.show("kind", f)
+}
+
+// Noun returns the name of one resource of this kind, such as "usage plan".
+func (k kind) Noun() string {
+	noun := strings.TrimSuffix(k.Title, "s")
+	if strings.HasPrefix(noun, "API") || strings.HasPrefix(noun, "VPC") {
+		return noun
+	}
+	return strings.ToLower(noun)
+}
+
+// table turns the rows of a kind into a list. If the rows begin with an ID and a name, one column shows both.
+func (k kind) table(v *visit, found [][]string) list {
+	columns := slices.Clone(k.Columns)
+	named := columns[0] == "ID"
+	if named {
+		columns = columns[1:]
+	}
+	if k.Reveal != "" {
+		columns = append(columns, "Value")
+	}
+	var all [][]cell
+	for _, texts := range found {
+		row := []cell{{Text: texts[0], Class: "id"}}
+		rest := texts[1:]
+		if named {
+			row[0] = cell{Ref: ref{Label: texts[1], ID: texts[0]}}
+			rest = texts[2:]
+		}
+		for _, text := range rest {
+			c := cell{Text: text}
+			if _, isFunction := lambda.ARNOf(text); isFunction {
+				c = cell{Ref: functionRef(text)}
+			}
+			row = append(row, c)
+		}
+		if k.Reveal != "" {
+			row = append(row, cell{Ref: ref{Label: k.Reveal, URL: Prefix + k.Path + "/" + texts[0]}})
+		}
+		all = append(all, row)
+	}
+	return v.newList("", columns, sortByName(all), "There are no "+k.Noun()+"s yet.")
 }
 
 // function returns an example of the URI by which integrations and authorizers invoke a Lambda function.

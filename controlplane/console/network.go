@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/internal/aws/partition"
-	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
@@ -18,9 +17,6 @@ type vpc struct {
 	Name      string
 	Subnets   []*ec2v1.Subnet
 	Endpoints []*ec2v1.VpcEndpoint
-	// Captured lists the public APIs that clients in this VPC cannot call. Private DNS resolves their host
-	// names to the VPC's endpoint, which refuses calls to public APIs.
-	Captured []string
 	// Create is the form that creates an endpoint for private APIs.
 	Create form
 	// Subnet is the form that creates a subnet.
@@ -53,43 +49,6 @@ func (v vpc) free() string {
 		}
 	}
 	return netip.PrefixFrom(netip.AddrFrom4([4]byte(binary.BigEndian.AppendUint32(nil, next))), max(of.Bits(), 24)).String()
-}
-
-// network shows the VPCs with their endpoints for private APIs.
-func (v *visit) network() error {
-	all, err := v.vpcs(Prefix + "network")
-	if err != nil {
-		return err
-	}
-	data := struct {
-		VPCs   []vpc
-		Create form
-	}{VPCs: all}
-	data.Create = form{
-		As:         v.User,
-		Operations: []string{"ec2 create-vpc"}, Submit: "Create VPC", Next: Prefix + "network",
-		Fields: []field{
-			{Name: "cidr_block", Label: "IPv4 CIDR", Value: "10.1.0.0/16", Required: true},
-			hidden("tag_specifications.0.resource_type", "vpc"), hidden("tag_specifications.0.tags.0.key", "Name"),
-			{Name: "tag_specifications.0.tags.0.value", Label: "Name", Required: true},
-		},
-	}
-	for i := range all {
-		for _, e := range all[i].Endpoints {
-			if !e.GetPrivateDnsEnabled() {
-				continue
-			}
-			if answer, err := v.admin.ExplainConnection(v.ctx, &adminv1.ExplainConnectionRequest{
-				Client: e.GetVpcId(),
-				Target: e.GetVpcEndpointId(),
-			}); err == nil {
-				// The list of public APIs that private DNS makes unreachable stays empty if the user may
-				// not call ExplainConnection.
-				all[i].Captured = answer.GetCapturedApis()
-			}
-		}
-	}
-	return v.show("network", frame{Title: "Network", Live: "vpc subnet vpc-endpoint rest-api", Data: data})
 }
 
 // vpcs returns the VPCs, starting with the default VPC. Their forms redirect to the page next.

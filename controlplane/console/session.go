@@ -109,7 +109,7 @@ func (v *visit) signedOut() {
 	case v.inPlace():
 		_ = v.part(http.StatusUnauthorized, "signedout", "signed-out", nil)
 	default:
-		_ = v.answer(http.StatusUnauthorized, "signedout", frame{Title: "Not done"})
+		_ = v.answer(http.StatusUnauthorized, "signedout", frame{Title: "Signed out"})
 	}
 }
 

@@ -28,6 +28,7 @@ type tab struct {
 	mu       sync.Mutex
 	messages []string // in the browser's console
 	offline  bool     // the node was stopped on purpose, so the browser's console reports that too
+	refused  bool     // the user lacks permissions on purpose, so responses with status 403 are expected
 }
 
 // chromium returns the path of the browser's executable. Debian's command is a shell script that loses the file
@@ -75,12 +76,20 @@ func (b *tab) listen() {
 				return
 			}
 			b.mu.Lock()
-			if !b.offline || !strings.Contains(m.Text, "net::ERR_") {
+			expected := b.offline && strings.Contains(m.Text, "net::ERR_") || b.refused && strings.Contains(m.Text, "status of 403")
+			if !expected {
 				b.messages = append(b.messages, fmt.Sprintf("%s: %s %s", m.Type, m.Text, m.URL))
 			}
 			b.mu.Unlock()
 		}
 	}()
+}
+
+// expectRefusals lets responses with status 403 appear in the browser's console.
+func (b *tab) expectRefusals() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.refused = true
 }
 
 // beside opens another tab of the same browser.

@@ -25,7 +25,7 @@ func TestManyTabs(t *testing.T) {
 		tabs = append(tabs, tabs[0].beside())
 	}
 	for _, b := range tabs {
-		b.goTo("/console/")
+		b.goTo("/console/apis")
 	}
 	name := "orders <script>alert(1)</script>"
 	apis := apigateway.New(apigateway.Options{
@@ -50,7 +50,7 @@ func TestLostNode(t *testing.T) {
 	small := local.Config{DefaultProfile: "instant", Nodes: 1, Edges: 1, API: "127.0.0.1:" + strconv.Itoa(port)}
 	_, stop := run(t, small)
 	b := openTab(t, "http://"+small.API)
-	b.goTo("/console/")
+	b.goTo("/console/apis")
 	b.fill("API name", "half typed")
 	b.mu.Lock()
 	b.offline = true

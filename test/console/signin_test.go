@@ -86,20 +86,20 @@ func TestSigningIn(t *testing.T) {
 
 	b := openTab(t, url)
 	b.as(360, "dark")
-	b.goTo("/console/?filter=pets")
+	b.goTo("/console/apis?filter=pets")
 	b.until("Session token")
 	b.accessible("the form to sign in")
 	b.fill("Access key ID", key[0])
 	b.fill("Secret access key", key[1])
 	b.press("Sign in")
 	b.until("root · us-west-2")
-	if at := look[string](b, "location.pathname + location.search"); at != "/console/?filter=pets" {
+	if at := look[string](b, "location.pathname + location.search"); at != "/console/apis?filter=pets" {
 		t.Errorf("signing in leads to %s", at)
 	}
 	b.fill("API name", "typed")
 
 	other := b.beside()
-	other.goTo("/console/")
+	other.goTo("/console/apis")
 	look[any](other, "document.querySelector('[formaction]').click()")
 	other.until("Session token")
 	b.until("You are signed out.")

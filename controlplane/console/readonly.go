@@ -1,0 +1,93 @@
+package console
+
+import (
+	"net/url"
+	"strings"
+
+	"github.com/posternhq/postern/internal/pattern"
+	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
+	route53v1 "github.com/posternhq/postern/proto/postern/route53/v1"
+)
+
+// This file holds the pages that only list objects.
+
+// zones lists the account's hosted zones.
+func (v *visit) zones() error {
+	all, err := pages(func(marker *string) ([]*route53v1.HostedZone, string, error) {
+		answer, err := route53v1.NewRoute53Client(v).ListHostedZones(v.ctx, &route53v1.ListHostedZonesRequest{Marker: marker})
+		return answer.GetHostedZones(), answer.GetNextMarker(), err
+	})
+	if err != nil {
+		return err
+	}
+	var rows [][]cell
+	for _, z := range all {
+		kind := "Public"
+		if z.GetConfig().GetPrivateZone() {
+			kind = "Private"
+		}
+		rows = append(rows, []cell{
+			{Ref: ref{Label: strings.TrimSuffix(z.GetName(), "."), ID: strings.TrimPrefix(z.GetId(), "/hostedzone/")}},
+			{Text: kind},
+			numberCell(z.GetResourceRecordSetCount()),
+			{Text: z.GetConfig().GetComment(), Class: "prose"},
+		})
+	}
+	const empty = "There are no hosted zones yet. Create one with aws route53 create-hosted-zone, or in a stack."
+	columns := []string{"Name", "Type", "Records", "Description"}
+	return v.show("list", frame{Title: "Hosted zones", Live: "hosted-zone", Data: v.newList("", columns, sortByName(rows), empty)})
+}
+
+// domainNames lists the custom domain names of the account and region.
+func (v *visit) domainNames() error {
+	all, err := pages(func(position *string) ([]*apigatewayv1.DomainName, string, error) {
+		answer, err := v.gateway.GetDomainNames(v.ctx, &apigatewayv1.GetDomainNamesRequest{Limit: mostListed, Position: position})
+		return answer.GetItem(), answer.GetPosition(), err
+	})
+	if err != nil {
+		return err
+	}
+	var rows [][]cell
+	for _, d := range all {
+		rows = append(rows, []cell{
+			{Ref: ref{Label: d.GetDomainName(), ID: d.GetDomainNameId()}},
+			{Text: endpointTypeName(d.GetEndpointConfiguration())},
+			{Text: d.GetSecurityPolicy(), Class: "id"},
+			{Text: d.GetRegionalDomainName() + d.GetDistributionDomainName(), Class: "id"},
+		})
+	}
+	const empty = "There are no custom domain names yet. Create one with aws apigateway create-domain-name, or in a stack."
+	columns := []string{"Domain name", "Endpoint type", "Security policy", "API Gateway domain name"}
+	return v.show("list", frame{Title: "Domain names", Live: "domain-name", Data: v.newList("", columns, sortByName(rows), empty)})
+}
+
+// trustedEntity matches the services and the ARNs that a trust policy names.
+var trustedEntity = pattern.Lazy(`[a-z0-9.-]+\.amazonaws\.com|arn:[^"]+`)
+
+// roles lists the account's IAM roles.
+func (v *visit) roles() error {
+	all, err := pages(func(marker *string) ([]*iamv1.Role, string, error) {
+		answer, err := iamv1.NewIAMClient(v).ListRoles(v.ctx, &iamv1.ListRolesRequest{Marker: marker, MaxItems: mostListed})
+		return answer.GetRoles(), answer.GetMarker(), err
+	})
+	if err != nil {
+		return err
+	}
+	var rows [][]cell
+	for _, r := range all {
+		// IAM returns a policy URL-encoded.
+		trust, err := url.PathUnescape(r.GetAssumeRolePolicyDocument())
+		if err != nil {
+			trust = r.GetAssumeRolePolicyDocument()
+		}
+		rows = append(rows, []cell{
+			{Text: r.GetRoleName(), Class: "id"},
+			{Text: strings.Join(trustedEntity().FindAllString(trust, -1), ", "), Class: "id"},
+			dateCell(r.GetCreateDate()),
+		})
+	}
+	const empty = "There are no roles yet. Create one with aws iam create-role, or in a stack."
+	columns := []string{"Role name", "Named in the trust policy", "Created (UTC)"}
+	return v.show("list", frame{Title: "Roles", Live: "role", Data: v.newList("", columns, sortByName(rows), empty)})
+}
