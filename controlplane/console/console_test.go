@@ -198,7 +198,7 @@ func TestTwoRegions(t *testing.T) {
 	b := open(t)
 	b.Jar = must(cookiejar.New(nil))(t)
 	page := b.submit(b.get("/console/apis"), "Switch", url.Values{"region": {"eu-west-1"}})
-	if !strings.Contains(page, "123456789012 · eu-west-1") {
+	if !strings.Contains(page, "123456789012</bdi> · eu-west-1") {
 		t.Error(page)
 	}
 	form := url.Values{"_operation": {"apigateway create-rest-api"}, "name": {"orders"}}
@@ -209,7 +209,8 @@ func TestTwoRegions(t *testing.T) {
 	if strings.Contains(b.get("/console/apis"), "orders") {
 		t.Error("the API is in the region of the other page")
 	}
-	if page = b.submit(b.get("/console/apis"), "Switch", url.Values{"region": {"us-west-2"}}); !strings.Contains(page, "orders") {
+	b.submit(b.get("/console/apis"), "Switch", url.Values{"region": {"us-west-2"}})
+	if !strings.Contains(b.get("/console/apis"), "orders") {
 		t.Error("the API is not in the region of its page")
 	}
 }
