@@ -153,6 +153,7 @@ func New(cfg Config) (*Node, error) {
 		Health:       n.balancers.Health,
 		Decisions:    n.edge,
 		Logs:         n.edge,
+		Traffic:      n.edge.Traffic,
 		Usage:        n.edge.Usage(),
 		Lacks:        n.lacks,
 		Degraded:     n.edge.Degraded,

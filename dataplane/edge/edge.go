@@ -98,6 +98,7 @@ type Edge struct {
 	denials     *denials
 	recent      recent
 	canaries    canaries
+	traffic     traffic
 	usage       usage.Meter
 	authorizers *authorizer.Answers
 	issuers     *issuer.Keys

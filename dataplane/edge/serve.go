@@ -27,7 +27,9 @@ func (e *Edge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q, began := requests.Get().(*request), time.Now()
 	var span *tracing.Span
 	defer func() {
-		e.metrics.request(q.out.status, time.Since(began))
+		took := time.Since(began)
+		e.metrics.request(q.out.status, took)
+		e.traffic.count(q.api, q.time.Add(took), q.ending())
 		if span != nil {
 			span.Answered(q.traced())
 		}

@@ -93,6 +93,8 @@ type Config struct {
 	Logs Logs
 	// Health answers the control plane's queries about the targets of load balancers. It may be nil.
 	Health func(*edgev1.HealthQuery) *edgev1.HealthReport
+	// Traffic answers the control plane's queries for the number of recent requests. It may be nil.
+	Traffic func(*edgev1.TrafficQuery) *edgev1.Traffic
 	// Usage enforces the edge's rate limits and quotas. If it is nil, nothing is counted.
 	Usage *usage.Meter
 	// Lacks returns the resources that compiled but are not being served, such as a VPC endpoint whose
@@ -190,6 +192,9 @@ func (r *Receiver) answer(q *syncv1.Query) *syncv1.Answer {
 	}
 	if query := q.GetHealth(); query != nil && r.cfg.Health != nil {
 		return &syncv1.Answer{Message: &syncv1.Answer_Health{Health: r.cfg.Health(query)}}
+	}
+	if query := q.GetTraffic(); query != nil && r.cfg.Traffic != nil {
+		return &syncv1.Answer{Message: &syncv1.Answer_Traffic{Traffic: r.cfg.Traffic(query)}}
 	}
 	if r.cfg.Decisions == nil {
 		return nil

@@ -1,0 +1,54 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/posternhq/postern/controlplane/service"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
+)
+
+// GetTraffic adds up the requests that all edges have answered in the last minutes. The operator gets all
+// requests. Any other account gets the requests to its own APIs in the region of the call.
+func (a *server) GetTraffic(ctx context.Context, _ *adminv1.GetTrafficRequest) (*adminv1.GetTrafficResponse, error) {
+	// A stale view suffices to identify the operator, and it is available while the cluster has no leader.
+	query := &edgev1.TrafficQuery{Account: a.onlyOf(ctx, a.cfg.Cluster.StaleView())}
+	if query.Account != "" {
+		query.Region = service.CallerOf(ctx).Region
+	}
+	asked, err := a.cfg.Questions.Ask(ctx, syncv1.Domain_DOMAIN_EDGE, &syncv1.Query{Question: &syncv1.Query_Traffic{Traffic: query}})
+	if err != nil {
+		return nil, err
+	}
+	heard := map[string]bool{}
+	sums := map[int64]*edgev1.TrafficInterval{}
+	for _, r := range asked.Replies {
+		traffic := r.GetAnswer().GetTraffic()
+		// An edge that is moving to another node can answer through both nodes.
+		if traffic == nil || heard[r.GetCarrier()] {
+			continue
+		}
+		heard[r.GetCarrier()] = true
+		for _, in := range traffic.GetIntervals() {
+			sum := sums[in.GetStartUnix()]
+			if sum == nil {
+				sum = &edgev1.TrafficInterval{StartUnix: in.GetStartUnix()}
+				sums[in.GetStartUnix()] = sum
+			}
+			sum.Requests += in.GetRequests()
+			sum.Denied += in.GetDenied()
+			sum.Failed += in.GetFailed()
+		}
+	}
+	intervals := slices.SortedFunc(maps.Values(sums), func(x, y *edgev1.TrafficInterval) int {
+		return cmp.Compare(x.GetStartUnix(), y.GetStartUnix())
+	})
+	return &adminv1.GetTrafficResponse{
+		Traffic:   &edgev1.Traffic{Intervals: intervals},
+		Unreached: a.unreached(asked, "edge", func(edge string) bool { return heard[edge] }),
+	}, nil
+}

@@ -1,0 +1,151 @@
+package edge
+
+import (
+	"cmp"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/posternhq/postern/dataplane/compile"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+)
+
+const (
+	// trafficSeconds is the length of the intervals by which requests are counted.
+	trafficSeconds = 10
+	// trafficIntervals is the number of intervals that an edge remembers, a little more than ten minutes.
+	trafficIntervals = 64
+)
+
+// ending is how a request ended.
+type ending int
+
+const (
+	endedServed ending = iota
+	endedDenied
+	endedFailed
+	numEndings
+)
+
+// ending classifies a finished request. Unlike the counts of a canary, it takes a backend's 401 or 403 for
+// a served request, because the edge has no denial to explain for it.
+func (q *request) ending() ending {
+	c := cause{verdict: q.refused}
+	if q.completed {
+		c.status = q.out.status
+	}
+	switch {
+	case c.failed():
+		return endedFailed
+	case q.refused != allowed:
+		return endedDenied
+	}
+	return endedServed
+}
+
+// traffic counts the requests of the last minutes for each account and region. Counting takes no lock and
+// allocates nothing, except for the first request to an account and region. The zero value is ready for use.
+type traffic struct {
+	// rings points to a map that is never modified. mu serializes its replacement.
+	rings atomic.Pointer[map[trafficScope]*trafficRing]
+	mu    sync.Mutex
+}
+
+// trafficScope is the account and region of an API. Requests that matched no API have the zero scope.
+type trafficScope struct{ account, region string }
+
+// trafficRing holds one counter for each interval and ending. The upper half of a counter is the number of its
+// interval, and the lower half is the count. One atomic operation can thus reuse a counter for a new interval.
+type trafficRing [trafficIntervals][numEndings]atomic.Uint64
+
+func intervalOf(t time.Time) uint32 { return uint32(t.Unix() / trafficSeconds) }
+
+func (r *trafficRing) add(interval uint32, e ending) {
+	counter := &r[interval%trafficIntervals][e]
+	for {
+		old := counter.Load()
+		if uint32(old>>32) == interval {
+			counter.Add(1)
+			return
+		}
+		if counter.CompareAndSwap(old, uint64(interval)<<32|1) {
+			return
+		}
+	}
+}
+
+func (r *trafficRing) read(interval uint32, e ending) uint64 {
+	counter := r[interval%trafficIntervals][e].Load()
+	if uint32(counter>>32) != interval {
+		return 0
+	}
+	return uint64(uint32(counter))
+}
+
+func (t *traffic) all() map[trafficScope]*trafficRing {
+	if rings := t.rings.Load(); rings != nil {
+		return *rings
+	}
+	return nil
+}
+
+// count counts a request to api, which is nil if the request matched no API.
+func (t *traffic) count(api *compile.API, end time.Time, e ending) {
+	var s trafficScope
+	if api != nil {
+		s = trafficScope{api.Account, api.Region}
+	}
+	r := t.all()[s]
+	if r == nil {
+		r = t.create(s)
+	}
+	r.add(intervalOf(end), e)
+}
+
+// create returns the ring of a scope, and creates it if necessary. Rings are never removed. Each takes
+// 1.5 KB, and only a deployed API can cause one, so clients cannot make the map grow.
+func (t *traffic) create(s trafficScope) *trafficRing {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r := t.all()[s]; r != nil {
+		return r
+	}
+	rings := map[trafficScope]*trafficRing{s: new(trafficRing)}
+	maps.Copy(rings, t.all())
+	t.rings.Store(&rings)
+	return rings[s]
+}
+
+func (t *traffic) report(query *edgev1.TrafficQuery, now time.Time) *edgev1.Traffic {
+	var selected []*trafficRing
+	for s, r := range t.all() {
+		if cmp.Or(query.GetAccount(), s.account) == s.account && cmp.Or(query.GetRegion(), s.region) == s.region {
+			selected = append(selected, r)
+		}
+	}
+	report := &edgev1.Traffic{}
+	first := intervalOf(now) - trafficIntervals + 1
+	for i := range uint32(trafficIntervals) {
+		var sum [numEndings]uint64
+		for _, r := range selected {
+			for e := range numEndings {
+				sum[e] += r.read(first+i, e)
+			}
+		}
+		if requests := sum[endedServed] + sum[endedDenied] + sum[endedFailed]; requests > 0 {
+			report.Intervals = append(report.Intervals, &edgev1.TrafficInterval{
+				StartUnix: int64(first+i) * trafficSeconds,
+				Requests:  requests,
+				Denied:    sum[endedDenied],
+				Failed:    sum[endedFailed],
+			})
+		}
+	}
+	return report
+}
+
+// Traffic returns how many requests the edge has answered in the last minutes.
+func (e *Edge) Traffic(query *edgev1.TrafficQuery) *edgev1.Traffic {
+	return e.traffic.report(query, e.cfg.Now())
+}
