@@ -1,16 +1,9 @@
 package api
 
 import (
-	_ "embed"
-
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/petstore"
 )
-
-// petstore is a copy of docs/petstore.yaml, because go:embed cannot read outside the package.
-//
-//go:generate cp ../../../docs/petstore.yaml petstore.yaml
-//go:embed petstore.yaml
-var petstore string
 
 type exampleCmd struct{}
 
@@ -25,9 +18,9 @@ Examples:
 
 func (exampleCmd) Run(g *cli.Globals) error {
 	if g.Output == "json" {
-		cli.JSON(g.Stdout, map[string]string{"definition": petstore})
+		cli.JSON(g.Stdout, map[string]string{"definition": petstore.Definition})
 		return nil
 	}
-	cli.Raw(g.Stdout, petstore)
+	cli.Raw(g.Stdout, petstore.Definition)
 	return nil
 }

@@ -18,6 +18,6 @@ func TestExampleIsThatOfTheManual(t *testing.T) {
 		t.Fatal(err)
 	}
 	if out.String() != string(want) {
-		t.Error("postern api example differs from docs/petstore.yaml; run go generate ./cmd/postern/api")
+		t.Error("postern api example differs from docs/petstore.yaml; run go generate ./internal/petstore")
 	}
 }
