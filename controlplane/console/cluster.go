@@ -146,9 +146,18 @@ var (
 
 // cluster shows the nodes, edges and DNS servers, with buttons that inject faults.
 func (v *visit) cluster() error {
-	status, err := v.admin.Status(v.ctx, &adminv1.StatusRequest{})
+	page, err := v.clusterState()
 	if err != nil {
 		return err
+	}
+	return v.show("cluster", frame{Title: "Cluster", Live: "place settings dns-fault", Every: often, Data: page})
+}
+
+// clusterState returns the state of the nodes, edges and DNS servers, and the active faults.
+func (v *visit) clusterState() (*overview, error) {
+	status, err := v.admin.Status(v.ctx, &adminv1.StatusRequest{})
+	if err != nil {
+		return nil, err
 	}
 	edges, resolvers := split(status.GetPlaces())
 	page := overview{
@@ -168,7 +177,7 @@ func (v *visit) cluster() error {
 	if v.cfg.Supervisor != nil {
 		page.supervise(v)
 	}
-	return v.show("cluster", frame{Title: "Cluster", Live: "place settings dns-fault", Every: often, Data: page})
+	return &page, nil
 }
 
 // supervise adds the processes, active faults and running experiment of a local cluster to the page. It

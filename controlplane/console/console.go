@@ -6,6 +6,7 @@
 // htmx updates the parts that differ.
 //
 //   - page.go contains the code that all pages share. The templates are in pages/.
+//   - overview.go shows the first page, and exampleapi.go creates the example API that it offers.
 //   - form.go turns forms into calls, and command.go turns the calls into AWS CLI commands.
 //   - apis.go and api.go show APIs, with every step from creating an endpoint to making a call.
 //     policy.go and call.go implement panels of that page.
@@ -49,6 +50,9 @@ type Config struct {
 	// and checks no permissions, so the console calls it only after the user has successfully read the API
 	// and exported the stage.
 	Undeployed func(ctx context.Context, account, region, api, stage string) ([]string, error)
+	// PendingEdits finds the APIs with undeployed changes, the latest first, and counts the stages that it did not
+	// compare with their APIs. Like Undeployed, it checks no permissions.
+	PendingEdits func(ctx context.Context, account, region string) (edits []PendingEdit, uncompared int, err error)
 	// CA returns the CA certificates that sign the APIs' serving certificates.
 	CA     func() []byte
 	Logger *slog.Logger
@@ -79,7 +83,8 @@ func New(cfg Config) *Console {
 		c.mux.HandleFunc(pattern, c.page(k.show))
 	}
 	for pattern, show := range map[string]func(*visit) error{
-		"GET /console/{$}":                  (*visit).apis,
+		"GET /console/{$}":                  (*visit).overviewPage,
+		"POST /console/example":             (*visit).createExample,
 		"GET /console/apis":                 (*visit).apis,
 		"GET /console/apis/{api}":           (*visit).api,
 		"POST /console/apis/{api}/policy":   (*visit).effectOf,

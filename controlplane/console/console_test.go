@@ -59,6 +59,13 @@ func open(t testing.TB) *browser {
 		Conn:   conn,
 		Done:   t.Context(),
 		Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		PendingEdits: func(_ context.Context, account, region string) (edits []console.PendingEdit, uncompared int, err error) {
+			found, uncompared, err := apigateway.PendingEdits(cfg.Cluster.StaleView(), service.Caller{Account: account, Region: region})
+			for _, d := range found {
+				edits = append(edits, console.PendingEdit(d))
+			}
+			return edits, uncompared, err
+		},
 		Undeployed: func(_ context.Context, account, region, api, stage string) ([]string, error) {
 			return apigateway.Undeployed(cfg.Cluster.StaleView(), service.Caller{Account: account, Region: region}, api, stage)
 		},
