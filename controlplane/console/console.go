@@ -51,7 +51,7 @@ type Config struct {
 	// and exported the stage.
 	Undeployed func(ctx context.Context, account, region, api, stage string) ([]string, error)
 	// PendingEdits finds the APIs with undeployed changes, the latest first, and counts the stages that it did not
-	// compare with their APIs. Like Undeployed, it checks no permissions.
+	// compare with their APIs. Like Undeployed, it checks no permissions. It may be nil.
 	PendingEdits func(ctx context.Context, account, region string) (edits []PendingEdit, uncompared int, err error)
 	// CA returns the CA certificates that sign the APIs' serving certificates.
 	CA     func() []byte

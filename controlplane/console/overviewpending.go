@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/internal/display/progress"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
@@ -41,6 +42,9 @@ type pendingEditList struct {
 }
 
 func (v *visit) pendingEditList() (pendingEditList, error) {
+	if v.cfg.PendingEdits == nil {
+		return pendingEditList{}, apierr.Internal("This node cannot compare APIs with their stages")
+	}
 	edits, uncompared, err := v.cfg.PendingEdits(v.ctx, v.User.Account, v.User.Region)
 	if err != nil {
 		return pendingEditList{}, err
