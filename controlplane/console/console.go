@@ -105,6 +105,9 @@ func New(cfg Config) *Console {
 		"POST /console/scope":               (*visit).changeScope,
 		"GET /console/":                     (*visit).notFound,
 
+		"GET /console/map":        (*visit).networkMap,
+		"GET /console/map/access": (*visit).accessTable,
+
 		"GET /console/why":            (*visit).why,
 		"GET /console/why/{decision}": (*visit).whyRefused,
 

@@ -1,0 +1,159 @@
+package console
+
+import (
+	"fmt"
+	"slices"
+
+	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+)
+
+// mapRecords lists the record types whose changes can alter the map or a path on it.
+const mapRecords = "vpc subnet vpc-endpoint security-group route-table network-acl vpc-peering-connection transit-gateway " +
+	"transit-gateway-attachment transit-gateway-route-table rrset base-path-mapping vpc-link-v2 " +
+	"instance function load-balancer target-group vpc-link rest-api resource stage domain-name"
+
+// mapPage is the data of the network map.
+type mapPage struct {
+	Callers                      []callerGroup
+	APIs, Stages, Methods, Names []option
+	// Unknown explains the query parameters that name no object.
+	Unknown []string
+
+	Focus, Caller, API *mapObject
+	Trace              *mapTrace
+	Drawing            mapDrawing
+	// Omitted counts the objects that are not drawn.
+	Omitted int
+}
+
+// Command returns the command that explains the traced request.
+func (p *mapPage) Command() string {
+	return "postern vpc why " + quoted(p.Caller.ID) + " " + quoted(p.Trace.URL) + " -X " + p.Trace.Verb
+}
+
+// callerGroup lists the callers of one kind.
+type callerGroup struct {
+	Label   string
+	Options []option
+}
+
+// networkMap draws the network. The query parameters from and api choose a request to trace, which stage, method and
+// name can refine. The parameter focus restricts the map to an object's neighborhood.
+func (v *visit) networkMap() error {
+	in, err := v.readInventory()
+	if err != nil {
+		return err
+	}
+	g := in.graph()
+	page := &mapPage{}
+	var seeds []string
+	choose := func(parameter, what string, kinds ...mapKind) *mapObject {
+		name := v.r.FormValue(parameter)
+		o := g.find(name, kinds...)
+		if o != nil {
+			seeds = append(seeds, o.ID)
+		} else if name != "" {
+			page.Unknown = append(page.Unknown, fmt.Sprintf("This account and region have no %s %.80q that you can see.", what, name))
+		}
+		return o
+	}
+	page.Focus = choose("focus", "object")
+	page.Caller = choose("from", "caller", mapInternet, mapVPC, mapInstance, mapFunction)
+	page.API = choose("api", "API", mapAPI)
+	page.listChoices(g)
+
+	if page.API != nil {
+		i := slices.IndexFunc(in.apis, func(api *apigatewayv1.RestApi) bool { return api.GetId() == page.API.ID })
+		if err := v.without(v.traceOnMap(page, in.apis[i])); err != nil {
+			return err
+		}
+	}
+	if err := v.addBackends(g, in, g.neighborhood(seeds, true)); err != nil {
+		return err
+	}
+	var stops []string
+	if page.Trace != nil {
+		stops = page.Trace.locate(g, page.Caller)
+	}
+	// Unrelated objects are drawn if nothing is chosen, or if the whole network is small.
+	fill := len(seeds) == 0 || page.Focus == nil && len(g.objects) <= maxMapObjects
+	shown := g.neighborhood(slices.Concat(stops, seeds), fill)
+	page.Omitted = len(g.objects) - len(shown)
+	page.Drawing = g.draw(shown, stops, page.states(seeds, stops))
+	return v.show("map", frame{
+		Title:   "Network map",
+		Actions: []ref{{Label: "Access table", URL: Prefix + "map/access"}},
+		Live:    mapRecords,
+		Data:    page,
+	})
+}
+
+// listChoices fills the form's lists of callers and APIs.
+func (p *mapPage) listChoices(g *mapGraph) {
+	byKind := map[mapKind][]option{}
+	for _, o := range g.objects {
+		label := o.Label()
+		if o.Name != "" && o.Kind != mapFunction && o.Kind != mapInternet {
+			label += " · " + o.ID
+		}
+		if o.isCaller() || o.Kind == mapAPI {
+			byKind[o.Kind] = append(byKind[o.Kind], option{Value: o.ID, Label: label, Chosen: o == p.Caller || o == p.API})
+		}
+	}
+	p.APIs = byKind[mapAPI]
+	for _, kind := range []mapKind{mapVPC, mapInstance, mapFunction, mapInternet} {
+		if len(byKind[kind]) > 0 {
+			p.Callers = append(p.Callers, callerGroup{mapKindNames[kind], byKind[kind]})
+		}
+	}
+}
+
+// traceOnMap adds the API's stages, methods and names to the form, and traces the request if a caller is chosen.
+func (v *visit) traceOnMap(p *mapPage, api *apigatewayv1.RestApi) error {
+	mappings, err := v.domainMappings()
+	if err != nil {
+		return err
+	}
+	r, err := v.chooseRequest(api, v.r.FormValue("stage"), v.r.FormValue("method"), mappings)
+	if err != nil {
+		return err
+	}
+	choices := func(values []string, chosen string) (list []option) {
+		for _, value := range values {
+			list = append(list, option{Value: value, Label: value, Chosen: value == chosen})
+		}
+		return list
+	}
+	var hosts []string
+	for _, name := range r.names {
+		hosts = append(hosts, name.host)
+	}
+	p.Stages = choices(r.stages, r.stage)
+	p.Methods = choices(r.methods, r.method)
+	p.Names = choices(slices.Compact(hosts), v.r.FormValue("name"))
+	if p.Caller != nil {
+		p.Trace, err = v.traceRequest(r, p.Caller.ID, v.r.FormValue("name"))
+	}
+	return err
+}
+
+// states returns the State of each highlighted box. An object gets the worst result among its hops.
+func (p *mapPage) states(chosen, stops []string) map[string]string {
+	states := map[string]string{}
+	for _, id := range chosen {
+		states[id] = "chosen"
+	}
+	if p.Trace == nil || len(p.Trace.Hops) == 0 {
+		return states
+	}
+	for _, id := range stops {
+		states[id] = "good"
+	}
+	for _, hop := range p.Trace.Hops {
+		// A blocking hop is the last one, so nothing overwrites it.
+		if hop.Class() != "good" {
+			states[hop.At.ID] = hop.Class()
+		}
+	}
+	return states
+}
