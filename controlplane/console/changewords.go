@@ -78,6 +78,10 @@ func (n narrator) describe(e *adminv1.AuditEvent) string {
 		return words
 	}
 	service, operation, _ := strings.Cut(e.GetOperation(), ":")
+	if createsVPC(e) && operation != "CreateVpc" {
+		// The first call to EC2 in a region creates the default VPC, even if the call only reads.
+		return "Created the default VPC"
+	}
 	if api := changedAPI(e); api != "" && service == "apigateway" {
 		return n.describeAPI(e, operation, api)
 	}
@@ -111,6 +115,13 @@ func (n narrator) describe(e *adminv1.AuditEvent) string {
 		return words + " " + n.nameOf(subject)
 	}
 	return words + " (" + n.nameOf(subject) + ")"
+}
+
+// createsVPC reports whether an event created a VPC. A new record has a hash only of its value after the change.
+func createsVPC(e *adminv1.AuditEvent) bool {
+	return slices.ContainsFunc(e.GetChanges(), func(c *adminv1.AuditChange) bool {
+		return c.GetType() == "vpc" && c.GetBefore() == "" && c.GetAfter() != ""
+	})
 }
 
 // describeAPI describes an operation of API Gateway that changed an API or one of its parts.
@@ -209,7 +220,12 @@ func (n narrator) nameOf(c *adminv1.AuditChange) string {
 	case "vpc-endpoint":
 		name = n.names.endpoints()[c.GetId()]
 	}
-	return inSentence(name, c.GetId())
+	id := c.GetId()
+	// The key of an object in a VPC starts with the VPC's ID.
+	if parent, own, ok := strings.Cut(id, "/"); ok && strings.HasPrefix(parent, "vpc-") {
+		id = own
+	}
+	return inSentence(name, id)
 }
 
 // irregularVerbs holds the verbs of operations whose past tense does not follow the rules in pastTense.

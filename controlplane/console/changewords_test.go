@@ -32,6 +32,8 @@ func TestDescribeChange(t *testing.T) {
 		{"ec2:DeleteVpcEndpoints", "vpc-endpoint=vpce-1", "Deleted VPC endpoint shop-vpce"},
 		{"ec2:ModifyVpcAttribute", "vpc=vpc-1", "Modified VPC attribute (shop)"},
 		{"route53:CreateHostedZone", "hosted-zone=Z1 dns-change=C3", "Created hosted zone pets.example"},
+		{"ec2:CreateSubnet", "vpc=vpc-1 subnet=vpc-1/subnet-1", "Created subnet subnet-1"},
+		{"ec2:DescribeSubnets", "vpc=vpc-1+ subnet=vpc-1/subnet-1+", "Created the default VPC"},
 		{"postern:AdvanceDns", "settings=settings", "Advanced the DNS clock"},
 		{"", "vpc=vpc-1", "Updated VPC shop"},
 		{"", "", "Updated the cluster's own records"},
@@ -39,7 +41,13 @@ func TestDescribeChange(t *testing.T) {
 		e := &adminv1.AuditEvent{Operation: test.operation}
 		for record := range strings.FieldsSeq(test.records) {
 			recordType, id, _ := strings.Cut(record, "=")
-			e.Changes = append(e.Changes, &adminv1.AuditChange{Type: recordType, Id: id})
+			// A plus sign marks a record that the event created.
+			id, created := strings.CutSuffix(id, "+")
+			change := &adminv1.AuditChange{Type: recordType, Id: id, After: "02"}
+			if !created {
+				change.Before = "01"
+			}
+			e.Changes = append(e.Changes, change)
 		}
 		if got := n.describe(e); got != test.want {
 			t.Errorf("%s of %s: got %q, want %q", test.operation, test.records, got, test.want)

@@ -70,6 +70,8 @@ func (d directory) Subjects(subject string) (refs []ref) {
 		case id == "":
 		case integrationName(id) != id:
 			refs = append(refs, ref{Label: integrationName(id)})
+		case d.apis()[id] != "":
+			refs = append(refs, d.API(id))
 		default:
 			refs = append(refs, ref{ID: id})
 		}

@@ -15,6 +15,7 @@ import (
 
 // whyPage explains why a call failed: it was refused, it got no response, or the response was an error.
 type whyPage struct {
+	typesetter
 	// APIs holds the suggestions for the input field Of.
 	APIs []*apigatewayv1.RestApi
 	// Of selects an API, or a stage in the form API/stage.

@@ -118,7 +118,8 @@ func (v *visit) resolve(n *noAnswer) (addresses []string) {
 			one := place{PlaceAnswer: p, Changes: dnswords.Change(e, p)}
 			for _, o := range p.GetOutcomes() {
 				a := answered{
-					Result: dnswords.Result(o.GetResult()),
+					// The page shows the queried name above the answers.
+					Result: strings.TrimPrefix(dnswords.Result(o.GetResult()), n.Host+". "),
 					OK:     len(o.GetResult().GetRecords()) > 0 && o.GetResult().GetRcode() == "NOERROR",
 				}
 				if len(p.GetOutcomes()) > 1 {

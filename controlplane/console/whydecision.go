@@ -15,6 +15,7 @@ import (
 // decision is a refused call with its reasons, as returned by decisionOf. It is the data for the template
 // "decision", which any page can include with {{template "decision" .Refused}}.
 type decision struct {
+	typesetter
 	*edgev1.Decision
 	Evidence []evidence
 	// Names finds the names of the API, the VPC and the endpoint.

@@ -198,7 +198,7 @@ func TestWhy(t *testing.T) {
 
 	// Refused without a policy.
 	lost := l.call(vpc, "https://"+host+"/test/pets").Header.Get("X-Postern-Decision")
-	l.shows("why/"+lost, "the API has no such stage", "Deploy the API to this stage")
+	l.shows("why/"+lost, "the API has no such stage", "The path must name a stage before the resource")
 	l.shows("why?of="+id+"/prod", "/prod/pets")
 	l.shows("why?of=nosuch", `no API with the id or the name "nosuch"`)
 	if _, text := l.page("why?of="+id+"/test", http.StatusOK); strings.Contains(text, "/prod/pets") {
