@@ -3,12 +3,12 @@ package console
 import (
 	"cmp"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/posternhq/postern/internal/pattern"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	apigatewayv2v1 "github.com/posternhq/postern/proto/postern/apigatewayv2/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
@@ -200,7 +200,7 @@ func (in *inventory) addMembers(g *mapGraph) {
 }
 
 // networkID matches the IDs of the network objects that a policy or a hop can name.
-var networkID = regexp.MustCompile(`\b(?:vpce|tgw|pcx)-[0-9a-f]{8,}\b`)
+var networkID = pattern.Lazy(`\b(?:vpce|tgw|pcx)-[0-9a-f]{8,}\b`)
 
 // addAPIs adds APIs and VPC links. A private API is connected to the endpoints that are associated with it or that
 // its policy names. If there are none, it is connected to the endpoints whose private DNS resolves its name.
@@ -216,7 +216,7 @@ func (in *inventory) addAPIs(g *mapGraph) {
 		entries := []string{internetID}
 		if isPrivate(api) {
 			o.Note = "Private API"
-			entries = slices.Concat(api.GetEndpointConfiguration().GetVpcEndpointIds(), networkID.FindAllString(api.GetPolicy(), -1))
+			entries = slices.Concat(api.GetEndpointConfiguration().GetVpcEndpointIds(), networkID().FindAllString(api.GetPolicy(), -1))
 		}
 		if len(entries) == 0 {
 			entries = resolving
@@ -258,7 +258,7 @@ func (in *inventory) addAddresses(g *mapGraph) {
 }
 
 // invokedFunction matches the unqualified ARN of a function in an integration's URI.
-var invokedFunction = regexp.MustCompile(`arn:[a-z-]+:lambda:[^:]+:\d+:function:[\w-]+`)
+var invokedFunction = pattern.Lazy(`arn:[a-z-]+:lambda:[^:]+:\d+:function:[\w-]+`)
 
 // addBackends connects the shown APIs to their integrations, and the shown load balancers to their targets. Each
 // API and each target group costs a call, so objects that are not shown are skipped.
@@ -290,7 +290,7 @@ func (v *visit) addBackends(g *mapGraph, in *inventory, shown map[string]bool) e
 		for _, r := range resources[i] {
 			for _, verb := range slices.Sorted(maps.Keys(r.GetResourceMethods())) {
 				integration := r.GetResourceMethods()[verb].GetMethodIntegration()
-				g.link(api.GetId(), invokedFunction.FindString(integration.GetUri()))
+				g.link(api.GetId(), invokedFunction().FindString(integration.GetUri()))
 				g.link(api.GetId(), integration.GetConnectionId())
 				g.link(integration.GetConnectionId(), integration.GetIntegrationTarget())
 			}

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"maps"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/pattern"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
@@ -136,7 +136,7 @@ func (r *mapRequest) addNames(domain string, mappings []domainMapping) {
 	}
 }
 
-var pathParameter = regexp.MustCompile(`\{[^}]*\}`)
+var pathParameter = pattern.Lazy(`\{[^}]*\}`)
 
 // traceRequest explains the request from a caller. If host is one of the request's names, only that name is used.
 // Otherwise the result is that of the first name that works, or of the name that gets furthest.
@@ -155,7 +155,7 @@ func (v *visit) traceRequest(r *mapRequest, caller, host string) (*mapTrace, err
 	var best *mapTrace
 	var firstErr error
 	for _, name := range names {
-		target := "https://" + name.host + name.base + pathParameter.ReplaceAllString(path, "1")
+		target := "https://" + name.host + name.base + pathParameter().ReplaceAllString(path, "1")
 		answer, err := v.admin.ExplainConnection(v.ctx, &adminv1.ExplainConnectionRequest{Client: caller, Target: target, Method: verb})
 		if err != nil {
 			firstErr = cmp.Or(firstErr, err)

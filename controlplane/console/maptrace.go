@@ -162,7 +162,7 @@ func (t *mapTrace) locate(g *mapGraph, caller *mapObject) []string {
 	destination := g.byID[g.ownerOf(t.Address, cmp.Or(caller.Parent, caller.ID))]
 	var via *mapObject
 	named := func(text string) *mapObject {
-		id := networkID.FindString(text)
+		id := networkID().FindString(text)
 		if id == "" {
 			return nil
 		}
