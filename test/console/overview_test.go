@@ -46,6 +46,12 @@ func TestOverview(t *testing.T) {
 		RestApiId:       &id,
 		PatchOperations: []types.PatchOperation{{Op: types.OpReplace, Path: new("/apiKeySource"), Value: new("AUTHORIZER")}},
 	}))(t)
+	strict := must(apis.CreateRestApi(t.Context(), &apigateway.CreateRestApiInput{
+		Name:                  new("modern"),
+		SecurityPolicy:        "SecurityPolicy_TLS13_1_3_2025_09",
+		EndpointAccessMode:    "BASIC",
+		EndpointConfiguration: &types.EndpointConfiguration{Types: []types.EndpointType{types.EndpointTypeRegional}},
+	}))(t)
 
 	b.goTo("/console/")
 	for _, words := range []string{"Healthy", "4 in 10 min", "1 in 10 min (25%)", "GET /test/signed", "other source of API keys"} {
@@ -53,6 +59,10 @@ func TestOverview(t *testing.T) {
 	}
 	if link := look[string](b, "document.querySelector('#refusals tbody a').pathname"); link != "/console/why/"+decision {
 		t.Errorf("the refusal %s links to %s", decision, link)
+	}
+	b.until("refuses clients that use TLS 1.2")
+	if link := look[string](b, "document.querySelector('#warnings a').pathname"); link != "/console/apis/"+*strict.Id {
+		t.Errorf("the warning about %s links to %s", *strict.Id, link)
 	}
 	b.accessible("the overview")
 	b.as(390, "dark")
