@@ -32,7 +32,11 @@ func TestOverviewFindsUndeployedChanges(t *testing.T) {
 		check(b.gateway.CreateDeployment(t.Context(), &apigatewayv1.CreateDeploymentRequest{RestApiId: api, StageName: new("prod")}))
 	}
 	overwrite := func(api, definition string) {
-		check(b.gateway.PutRestApi(t.Context(), &apigatewayv1.PutRestApiRequest{RestApiId: api, Mode: new("overwrite"), Body: []byte(definition)}))
+		check(b.gateway.PutRestApi(t.Context(), &apigatewayv1.PutRestApiRequest{
+			RestApiId: api,
+			Mode:      new("overwrite"),
+			Body:      []byte(definition),
+		}))
 	}
 	const clean = "Every stage serves its API as it is saved."
 
@@ -42,7 +46,8 @@ func TestOverviewFindsUndeployedChanges(t *testing.T) {
 	shows(clean)
 	overwrite(api, petstore)
 	shows(clean)
-	overwrite(api, petstore+`x-amazon-apigateway-policy: {Statement: {Effect: Deny, Principal: "*", Action: "execute-api:Invoke", Resource: "*"}}`)
+	overwrite(api, petstore+`x-amazon-apigateway-policy:
+  {Statement: {Effect: Deny, Principal: "*", Action: "execute-api:Invoke", Resource: "*"}}`)
 	shows("resource policy has changed")
 	deploy(api)
 	overwrite(api, strings.Replace(petstore, "200", "403", 1))
@@ -51,7 +56,11 @@ func TestOverviewFindsUndeployedChanges(t *testing.T) {
 		other := create()
 		deployment, err := b.gateway.CreateDeployment(t.Context(), &apigatewayv1.CreateDeploymentRequest{RestApiId: other})
 		check(deployment, err)
-		check(b.gateway.CreateStage(t.Context(), &apigatewayv1.CreateStageRequest{RestApiId: other, StageName: new("prod"), DeploymentId: deployment.Id}))
+		check(b.gateway.CreateStage(t.Context(), &apigatewayv1.CreateStageRequest{
+			RestApiId:    other,
+			StageName:    new("prod"),
+			DeploymentId: deployment.Id,
+		}))
 	}
 	shows("GET /pets: other integration")
 	shows("Other APIs may have undeployed changes")

@@ -103,7 +103,8 @@ func newTrafficChart(intervals []*edgev1.TrafficInterval, now time.Time) traffic
 // Failures and denials are at the bottom, where their heights are easy to compare.
 func newTrafficBar(in *edgev1.TrafficInterval, top float64) trafficBar {
 	bar := trafficBar{Title: fmt.Sprintf("%s UTC: %s, %d refused, %d failed",
-		time.Unix(in.GetStartUnix(), 0).UTC().Format(time.TimeOnly), plural(int(in.GetRequests()), "request"), in.GetDenied(), in.GetFailed())}
+		time.Unix(in.GetStartUnix(), 0).UTC().Format(time.TimeOnly),
+		plural(int(in.GetRequests()), "request"), in.GetDenied(), in.GetFailed())}
 	y := float64(barsHeight)
 	stack := func(class string, requests uint64) {
 		if requests > 0 {

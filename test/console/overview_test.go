@@ -99,7 +99,8 @@ func TestOverviewOfRestrictedUser(t *testing.T) {
 	// The user may not create the endpoint, which is the example's last step.
 	// The browser would log the refusal as an error, so a plain client sends the form.
 	client := http.Client{Jar: must(cookiejar.New(nil))(t)}
-	_ = must(client.PostForm(site+"/console/sign-in", url.Values{"key": {*key.AccessKeyId}, "secret": {*key.SecretAccessKey}}))(t).Body.Close()
+	signIn := url.Values{"key": {*key.AccessKeyId}, "secret": {*key.SecretAccessKey}}
+	_ = must(client.PostForm(site+"/console/sign-in", signIn))(t).Body.Close()
 	res := must(client.PostForm(site+"/console/example", nil))(t)
 	defer res.Body.Close()
 	if page := string(must(io.ReadAll(res.Body))(t)); !strings.Contains(page, "The example was not created") {
