@@ -105,6 +105,7 @@ func (s *Server) listenHTTP() error {
 		Supervisor:   s.cfg.Supervisor,
 		Undeployed:   s.undeployed,
 		PendingEdits: s.pendingEdits,
+		DryRun:       s.dryRun,
 		CA:           s.cfg.CA.PEM,
 		Logger:       s.cfg.Logger.With("node", s.cfg.ID),
 	}

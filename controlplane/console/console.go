@@ -36,6 +36,9 @@ const Prefix = "/console/"
 type Config struct {
 	// Conn connects to the services through the same interceptors as every other client.
 	Conn grpc.ClientConnInterface
+	// DryRun returns a new connection like Conn, whose writes go to a scratch copy of the state. A form with
+	// several calls tries them there first. If DryRun is nil, forms skip that check.
+	DryRun func() grpc.ClientConnInterface
 	// Guard authenticates users. If it is nil, users do not need to sign in.
 	Guard *auth.Guard
 	// Done is canceled when the node stops serving, which ends the streams of open pages.

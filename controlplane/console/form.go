@@ -1,7 +1,6 @@
 package console
 
 import (
-	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
@@ -20,7 +19,7 @@ import (
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
-// form is an HTML form on a page. Submitting it calls its operations in order.
+// form is an HTML form on a page. Submitting it calls its operations in order (see submit).
 type form struct {
 	// Operations are named as in the AWS CLI, such as "apigateway create-rest-api".
 	Operations []string
@@ -127,9 +126,15 @@ type call struct {
 	request proto.Message
 }
 
+// maxCalls limits the number of calls in one form.
+const maxCalls = 16
+
 // callsOf builds the API calls that a submitted form stands for. {name} in a value is a placeholder for a
 // field of an earlier call's response.
 func callsOf(values url.Values) ([]call, error) {
+	if len(values["_operation"]) > maxCalls {
+		return nil, apierr.BadRequest("A form can make at most %d calls", maxCalls)
+	}
 	var calls []call
 	for i, name := range values["_operation"] {
 		op, ok := operations()[name]
@@ -278,16 +283,9 @@ func (v *visit) do() error {
 	if err != nil {
 		return err
 	}
-	var answer protoreflect.Message
-	for i, c := range calls {
-		if answer, err = v.call(c); err != nil {
-			if i > 0 {
-				e := apierr.FromGRPC(err)
-				e.Message = fmt.Sprintf("%s was refused, after %s was done: %s", c.command, calls[i-1].command, e.Message)
-				err = e
-			}
-			return err
-		}
+	answer, err := v.submit(calls)
+	if err != nil {
+		return err
 	}
 	next := v.r.PostForm.Get("_next")
 	if !strings.HasPrefix(next, Prefix) {
@@ -308,16 +306,6 @@ func (v *visit) isShown(page string) bool {
 	shown, err := url.Parse(v.r.Header.Get("HX-Current-URL"))
 	page, _, _ = strings.Cut(page, "#")
 	return err == nil && shown.RequestURI() == page
-}
-
-// call makes a call and returns its answer.
-func (v *visit) call(c call) (protoreflect.Message, error) {
-	kind, err := protoregistry.GlobalTypes.FindMessageByName(c.method.Output().FullName())
-	if err != nil {
-		return nil, apierr.Internal("answer of %s: %v", c.command, err)
-	}
-	answer := kind.New()
-	return answer, v.Invoke(v.ctx, "/"+string(c.method.Parent().FullName())+"/"+string(c.method.Name()), c.request, answer.Interface())
 }
 
 // fill replaces each {name} in next with that field of the response, or of the only message inside the

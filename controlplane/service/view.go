@@ -25,6 +25,9 @@ func View(ctx context.Context, cfg Config) (*state.View, error) {
 	if err := CallerOf(ctx).check(); err != nil {
 		return nil, err
 	}
+	if scratch := scratchOf(ctx); scratch != nil {
+		return scratch.read(ctx, cfg)
+	}
 	var (
 		v   *state.View
 		err error

@@ -156,6 +156,9 @@ func (w *write) run(ctx context.Context) (*attempt, error) {
 
 // try runs the operation on the newest known View and commits the result.
 func (w *write) try(ctx context.Context) (*attempt, error) {
+	if scratch := scratchOf(ctx); scratch != nil {
+		return scratch.try(ctx, w)
+	}
 	v, within, err := w.cfg.Cluster.WriteView(ctx)
 	if err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"sync"
 
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -24,10 +25,16 @@ type writer struct {
 	keys   Keyring
 }
 
+// copying serializes the copying of B-trees. Copy writes to the original tree, and a dry run (View.Applying)
+// may copy a tree at the same time as the Store.
+var copying sync.Mutex
+
 // The methods records and names return a B-tree of a table that is safe to modify.
 
 func (w *writer) records(t statev1.Type) *table {
 	if w.tables[t].records == w.before[t].records {
+		copying.Lock()
+		defer copying.Unlock()
 		w.tables[t].records = w.before[t].records.Copy()
 	}
 	return &w.tables[t]
@@ -35,6 +42,8 @@ func (w *writer) records(t statev1.Type) *table {
 
 func (w *writer) names(t statev1.Type) *table {
 	if w.tables[t].names == w.before[t].names {
+		copying.Lock()
+		defer copying.Unlock()
 		w.tables[t].names = w.before[t].names.Copy()
 	}
 	return &w.tables[t]

@@ -27,6 +27,13 @@ const supersededGrace = 500 * time.Millisecond
 var errSuperseded = unavailable(reasonUnknownOutcome,
 	"another node became the leader before the previous leader answered: the outcome of the write is unknown")
 
+type noForwarding struct{}
+
+// WithoutForwarding returns a context for in-process calls that run on this node even if they are writes.
+func WithoutForwarding(ctx context.Context) context.Context {
+	return context.WithValue(ctx, noForwarding{}, true)
+}
+
 // forward runs writes on the leader. It forwards the request itself, not a prepared transaction. The leader
 // validates each request against its own state, so concurrent writes to one resource queue there instead of
 // conflicting.
@@ -39,7 +46,7 @@ var errSuperseded = unavailable(reasonUnknownOutcome,
 // for AWS operations. For any other write, a broken connection leaves the outcome unknown. The client then
 // gets UNAVAILABLE, and may repeat the write with a client token.
 func (s *Server) forward(ctx context.Context, m *method, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	if m == nil || s.cfg.Leadership == nil {
+	if m == nil || s.cfg.Leadership == nil || ctx.Value(noForwarding{}) != nil {
 		return handler(ctx, req)
 	}
 	incoming := envelope.Metadata(ctx)
