@@ -19,9 +19,12 @@ type apiPage struct {
 	as      user
 	VPCs    []vpc
 	// Endpoint is a VPC endpoint that serves the API, or "" if there is none.
-	Endpoint  string
-	Methods   []method
-	Resources []*apigatewayv1.Resource
+	Endpoint string
+	Methods  []method
+	// EndpointList and MethodList are the tables of VPC endpoints and of methods.
+	EndpointList, MethodList list
+	Stack                    *ref
+	Resources                []*apigatewayv1.Resource
 	// Authorizers lists the authorizers that the user can choose for a method.
 	Authorizers []option
 	Stages      []*apigatewayv1.Stage
@@ -33,6 +36,9 @@ type apiPage struct {
 	Host string
 	// LivePolicy is the resource policy that the stage serves.
 	LivePolicy string
+	// Compared is true if there is a stage and the user may compare it with the saved API. Otherwise,
+	// LivePolicy and Undeployed are empty.
+	Compared bool
 	// Undeployed lists the other changes that the stage does not serve yet.
 	Undeployed []string
 	Policy     policyPanel
@@ -41,15 +47,15 @@ type apiPage struct {
 
 	CreateMethods                  []form
 	CreateResource, Deploy, Delete form
-	DeleteResource, DeleteStage    form
+	DeleteResource                 form
 	Associations                   associationPanel
 }
 
 // method is a row of the table of methods.
 type method struct {
 	Path string
+	Ref  ref
 	*apigatewayv1.Method
-	Delete form
 }
 
 // api shows one API.
@@ -63,7 +69,7 @@ func (v *visit) api() error {
 	if stage := v.r.FormValue("stage"); stage != "" {
 		here += "?" + url.Values{"stage": {stage}}.Encode()
 	}
-	page := apiPage{RestApi: found, Private: isPrivate(found), as: v.User}
+	page := apiPage{RestApi: found, Private: isPrivate(found), as: v.User, Stack: v.stackOf(id)}
 	page.VPCs, err = v.vpcs(here + "#endpoint")
 	if err = v.without(err); err != nil {
 		return err
@@ -73,17 +79,18 @@ func (v *visit) api() error {
 			page.Endpoint = cmp.Or(page.Endpoint, e.GetVpcEndpointId())
 		}
 	}
-	if page.Resources, err = v.resources(id); err != nil {
+	page.Resources, err = v.resources(id)
+	if err = v.without(err); err != nil {
 		return err
 	}
 	for _, r := range page.Resources {
 		for _, name := range slices.Sorted(maps.Keys(r.GetResourceMethods())) {
-			remove := page.remove("delete-method", here, hidden("resource_id", r.GetId()), hidden("http_method", name))
-			page.Methods = append(page.Methods, method{r.GetPath(), r.GetResourceMethods()[name], remove})
+			link := methodRef(id, r.GetId(), name, r.GetPath())
+			page.Methods = append(page.Methods, method{r.GetPath(), link, r.GetResourceMethods()[name]})
 		}
 	}
 	stages, err := v.gateway.GetStages(v.ctx, &apigatewayv1.GetStagesRequest{RestApiId: id})
-	if err != nil {
+	if err = v.without(err); err != nil {
 		return err
 	}
 	page.Stages = stages.GetItem()
@@ -95,13 +102,14 @@ func (v *visit) api() error {
 	}
 	page.Host = id + "." + partition.APIDomain(v.User.Region)
 	if page.Stage != "" {
-		// Export the stage before calling Undeployed below. The export returns the deployed policy, and
-		// also checks that the user may read the stage. Undeployed checks no permissions.
-		if page.LivePolicy, err = v.livePolicy(id, page.Stage); err != nil {
+		served, err := v.served(id, page.Stage)
+		if err != nil {
 			return err
 		}
-		if page.Undeployed, err = v.cfg.Undeployed(v.ctx, v.User.Account, v.User.Region, id, page.Stage); err != nil {
-			return err
+		if served != nil {
+			page.Compared = true
+			page.LivePolicy = served.policy
+			page.Undeployed = served.undeployed
 		}
 	}
 	if page.Policy, err = v.policyOf(page, here); err != nil {
@@ -112,20 +120,97 @@ func (v *visit) api() error {
 	}
 	page.Associations = v.associationsOf(found, page.VPCs, here)
 	page.Call = v.callOf(page)
-	authorizers, err := v.gateway.GetAuthorizers(v.ctx, &apigatewayv1.GetAuthorizersRequest{RestApiId: id, Limit: mostListed})
-	if err != nil {
+	if page.Authorizers, err = v.authorizerOptions(id); err != nil {
 		return err
 	}
-	for _, a := range authorizers.GetItem() {
-		page.Authorizers = append(page.Authorizers, option{Value: a.GetId(), Label: a.GetName() + " · " + a.GetType()})
-	}
-	page.forms(here, v.function())
+	page.EndpointList = v.servingEndpoints(page.VPCs)
+	page.MethodList = v.methodList(page.Methods, page.Authorizers)
+	page.forms(here, v.functionSuggestions())
 	return v.show("api", frame{
-		Title: cmp.Or(found.GetName(), id),
-		Live:  "rest-api resource authorizer model request-validator gateway-response stage deployment vpc-endpoint vpc subnet",
-		Every: page.Associations.Every,
-		Data:  page,
+		Title:    cmp.Or(found.GetName(), id),
+		Subtitle: id,
+		Crumbs:   []ref{{Label: "APIs", URL: Prefix + "apis"}},
+		Actions:  page.actions(),
+		Live:     "rest-api resource authorizer model request-validator gateway-response stage deployment vpc-endpoint vpc subnet",
+		Every:    page.Associations.Every,
+		Data:     page,
 	})
+}
+
+// apiCrumbs returns the breadcrumbs of a page that belongs to an API.
+func apiCrumbs(api ref) []ref { return []ref{{Label: "APIs", URL: Prefix + "apis"}, api} }
+
+// actions returns the buttons at the top of the page.
+func (p apiPage) actions() []ref {
+	actions := []ref{
+		{Label: "Deploy API", URL: "#deploy"},
+		{Label: "Show on the map", URL: Prefix + "map?api=" + p.GetId()},
+		{Label: "Import", URL: importPath + "?api=" + p.GetId()},
+	}
+	if p.Stage != "" {
+		actions = append(actions, ref{Label: "Export", URL: p.StageRef(p.Stage).URL + "#export"})
+	}
+	return actions
+}
+
+// StageRef refers to a stage of the API.
+func (p apiPage) StageRef(name string) ref { return stageRef(p.GetId(), name) }
+
+// EndpointType returns the API's endpoint type as AWS's console names it.
+func (p apiPage) EndpointType() string {
+	switch {
+	case p.Private:
+		return "Private"
+	case slices.Contains(p.GetEndpointConfiguration().GetTypes().GetValues(), "REGIONAL"):
+		return "Regional"
+	}
+	return "Edge-optimized"
+}
+
+// servingEndpoints returns the table of the VPC endpoints through which clients reach private APIs.
+func (v *visit) servingEndpoints(vpcs []vpc) list {
+	var rows [][]cell
+	for _, in := range vpcs {
+		for _, e := range in.Endpoints {
+			state := cell{Text: e.GetState(), Class: "tag warn"}
+			if e.GetState() == "available" {
+				state.Class = "tag good"
+			}
+			privateDNS := cell{Text: "Off"}
+			if e.GetPrivateDnsEnabled() {
+				privateDNS.Text = "On"
+			}
+			endpoint := endpointRef(e.GetVpcEndpointId(), nameTag(e.GetTags()))
+			rows = append(rows, []cell{{Ref: endpoint}, {Ref: vpcRef(in.GetVpcId(), nameTag(in.GetTags()))}, state, privateDNS})
+		}
+	}
+	columns := []string{"VPC endpoint", "VPC", "State", "Private DNS"}
+	return v.newList("endpoints", columns, rows, "There is no VPC endpoint for private APIs yet.")
+}
+
+// methodList returns the table of an API's methods.
+func (v *visit) methodList(methods []method, authorizers []option) list {
+	var rows [][]cell
+	for _, m := range methods {
+		authorization := choice("", "", authorizationTypes()...).showing(m.GetAuthorizationType()).Shown()
+		if id := m.GetAuthorizerId(); id != "" {
+			authorization += " " + choice("", "", authorizers...).showing(id).Shown()
+		}
+		key := "–"
+		if m.GetApiKeyRequired() {
+			key = "Required"
+		}
+		in := m.GetMethodIntegration()
+		rows = append(rows, []cell{
+			{Ref: m.Ref},
+			{Text: authorization},
+			{Text: key},
+			{Text: integrationName(in.GetType())},
+			{Ref: backendRef(in, v.User)},
+		})
+	}
+	columns := []string{"Method", "Authorization", "API key", "Integration", "Backend"}
+	return v.newList("methods", columns, rows, "There is no method yet, so there is nothing to deploy.")
 }
 
 func isPrivate(a *apigatewayv1.RestApi) bool {
@@ -150,7 +235,7 @@ func (v *visit) resources(api string) ([]*apigatewayv1.Resource, error) {
 	return all, nil
 }
 
-func (p *apiPage) forms(here, function string) {
+func (p *apiPage) forms(here string, functions []option) {
 	id := p.GetId()
 	var paths []option
 	for _, r := range p.Resources {
@@ -161,19 +246,20 @@ func (p *apiPage) forms(here, function string) {
 		Operations: []string{"apigateway create-resource"}, Submit: "Create resource", Next: here + "#resources",
 		Fields: []field{
 			hidden("rest_api_id", id),
-			{Name: "parent_id", Label: "Below", Kind: "choice", Options: paths},
+			{Name: "parent_id", Label: "Parent resource", Kind: "choice", Options: paths},
 			{Name: "path_part", Label: "Resource name", Hint: "One part of the path, such as pets, {id} or {proxy+}", Required: true},
 		},
 	}
 	p.CreateMethods = []form{
-		p.createMethod(here, "MOCK", "that answers by itself", hidden(
+		p.createMethod(here, "MOCK", "with a mock integration", hidden(
 			"2:request_templates.application/json", `{"statusCode": 200}`,
 		), hidden("status_code", "200"),
-			field{Name: "4:response_templates.application/json", Label: "Answer", Kind: "area", Value: `{"message": "hello"}`}),
+			field{Name: "4:response_templates.application/json", Label: "Response body", Kind: "area", Value: `{"message": "hello"}`}),
 		p.createMethod(here, "HTTP_PROXY", "that calls an HTTP backend", hidden("2:http_method", "ANY"),
 			field{Name: "uri", Label: "Endpoint URL", Value: "http://127.0.0.1:8080/", Required: true}),
 		p.createMethod(here, "AWS_PROXY", "that calls a Lambda function", hidden("2:http_method", "POST"),
-			field{Name: "uri", Label: "Lambda function", Value: function, Required: true}),
+			hidden(functionField, "uri"),
+			field{Name: "uri", Label: "Lambda function", Options: functions, Hint: "The function’s name or ARN", Required: true}),
 	}
 	var stages []string
 	for _, s := range p.Stages {
@@ -201,12 +287,11 @@ func (p *apiPage) forms(here, function string) {
 		Kind:    "choice",
 		Options: p.Removable(),
 	})
-	p.DeleteStage = p.remove("delete-stage", here, field{Name: "stage_name", Label: "Stage", Kind: "choice", Options: options(stages...)})
 	p.Delete = form{
 		As:         p.as,
 		Operations: []string{"apigateway delete-rest-api"},
 		Submit:     "Delete API",
-		Next:       Prefix,
+		Next:       Prefix + "apis",
 		Danger:     true,
 		Fields:     []field{hidden("rest_api_id", id)},
 	}
@@ -256,8 +341,8 @@ func (p *apiPage) createMethod(here, integration, title string, more ...field) f
 			Name:    "authorizer_id",
 			Label:   "Authorizer",
 			Kind:    "choice",
-			Options: append([]option{{Label: "none"}}, p.Authorizers...),
-			Hint:    "For the authorizations CUSTOM and COGNITO_USER_POOLS",
+			Options: append([]option{{Label: "None"}}, p.Authorizers...),
+			Hint:    "Required if the authorization is a Lambda or Cognito authorizer",
 		}}, more...)
 	}
 	f.Fields = append([]field{
@@ -268,7 +353,7 @@ func (p *apiPage) createMethod(here, integration, title string, more ...field) f
 			Name:    "authorization_type",
 			Label:   "Authorization",
 			Kind:    "choice",
-			Options: options("NONE", "AWS_IAM", "CUSTOM", "COGNITO_USER_POOLS"),
+			Options: authorizationTypes(),
 		},
 		{Name: "api_key_required", Label: "API key required", Kind: "check", Value: "false"},
 	}, more...)
@@ -285,14 +370,8 @@ func (p apiPage) Missing() string {
 		return "resources"
 	case p.Private && p.Policy.Saved == "":
 		return "policy"
-	case p.Stage == "" || p.Policy.Saved != p.Policy.Live || len(p.Undeployed) > 0:
+	case p.Stage == "" || p.Compared && p.Policy.Saved != p.Policy.Live || len(p.Undeployed) > 0:
 		return "stages"
 	}
 	return ""
-}
-
-// Integration describes the backend of a method.
-func (m method) Integration() string {
-	i := m.GetMethodIntegration()
-	return strings.TrimSpace(cmp.Or(i.GetType(), "none") + " " + i.GetUri())
 }

@@ -26,23 +26,29 @@ type callPanel struct {
 	Methods []option
 	Path    string
 	// Names lists the VPC endpoints that have a dedicated DNS name for the API.
-	Names []string
+	Names []ref
 }
 
 func (v *visit) callOf(page apiPage) callPanel {
 	p := callPanel{
-		Names:   page.GetEndpointConfiguration().GetVpcEndpointIds(),
 		Path:    "/",
 		Methods: options("GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS"),
 	}
+	names := map[string]string{}
 	for _, vpc := range page.VPCs {
+		for _, e := range vpc.Endpoints {
+			names[e.GetVpcEndpointId()] = nameTag(e.GetTags())
+		}
 		p.From = append(p.From, option{
 			Value:  vpc.GetVpcId(),
 			Label:  vpc.Label(),
 			Chosen: len(vpc.Endpoints) > 0 && !slices.ContainsFunc(p.From, func(o option) bool { return o.Chosen }),
 		})
 	}
-	p.From = append(p.From, option{Value: "internet", Label: "outside of all VPCs"})
+	p.From = append(p.From, option{Value: "internet", Label: "The internet"})
+	for _, id := range page.GetEndpointConfiguration().GetVpcEndpointIds() {
+		p.Names = append(p.Names, endpointRef(id, names[id]))
+	}
 	for i, m := range page.Methods {
 		if i == 0 && !strings.Contains(m.Path, "{") {
 			p.Path = m.Path

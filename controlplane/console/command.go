@@ -13,7 +13,7 @@ import (
 
 // commands returns the commands of the AWS CLI that make the same calls as a form.
 func commands(values url.Values, as user) (string, error) {
-	calls, err := callsOf(values)
+	calls, err := callsOf(values, as)
 	if err != nil {
 		return "", err
 	}

@@ -7,9 +7,12 @@
 //
 //   - page.go contains the code that all pages share. The templates are in pages/.
 //   - overview.go shows the first page, and exampleapi.go creates the example API that it offers.
-//   - form.go turns forms into calls, and command.go turns the calls into AWS CLI commands.
+//   - form.go turns forms into calls, submit.go makes the calls, and command.go turns them into AWS CLI
+//     commands.
 //   - apis.go and api.go show APIs, with every step from creating an endpoint to making a call.
 //     policy.go and call.go implement panels of that page.
+//   - method.go and stage.go show a method and a stage, with forms that edit.go builds. openapi.go
+//     imports and exports OpenAPI definitions.
 //   - kinds.go implements the resource types that share a generic list page.
 //   - propagation.go shows how far changes have propagated.
 //   - cluster.go shows the cluster, clusterrun.go injects faults, and experiment.go shows a chaos
@@ -110,6 +113,12 @@ func New(cfg Config) *Console {
 
 		"GET /console/map":        (*visit).networkMap,
 		"GET /console/map/access": (*visit).accessTable,
+
+		"GET /console/apis/{api}/methods/{resource}/{verb}": (*visit).method,
+		"GET /console/apis/{api}/stages/{stage}":            (*visit).stage,
+		"GET /console/apis/{api}/stages/{stage}/export":     (*visit).export,
+		"GET " + importPath:                                 (*visit).importForm,
+		"POST " + importPath:                                (*visit).importDefinition,
 
 		"GET /console/why":            (*visit).why,
 		"GET /console/why/{decision}": (*visit).whyRefused,

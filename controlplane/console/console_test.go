@@ -43,7 +43,7 @@ type browser struct {
 func open(t testing.TB) *browser {
 	t.Helper()
 	cfg := service.Config{Cluster: servicetest.NewCluster(), Keyring: servicetest.Keyring(t)}.WithDefaults()
-	server := grpc.NewServer()
+	server := grpc.NewServer(grpc.MaxRecvMsgSize(8 << 20))
 	apigatewayv1.RegisterApiGatewayServer(server, apigateway.New(cfg))
 	ec2v1.RegisterEC2Server(server, ec2.New(cfg))
 	listener := bufconn.Listen(1 << 20)
@@ -187,7 +187,7 @@ func TestPrivateAPI(t *testing.T) {
 		{"Create API", url.Values{"name": {"Simple PetStore (Console, Private)"}}, "<h1><bdi>Simple PetStore (Console, Private)</bdi></h1>"},
 		{"Create endpoint", nil, "available"},
 		{"Create resource", url.Values{"path_part": {"pets"}}, ">/pets<"},
-		{"Create method", nil, "<td>MOCK"},
+		{"Create method", nil, ">Mock<"},
 		{"Use template", nil, "Gains access"},
 		{"Save", nil, "aws:SourceVpce"},
 		{"Deploy", nil, ".amazonaws.com/test"},

@@ -131,10 +131,11 @@ const maxCalls = 16
 
 // callsOf builds the API calls that a submitted form stands for. {name} in a value is a placeholder for a
 // field of an earlier call's response.
-func callsOf(values url.Values) ([]call, error) {
+func callsOf(values url.Values, as user) ([]call, error) {
 	if len(values["_operation"]) > maxCalls {
 		return nil, apierr.BadRequest("A form can make at most %d calls", maxCalls)
 	}
+	values = withFunctionURI(values, as)
 	var calls []call
 	for i, name := range values["_operation"] {
 		op, ok := operations()[name]
@@ -223,6 +224,10 @@ func set(m protoreflect.Message, path string, texts []string) error {
 		return set(inner, rest, texts)
 	}
 	text := texts[0]
+	if fd.FullName() == "postern.aws.v1.PatchOperation.path" && len(texts) == 2 {
+		// The first value is the path of a map, and the second is a key that the user has typed.
+		text += escapePointer(strings.TrimSpace(texts[1]))
+	}
 	if fd.Kind() == protoreflect.BoolKind {
 		// Use the last value, because a checkbox is preceded by a hidden field that supplies the unchecked
 		// value.
@@ -279,7 +284,7 @@ func (v *visit) do() error {
 	if err := v.r.ParseForm(); err != nil {
 		return apierr.BadRequest("The form can't be read: %v", err)
 	}
-	calls, err := callsOf(v.r.PostForm)
+	calls, err := callsOf(v.r.PostForm, v.User)
 	if err != nil {
 		return err
 	}

@@ -72,7 +72,14 @@ var kinds = []kind{
 			return []field{
 				{Name: "name", Label: "Name", Required: true},
 				{Name: "type", Label: "Type", Kind: "choice", Options: options("TOKEN", "REQUEST", "COGNITO_USER_POOLS")},
-				{Name: "authorizer_uri", Label: "Lambda function", Value: v.function(), Hint: "Not for user pools"},
+				hidden(functionField, "authorizer_uri"),
+				{
+					Name:    "authorizer_uri",
+					Label:   "Lambda function",
+					Value:   "NAME",
+					Options: v.functionSuggestions(),
+					Hint:    "The function’s name or ARN. Leave it empty for user pools.",
+				},
 				{Name: "provider_arns", Label: "ARNs of user pools"},
 				{Name: "identity_source", Label: "Token source", Value: "method.request.header.Authorization"},
 			}
@@ -352,10 +359,4 @@ func (k kind) table(v *visit, found [][]string) list {
 		all = append(all, row)
 	}
 	return v.newList("", columns, sortByName(all), "There are no "+k.Noun()+"s yet.")
-}
-
-// function returns an example of the URI by which integrations and authorizers invoke a Lambda function.
-func (v *visit) function() string {
-	return "arn:" + partition.Of(v.User.Region).ID + ":apigateway:" + v.User.Region + ":lambda:path/2015-03-31/functions/" +
-		partition.ARN("lambda", v.User.Region, v.User.Account, "function:NAME") + "/invocations"
 }

@@ -213,7 +213,8 @@ var templates = sync.OnceValue(func() map[string]*template.Template {
 		"plural": plural,
 		"kinds":  kindsOf,
 		"join":   func(list []string) string { return strings.Join(list, ", ") },
-	}).ParseFS(files, "pages/frame.html", "pages/form.html", "pages/parts.html", "pages/list.html", "pages/whydecision.html",
+	}).ParseFS(files, "pages/frame.html", "pages/form.html", "pages/parts.html", "pages/list.html", "pages/edit.html",
+		"pages/whydecision.html",
 		"pages/association.html"))
 	names, err := fs.Glob(files, "pages/*.html")
 	if err != nil {

@@ -54,7 +54,9 @@ func (v *visit) policyOf(page apiPage, here string) (policyPanel, error) {
 			return p, err
 		}
 	}
-	p.Effect = v.compare(page.RestApi, page.Stage, p.Live, p.Edited)
+	if page.Stage == "" || page.Compared {
+		p.Effect = v.compare(page.RestApi, page.Stage, p.Live, p.Edited)
+	}
 	p.Save = form{
 		As:         v.User,
 		Operations: []string{"apigateway update-rest-api"}, Submit: "Save", Next: here + "#policy",

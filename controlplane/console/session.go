@@ -59,8 +59,11 @@ func (v *visit) identify() bool {
 		in.Account, in.Region = account, region
 	}
 	most := int64(maxForm)
-	if v.r.URL.Path == signInPath {
+	switch v.r.URL.Path {
+	case signInPath:
 		most = maxSignIn
+	case importPath:
+		most = maxImport
 	}
 	v.r.Body = http.MaxBytesReader(v.w, v.r.Body, most)
 	ctx := v.r.Context()

@@ -56,7 +56,7 @@ func TestPrivateFlow(t *testing.T) {
 	b.until("can't call public APIs by their names")
 	b.until("available")
 	b.press("Create method")
-	b.until("MOCK")
+	b.until("Mock")
 	b.press("Use template")
 	b.until("Gains access")
 	b.press("Save")
@@ -86,7 +86,9 @@ func TestPrivateFlow(t *testing.T) {
 	b.until("if the path were /other")
 	b.shoot("#call", "console-call.png")
 
-	decision := regexp.MustCompile(`--decision ([a-z0-9]+)`).FindStringSubmatch(b.text())[1]
+	// The command is folded away, so it is not part of the visible text.
+	source := look[string](b, "document.body.textContent")
+	decision := regexp.MustCompile(`--decision ([a-z0-9]+)`).FindStringSubmatch(source)[1]
 
 	// A security group that admits nobody.
 	network := ec2.New(ec2.Options{BaseEndpoint: &b.site, Region: l.region, Credentials: keys})

@@ -1,0 +1,80 @@
+package console
+
+import (
+	"maps"
+	"net/url"
+	"strings"
+
+	"github.com/posternhq/postern/internal/aws/lambda"
+	"github.com/posternhq/postern/internal/aws/partition"
+	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
+)
+
+// functionField is the name of a hidden field. Its value is the name of another field, in which the user
+// may type a function's name or ARN instead of the integration URI that the API requires.
+const functionField = "_function"
+
+// withFunctionURI returns the values of a form, with the function in its functionField replaced by the
+// function's integration URI.
+func withFunctionURI(values url.Values, as user) url.Values {
+	name := values.Get(functionField)
+	if values.Get(name) == "" {
+		return values
+	}
+	values = maps.Clone(values)
+	values.Set(name, integrationURI(values.Get(name), as))
+	return values
+}
+
+// integrationURI returns the integration URI for a function's name or ARN. It returns a URL or an
+// integration URI unchanged.
+func integrationURI(backend string, as user) string {
+	backend = strings.TrimSpace(backend)
+	if backend == "" || strings.Contains(backend, "/") {
+		return backend
+	}
+	if !strings.HasPrefix(backend, "arn:") {
+		backend = partition.ARN("lambda", as.Region, as.Account, "function:"+backend)
+	}
+	return partition.ARN("apigateway", as.Region, "lambda", "path/2015-03-31/functions/"+backend+"/invocations")
+}
+
+// shortBackend returns the shortest text that integrationURI turns into uri.
+func shortBackend(uri string, as user) string {
+	if arn, ok := lambda.ARNOf(uri); ok {
+		for _, text := range []string{functionRef(uri).Label, arn} {
+			if integrationURI(text, as) == uri {
+				return text
+			}
+		}
+	}
+	return uri
+}
+
+// backendRef refers to the function, URL or AWS service that an integration calls.
+func backendRef(in *apigatewayv1.Integration, as user) ref {
+	arn, ok := lambda.ARNOf(in.GetUri())
+	if !ok {
+		return ref{ID: in.GetUri()}
+	}
+	if shortBackend(in.GetUri(), as) == arn {
+		// The function belongs to another account or region, so it has no page here.
+		return ref{ID: arn}
+	}
+	return functionRef(in.GetUri())
+}
+
+// functionSuggestions returns names of functions for a text input. It returns none if the functions cannot
+// be listed, because the user can still type a name.
+func (v *visit) functionSuggestions() []option {
+	answer, err := lambdav1.NewLambdaClient(v).ListFunctions(v.ctx, &lambdav1.ListFunctionsRequest{})
+	if err != nil {
+		return nil
+	}
+	var names []string
+	for _, f := range answer.GetFunctions() {
+		names = append(names, f.GetFunctionName())
+	}
+	return options(names...)
+}
