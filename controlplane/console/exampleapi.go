@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/internal/petstore"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
@@ -19,7 +21,7 @@ const (
 )
 
 // createExample creates and deploys the example API, and an endpoint through which the default VPC can call
-// it. If a step fails, it deletes the API again.
+// it. It tries the steps in a dry run first. If a step fails even so, it deletes the API again.
 func (v *visit) createExample() error {
 	// Finish even if the browser disconnects, so that no half of the example remains.
 	detached := context.WithoutCancel(v.ctx)
@@ -41,24 +43,44 @@ func (v *visit) createExample() error {
 	if err != nil {
 		return err
 	}
-	api, err := v.gateway.ImportRestApi(ctx, &apigatewayv1.ImportRestApiRequest{
-		Body:                       []byte(petstore.Definition),
-		EndpointConfigurationTypes: new("PRIVATE"),
-	})
+	if v.cfg.DryRun != nil {
+		if _, err := deployExample(ctx, v.cfg.DryRun(), endpoint); err != nil {
+			e := *apierr.FromGRPC(err)
+			e.Message = "The example was not created: " + e.Message
+			return &e
+		}
+	}
+	api, err := deployExample(ctx, v, endpoint)
+	if err != nil && api != nil {
+		return v.undoExample(detached, api.GetId(), err)
+	}
 	if err != nil {
 		return err
-	}
-	_, err = v.gateway.CreateDeployment(ctx, &apigatewayv1.CreateDeploymentRequest{RestApiId: api.GetId(), StageName: new(exampleStage)})
-	// The endpoint comes last, so that deleting the API undoes everything.
-	if err == nil && endpoint != nil {
-		_, err = v.ec2.CreateVpcEndpoint(ctx, endpoint)
-	}
-	if err != nil {
-		return v.undoExample(detached, api.GetId(), err)
 	}
 	v.remember(v.warnings)
 	v.redirect(apiRef(api.GetId(), "").URL)
 	return nil
+}
+
+// deployExample makes the calls that create the example. endpoint may be nil. If a call fails after the API
+// has been created, deployExample returns both the API and the error.
+func deployExample(
+	ctx context.Context, conn grpc.ClientConnInterface, endpoint *ec2v1.CreateVpcEndpointRequest,
+) (*apigatewayv1.RestApi, error) {
+	gateway := apigatewayv1.NewApiGatewayClient(conn)
+	api, err := gateway.ImportRestApi(ctx, &apigatewayv1.ImportRestApiRequest{
+		Body:                       []byte(petstore.Definition),
+		EndpointConfigurationTypes: new("PRIVATE"),
+	})
+	if err != nil {
+		return nil, err
+	}
+	_, err = gateway.CreateDeployment(ctx, &apigatewayv1.CreateDeploymentRequest{RestApiId: api.GetId(), StageName: new(exampleStage)})
+	// The endpoint comes last, so that deleting the API undoes everything.
+	if err == nil && endpoint != nil {
+		_, err = ec2v1.NewEC2Client(conn).CreateVpcEndpoint(ctx, endpoint)
+	}
+	return api, err
 }
 
 // undoExample deletes the example API, and returns cause with a description of what remains.
