@@ -44,7 +44,7 @@ func TestPrivateFlow(t *testing.T) {
 	l := start(t)
 	b := openTab(t, "http://"+l.Addresses().API)
 	b.as(1280, "light")
-	b.goTo("/console/")
+	b.goTo("/console/apis")
 	b.byKeyboard("name", "Simple PetStore (Console, Private)"+kb.Enter)
 	b.until("Without a resource policy a private API refuses every call")
 	api := look[string](b, "location.pathname")
