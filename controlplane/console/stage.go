@@ -175,6 +175,7 @@ func (p *stagePage) forms(as user, deployments []*apigatewayv1.Deployment) {
 			option{Value: "INFO", Label: "Errors and info"},
 		).showing(cmp.Or(p.GetMethodSettings().GetEntries()["*/*"].GetLoggingLevel(), "OFF")),
 	}
+	p.Settings[0].Hint = "As on AWS, the account needs a role for CloudWatch Logs first. `postern logs --help` shows how to set one."
 	p.Edit = e.replace("Save log level", p.Settings...)
 	p.Variables = e.table(stageVariables, p.GetVariables().GetEntries())
 	p.Delete = e.form("delete", "Delete stage")

@@ -47,6 +47,9 @@ func (v *visit) stageLog(api string, stage *apigatewayv1.Stage) stageLog {
 			log.Enabled = true
 		}
 	}
+	if !log.Enabled {
+		return log
+	}
 	query := &edgev1.LogQuery{ApiId: api, Stage: stage.GetStageName(), Status: log.Status, Path: log.Path, After: map[string]uint64{}}
 	for range maxLogPages {
 		answer, err := v.admin.ReadLogs(v.ctx, &adminv1.ReadLogsRequest{Query: query})

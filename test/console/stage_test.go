@@ -44,6 +44,13 @@ func TestMethodAndStage(t *testing.T) {
 	b.goTo(api)
 	b.press("Deploy")
 	b.until("Up to date")
+	keys := credentials.NewStaticCredentialsProvider("123456789012", "x", "")
+	apis := apigateway.New(apigateway.Options{BaseEndpoint: &b.site, Region: l.region, Credentials: keys})
+	must(apis.UpdateAccount(t.Context(), &apigateway.UpdateAccountInput{PatchOperations: []types.PatchOperation{{
+		Op:    types.OpReplace,
+		Path:  new("/cloudwatchRoleArn"),
+		Value: new("arn:aws:iam::123456789012:role/logs"),
+	}}}))(t)
 	b.goTo(stage)
 	b.until("Logging is off")
 	b.unfold("Set the log level")
@@ -52,8 +59,6 @@ func TestMethodAndStage(t *testing.T) {
 	b.until("No request has been logged yet")
 
 	// This is the state in which `postern api rollout` leaves a stage during its last step.
-	keys := credentials.NewStaticCredentialsProvider("123456789012", "x", "")
-	apis := apigateway.New(apigateway.Options{BaseEndpoint: &b.site, Region: l.region, Credentials: keys})
 	canary := must(apis.CreateDeployment(t.Context(), &apigateway.CreateDeploymentInput{
 		RestApiId:      &id,
 		StageName:      new("test"),
