@@ -7,6 +7,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/apigateway"
 	"github.com/aws/aws-sdk-go-v2/service/apigateway/types"
+	"github.com/aws/aws-sdk-go-v2/service/iam"
 )
 
 // TestMethodAndStage uploads a definition, edits a mapping template, and follows a request to the stage's log and to
@@ -46,6 +47,12 @@ func TestMethodAndStage(t *testing.T) {
 	b.until("Up to date")
 	keys := credentials.NewStaticCredentialsProvider("123456789012", "x", "")
 	apis := apigateway.New(apigateway.Options{BaseEndpoint: &b.site, Region: l.region, Credentials: keys})
+	roles := iam.New(iam.Options{BaseEndpoint: &b.site, Region: l.region, Credentials: keys})
+	must(roles.CreateRole(t.Context(), &iam.CreateRoleInput{
+		RoleName: new("logs"),
+		AssumeRolePolicyDocument: new(`{"Version": "2012-10-17", "Statement": [
+			{"Effect": "Allow", "Principal": {"Service": "apigateway.amazonaws.com"}, "Action": "sts:AssumeRole"}]}`),
+	}))(t)
 	must(apis.UpdateAccount(t.Context(), &apigateway.UpdateAccountInput{PatchOperations: []types.PatchOperation{{
 		Op:    types.OpReplace,
 		Path:  new("/cloudwatchRoleArn"),
