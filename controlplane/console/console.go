@@ -13,6 +13,9 @@
 //     policy.go and call.go implement panels of that page.
 //   - method.go and stage.go show a method and a stage, with forms that edit.go builds. openapi.go
 //     imports and exports OpenAPI definitions.
+//   - map*.go draw the network map and the access table, with package layout.
+//   - vpcpage.go, endpoint.go, stack.go, lambda.go and readonly.go show the other objects. They use the
+//     lists of list.go and the links of ref.go.
 //   - kinds.go implements the resource types that share a generic list page.
 //   - propagation.go shows how far changes have propagated.
 //   - cluster.go shows the cluster, clusterrun.go injects faults, and experiment.go shows a chaos

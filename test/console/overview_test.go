@@ -65,6 +65,7 @@ func TestOverview(t *testing.T) {
 		t.Errorf("the warning about %s links to %s", *strict.Id, link)
 	}
 	b.accessible("the overview")
+	b.shoot("header", "console-overview.png")
 	b.as(390, "dark")
 	b.accessible("the overview on a phone")
 }
