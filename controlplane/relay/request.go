@@ -15,14 +15,13 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// protocol is the way in which an integration's request encodes its operation and parameters.
+// protocol is the way in which an integration's request encodes its operation and parameters. The zero value stands for
+// REST, which selects the operation by the HTTP method and path.
 type protocol int
 
 const (
-	// restProtocol selects the operation by the HTTP method and path.
-	restProtocol protocol = iota
 	// jsonProtocol names the operation in X-Amz-Target, and has its parameters in a JSON body.
-	jsonProtocol
+	jsonProtocol protocol = iota + 1
 	// queryProtocol has the operation and its parameters in the query string or in a form.
 	queryProtocol
 )

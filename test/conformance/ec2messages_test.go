@@ -72,7 +72,7 @@ func TestEC2Messages(t *testing.T) {
 		{"CreateVpcEndpoint", endpoint(params{"VpcId": "vpc-" + absent}), "400 InvalidVpcID.NotFound The vpc ID 'vpc-" + absent + "' does not exist"},
 		{"CreateVpcEndpoint", endpoint(params{"DryRun": true}), "412 DryRunOperation Request would have succeeded, but DryRun flag is set."},
 		{"CreateVpcEndpoint", endpoint(params{"TagSpecifications": []any{params{"ResourceType": "vpc", "Tags": []any{params{"Key": "k", "Value": "v"}}}}}), "400 InvalidParameterValue "},
-		{"DescribeInstances", params{}, "501 "},
+		{"DescribeSnapshots", params{}, "501 "},
 	} {
 		answer, err := f.clients.invoke(t.Context(), "ec2", tc.operation, f.fill(tc.params).(map[string]any))
 		if err != nil {
