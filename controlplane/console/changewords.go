@@ -278,3 +278,9 @@ func (n narrator) objects(e *adminv1.AuditEvent) (refs []ref) {
 	}
 	return refs
 }
+
+// isStackProgress reports whether a write only records the progress of a stack's operation. The stack's page shows that
+// progress, and the changes to the stack's resources are writes of their own.
+func isStackProgress(e *adminv1.AuditEvent) bool {
+	return e.GetOperation() == "" && len(changedIDs(e, "stack"))+len(changedIDs(e, "stack-resource"))+len(changedIDs(e, "stack-event")) > 0
+}

@@ -209,7 +209,7 @@ func (o *overview) supervise(v *visit) {
 	o.Faults = append(o.Faults, records...)
 }
 
-// Troubled returns the names of the nodes, edges and processes that need attention.
+// Troubled returns the names of the nodes, edges, DNS servers and processes that need attention.
 func (o overview) Troubled() (names []string) {
 	note := func(name string) {
 		if !slices.Contains(names, name) {
@@ -221,7 +221,7 @@ func (o overview) Troubled() (names []string) {
 			note(n.GetId())
 		}
 	}
-	for _, r := range o.Edges.Remarks {
+	for _, r := range slices.Concat(o.Edges.Remarks, o.Resolvers.Remarks) {
 		for _, id := range r.Places {
 			if r.Serious {
 				note(id)

@@ -53,6 +53,8 @@ type lambdaPage struct {
 	Policy   string
 	Warnings awsWarnings
 	Log      string
+	// Registered is true if the function is not deployed, but runs on a server that was registered for it.
+	Registered bool
 }
 
 // lambdaFunction shows a function with its log.
@@ -61,8 +63,9 @@ func (v *visit) lambdaFunction() error {
 	f := frame{Title: name, Crumbs: []ref{{Label: "Functions", URL: Prefix + "functions"}}, Live: "function"}
 	functions := lambdav1.NewLambdaClient(v)
 	found, err := functions.GetFunctionConfiguration(v.ctx, &lambdav1.GetFunctionConfigurationRequest{FunctionName: &name})
-	if isMissing(err) && v.isRegistered(name) {
-		f.Data = lambdaPage{}
+	if isMissing(err) {
+		// An integration can name a function that does not exist, and links here.
+		f.Data = lambdaPage{Registered: v.isRegistered(name)}
 		return v.show("lambda", f)
 	}
 	if err != nil {

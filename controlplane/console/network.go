@@ -25,14 +25,10 @@ type vpc struct {
 
 // Label returns the VPC's label in a list of choices.
 func (v vpc) Label() string {
-	label := v.GetVpcId()
-	if v.Name != "" {
-		label = v.Name + " · " + label
+	if name := vpcName(v.Vpc); name != "" {
+		return name + " · " + v.GetVpcId()
 	}
-	if v.GetIsDefault() {
-		label += " (default)"
-	}
-	return label
+	return v.GetVpcId()
 }
 
 // free returns an unused address range that follows the ranges of all subnets.
@@ -67,7 +63,7 @@ func (v *visit) vpcs(next string) ([]vpc, error) {
 	}
 	var all []vpc
 	for _, found := range found.GetVpcs() {
-		one := vpc{Vpc: found, Name: nameTag(found.GetTags())}
+		one := vpc{Vpc: found, Name: vpcName(found)}
 		for _, s := range subnets.GetSubnets() {
 			if s.GetVpcId() == found.GetVpcId() {
 				one.Subnets = append(one.Subnets, s)

@@ -110,6 +110,9 @@ func (v *visit) writes() error {
 	every := 0
 	var rows [][]cell
 	for _, e := range slices.Backward(audit.GetEvents()) {
+		if isStackProgress(e) {
+			continue
+		}
 		version := strconv.FormatUint(e.GetIndex(), 10)
 		link := ref{Label: words.describe(e), URL: Prefix + "changes/" + version}
 		if e.GetIndex() == latest.GetIndex() {

@@ -100,6 +100,7 @@ document.addEventListener('DOMContentLoaded', () => {
     const every = Number(main().dataset.every);
     if (every && !document.hidden && Date.now() / 1000 % every < 1) refresh();
   }, 1000);
+  document.querySelector('.menu [aria-current]')?.scrollIntoView({block: 'nearest', inline: 'center'});
   if (navigator.clipboard) document.body.classList.add('copies');
 });
 
