@@ -9,6 +9,7 @@ import (
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/dataplane/permission"
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/dataplane/route"
 	"github.com/posternhq/postern/dataplane/stagelog"
 	"github.com/posternhq/postern/dataplane/usage"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
@@ -132,12 +133,11 @@ func authOf(authorizationType string) policy.Auth {
 // limits holds the method settings of a stage, keyed by path/VERB without the leading slash.
 type limits map[string]*apigatewayv1.MethodSetting
 
-// limitsOf normalizes the keys of method settings: ~1pets~1{id}/GET and pets/{id}/GET are the same.
+// limitsOf returns the method settings of a stage by their normalized keys.
 func limitsOf(m *edgev1.Stage) limits {
 	l := make(limits, len(m.GetMethodSettings()))
-	unescape := strings.NewReplacer("~1", "/", "~0", "~")
 	for key, s := range m.GetMethodSettings() {
-		l[strings.TrimPrefix(unescape.Replace(key), "/")] = s
+		l[route.SettingKey(key)] = s
 	}
 	return l
 }

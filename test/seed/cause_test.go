@@ -125,10 +125,26 @@ func TestCausesInIntegrations(t *testing.T) {
 		in.HttpMethod = aws.String("GET")
 		in.IntegrationHttpMethod = aws.String("POST")
 		must[*apigateway.PutIntegrationOutput](w, "change the integration")(w.api.PutIntegration(w.ctx, in))
+		must[*apigateway.PutIntegrationResponseOutput](w, "add a response")(w.api.PutIntegrationResponse(w.ctx, &apigateway.PutIntegrationResponseInput{
+			RestApiId: &a.id, ResourceId: &a.root, HttpMethod: in.HttpMethod, StatusCode: aws.String("200"),
+		}))
 		w.deploy(a)
 		w.settle()
 		w.stops(from(internet, a.url()), "integration", want)
 	}
+
+	a := w.publicAPI(types.EndpointTypeRegional)
+	must[*apigateway.DeleteIntegrationResponseOutput](w, "delete the response")(w.api.DeleteIntegrationResponse(w.ctx, &apigateway.DeleteIntegrationResponseInput{
+		RestApiId: &a.id, ResourceId: &a.root, HttpMethod: aws.String("GET"), StatusCode: aws.String("200"),
+	}))
+	w.deploy(a)
+	w.settle()
+	w.stops(from(internet, a.url()), "integration", "no integration response")
+	must[*apigateway.UpdateStageOutput](w, "throttle everything")(w.api.UpdateStage(w.ctx, &apigateway.UpdateStageInput{
+		RestApiId: &a.id, StageName: aws.String("test"),
+		PatchOperations: []types.PatchOperation{op(types.OpReplace, "/~1/GET/throttling/burstLimit", "0")},
+	}))
+	w.stops(from(internet, a.url()), "throttle", "429")
 }
 
 func TestCausesOfNames(t *testing.T) {

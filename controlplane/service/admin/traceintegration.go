@@ -28,12 +28,17 @@ func (t *trace) followIntegration(p *adminv1.ConnectionPath, d *edgev1.Decision)
 		return nil
 	}
 	k := api.GetKey()
+	if t.addMethodSettings(p, k, d); !p.GetReached() {
+		return nil
+	}
 	in, variables := t.deployedIntegration(k, d)
 	stage := functionaccess.Stage{Variables: variables}
 	function, isFunction := stage.Function(in.GetUri())
 	switch {
 	case in.GetConnectionType() == "VPC_LINK":
 		return t.followLink(p, d)
+	case in.GetType() == mapping.Mock && len(in.GetRequestTemplates().GetEntries()) == 0:
+		addUnchecked(p, hopIntegration, mapping.Mock, "has no request template, so it returns 500 unless the request's body gives a statusCode")
 	case in.GetType() == mapping.Mock:
 		addHops(p, reach.Hop{Kind: hopIntegration, Subject: mapping.Mock, Passes: true, Detail: "responds without a backend"})
 	case in.GetType() == mapping.HTTP || in.GetType() == mapping.HTTPProxy:

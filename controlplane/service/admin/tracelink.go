@@ -11,7 +11,6 @@ import (
 
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/model/reach"
-	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -54,17 +53,8 @@ func (t *trace) followLink(p *adminv1.ConnectionPath, d *edgev1.Decision) error 
 
 // deployedIntegration returns the integration of the method in a decision, and the variables of its stage.
 func (t *trace) deployedIntegration(api *statev1.Key, d *edgev1.Decision) (*apigatewayv1.Integration, map[string]string) {
-	child := func(kind statev1.Type, id string) *statev1.Record {
-		return t.view.Get(state.Key{Type: kind, Account: api.GetAccount(), Region: api.GetRegion(), ID: api.GetId() + "/" + id})
-	}
-	variables := child(statev1.Type_TYPE_STAGE, d.GetStage()).GetStage().GetVariables().GetEntries()
-	for _, r := range child(statev1.Type_TYPE_DEPLOYMENT, d.GetDeploymentId()).GetDeployment().GetResources() {
-		if r.GetPath() == d.GetResourcePath() {
-			methods := r.GetResourceMethods()
-			return cmp.Or(methods[d.GetMethod()], methods["ANY"]).GetMethodIntegration(), variables
-		}
-	}
-	return nil, nil
+	m, stage := t.deployedMethod(api, d)
+	return m.GetMethodIntegration(), stage.GetVariables().GetEntries()
 }
 
 // throughLink returns the trace of the request that an integration sends. It returns false if the host or port of
