@@ -118,6 +118,12 @@ func (v *visit) traceOnMap(p *mapPage, api *apigatewayv1.RestApi) error {
 	if err != nil {
 		return err
 	}
+	if asked := v.r.FormValue("stage"); asked != "" && r.stage != "" && asked != r.stage {
+		p.Unknown = append(p.Unknown, fmt.Sprintf("The API has no stage %.80q. The map shows the stage %s instead.", asked, r.stage))
+	}
+	if asked := v.r.FormValue("method"); asked != "" && r.method != "" && asked != r.method {
+		p.Unknown = append(p.Unknown, fmt.Sprintf("The method %.80q is not deployed. The map shows %s instead.", asked, r.method))
+	}
 	choices := func(values []string, chosen string) (list []option) {
 		for _, value := range values {
 			list = append(list, option{Value: value, Label: value, Chosen: value == chosen})

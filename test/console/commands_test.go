@@ -43,16 +43,18 @@ func TestCommands(t *testing.T) {
 			}
 		}
 	}
-	run("", false)
-	source, _ := l.page("", http.StatusOK)
+	run("apis", false)
+	source, _ := l.page("apis", http.StatusOK)
 	api := regexp.MustCompile(`apis/[a-z0-9]{10}`).FindString(source)
 	run(api+"?template=source-vpce", false)
 	for _, page := range []string{api + "/authorizers", api + "/models", api + "/gateway-responses", "usage-plans", "api-keys", "vpc-links", "network"} {
-		run(page, false)
+		run(page+"?create", false)
 		run(page, true)
 	}
+	source, _ = l.page("network", http.StatusOK)
+	run(regexp.MustCompile(`vpcs/vpc-[0-9a-f]+`).FindString(source), false)
 	run(api, true)
-	if source, _ = l.page("", http.StatusOK); strings.Contains(source, api) {
+	if source, _ = l.page("apis", http.StatusOK); strings.Contains(source, api) {
 		t.Error("the last command has not deleted the API")
 	}
 	if len(ran) < 20 {
