@@ -281,7 +281,8 @@ func (k kind) show(v *visit) error {
 	}
 	var ids []option
 	for _, row := range found {
-		ids = append(ids, option{Value: row[0], Label: strings.Join(slices.Compact(slices.Clone(row[:2])), " · ")})
+		label := strings.Join(slices.Compact([]string{row[0], inSentence(row[1], "")}), " · ")
+		ids = append(ids, option{Value: row[0], Label: label})
 	}
 	f := frame{Title: k.Title, Live: k.Live, Actions: []ref{{Label: "Create " + k.Noun(), URL: here + "?create"}}}
 	if k.OfAPI {

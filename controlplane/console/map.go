@@ -3,6 +3,7 @@ package console
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
@@ -16,8 +17,12 @@ const mapRecords = "vpc subnet vpc-endpoint security-group route-table network-a
 type mapPage struct {
 	Callers                      []callerGroup
 	APIs, Stages, Methods, Names []option
+	// Signer is the role or user that signs the request, as the user typed it.
+	Signer string
 	// Unknown explains the query parameters that name no object.
 	Unknown []string
+	// MissingAPI is set if the query names an API that is not on the map.
+	MissingAPI bool
 
 	Focus, Caller, API *mapObject
 	Trace              *mapTrace
@@ -28,7 +33,11 @@ type mapPage struct {
 
 // Command returns the command that explains the traced request.
 func (p *mapPage) Command() string {
-	return "postern vpc why " + quoted(p.Caller.ID) + " " + quoted(p.Trace.URL) + " -X " + p.Trace.Verb
+	command := "postern vpc why " + quoted(p.Caller.ID) + " " + quoted(p.Trace.URL) + " -X " + p.Trace.Verb
+	if p.Signer != "" {
+		command += " --as " + quoted(p.Signer)
+	}
+	return command
 }
 
 // callerGroup lists the callers of one kind.
@@ -37,15 +46,15 @@ type callerGroup struct {
 	Options []option
 }
 
-// networkMap draws the network. The query parameters from and api choose a request to trace, which stage, method and
-// name can refine. The parameter focus restricts the map to an object's neighborhood.
+// networkMap draws the network. The query parameters from and api choose a request to trace, which stage, method,
+// name and as can refine. The parameter focus restricts the map to an object's neighborhood.
 func (v *visit) networkMap() error {
 	in, err := v.readInventory()
 	if err != nil {
 		return err
 	}
 	g := in.graph()
-	page := &mapPage{}
+	page := &mapPage{Signer: strings.TrimSpace(v.r.FormValue("as"))}
 	var seeds []string
 	choose := func(parameter, what string, kinds ...mapKind) *mapObject {
 		name := v.r.FormValue(parameter)
@@ -60,6 +69,7 @@ func (v *visit) networkMap() error {
 	page.Focus = choose("focus", "object")
 	page.Caller = choose("from", "caller", mapInternet, mapVPC, mapInstance, mapFunction)
 	page.API = choose("api", "API", mapAPI)
+	page.MissingAPI = page.API == nil && v.r.FormValue("api") != ""
 	page.listChoices(g)
 
 	if page.API != nil {
@@ -92,7 +102,7 @@ func (v *visit) networkMap() error {
 func (p *mapPage) listChoices(g *mapGraph) {
 	byKind := map[mapKind][]option{}
 	for _, o := range g.objects {
-		label := o.Label()
+		label := inSentence(o.Label(), o.ID)
 		if o.Name != "" && o.Kind != mapFunction && o.Kind != mapInternet {
 			label += " · " + o.ID
 		}
@@ -138,6 +148,7 @@ func (v *visit) traceOnMap(p *mapPage, api *apigatewayv1.RestApi) error {
 	p.Methods = choices(r.methods, r.method)
 	p.Names = choices(slices.Compact(hosts), v.r.FormValue("name"))
 	if p.Caller != nil {
+		r.signer = p.Signer
 		p.Trace, err = v.traceRequest(r, p.Caller.ID, v.r.FormValue("name"))
 	}
 	return err

@@ -30,6 +30,8 @@ type mapRequest struct {
 	stages, methods []string
 	// names lists the ways to address the stage, beginning with the API's default name.
 	names []stageName
+	// signer is the name or ARN of the role or user that signs the request, or "".
+	signer string
 }
 
 // stageName is a host name, and the path that leads to a stage under that name.
@@ -156,7 +158,12 @@ func (v *visit) traceRequest(r *mapRequest, caller, host string) (*mapTrace, err
 	var firstErr error
 	for _, name := range names {
 		target := "https://" + name.host + name.base + pathParameter().ReplaceAllString(path, "1")
-		answer, err := v.admin.ExplainConnection(v.ctx, &adminv1.ExplainConnectionRequest{Client: caller, Target: target, Method: verb})
+		answer, err := v.admin.ExplainConnection(v.ctx, &adminv1.ExplainConnectionRequest{
+			Client: caller,
+			Target: target,
+			Method: verb,
+			Signer: r.signer,
+		})
 		if err != nil {
 			firstErr = cmp.Or(firstErr, err)
 			continue

@@ -25,10 +25,11 @@ var (
 	verdictAllowed          = mapVerdict{"Allowed", "The request is allowed", "good", 0, true}
 	verdictBackendUnchecked = mapVerdict{"Backend not checked", "The API accepts the request. Its backend was not checked", "warn", 1, true}
 	verdictUnchecked        = mapVerdict{"Not checked", "The request could not be checked completely", "warn", 2, false}
-	verdictFailsOnAWS       = mapVerdict{"Fails on AWS", "The request passes here, but would fail on AWS", "warn", 3, false}
-	verdictBackendFails     = mapVerdict{"Backend fails", "The API accepts the request, but cannot reach its backend", "bad", 4, true}
-	verdictBlocked          = mapVerdict{"Blocked", "The request is blocked", "bad", 5, false}
-	verdictUndeployed       = mapVerdict{"Not deployed", "The API has no stage, so it cannot be called", "bad", 6, false}
+	verdictNeedsCredentials = mapVerdict{"Needs credentials", "The request reaches the API, but lacks credentials", "warn", 3, false}
+	verdictFailsOnAWS       = mapVerdict{"Fails on AWS", "The request passes here, but would fail on AWS", "warn", 4, false}
+	verdictBackendFails     = mapVerdict{"Backend fails", "The API accepts the request, but cannot reach its backend", "bad", 5, true}
+	verdictBlocked          = mapVerdict{"Blocked", "The request is blocked", "bad", 6, false}
+	verdictUndeployed       = mapVerdict{"Not deployed", "The API has no stage, so it cannot be called", "bad", 7, false}
 )
 
 // mapTrace is the explanation of one request.
@@ -80,6 +81,9 @@ func (h mapHop) Class() string {
 	return "bad"
 }
 
+// asksForCredentials reports whether the hop checks a signature, a token or an API key.
+func (h mapHop) asksForCredentials() bool { return h.GetKind() == "caller" || h.GetKind() == "API key" }
+
 // judgePaths returns the trace of the worst path to an API. A client can pick any of a name's addresses, so one
 // open path does not make the request succeed.
 func judgePaths(api string, paths []*adminv1.ConnectionPath) *mapTrace {
@@ -124,6 +128,9 @@ func judgePath(api string, path *adminv1.ConnectionPath) *mapTrace {
 	switch {
 	case blocked >= 0 && accepted:
 		decide(verdictBackendFails, blocked)
+	case blocked >= 0 && ignored < 0 && t.Hops[blocked].asksForCredentials():
+		// The same caller may get through with credentials, so "Blocked" would promise too much.
+		decide(verdictNeedsCredentials, blocked)
 	case blocked >= 0:
 		decide(verdictBlocked, blocked)
 	case ignored >= 0:

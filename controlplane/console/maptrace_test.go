@@ -28,6 +28,8 @@ func TestMapVerdicts(t *testing.T) {
 		{"authorizer", paths{path(api, authorizer, backend)}, verdictUnchecked},
 		{"ignored rule", paths{path(egress, api, backend)}, verdictFailsOnAWS},
 		{"missing function", paths{path(api, &adminv1.Hop{Kind: "integration"})}, verdictBackendFails},
+		{"no signature", paths{path(api, &adminv1.Hop{Kind: "caller"})}, verdictNeedsCredentials},
+		{"no API key", paths{path(api, &adminv1.Hop{Kind: "API key"})}, verdictNeedsCredentials},
 		{"one of two addresses", paths{path(api, mock), path(ingress)}, verdictBlocked},
 		{"redirect at a balancer", paths{path(&adminv1.Hop{Kind: "listener rule", Passes: true})}, verdictUnchecked},
 		{"no path", nil, verdictUnchecked},

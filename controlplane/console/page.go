@@ -208,11 +208,12 @@ var templates = sync.OnceValue(func() map[string]*template.Template {
 		"clock": func(unixNano int64) string {
 			return time.Unix(0, unixNano).UTC().Format("2006-01-02 15:04:05") + " UTC"
 		},
-		"moment": moment,
-		"ago":    ago,
-		"plural": plural,
-		"kinds":  kindsOf,
-		"join":   func(list []string) string { return strings.Join(list, ", ") },
+		"moment":   moment,
+		"ago":      ago,
+		"plural":   plural,
+		"isolated": func(name string) string { return inSentence(name, "") },
+		"kinds":    kindsOf,
+		"join":     func(list []string) string { return strings.Join(list, ", ") },
 	}).ParseFS(files, "pages/frame.html", "pages/form.html", "pages/parts.html", "pages/list.html", "pages/edit.html",
 		"pages/whydecision.html",
 		"pages/association.html"))

@@ -25,7 +25,7 @@ func deployMapStack(t *testing.T, l *lab, site string) {
 	must(stacks.CreateStack(t.Context(), &cloudformation.CreateStackInput{
 		StackName:       name,
 		TemplateBody:    aws.String(string(must(os.ReadFile("testdata/map.yaml"))(t))),
-		Capabilities:    []cfntypes.Capability{cfntypes.CapabilityCapabilityIam},
+		Capabilities:    []cfntypes.Capability{cfntypes.CapabilityCapabilityNamedIam},
 		DisableRollback: aws.Bool(true),
 	}))(t)
 	poll.Until(t, "the stack is created", func() bool {
@@ -79,6 +79,13 @@ func TestNetworkMap(t *testing.T) {
 
 	// The form traces the chosen request.
 	look[any](b, `[...document.querySelector("[name=from]").options].find(o => o.text.startsWith("shop")).selected = true`)
+	b.press("Trace request")
+	b.until("The request is allowed")
+
+	// A method with IAM authorization is followed further once the request has a signer.
+	b.goTo("/console/map?from=shop&api=payments&method=POST+/")
+	b.until("lacks credentials")
+	b.fill("Sign as", "worker")
 	b.press("Trace request")
 	b.until("The request is allowed")
 

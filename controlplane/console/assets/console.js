@@ -101,6 +101,12 @@ document.addEventListener('DOMContentLoaded', () => {
     if (every && !document.hidden && Date.now() / 1000 % every < 1) refresh();
   }, 1000);
   document.querySelector('.menu [aria-current]')?.scrollIntoView({block: 'nearest', inline: 'center'});
+  // A map that is wider than the screen opens at the box that stops the request, or else at the chosen box.
+  const box = document.querySelector('.map-box.bad') || document.querySelector('.map-box:is(.warn, .good, .chosen)');
+  if (box) {
+    const frame = box.closest('.map-frame'), {left, width} = box.getBoundingClientRect();
+    frame.scrollLeft += left + width / 2 - frame.getBoundingClientRect().left - frame.clientWidth / 2;
+  }
   if (navigator.clipboard) document.body.classList.add('copies');
 });
 

@@ -204,7 +204,7 @@ func (t *trace) addRefusal(p *adminv1.ConnectionPath, hop reach.Hop, probe *edge
 	advice := d.GetCauses()
 	switch {
 	case result.GetRefusedAt() == edgev1.ProbeStep_PROBE_STEP_CALLER:
-		advice = append(advice, "To follow a signed request, add --as with a role or user.")
+		advice = append(advice, "To follow a signed request, name the role or user that signs it (--as).")
 	case len(advice) == 0 && d.GetAdvice() != "":
 		advice = []string{d.GetAdvice()}
 	}

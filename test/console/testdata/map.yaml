@@ -129,6 +129,7 @@ Resources:
   Role:
     Type: AWS::IAM::Role
     Properties:
+      RoleName: worker
       AssumeRolePolicyDocument:
         Version: "2012-10-17"
         Statement: [{Effect: Allow, Principal: {Service: lambda.amazonaws.com}, Action: "sts:AssumeRole"}]
@@ -185,9 +186,20 @@ Resources:
         Type: AWS_PROXY
         IntegrationHttpMethod: POST
         Uri: !Sub arn:aws:apigateway:us-west-2:lambda:path/2015-03-31/functions/${Charge.Arn}/invocations
+  PaymentsPost:
+    Type: AWS::ApiGateway::Method
+    Properties:
+      RestApiId: !Ref Payments
+      ResourceId: !GetAtt Payments.RootResourceId
+      HttpMethod: POST
+      AuthorizationType: AWS_IAM
+      Integration:
+        Type: AWS_PROXY
+        IntegrationHttpMethod: POST
+        Uri: !Sub arn:aws:apigateway:us-west-2:lambda:path/2015-03-31/functions/${Charge.Arn}/invocations
   PaymentsDeployment:
     Type: AWS::ApiGateway::Deployment
-    DependsOn: PaymentsGet
+    DependsOn: [PaymentsGet, PaymentsPost]
     Properties: {RestApiId: !Ref Payments, StageName: prod}
 
   Orders:
