@@ -275,7 +275,7 @@ func (r *run) attributes() map[string]map[string]any {
 	return all
 }
 
-// records returns the keys of all of the account's records, except tokens, which expire by themselves.
+// records returns the keys of all of the account's records, except records that outlive their resources.
 func (r *run) records() map[state.Key]bool {
 	r.Helper()
 	conn, err := channel.ToCluster("passthrough:///"+r.cluster.API, insecure.NewCredentials())
@@ -312,13 +312,22 @@ func (r *run) records() map[state.Key]bool {
 	}
 	all := map[state.Key]bool{}
 	for record := range v.Records() {
-		// As on AWS, a terminated instance remains visible for a while.
-		terminated := record.GetInstance().GetTerminatedAt() != 0
-		if k := state.KeyOf(record.GetKey()); k.Account == r.account && k.Type != statev1.Type_TYPE_TOKEN && !terminated {
+		if k := state.KeyOf(record.GetKey()); k.Account == r.account && !outlivesResource(record) {
 			all[k] = true
 		}
 	}
 	return all
+}
+
+// outlivesResource reports whether a record is meant to remain after its resource is destroyed. Tokens expire by
+// themselves. As on AWS, version numbers are never reused, and a terminated instance remains visible for a while.
+func outlivesResource(record *statev1.Record) bool {
+	switch record.GetKey().GetType() {
+	case statev1.Type_TYPE_TOKEN, statev1.Type_TYPE_LAST_VERSION:
+		return true
+	default:
+		return record.GetInstance().GetTerminatedAt() != 0
+	}
 }
 
 // cluster runs a cluster of one node and one edge until the test ends.
