@@ -71,8 +71,9 @@ func (c *cluster) restore(backup string) *processes.Process {
 		c.must(os.RemoveAll(node.Dir))
 		voters = append(voters, node.ID+"="+node.GRPC)
 	}
+	peers := strings.Join(voters, ",")
 	for _, node := range c.Nodes {
-		c.accounts[0].postern("admin", "snapshot", "restore", backup, "--data", c.Dir, "--id", node.ID, "--peers", strings.Join(voters, ","))
+		c.accounts[0].postern("admin", "snapshot", "restore", backup, "--data", c.Dir, "--id", node.ID, "--peers", peers)
 	}
 	c.must(clusters.StartAll(c.t.Context(), c.Nodes...))
 	leader, err := c.Leader(c.t.Context())

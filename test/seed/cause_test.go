@@ -125,18 +125,20 @@ func TestCausesInIntegrations(t *testing.T) {
 		in.HttpMethod = aws.String("GET")
 		in.IntegrationHttpMethod = aws.String("POST")
 		must[*apigateway.PutIntegrationOutput](w, "change the integration")(w.api.PutIntegration(w.ctx, in))
-		must[*apigateway.PutIntegrationResponseOutput](w, "add a response")(w.api.PutIntegrationResponse(w.ctx, &apigateway.PutIntegrationResponseInput{
+		response := &apigateway.PutIntegrationResponseInput{
 			RestApiId: &a.id, ResourceId: &a.root, HttpMethod: in.HttpMethod, StatusCode: aws.String("200"),
-		}))
+		}
+		must[*apigateway.PutIntegrationResponseOutput](w, "add a response")(w.api.PutIntegrationResponse(w.ctx, response))
 		w.deploy(a)
 		w.settle()
 		w.stops(from(internet, a.url()), "integration", want)
 	}
 
 	a := w.publicAPI(types.EndpointTypeRegional)
-	must[*apigateway.DeleteIntegrationResponseOutput](w, "delete the response")(w.api.DeleteIntegrationResponse(w.ctx, &apigateway.DeleteIntegrationResponseInput{
+	response := &apigateway.DeleteIntegrationResponseInput{
 		RestApiId: &a.id, ResourceId: &a.root, HttpMethod: aws.String("GET"), StatusCode: aws.String("200"),
-	}))
+	}
+	must[*apigateway.DeleteIntegrationResponseOutput](w, "delete the response")(w.api.DeleteIntegrationResponse(w.ctx, response))
 	w.deploy(a)
 	w.settle()
 	w.stops(from(internet, a.url()), "integration", "no integration response")

@@ -38,7 +38,8 @@ func (t *trace) followIntegration(p *adminv1.ConnectionPath, d *edgev1.Decision)
 	case in.GetConnectionType() == "VPC_LINK":
 		return t.followLink(p, d)
 	case in.GetType() == mapping.Mock && len(in.GetRequestTemplates().GetEntries()) == 0:
-		addUnchecked(p, hopIntegration, mapping.Mock, "has no request template, so it returns 500 unless the request's body gives a statusCode")
+		addUnchecked(p, hopIntegration, mapping.Mock,
+			"has no request template, so it returns 500 unless the request's body gives a statusCode")
 	case in.GetType() == mapping.Mock:
 		addHops(p, reach.Hop{Kind: hopIntegration, Subject: mapping.Mock, Passes: true, Detail: "responds without a backend"})
 	case in.GetType() == mapping.HTTP || in.GetType() == mapping.HTTPProxy:
