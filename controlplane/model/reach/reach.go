@@ -35,6 +35,8 @@ type Hop struct {
 	Passes bool
 	// Ignored is set if Postern lets the connection pass where AWS would not.
 	Ignored bool
+	// Partial is set, together with Passes, if the hop stops only some connections.
+	Partial bool
 	Detail  string
 }
 

@@ -3,6 +3,8 @@ package admin
 import (
 	"context"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/model/cause"
 	"github.com/posternhq/postern/controlplane/model/reach"
@@ -11,6 +13,13 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+const (
+	// maxPaths limits the work of one trace, because the choices at successive hops multiply.
+	maxPaths = 256
+	// hopPaths is the kind of the hop that reports this limit.
+	hopPaths = "other paths"
 )
 
 // trace is one explanation in progress. The files trace*.go follow the target's name, the network and the request.
@@ -22,6 +31,8 @@ type trace struct {
 	req    *adminv1.ExplainConnectionRequest
 	client client
 	target target
+	// response collects the paths. The traces behind load balancers and VPC links share it.
+	response *adminv1.ExplainConnectionResponse
 	// balancers counts the load balancers that the trace has passed.
 	balancers int
 	// unverified is set if the sender of the request does not verify certificates, as a load balancer does not.
@@ -46,37 +57,67 @@ func (a *server) ExplainConnection(ctx context.Context, req *adminv1.ExplainConn
 	if t.target.url == nil && (req.GetMethod() != "" || len(req.GetHeaders()) > 0 || req.GetSigner() != "") {
 		return nil, apierr.BadRequest("A method, headers and a signer apply only to a request: give a URL as the target")
 	}
-	if !named {
-		return t.followInterfaces()
+	t.response = &adminv1.ExplainConnectionResponse{}
+	if named {
+		err = t.followName()
+	} else {
+		err = t.followInterfaces()
 	}
-	paths, err := t.followName()
-	return &adminv1.ExplainConnectionResponse{Paths: paths}, err
-}
-
-// followInterfaces explains the connections to an endpoint, a network interface or a private address.
-func (t *trace) followInterfaces() (*adminv1.ExplainConnectionResponse, error) {
-	targets, err := t.targetEnds()
 	if err != nil {
 		return nil, err
 	}
-	answer := &adminv1.ExplainConnectionResponse{}
+	conclude(t.response)
+	return t.response, nil
+}
+
+// followInterfaces explains the connections to an endpoint, a network interface or a private address.
+func (t *trace) followInterfaces() error {
+	targets, err := t.targetEnds()
+	if err != nil {
+		return err
+	}
 	for _, to := range targets {
-		p := t.newPath(to.Address().String())
-		if err := t.followInterface(p, to); err != nil {
-			return nil, err
+		if err := t.followInterface(t.newPath(to.Address().String()), to); err != nil {
+			return err
 		}
-		answer.Paths = append(answer.Paths, p)
 	}
 	if r := t.view.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", t.req.GetTarget()); r != nil {
 		for _, api := range ec2.CapturedAPIs(t.view, state.KeyOf(r.GetKey()), r.GetVpcEndpoint()) {
-			answer.CapturedApis = append(answer.CapturedApis, api.GetId())
+			t.response.CapturedApis = append(t.response.CapturedApis, api.GetId())
 		}
 	}
-	return answer, nil
+	return nil
 }
 
+// newPath adds an empty path to the response.
 func (t *trace) newPath(address string) *adminv1.ConnectionPath {
-	return &adminv1.ConnectionPath{Source: t.client.address.String(), Address: address}
+	p := &adminv1.ConnectionPath{Source: t.client.address.String(), Address: address}
+	t.response.Paths = append(t.response.Paths, p)
+	return p
+}
+
+// branch continues p once for each choice that a request can meet next, such as "at edge2". It calls follow with the
+// index of the choice and a path of its own. Paths that end alike are merged later, by conclude.
+func (t *trace) branch(p *adminv1.ConnectionPath, choices []string, follow func(int, *adminv1.ConnectionPath) error) error {
+	if len(choices) == 1 {
+		return follow(0, p)
+	}
+	trunk := proto.CloneOf(p)
+	for i, choice := range choices {
+		if i > 0 {
+			p = proto.CloneOf(trunk)
+			t.response.Paths = append(t.response.Paths, p)
+		}
+		p.Choices = append(p.Choices, choice)
+		if len(t.response.GetPaths()) > maxPaths {
+			addUnchecked(p, hopPaths, "", "the request has too many possible paths, so the remaining paths were not followed")
+			return nil
+		}
+		if err := follow(i, p); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // causes returns the finder for the causes that the caller may see.
@@ -102,6 +143,7 @@ func addHops(path *adminv1.ConnectionPath, hops ...reach.Hop) {
 			Subject: h.Subject,
 			Passes:  h.Passes,
 			Ignored: h.Ignored,
+			Partial: h.Partial,
 			Detail:  h.Detail,
 		})
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/model/reach"
-	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 )
 
@@ -15,23 +14,21 @@ import (
 const hopName = "name"
 
 // followName resolves the target's name as the client would, and follows each resulting address.
-func (t *trace) followName() ([]*adminv1.ConnectionPath, error) {
+func (t *trace) followName() error {
 	host := t.target.host
 	if address, ok := parseAddress(host); ok {
-		p := t.newPath(host)
-		return []*adminv1.ConnectionPath{p}, t.followAddress(p, address, nil)
+		return t.followAddress(t.newPath(host), address, nil)
 	}
 	explained, err := t.admin.explainName(t.ctx, &dnsv1.Question{Name: host, Type: "A", Place: t.client.resolver()})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	var paths []*adminv1.ConnectionPath
 	followed := map[string]bool{}
 	// While a DNS change is propagating, name servers disagree, so the resolver has several possible
 	// answers. Follow each of them.
 	for _, o := range explained.GetServers()[0].GetExplanation().GetPlaces()[0].GetOutcomes() {
 		if o.GetResult() == nil {
-			return nil, apierr.New(apierr.KindInvalid, "InvalidParameterValue",
+			return apierr.New(apierr.KindInvalid, "InvalidParameterValue",
 				"The resolver %s forwards %s to another server: use the address that this server returns as the target",
 				t.client.resolver(), host)
 		}
@@ -40,7 +37,6 @@ func (t *trace) followName() ([]*adminv1.ConnectionPath, error) {
 			followed[host] = true
 			p := t.newPath(host)
 			addHops(p, reach.Hop{Kind: hopName, Subject: host, Detail: t.unresolved(o.GetResult())})
-			paths = append(paths, p)
 		}
 		for _, address := range addresses {
 			if followed[address.String()] {
@@ -50,12 +46,11 @@ func (t *trace) followName() ([]*adminv1.ConnectionPath, error) {
 			p := t.newPath(address.String())
 			resolved := &reach.Hop{Kind: hopName, Subject: host, Passes: true, Detail: "resolves to " + address.String()}
 			if err := t.followAddress(p, address, resolved); err != nil {
-				return nil, err
+				return err
 			}
-			paths = append(paths, p)
 		}
 	}
-	return paths, nil
+	return nil
 }
 
 // unresolved says why the target's name has no address.

@@ -28,6 +28,70 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Verdict says what happens to the requests of a client, on all of their paths.
+type Verdict int32
+
+const (
+	Verdict_VERDICT_UNSPECIFIED Verdict = 0
+	// Every hop of every path was checked, and passes.
+	Verdict_VERDICT_REACHED Verdict = 1
+	// No hop stops the request, but some hops are unchecked.
+	Verdict_VERDICT_UNCHECKED Verdict = 2
+	// Some requests are stopped, and others are not.
+	Verdict_VERDICT_PARTIAL Verdict = 3
+	// Every path is stopped.
+	Verdict_VERDICT_STOPPED Verdict = 4
+	// An edge could not be asked, so the paths may be incomplete.
+	Verdict_VERDICT_UNKNOWN Verdict = 5
+)
+
+// Enum value maps for Verdict.
+var (
+	Verdict_name = map[int32]string{
+		0: "VERDICT_UNSPECIFIED",
+		1: "VERDICT_REACHED",
+		2: "VERDICT_UNCHECKED",
+		3: "VERDICT_PARTIAL",
+		4: "VERDICT_STOPPED",
+		5: "VERDICT_UNKNOWN",
+	}
+	Verdict_value = map[string]int32{
+		"VERDICT_UNSPECIFIED": 0,
+		"VERDICT_REACHED":     1,
+		"VERDICT_UNCHECKED":   2,
+		"VERDICT_PARTIAL":     3,
+		"VERDICT_STOPPED":     4,
+		"VERDICT_UNKNOWN":     5,
+	}
+)
+
+func (x Verdict) Enum() *Verdict {
+	p := new(Verdict)
+	*p = x
+	return p
+}
+
+func (x Verdict) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Verdict) Descriptor() protoreflect.EnumDescriptor {
+	return file_postern_admin_v1_admin_proto_enumTypes[0].Descriptor()
+}
+
+func (Verdict) Type() protoreflect.EnumType {
+	return &file_postern_admin_v1_admin_proto_enumTypes[0]
+}
+
+func (x Verdict) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Verdict.Descriptor instead.
+func (Verdict) EnumDescriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{0}
+}
+
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -4781,11 +4845,18 @@ func (x *ExplainConnectionRequest) GetRoutes() []string {
 
 type ExplainConnectionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One path for each address of the target.
+	// One path for each address of the target. An address has several paths if its requests can end in
+	// different ways, for example at different edges or targets.
 	Paths []*ConnectionPath `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
 	// For a VPC endpoint as target: the ids of the caller's public APIs that clients in the
 	// endpoint's VPC can't call by their usual names, because its private DNS answers for them.
-	CapturedApis  []string `protobuf:"bytes,2,rep,name=captured_apis,json=capturedApis,proto3" json:"captured_apis,omitempty"`
+	CapturedApis []string `protobuf:"bytes,2,rep,name=captured_apis,json=capturedApis,proto3" json:"captured_apis,omitempty"`
+	// The conclusion from all paths.
+	Verdict Verdict `protobuf:"varint,3,opt,name=verdict,proto3,enum=postern.admin.v1.Verdict" json:"verdict,omitempty"`
+	// The verdict in words, with everything that was not checked.
+	Summary string `protobuf:"bytes,4,opt,name=summary,proto3" json:"summary,omitempty"`
+	// The edges that may serve the request but could not be asked, each with the reason.
+	UnaskedEdges  map[string]string `protobuf:"bytes,5,rep,name=unasked_edges,json=unaskedEdges,proto3" json:"unasked_edges,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4834,6 +4905,27 @@ func (x *ExplainConnectionResponse) GetCapturedApis() []string {
 	return nil
 }
 
+func (x *ExplainConnectionResponse) GetVerdict() Verdict {
+	if x != nil {
+		return x.Verdict
+	}
+	return Verdict_VERDICT_UNSPECIFIED
+}
+
+func (x *ExplainConnectionResponse) GetSummary() string {
+	if x != nil {
+		return x.Summary
+	}
+	return ""
+}
+
+func (x *ExplainConnectionResponse) GetUnaskedEdges() map[string]string {
+	if x != nil {
+		return x.UnaskedEdges
+	}
+	return nil
+}
+
 type ConnectionPath struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Source string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
@@ -4843,9 +4935,15 @@ type ConnectionPath struct {
 	// The hops, up to and including the hop that blocks the connection.
 	Hops []*Hop `protobuf:"bytes,4,rep,name=hops,proto3" json:"hops,omitempty"`
 	// The edge's evidence, if an edge would refuse the request.
-	Refusal       *v12.Decision `protobuf:"bytes,100,opt,name=refusal,proto3" json:"refusal,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Refusal *v12.Decision `protobuf:"bytes,100,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	// The HTTP status that the client gets. It is 0 if there is no response, or the status is not known.
+	Status uint32 `protobuf:"varint,101,opt,name=status,proto3" json:"status,omitempty"`
+	// The choices that lead a request to this path, such as "at edge2" or "in the canary".
+	Choices []string `protobuf:"bytes,102,rep,name=choices,proto3" json:"choices,omitempty"`
+	// Whether the client cannot even connect to the address. Most clients then try the next address.
+	ConnectionFails bool `protobuf:"varint,103,opt,name=connection_fails,json=connectionFails,proto3" json:"connection_fails,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ConnectionPath) Reset() {
@@ -4913,6 +5011,27 @@ func (x *ConnectionPath) GetRefusal() *v12.Decision {
 	return nil
 }
 
+func (x *ConnectionPath) GetStatus() uint32 {
+	if x != nil {
+		return x.Status
+	}
+	return 0
+}
+
+func (x *ConnectionPath) GetChoices() []string {
+	if x != nil {
+		return x.Choices
+	}
+	return nil
+}
+
+func (x *ConnectionPath) GetConnectionFails() bool {
+	if x != nil {
+		return x.ConnectionFails
+	}
+	return false
+}
+
 type Hop struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Kind    string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`       // such as "route"
@@ -4922,7 +5041,9 @@ type Hop struct {
 	Ignored bool   `protobuf:"varint,4,opt,name=ignored,proto3" json:"ignored,omitempty"`
 	Detail  string `protobuf:"bytes,5,opt,name=detail,proto3" json:"detail,omitempty"`
 	// The hop could not be decided, for example because it depends on an authorizer's function.
-	Unchecked     bool `protobuf:"varint,100,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
+	Unchecked bool `protobuf:"varint,100,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
+	// The hop stops only some connections, such as those from certain source ports. The path follows the others.
+	Partial       bool `protobuf:"varint,101,opt,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4995,6 +5116,13 @@ func (x *Hop) GetDetail() string {
 func (x *Hop) GetUnchecked() bool {
 	if x != nil {
 		return x.Unchecked
+	}
+	return false
+}
+
+func (x *Hop) GetPartial() bool {
+	if x != nil {
+		return x.Partial
 	}
 	return false
 }
@@ -6822,23 +6950,33 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x06routes\x18g \x03(\tR\x06routes\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"x\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xec\x02\n" +
 	"\x19ExplainConnectionResponse\x126\n" +
 	"\x05paths\x18\x01 \x03(\v2 .postern.admin.v1.ConnectionPathR\x05paths\x12#\n" +
-	"\rcaptured_apis\x18\x02 \x03(\tR\fcapturedApis\"\xbc\x01\n" +
+	"\rcaptured_apis\x18\x02 \x03(\tR\fcapturedApis\x123\n" +
+	"\averdict\x18\x03 \x01(\x0e2\x19.postern.admin.v1.VerdictR\averdict\x12\x18\n" +
+	"\asummary\x18\x04 \x01(\tR\asummary\x12b\n" +
+	"\runasked_edges\x18\x05 \x03(\v2=.postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntryR\funaskedEdges\x1a?\n" +
+	"\x11UnaskedEdgesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x99\x02\n" +
 	"\x0eConnectionPath\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x18\n" +
 	"\areached\x18\x03 \x01(\bR\areached\x12)\n" +
 	"\x04hops\x18\x04 \x03(\v2\x15.postern.admin.v1.HopR\x04hops\x123\n" +
-	"\arefusal\x18d \x01(\v2\x19.postern.edge.v1.DecisionR\arefusal\"\x9b\x01\n" +
+	"\arefusal\x18d \x01(\v2\x19.postern.edge.v1.DecisionR\arefusal\x12\x16\n" +
+	"\x06status\x18e \x01(\rR\x06status\x12\x18\n" +
+	"\achoices\x18f \x03(\tR\achoices\x12)\n" +
+	"\x10connection_fails\x18g \x01(\bR\x0fconnectionFails\"\xb5\x01\n" +
 	"\x03Hop\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +
 	"\x06passes\x18\x03 \x01(\bR\x06passes\x12\x18\n" +
 	"\aignored\x18\x04 \x01(\bR\aignored\x12\x16\n" +
 	"\x06detail\x18\x05 \x01(\tR\x06detail\x12\x1c\n" +
-	"\tunchecked\x18d \x01(\bR\tunchecked\"\x15\n" +
+	"\tunchecked\x18d \x01(\bR\tunchecked\x12\x18\n" +
+	"\apartial\x18e \x01(\bR\apartial\"\x15\n" +
 	"\x13ListWarningsRequest\"e\n" +
 	"\x14ListWarningsResponse\x125\n" +
 	"\bwarnings\x18\x01 \x03(\v2\x19.postern.admin.v1.WarningR\bwarnings\x12\x16\n" +
@@ -6938,7 +7076,14 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\"\x15\n" +
 	"\x13SaveSnapshotRequest\"*\n" +
 	"\x14SaveSnapshotResponse\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data2\x83 \n" +
+	"\x04data\x18\x01 \x01(\fR\x04data*\x8d\x01\n" +
+	"\aVerdict\x12\x17\n" +
+	"\x13VERDICT_UNSPECIFIED\x10\x00\x12\x13\n" +
+	"\x0fVERDICT_REACHED\x10\x01\x12\x15\n" +
+	"\x11VERDICT_UNCHECKED\x10\x02\x12\x13\n" +
+	"\x0fVERDICT_PARTIAL\x10\x03\x12\x13\n" +
+	"\x0fVERDICT_STOPPED\x10\x04\x12\x13\n" +
+	"\x0fVERDICT_UNKNOWN\x10\x052\x83 \n" +
 	"\x05Admin\x12K\n" +
 	"\x06Status\x12\x1f.postern.admin.v1.StatusRequest\x1a .postern.admin.v1.StatusResponse\x12G\n" +
 	"\x04Wait\x12\x1d.postern.admin.v1.WaitRequest\x1a\x1e.postern.admin.v1.WaitResponse0\x01\x12T\n" +
@@ -6998,300 +7143,305 @@ func file_postern_admin_v1_admin_proto_rawDescGZIP() []byte {
 	return file_postern_admin_v1_admin_proto_rawDescData
 }
 
-var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 117)
+var file_postern_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 118)
 var file_postern_admin_v1_admin_proto_goTypes = []any{
-	(*StatusRequest)(nil),                 // 0: postern.admin.v1.StatusRequest
-	(*Node)(nil),                          // 1: postern.admin.v1.Node
-	(*Place)(nil),                         // 2: postern.admin.v1.Place
-	(*Rejection)(nil),                     // 3: postern.admin.v1.Rejection
-	(*DnsStatus)(nil),                     // 4: postern.admin.v1.DnsStatus
-	(*StatusResponse)(nil),                // 5: postern.admin.v1.StatusResponse
-	(*WaitRequest)(nil),                   // 6: postern.admin.v1.WaitRequest
-	(*WaitResponse)(nil),                  // 7: postern.admin.v1.WaitResponse
-	(*ListPeersRequest)(nil),              // 8: postern.admin.v1.ListPeersRequest
-	(*ListPeersResponse)(nil),             // 9: postern.admin.v1.ListPeersResponse
-	(*AddPeerRequest)(nil),                // 10: postern.admin.v1.AddPeerRequest
-	(*AddPeerResponse)(nil),               // 11: postern.admin.v1.AddPeerResponse
-	(*RemovePeerRequest)(nil),             // 12: postern.admin.v1.RemovePeerRequest
-	(*RemovePeerResponse)(nil),            // 13: postern.admin.v1.RemovePeerResponse
-	(*TransferLeaderRequest)(nil),         // 14: postern.admin.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil),        // 15: postern.admin.v1.TransferLeaderResponse
-	(*PlaceRegistration)(nil),             // 16: postern.admin.v1.PlaceRegistration
-	(*RegisterPlacesRequest)(nil),         // 17: postern.admin.v1.RegisterPlacesRequest
-	(*RegisterPlacesResponse)(nil),        // 18: postern.admin.v1.RegisterPlacesResponse
-	(*RemovePlaceRequest)(nil),            // 19: postern.admin.v1.RemovePlaceRequest
-	(*RemovePlaceResponse)(nil),           // 20: postern.admin.v1.RemovePlaceResponse
-	(*RevokeCertificateRequest)(nil),      // 21: postern.admin.v1.RevokeCertificateRequest
-	(*RevokeCertificateResponse)(nil),     // 22: postern.admin.v1.RevokeCertificateResponse
-	(*ListCertificatesRequest)(nil),       // 23: postern.admin.v1.ListCertificatesRequest
-	(*ListCertificatesResponse)(nil),      // 24: postern.admin.v1.ListCertificatesResponse
-	(*HeldCertificates)(nil),              // 25: postern.admin.v1.HeldCertificates
-	(*Settings)(nil),                      // 26: postern.admin.v1.Settings
-	(*GetSettingsRequest)(nil),            // 27: postern.admin.v1.GetSettingsRequest
-	(*GetSettingsResponse)(nil),           // 28: postern.admin.v1.GetSettingsResponse
-	(*UpdateSettingsRequest)(nil),         // 29: postern.admin.v1.UpdateSettingsRequest
-	(*UpdateSettingsResponse)(nil),        // 30: postern.admin.v1.UpdateSettingsResponse
-	(*AdvanceDnsRequest)(nil),             // 31: postern.admin.v1.AdvanceDnsRequest
-	(*AdvanceDnsResponse)(nil),            // 32: postern.admin.v1.AdvanceDnsResponse
-	(*ListDnsChangesRequest)(nil),         // 33: postern.admin.v1.ListDnsChangesRequest
-	(*DnsChangeStatus)(nil),               // 34: postern.admin.v1.DnsChangeStatus
-	(*AuthorityInstant)(nil),              // 35: postern.admin.v1.AuthorityInstant
-	(*ListDnsChangesResponse)(nil),        // 36: postern.admin.v1.ListDnsChangesResponse
-	(*DnsFault)(nil),                      // 37: postern.admin.v1.DnsFault
-	(*SetDnsFaultRequest)(nil),            // 38: postern.admin.v1.SetDnsFaultRequest
-	(*SetDnsFaultResponse)(nil),           // 39: postern.admin.v1.SetDnsFaultResponse
-	(*ListDnsFaultsRequest)(nil),          // 40: postern.admin.v1.ListDnsFaultsRequest
-	(*ListDnsFaultsResponse)(nil),         // 41: postern.admin.v1.ListDnsFaultsResponse
-	(*ClearDnsFaultsRequest)(nil),         // 42: postern.admin.v1.ClearDnsFaultsRequest
-	(*ClearDnsFaultsResponse)(nil),        // 43: postern.admin.v1.ClearDnsFaultsResponse
-	(*EnsureClientRequest)(nil),           // 44: postern.admin.v1.EnsureClientRequest
-	(*EnsureClientResponse)(nil),          // 45: postern.admin.v1.EnsureClientResponse
-	(*EnsureFunctionSessionRequest)(nil),  // 46: postern.admin.v1.EnsureFunctionSessionRequest
-	(*EnsureFunctionSessionResponse)(nil), // 47: postern.admin.v1.EnsureFunctionSessionResponse
-	(*CreateInstanceSessionRequest)(nil),  // 48: postern.admin.v1.CreateInstanceSessionRequest
-	(*CreateInstanceSessionResponse)(nil), // 49: postern.admin.v1.CreateInstanceSessionResponse
-	(*AddressMapping)(nil),                // 50: postern.admin.v1.AddressMapping
-	(*KeepServerRequest)(nil),             // 51: postern.admin.v1.KeepServerRequest
-	(*KeepServerResponse)(nil),            // 52: postern.admin.v1.KeepServerResponse
-	(*RemoteClient)(nil),                  // 53: postern.admin.v1.RemoteClient
-	(*Ingress)(nil),                       // 54: postern.admin.v1.Ingress
-	(*RemoveServerRequest)(nil),           // 55: postern.admin.v1.RemoveServerRequest
-	(*RemoveServerResponse)(nil),          // 56: postern.admin.v1.RemoveServerResponse
-	(*ListServersRequest)(nil),            // 57: postern.admin.v1.ListServersRequest
-	(*ListServersResponse)(nil),           // 58: postern.admin.v1.ListServersResponse
-	(*ExplainDecisionRequest)(nil),        // 59: postern.admin.v1.ExplainDecisionRequest
-	(*ExplainDecisionResponse)(nil),       // 60: postern.admin.v1.ExplainDecisionResponse
-	(*ListDecisionsRequest)(nil),          // 61: postern.admin.v1.ListDecisionsRequest
-	(*ListDecisionsResponse)(nil),         // 62: postern.admin.v1.ListDecisionsResponse
-	(*TryPolicyRequest)(nil),              // 63: postern.admin.v1.TryPolicyRequest
-	(*TryPolicyResponse)(nil),             // 64: postern.admin.v1.TryPolicyResponse
-	(*GetCanaryCountsRequest)(nil),        // 65: postern.admin.v1.GetCanaryCountsRequest
-	(*GetCanaryCountsResponse)(nil),       // 66: postern.admin.v1.GetCanaryCountsResponse
-	(*GetTrafficRequest)(nil),             // 67: postern.admin.v1.GetTrafficRequest
-	(*GetTrafficResponse)(nil),            // 68: postern.admin.v1.GetTrafficResponse
-	(*ReadLogsRequest)(nil),               // 69: postern.admin.v1.ReadLogsRequest
-	(*ReadLogsResponse)(nil),              // 70: postern.admin.v1.ReadLogsResponse
-	(*ExplainNameRequest)(nil),            // 71: postern.admin.v1.ExplainNameRequest
-	(*ExplainNameResponse)(nil),           // 72: postern.admin.v1.ExplainNameResponse
-	(*NameServer)(nil),                    // 73: postern.admin.v1.NameServer
-	(*ExplainConnectionRequest)(nil),      // 74: postern.admin.v1.ExplainConnectionRequest
-	(*ExplainConnectionResponse)(nil),     // 75: postern.admin.v1.ExplainConnectionResponse
-	(*ConnectionPath)(nil),                // 76: postern.admin.v1.ConnectionPath
-	(*Hop)(nil),                           // 77: postern.admin.v1.Hop
-	(*ListWarningsRequest)(nil),           // 78: postern.admin.v1.ListWarningsRequest
-	(*ListWarningsResponse)(nil),          // 79: postern.admin.v1.ListWarningsResponse
-	(*Warning)(nil),                       // 80: postern.admin.v1.Warning
-	(*FollowDnsChangesRequest)(nil),       // 81: postern.admin.v1.FollowDnsChangesRequest
-	(*FollowDnsChangesResponse)(nil),      // 82: postern.admin.v1.FollowDnsChangesResponse
-	(*NameServerProgress)(nil),            // 83: postern.admin.v1.NameServerProgress
-	(*ResetRequest)(nil),                  // 84: postern.admin.v1.ResetRequest
-	(*ResetResponse)(nil),                 // 85: postern.admin.v1.ResetResponse
-	(*ListAuditEventsRequest)(nil),        // 86: postern.admin.v1.ListAuditEventsRequest
-	(*ListAuditEventsResponse)(nil),       // 87: postern.admin.v1.ListAuditEventsResponse
-	(*AuditEvent)(nil),                    // 88: postern.admin.v1.AuditEvent
-	(*AuditChange)(nil),                   // 89: postern.admin.v1.AuditChange
-	(*CreateAccountRequest)(nil),          // 90: postern.admin.v1.CreateAccountRequest
-	(*CreateAccountResponse)(nil),         // 91: postern.admin.v1.CreateAccountResponse
-	(*CreateConsoleLinkRequest)(nil),      // 92: postern.admin.v1.CreateConsoleLinkRequest
-	(*CreateConsoleLinkResponse)(nil),     // 93: postern.admin.v1.CreateConsoleLinkResponse
-	(*UseConsoleLinkRequest)(nil),         // 94: postern.admin.v1.UseConsoleLinkRequest
-	(*UseConsoleLinkResponse)(nil),        // 95: postern.admin.v1.UseConsoleLinkResponse
-	(*ListAccountsRequest)(nil),           // 96: postern.admin.v1.ListAccountsRequest
-	(*ListAccountsResponse)(nil),          // 97: postern.admin.v1.ListAccountsResponse
-	(*Account)(nil),                       // 98: postern.admin.v1.Account
-	(*HashStateRequest)(nil),              // 99: postern.admin.v1.HashStateRequest
-	(*HashStateResponse)(nil),             // 100: postern.admin.v1.HashStateResponse
-	(*SaveSnapshotRequest)(nil),           // 101: postern.admin.v1.SaveSnapshotRequest
-	(*SaveSnapshotResponse)(nil),          // 102: postern.admin.v1.SaveSnapshotResponse
-	nil,                                   // 103: postern.admin.v1.Settings.FunctionsEntry
-	nil,                                   // 104: postern.admin.v1.Settings.IssuersEntry
-	nil,                                   // 105: postern.admin.v1.Settings.LoadBalancersEntry
-	nil,                                   // 106: postern.admin.v1.Settings.OrganizationsEntry
-	nil,                                   // 107: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	nil,                                   // 108: postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	nil,                                   // 109: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	nil,                                   // 110: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	nil,                                   // 111: postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	nil,                                   // 112: postern.admin.v1.ReadLogsResponse.PagesEntry
-	nil,                                   // 113: postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	nil,                                   // 114: postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	nil,                                   // 115: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	nil,                                   // 116: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	(*v1.Certificate)(nil),                // 117: postern.sync.v1.Certificate
-	(*v11.DnsProfile)(nil),                // 118: postern.state.v1.DnsProfile
-	(*v11.Server)(nil),                    // 119: postern.state.v1.Server
-	(*v11.BalancerSocket)(nil),            // 120: postern.state.v1.BalancerSocket
-	(*v11.ServerPort)(nil),                // 121: postern.state.v1.ServerPort
-	(*v12.Decision)(nil),                  // 122: postern.edge.v1.Decision
-	(*v12.DecisionQuery)(nil),             // 123: postern.edge.v1.DecisionQuery
-	(*v12.PolicyTrial)(nil),               // 124: postern.edge.v1.PolicyTrial
-	(*v12.TrialResult)(nil),               // 125: postern.edge.v1.TrialResult
-	(*v12.CanaryQuery)(nil),               // 126: postern.edge.v1.CanaryQuery
-	(*v12.Traffic)(nil),                   // 127: postern.edge.v1.Traffic
-	(*v12.LogQuery)(nil),                  // 128: postern.edge.v1.LogQuery
-	(*v13.Question)(nil),                  // 129: postern.dns.v1.Question
-	(*v13.Explanation)(nil),               // 130: postern.dns.v1.Explanation
-	(*v13.Progress)(nil),                  // 131: postern.dns.v1.Progress
-	(*v12.CanaryCounts)(nil),              // 132: postern.edge.v1.CanaryCounts
-	(*v12.LogPage)(nil),                   // 133: postern.edge.v1.LogPage
+	(Verdict)(0),                          // 0: postern.admin.v1.Verdict
+	(*StatusRequest)(nil),                 // 1: postern.admin.v1.StatusRequest
+	(*Node)(nil),                          // 2: postern.admin.v1.Node
+	(*Place)(nil),                         // 3: postern.admin.v1.Place
+	(*Rejection)(nil),                     // 4: postern.admin.v1.Rejection
+	(*DnsStatus)(nil),                     // 5: postern.admin.v1.DnsStatus
+	(*StatusResponse)(nil),                // 6: postern.admin.v1.StatusResponse
+	(*WaitRequest)(nil),                   // 7: postern.admin.v1.WaitRequest
+	(*WaitResponse)(nil),                  // 8: postern.admin.v1.WaitResponse
+	(*ListPeersRequest)(nil),              // 9: postern.admin.v1.ListPeersRequest
+	(*ListPeersResponse)(nil),             // 10: postern.admin.v1.ListPeersResponse
+	(*AddPeerRequest)(nil),                // 11: postern.admin.v1.AddPeerRequest
+	(*AddPeerResponse)(nil),               // 12: postern.admin.v1.AddPeerResponse
+	(*RemovePeerRequest)(nil),             // 13: postern.admin.v1.RemovePeerRequest
+	(*RemovePeerResponse)(nil),            // 14: postern.admin.v1.RemovePeerResponse
+	(*TransferLeaderRequest)(nil),         // 15: postern.admin.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil),        // 16: postern.admin.v1.TransferLeaderResponse
+	(*PlaceRegistration)(nil),             // 17: postern.admin.v1.PlaceRegistration
+	(*RegisterPlacesRequest)(nil),         // 18: postern.admin.v1.RegisterPlacesRequest
+	(*RegisterPlacesResponse)(nil),        // 19: postern.admin.v1.RegisterPlacesResponse
+	(*RemovePlaceRequest)(nil),            // 20: postern.admin.v1.RemovePlaceRequest
+	(*RemovePlaceResponse)(nil),           // 21: postern.admin.v1.RemovePlaceResponse
+	(*RevokeCertificateRequest)(nil),      // 22: postern.admin.v1.RevokeCertificateRequest
+	(*RevokeCertificateResponse)(nil),     // 23: postern.admin.v1.RevokeCertificateResponse
+	(*ListCertificatesRequest)(nil),       // 24: postern.admin.v1.ListCertificatesRequest
+	(*ListCertificatesResponse)(nil),      // 25: postern.admin.v1.ListCertificatesResponse
+	(*HeldCertificates)(nil),              // 26: postern.admin.v1.HeldCertificates
+	(*Settings)(nil),                      // 27: postern.admin.v1.Settings
+	(*GetSettingsRequest)(nil),            // 28: postern.admin.v1.GetSettingsRequest
+	(*GetSettingsResponse)(nil),           // 29: postern.admin.v1.GetSettingsResponse
+	(*UpdateSettingsRequest)(nil),         // 30: postern.admin.v1.UpdateSettingsRequest
+	(*UpdateSettingsResponse)(nil),        // 31: postern.admin.v1.UpdateSettingsResponse
+	(*AdvanceDnsRequest)(nil),             // 32: postern.admin.v1.AdvanceDnsRequest
+	(*AdvanceDnsResponse)(nil),            // 33: postern.admin.v1.AdvanceDnsResponse
+	(*ListDnsChangesRequest)(nil),         // 34: postern.admin.v1.ListDnsChangesRequest
+	(*DnsChangeStatus)(nil),               // 35: postern.admin.v1.DnsChangeStatus
+	(*AuthorityInstant)(nil),              // 36: postern.admin.v1.AuthorityInstant
+	(*ListDnsChangesResponse)(nil),        // 37: postern.admin.v1.ListDnsChangesResponse
+	(*DnsFault)(nil),                      // 38: postern.admin.v1.DnsFault
+	(*SetDnsFaultRequest)(nil),            // 39: postern.admin.v1.SetDnsFaultRequest
+	(*SetDnsFaultResponse)(nil),           // 40: postern.admin.v1.SetDnsFaultResponse
+	(*ListDnsFaultsRequest)(nil),          // 41: postern.admin.v1.ListDnsFaultsRequest
+	(*ListDnsFaultsResponse)(nil),         // 42: postern.admin.v1.ListDnsFaultsResponse
+	(*ClearDnsFaultsRequest)(nil),         // 43: postern.admin.v1.ClearDnsFaultsRequest
+	(*ClearDnsFaultsResponse)(nil),        // 44: postern.admin.v1.ClearDnsFaultsResponse
+	(*EnsureClientRequest)(nil),           // 45: postern.admin.v1.EnsureClientRequest
+	(*EnsureClientResponse)(nil),          // 46: postern.admin.v1.EnsureClientResponse
+	(*EnsureFunctionSessionRequest)(nil),  // 47: postern.admin.v1.EnsureFunctionSessionRequest
+	(*EnsureFunctionSessionResponse)(nil), // 48: postern.admin.v1.EnsureFunctionSessionResponse
+	(*CreateInstanceSessionRequest)(nil),  // 49: postern.admin.v1.CreateInstanceSessionRequest
+	(*CreateInstanceSessionResponse)(nil), // 50: postern.admin.v1.CreateInstanceSessionResponse
+	(*AddressMapping)(nil),                // 51: postern.admin.v1.AddressMapping
+	(*KeepServerRequest)(nil),             // 52: postern.admin.v1.KeepServerRequest
+	(*KeepServerResponse)(nil),            // 53: postern.admin.v1.KeepServerResponse
+	(*RemoteClient)(nil),                  // 54: postern.admin.v1.RemoteClient
+	(*Ingress)(nil),                       // 55: postern.admin.v1.Ingress
+	(*RemoveServerRequest)(nil),           // 56: postern.admin.v1.RemoveServerRequest
+	(*RemoveServerResponse)(nil),          // 57: postern.admin.v1.RemoveServerResponse
+	(*ListServersRequest)(nil),            // 58: postern.admin.v1.ListServersRequest
+	(*ListServersResponse)(nil),           // 59: postern.admin.v1.ListServersResponse
+	(*ExplainDecisionRequest)(nil),        // 60: postern.admin.v1.ExplainDecisionRequest
+	(*ExplainDecisionResponse)(nil),       // 61: postern.admin.v1.ExplainDecisionResponse
+	(*ListDecisionsRequest)(nil),          // 62: postern.admin.v1.ListDecisionsRequest
+	(*ListDecisionsResponse)(nil),         // 63: postern.admin.v1.ListDecisionsResponse
+	(*TryPolicyRequest)(nil),              // 64: postern.admin.v1.TryPolicyRequest
+	(*TryPolicyResponse)(nil),             // 65: postern.admin.v1.TryPolicyResponse
+	(*GetCanaryCountsRequest)(nil),        // 66: postern.admin.v1.GetCanaryCountsRequest
+	(*GetCanaryCountsResponse)(nil),       // 67: postern.admin.v1.GetCanaryCountsResponse
+	(*GetTrafficRequest)(nil),             // 68: postern.admin.v1.GetTrafficRequest
+	(*GetTrafficResponse)(nil),            // 69: postern.admin.v1.GetTrafficResponse
+	(*ReadLogsRequest)(nil),               // 70: postern.admin.v1.ReadLogsRequest
+	(*ReadLogsResponse)(nil),              // 71: postern.admin.v1.ReadLogsResponse
+	(*ExplainNameRequest)(nil),            // 72: postern.admin.v1.ExplainNameRequest
+	(*ExplainNameResponse)(nil),           // 73: postern.admin.v1.ExplainNameResponse
+	(*NameServer)(nil),                    // 74: postern.admin.v1.NameServer
+	(*ExplainConnectionRequest)(nil),      // 75: postern.admin.v1.ExplainConnectionRequest
+	(*ExplainConnectionResponse)(nil),     // 76: postern.admin.v1.ExplainConnectionResponse
+	(*ConnectionPath)(nil),                // 77: postern.admin.v1.ConnectionPath
+	(*Hop)(nil),                           // 78: postern.admin.v1.Hop
+	(*ListWarningsRequest)(nil),           // 79: postern.admin.v1.ListWarningsRequest
+	(*ListWarningsResponse)(nil),          // 80: postern.admin.v1.ListWarningsResponse
+	(*Warning)(nil),                       // 81: postern.admin.v1.Warning
+	(*FollowDnsChangesRequest)(nil),       // 82: postern.admin.v1.FollowDnsChangesRequest
+	(*FollowDnsChangesResponse)(nil),      // 83: postern.admin.v1.FollowDnsChangesResponse
+	(*NameServerProgress)(nil),            // 84: postern.admin.v1.NameServerProgress
+	(*ResetRequest)(nil),                  // 85: postern.admin.v1.ResetRequest
+	(*ResetResponse)(nil),                 // 86: postern.admin.v1.ResetResponse
+	(*ListAuditEventsRequest)(nil),        // 87: postern.admin.v1.ListAuditEventsRequest
+	(*ListAuditEventsResponse)(nil),       // 88: postern.admin.v1.ListAuditEventsResponse
+	(*AuditEvent)(nil),                    // 89: postern.admin.v1.AuditEvent
+	(*AuditChange)(nil),                   // 90: postern.admin.v1.AuditChange
+	(*CreateAccountRequest)(nil),          // 91: postern.admin.v1.CreateAccountRequest
+	(*CreateAccountResponse)(nil),         // 92: postern.admin.v1.CreateAccountResponse
+	(*CreateConsoleLinkRequest)(nil),      // 93: postern.admin.v1.CreateConsoleLinkRequest
+	(*CreateConsoleLinkResponse)(nil),     // 94: postern.admin.v1.CreateConsoleLinkResponse
+	(*UseConsoleLinkRequest)(nil),         // 95: postern.admin.v1.UseConsoleLinkRequest
+	(*UseConsoleLinkResponse)(nil),        // 96: postern.admin.v1.UseConsoleLinkResponse
+	(*ListAccountsRequest)(nil),           // 97: postern.admin.v1.ListAccountsRequest
+	(*ListAccountsResponse)(nil),          // 98: postern.admin.v1.ListAccountsResponse
+	(*Account)(nil),                       // 99: postern.admin.v1.Account
+	(*HashStateRequest)(nil),              // 100: postern.admin.v1.HashStateRequest
+	(*HashStateResponse)(nil),             // 101: postern.admin.v1.HashStateResponse
+	(*SaveSnapshotRequest)(nil),           // 102: postern.admin.v1.SaveSnapshotRequest
+	(*SaveSnapshotResponse)(nil),          // 103: postern.admin.v1.SaveSnapshotResponse
+	nil,                                   // 104: postern.admin.v1.Settings.FunctionsEntry
+	nil,                                   // 105: postern.admin.v1.Settings.IssuersEntry
+	nil,                                   // 106: postern.admin.v1.Settings.LoadBalancersEntry
+	nil,                                   // 107: postern.admin.v1.Settings.OrganizationsEntry
+	nil,                                   // 108: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	nil,                                   // 109: postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	nil,                                   // 110: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	nil,                                   // 111: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	nil,                                   // 112: postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	nil,                                   // 113: postern.admin.v1.ReadLogsResponse.PagesEntry
+	nil,                                   // 114: postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	nil,                                   // 115: postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	nil,                                   // 116: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	nil,                                   // 117: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	nil,                                   // 118: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	(*v1.Certificate)(nil),                // 119: postern.sync.v1.Certificate
+	(*v11.DnsProfile)(nil),                // 120: postern.state.v1.DnsProfile
+	(*v11.Server)(nil),                    // 121: postern.state.v1.Server
+	(*v11.BalancerSocket)(nil),            // 122: postern.state.v1.BalancerSocket
+	(*v11.ServerPort)(nil),                // 123: postern.state.v1.ServerPort
+	(*v12.Decision)(nil),                  // 124: postern.edge.v1.Decision
+	(*v12.DecisionQuery)(nil),             // 125: postern.edge.v1.DecisionQuery
+	(*v12.PolicyTrial)(nil),               // 126: postern.edge.v1.PolicyTrial
+	(*v12.TrialResult)(nil),               // 127: postern.edge.v1.TrialResult
+	(*v12.CanaryQuery)(nil),               // 128: postern.edge.v1.CanaryQuery
+	(*v12.Traffic)(nil),                   // 129: postern.edge.v1.Traffic
+	(*v12.LogQuery)(nil),                  // 130: postern.edge.v1.LogQuery
+	(*v13.Question)(nil),                  // 131: postern.dns.v1.Question
+	(*v13.Explanation)(nil),               // 132: postern.dns.v1.Explanation
+	(*v13.Progress)(nil),                  // 133: postern.dns.v1.Progress
+	(*v12.CanaryCounts)(nil),              // 134: postern.edge.v1.CanaryCounts
+	(*v12.LogPage)(nil),                   // 135: postern.edge.v1.LogPage
 }
 var file_postern_admin_v1_admin_proto_depIdxs = []int32{
-	3,   // 0: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
-	37,  // 1: postern.admin.v1.DnsStatus.faults:type_name -> postern.admin.v1.DnsFault
-	1,   // 2: postern.admin.v1.StatusResponse.nodes:type_name -> postern.admin.v1.Node
-	2,   // 3: postern.admin.v1.StatusResponse.places:type_name -> postern.admin.v1.Place
-	4,   // 4: postern.admin.v1.StatusResponse.dns:type_name -> postern.admin.v1.DnsStatus
-	2,   // 5: postern.admin.v1.WaitResponse.blocking:type_name -> postern.admin.v1.Place
-	2,   // 6: postern.admin.v1.WaitResponse.degraded:type_name -> postern.admin.v1.Place
-	1,   // 7: postern.admin.v1.ListPeersResponse.nodes:type_name -> postern.admin.v1.Node
-	16,  // 8: postern.admin.v1.RegisterPlacesRequest.places:type_name -> postern.admin.v1.PlaceRegistration
-	25,  // 9: postern.admin.v1.ListCertificatesResponse.holders:type_name -> postern.admin.v1.HeldCertificates
-	117, // 10: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
-	118, // 11: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
-	103, // 12: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
-	104, // 13: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
-	105, // 14: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
-	106, // 15: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
-	26,  // 16: postern.admin.v1.GetSettingsResponse.settings:type_name -> postern.admin.v1.Settings
-	26,  // 17: postern.admin.v1.UpdateSettingsRequest.settings:type_name -> postern.admin.v1.Settings
-	26,  // 18: postern.admin.v1.UpdateSettingsResponse.settings:type_name -> postern.admin.v1.Settings
-	35,  // 19: postern.admin.v1.DnsChangeStatus.instants:type_name -> postern.admin.v1.AuthorityInstant
-	34,  // 20: postern.admin.v1.ListDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	3,   // 21: postern.admin.v1.ListDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	37,  // 22: postern.admin.v1.SetDnsFaultResponse.fault:type_name -> postern.admin.v1.DnsFault
-	37,  // 23: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
-	37,  // 24: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
-	50,  // 25: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
-	119, // 26: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
-	120, // 27: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
-	121, // 28: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
-	119, // 29: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
-	54,  // 30: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
-	50,  // 31: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
-	53,  // 32: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
-	119, // 33: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
-	122, // 34: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
-	123, // 35: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
-	122, // 36: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
-	107, // 37: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	124, // 38: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
-	125, // 39: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
-	108, // 40: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	126, // 41: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
-	109, // 42: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	110, // 43: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	127, // 44: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
-	111, // 45: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	128, // 46: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
-	112, // 47: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
-	113, // 48: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	129, // 49: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
-	73,  // 50: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
-	114, // 51: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	130, // 52: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
-	115, // 53: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	76,  // 54: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
-	77,  // 55: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
-	122, // 56: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
-	80,  // 57: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
-	34,  // 58: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	83,  // 59: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
-	116, // 60: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	3,   // 61: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	131, // 62: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
-	88,  // 63: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
-	89,  // 64: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
-	98,  // 65: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
-	98,  // 66: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
-	132, // 67: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
-	133, // 68: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
-	0,   // 69: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
-	6,   // 70: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
-	8,   // 71: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
-	10,  // 72: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
-	12,  // 73: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
-	14,  // 74: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
-	17,  // 75: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
-	19,  // 76: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
-	21,  // 77: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
-	23,  // 78: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
-	27,  // 79: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
-	29,  // 80: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
-	31,  // 81: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
-	33,  // 82: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
-	38,  // 83: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
-	40,  // 84: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
-	42,  // 85: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
-	44,  // 86: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
-	46,  // 87: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
-	48,  // 88: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
-	51,  // 89: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
-	55,  // 90: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
-	57,  // 91: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
-	59,  // 92: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
-	61,  // 93: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
-	63,  // 94: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
-	65,  // 95: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
-	67,  // 96: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
-	69,  // 97: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	71,  // 98: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	74,  // 99: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	78,  // 100: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	81,  // 101: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	86,  // 102: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	90,  // 103: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	96,  // 104: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	92,  // 105: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	94,  // 106: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	101, // 107: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	99,  // 108: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	84,  // 109: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	5,   // 110: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	7,   // 111: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	9,   // 112: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	11,  // 113: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	13,  // 114: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	15,  // 115: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	18,  // 116: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	20,  // 117: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	22,  // 118: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	24,  // 119: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	28,  // 120: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	30,  // 121: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	32,  // 122: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	36,  // 123: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	39,  // 124: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	41,  // 125: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	43,  // 126: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	45,  // 127: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	47,  // 128: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	49,  // 129: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
-	52,  // 130: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	56,  // 131: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	58,  // 132: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	60,  // 133: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	62,  // 134: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	64,  // 135: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	66,  // 136: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	68,  // 137: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
-	70,  // 138: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	72,  // 139: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	75,  // 140: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	79,  // 141: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	82,  // 142: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	87,  // 143: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	91,  // 144: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	97,  // 145: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	93,  // 146: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	95,  // 147: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	102, // 148: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	100, // 149: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	85,  // 150: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	110, // [110:151] is the sub-list for method output_type
-	69,  // [69:110] is the sub-list for method input_type
-	69,  // [69:69] is the sub-list for extension type_name
-	69,  // [69:69] is the sub-list for extension extendee
-	0,   // [0:69] is the sub-list for field type_name
+	4,   // 0: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
+	38,  // 1: postern.admin.v1.DnsStatus.faults:type_name -> postern.admin.v1.DnsFault
+	2,   // 2: postern.admin.v1.StatusResponse.nodes:type_name -> postern.admin.v1.Node
+	3,   // 3: postern.admin.v1.StatusResponse.places:type_name -> postern.admin.v1.Place
+	5,   // 4: postern.admin.v1.StatusResponse.dns:type_name -> postern.admin.v1.DnsStatus
+	3,   // 5: postern.admin.v1.WaitResponse.blocking:type_name -> postern.admin.v1.Place
+	3,   // 6: postern.admin.v1.WaitResponse.degraded:type_name -> postern.admin.v1.Place
+	2,   // 7: postern.admin.v1.ListPeersResponse.nodes:type_name -> postern.admin.v1.Node
+	17,  // 8: postern.admin.v1.RegisterPlacesRequest.places:type_name -> postern.admin.v1.PlaceRegistration
+	26,  // 9: postern.admin.v1.ListCertificatesResponse.holders:type_name -> postern.admin.v1.HeldCertificates
+	119, // 10: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
+	120, // 11: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	104, // 12: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
+	105, // 13: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
+	106, // 14: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
+	107, // 15: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
+	27,  // 16: postern.admin.v1.GetSettingsResponse.settings:type_name -> postern.admin.v1.Settings
+	27,  // 17: postern.admin.v1.UpdateSettingsRequest.settings:type_name -> postern.admin.v1.Settings
+	27,  // 18: postern.admin.v1.UpdateSettingsResponse.settings:type_name -> postern.admin.v1.Settings
+	36,  // 19: postern.admin.v1.DnsChangeStatus.instants:type_name -> postern.admin.v1.AuthorityInstant
+	35,  // 20: postern.admin.v1.ListDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	4,   // 21: postern.admin.v1.ListDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	38,  // 22: postern.admin.v1.SetDnsFaultResponse.fault:type_name -> postern.admin.v1.DnsFault
+	38,  // 23: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
+	38,  // 24: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
+	51,  // 25: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
+	121, // 26: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
+	122, // 27: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
+	123, // 28: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
+	121, // 29: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
+	55,  // 30: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
+	51,  // 31: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
+	54,  // 32: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
+	121, // 33: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
+	124, // 34: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
+	125, // 35: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
+	124, // 36: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
+	108, // 37: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	126, // 38: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
+	127, // 39: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
+	109, // 40: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	128, // 41: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
+	110, // 42: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	111, // 43: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	129, // 44: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
+	112, // 45: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	130, // 46: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
+	113, // 47: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
+	114, // 48: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	131, // 49: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
+	74,  // 50: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
+	115, // 51: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	132, // 52: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
+	116, // 53: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	77,  // 54: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
+	0,   // 55: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
+	117, // 56: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	78,  // 57: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
+	124, // 58: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
+	81,  // 59: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
+	35,  // 60: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	84,  // 61: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
+	118, // 62: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	4,   // 63: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	133, // 64: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
+	89,  // 65: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
+	90,  // 66: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
+	99,  // 67: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
+	99,  // 68: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
+	134, // 69: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
+	135, // 70: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
+	1,   // 71: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
+	7,   // 72: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
+	9,   // 73: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
+	11,  // 74: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
+	13,  // 75: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
+	15,  // 76: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
+	18,  // 77: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
+	20,  // 78: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
+	22,  // 79: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
+	24,  // 80: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
+	28,  // 81: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
+	30,  // 82: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
+	32,  // 83: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
+	34,  // 84: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
+	39,  // 85: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
+	41,  // 86: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
+	43,  // 87: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
+	45,  // 88: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
+	47,  // 89: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
+	49,  // 90: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
+	52,  // 91: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
+	56,  // 92: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
+	58,  // 93: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
+	60,  // 94: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
+	62,  // 95: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
+	64,  // 96: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
+	66,  // 97: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
+	68,  // 98: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
+	70,  // 99: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	72,  // 100: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	75,  // 101: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	79,  // 102: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	82,  // 103: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	87,  // 104: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	91,  // 105: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	97,  // 106: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	93,  // 107: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	95,  // 108: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	102, // 109: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	100, // 110: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	85,  // 111: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	6,   // 112: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	8,   // 113: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	10,  // 114: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	12,  // 115: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	14,  // 116: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	16,  // 117: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	19,  // 118: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	21,  // 119: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	23,  // 120: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	25,  // 121: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	29,  // 122: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	31,  // 123: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	33,  // 124: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	37,  // 125: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	40,  // 126: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	42,  // 127: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	44,  // 128: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	46,  // 129: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	48,  // 130: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	50,  // 131: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	53,  // 132: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	57,  // 133: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	59,  // 134: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	61,  // 135: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	63,  // 136: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	65,  // 137: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	67,  // 138: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	69,  // 139: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
+	71,  // 140: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	73,  // 141: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	76,  // 142: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	80,  // 143: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	83,  // 144: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	88,  // 145: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	92,  // 146: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	98,  // 147: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	94,  // 148: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	96,  // 149: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	103, // 150: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	101, // 151: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	86,  // 152: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	112, // [112:153] is the sub-list for method output_type
+	71,  // [71:112] is the sub-list for method input_type
+	71,  // [71:71] is the sub-list for extension type_name
+	71,  // [71:71] is the sub-list for extension extendee
+	0,   // [0:71] is the sub-list for field type_name
 }
 
 func init() { file_postern_admin_v1_admin_proto_init() }
@@ -7305,13 +7455,14 @@ func file_postern_admin_v1_admin_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_admin_v1_admin_proto_rawDesc), len(file_postern_admin_v1_admin_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   117,
+			NumEnums:      1,
+			NumMessages:   118,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_postern_admin_v1_admin_proto_goTypes,
 		DependencyIndexes: file_postern_admin_v1_admin_proto_depIdxs,
+		EnumInfos:         file_postern_admin_v1_admin_proto_enumTypes,
 		MessageInfos:      file_postern_admin_v1_admin_proto_msgTypes,
 	}.Build()
 	File_postern_admin_v1_admin_proto = out.File

@@ -23,6 +23,58 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type StepOutcome int32
+
+const (
+	StepOutcome_STEP_OUTCOME_UNSPECIFIED StepOutcome = 0
+	StepOutcome_STEP_OUTCOME_PASSES      StepOutcome = 1
+	StepOutcome_STEP_OUTCOME_STOPS       StepOutcome = 2
+	StepOutcome_STEP_OUTCOME_UNCHECKED   StepOutcome = 3
+)
+
+// Enum value maps for StepOutcome.
+var (
+	StepOutcome_name = map[int32]string{
+		0: "STEP_OUTCOME_UNSPECIFIED",
+		1: "STEP_OUTCOME_PASSES",
+		2: "STEP_OUTCOME_STOPS",
+		3: "STEP_OUTCOME_UNCHECKED",
+	}
+	StepOutcome_value = map[string]int32{
+		"STEP_OUTCOME_UNSPECIFIED": 0,
+		"STEP_OUTCOME_PASSES":      1,
+		"STEP_OUTCOME_STOPS":       2,
+		"STEP_OUTCOME_UNCHECKED":   3,
+	}
+)
+
+func (x StepOutcome) Enum() *StepOutcome {
+	p := new(StepOutcome)
+	*p = x
+	return p
+}
+
+func (x StepOutcome) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (StepOutcome) Descriptor() protoreflect.EnumDescriptor {
+	return file_postern_edge_v1_probe_proto_enumTypes[0].Descriptor()
+}
+
+func (StepOutcome) Type() protoreflect.EnumType {
+	return &file_postern_edge_v1_probe_proto_enumTypes[0]
+}
+
+func (x StepOutcome) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use StepOutcome.Descriptor instead.
+func (StepOutcome) EnumDescriptor() ([]byte, []int) {
+	return file_postern_edge_v1_probe_proto_rawDescGZIP(), []int{0}
+}
+
 // ProbeStep is a group of the checks that a request passes at an edge, in order.
 type ProbeStep int32
 
@@ -72,11 +124,11 @@ func (x ProbeStep) String() string {
 }
 
 func (ProbeStep) Descriptor() protoreflect.EnumDescriptor {
-	return file_postern_edge_v1_probe_proto_enumTypes[0].Descriptor()
+	return file_postern_edge_v1_probe_proto_enumTypes[1].Descriptor()
 }
 
 func (ProbeStep) Type() protoreflect.EnumType {
-	return &file_postern_edge_v1_probe_proto_enumTypes[0]
+	return &file_postern_edge_v1_probe_proto_enumTypes[1]
 }
 
 func (x ProbeStep) Number() protoreflect.EnumNumber {
@@ -85,7 +137,7 @@ func (x ProbeStep) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ProbeStep.Descriptor instead.
 func (ProbeStep) EnumDescriptor() ([]byte, []int) {
-	return file_postern_edge_v1_probe_proto_rawDescGZIP(), []int{0}
+	return file_postern_edge_v1_probe_proto_rawDescGZIP(), []int{1}
 }
 
 // Probe asks how an edge would handle a request. The edge calls no authorizer and no integration, and
@@ -105,7 +157,11 @@ type Probe struct {
 	Uri     string            `protobuf:"bytes,7,opt,name=uri,proto3" json:"uri,omitempty"`
 	Headers map[string]string `protobuf:"bytes,8,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The identity that signs the request, without signing keys. If it is unset, the request is not signed.
-	Caller        *AccessKey `protobuf:"bytes,9,opt,name=caller,proto3" json:"caller,omitempty"`
+	Caller *AccessKey `protobuf:"bytes,9,opt,name=caller,proto3" json:"caller,omitempty"`
+	// Whether to follow the stage's canary instead of the stage's own deployment.
+	Canary bool `protobuf:"varint,10,opt,name=canary,proto3" json:"canary,omitempty"`
+	// If set, the dry run continues as if the backend had responded with this HTTP status.
+	BackendStatus uint32 `protobuf:"varint,11,opt,name=backend_status,json=backendStatus,proto3" json:"backend_status,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -203,6 +259,20 @@ func (x *Probe) GetCaller() *AccessKey {
 	return nil
 }
 
+func (x *Probe) GetCanary() bool {
+	if x != nil {
+		return x.Canary
+	}
+	return false
+}
+
+func (x *Probe) GetBackendStatus() uint32 {
+	if x != nil {
+		return x.BackendStatus
+	}
+	return 0
+}
+
 // ProbeResult is the answer to a Probe.
 type ProbeResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -219,14 +289,25 @@ type ProbeResult struct {
 	Decision *Decision `protobuf:"bytes,6,opt,name=decision,proto3" json:"decision,omitempty"`
 	// The step that refuses the request. It is unspecified if no step does.
 	RefusedAt ProbeStep `protobuf:"varint,7,opt,name=refused_at,json=refusedAt,proto3,enum=postern.edge.v1.ProbeStep" json:"refused_at,omitempty"`
-	// The HTTP status of the refusal.
+	// The HTTP status that the client gets, after gateway responses. It is 0 if the status is not known.
 	Status uint32 `protobuf:"varint,8,opt,name=status,proto3" json:"status,omitempty"`
 	// The method's authorization type, such as AWS_IAM.
 	Authorization string `protobuf:"bytes,9,opt,name=authorization,proto3" json:"authorization,omitempty"`
 	// Whether the outcome depends on an authorizer, which was not called.
 	AuthorizerSkipped bool `protobuf:"varint,10,opt,name=authorizer_skipped,json=authorizerSkipped,proto3" json:"authorizer_skipped,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The steps that apply to the request, up to the step that refuses it. Older edges report no steps.
+	Steps []*StepResult `protobuf:"bytes,11,rep,name=steps,proto3" json:"steps,omitempty"`
+	// The percentage of the stage's requests that its canary gets.
+	CanaryPercent float64 `protobuf:"fixed64,12,opt,name=canary_percent,json=canaryPercent,proto3" json:"canary_percent,omitempty"`
+	// The request that the integration would send, if the dry run got that far.
+	Backend *BackendRequest `protobuf:"bytes,13,opt,name=backend,proto3" json:"backend,omitempty"`
+	// Why the edge would accept no connection from the probe's source to its address. If this field is set,
+	// the result has no steps.
+	NoConnection string `protobuf:"bytes,14,opt,name=no_connection,json=noConnection,proto3" json:"no_connection,omitempty"`
+	// Whether the address is outside the zones or VPCs that this edge serves.
+	NotServed     bool `protobuf:"varint,15,opt,name=not_served,json=notServed,proto3" json:"not_served,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProbeResult) Reset() {
@@ -329,11 +410,255 @@ func (x *ProbeResult) GetAuthorizerSkipped() bool {
 	return false
 }
 
+func (x *ProbeResult) GetSteps() []*StepResult {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+func (x *ProbeResult) GetCanaryPercent() float64 {
+	if x != nil {
+		return x.CanaryPercent
+	}
+	return 0
+}
+
+func (x *ProbeResult) GetBackend() *BackendRequest {
+	if x != nil {
+		return x.Backend
+	}
+	return nil
+}
+
+func (x *ProbeResult) GetNoConnection() string {
+	if x != nil {
+		return x.NoConnection
+	}
+	return ""
+}
+
+func (x *ProbeResult) GetNotServed() bool {
+	if x != nil {
+		return x.NotServed
+	}
+	return false
+}
+
+// StepResult is the result of one step of a dry run.
+type StepResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // such as "throttle"
+	Subject       string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
+	Outcome       StepOutcome            `protobuf:"varint,3,opt,name=outcome,proto3,enum=postern.edge.v1.StepOutcome" json:"outcome,omitempty"`
+	Detail        string                 `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StepResult) Reset() {
+	*x = StepResult{}
+	mi := &file_postern_edge_v1_probe_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StepResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StepResult) ProtoMessage() {}
+
+func (x *StepResult) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_edge_v1_probe_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StepResult.ProtoReflect.Descriptor instead.
+func (*StepResult) Descriptor() ([]byte, []int) {
+	return file_postern_edge_v1_probe_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *StepResult) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *StepResult) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *StepResult) GetOutcome() StepOutcome {
+	if x != nil {
+		return x.Outcome
+	}
+	return StepOutcome_STEP_OUTCOME_UNSPECIFIED
+}
+
+func (x *StepResult) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+// BackendRequest is a request that an integration has built, but not sent.
+type BackendRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Method string                 `protobuf:"bytes,1,opt,name=method,proto3" json:"method,omitempty"`
+	Url    string                 `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
+	// The headers, including Host.
+	Headers map[string]string `protobuf:"bytes,3,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The body of a request for an AWS service.
+	Body []byte `protobuf:"bytes,4,opt,name=body,proto3" json:"body,omitempty"`
+	// The ARN of the function, if the backend is a Lambda function.
+	FunctionArn string `protobuf:"bytes,5,opt,name=function_arn,json=functionArn,proto3" json:"function_arn,omitempty"`
+	// The VPC link and the simulated load balancer behind it, if the integration has them.
+	LinkId      string `protobuf:"bytes,6,opt,name=link_id,json=linkId,proto3" json:"link_id,omitempty"`
+	BalancerArn string `protobuf:"bytes,7,opt,name=balancer_arn,json=balancerArn,proto3" json:"balancer_arn,omitempty"`
+	// Whether the integration sets insecureSkipVerification.
+	Insecure bool `protobuf:"varint,8,opt,name=insecure,proto3" json:"insecure,omitempty"`
+	// The service, its region and the integration's credentials, if the backend is another AWS service.
+	Service     string `protobuf:"bytes,9,opt,name=service,proto3" json:"service,omitempty"`
+	Region      string `protobuf:"bytes,10,opt,name=region,proto3" json:"region,omitempty"`
+	Credentials string `protobuf:"bytes,11,opt,name=credentials,proto3" json:"credentials,omitempty"`
+	// Whether a part of the request depends on data that a dry run lacks, such as the client's body.
+	Incomplete    bool `protobuf:"varint,12,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackendRequest) Reset() {
+	*x = BackendRequest{}
+	mi := &file_postern_edge_v1_probe_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackendRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackendRequest) ProtoMessage() {}
+
+func (x *BackendRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_edge_v1_probe_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackendRequest.ProtoReflect.Descriptor instead.
+func (*BackendRequest) Descriptor() ([]byte, []int) {
+	return file_postern_edge_v1_probe_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *BackendRequest) GetMethod() string {
+	if x != nil {
+		return x.Method
+	}
+	return ""
+}
+
+func (x *BackendRequest) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *BackendRequest) GetHeaders() map[string]string {
+	if x != nil {
+		return x.Headers
+	}
+	return nil
+}
+
+func (x *BackendRequest) GetBody() []byte {
+	if x != nil {
+		return x.Body
+	}
+	return nil
+}
+
+func (x *BackendRequest) GetFunctionArn() string {
+	if x != nil {
+		return x.FunctionArn
+	}
+	return ""
+}
+
+func (x *BackendRequest) GetLinkId() string {
+	if x != nil {
+		return x.LinkId
+	}
+	return ""
+}
+
+func (x *BackendRequest) GetBalancerArn() string {
+	if x != nil {
+		return x.BalancerArn
+	}
+	return ""
+}
+
+func (x *BackendRequest) GetInsecure() bool {
+	if x != nil {
+		return x.Insecure
+	}
+	return false
+}
+
+func (x *BackendRequest) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *BackendRequest) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *BackendRequest) GetCredentials() string {
+	if x != nil {
+		return x.Credentials
+	}
+	return ""
+}
+
+func (x *BackendRequest) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
+}
+
 var File_postern_edge_v1_probe_proto protoreflect.FileDescriptor
 
 const file_postern_edge_v1_probe_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpostern/edge/v1/probe.proto\x12\x0fpostern.edge.v1\x1a\x1epostern/edge/v1/decision.proto\x1a\x1apostern/edge/v1/edge.proto\"\xe3\x02\n" +
+	"\x1bpostern/edge/v1/probe.proto\x12\x0fpostern.edge.v1\x1a\x1epostern/edge/v1/decision.proto\x1a\x1apostern/edge/v1/edge.proto\"\xa2\x03\n" +
 	"\x05Probe\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x16\n" +
@@ -344,10 +669,13 @@ const file_postern_edge_v1_probe_proto_rawDesc = "" +
 	"\x04host\x18\x06 \x01(\tR\x04host\x12\x10\n" +
 	"\x03uri\x18\a \x01(\tR\x03uri\x12=\n" +
 	"\aheaders\x18\b \x03(\v2#.postern.edge.v1.Probe.HeadersEntryR\aheaders\x122\n" +
-	"\x06caller\x18\t \x01(\v2\x1a.postern.edge.v1.AccessKeyR\x06caller\x1a:\n" +
+	"\x06caller\x18\t \x01(\v2\x1a.postern.edge.v1.AccessKeyR\x06caller\x12\x16\n" +
+	"\x06canary\x18\n" +
+	" \x01(\bR\x06canary\x12%\n" +
+	"\x0ebackend_status\x18\v \x01(\rR\rbackendStatus\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xad\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x86\x05\n" +
 	"\vProbeResult\x12+\n" +
 	"\x11certificate_names\x18\x01 \x03(\tR\x10certificateNames\x12/\n" +
 	"\x13certificate_matches\x18\x02 \x01(\bR\x12certificateMatches\x12/\n" +
@@ -360,7 +688,43 @@ const file_postern_edge_v1_probe_proto_rawDesc = "" +
 	"\x06status\x18\b \x01(\rR\x06status\x12$\n" +
 	"\rauthorization\x18\t \x01(\tR\rauthorization\x12-\n" +
 	"\x12authorizer_skipped\x18\n" +
-	" \x01(\bR\x11authorizerSkipped*\xca\x01\n" +
+	" \x01(\bR\x11authorizerSkipped\x121\n" +
+	"\x05steps\x18\v \x03(\v2\x1b.postern.edge.v1.StepResultR\x05steps\x12%\n" +
+	"\x0ecanary_percent\x18\f \x01(\x01R\rcanaryPercent\x129\n" +
+	"\abackend\x18\r \x01(\v2\x1f.postern.edge.v1.BackendRequestR\abackend\x12#\n" +
+	"\rno_connection\x18\x0e \x01(\tR\fnoConnection\x12\x1d\n" +
+	"\n" +
+	"not_served\x18\x0f \x01(\bR\tnotServed\"\x8a\x01\n" +
+	"\n" +
+	"StepResult\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\x126\n" +
+	"\aoutcome\x18\x03 \x01(\x0e2\x1c.postern.edge.v1.StepOutcomeR\aoutcome\x12\x16\n" +
+	"\x06detail\x18\x04 \x01(\tR\x06detail\"\xc1\x03\n" +
+	"\x0eBackendRequest\x12\x16\n" +
+	"\x06method\x18\x01 \x01(\tR\x06method\x12\x10\n" +
+	"\x03url\x18\x02 \x01(\tR\x03url\x12F\n" +
+	"\aheaders\x18\x03 \x03(\v2,.postern.edge.v1.BackendRequest.HeadersEntryR\aheaders\x12\x12\n" +
+	"\x04body\x18\x04 \x01(\fR\x04body\x12!\n" +
+	"\ffunction_arn\x18\x05 \x01(\tR\vfunctionArn\x12\x17\n" +
+	"\alink_id\x18\x06 \x01(\tR\x06linkId\x12!\n" +
+	"\fbalancer_arn\x18\a \x01(\tR\vbalancerArn\x12\x1a\n" +
+	"\binsecure\x18\b \x01(\bR\binsecure\x12\x18\n" +
+	"\aservice\x18\t \x01(\tR\aservice\x12\x16\n" +
+	"\x06region\x18\n" +
+	" \x01(\tR\x06region\x12 \n" +
+	"\vcredentials\x18\v \x01(\tR\vcredentials\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\f \x01(\bR\n" +
+	"incomplete\x1a:\n" +
+	"\fHeadersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*x\n" +
+	"\vStepOutcome\x12\x1c\n" +
+	"\x18STEP_OUTCOME_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13STEP_OUTCOME_PASSES\x10\x01\x12\x16\n" +
+	"\x12STEP_OUTCOME_STOPS\x10\x02\x12\x1a\n" +
+	"\x16STEP_OUTCOME_UNCHECKED\x10\x03*\xca\x01\n" +
 	"\tProbeStep\x12\x1a\n" +
 	"\x16PROBE_STEP_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0ePROBE_STEP_API\x10\x01\x12\x14\n" +
@@ -383,26 +747,34 @@ func file_postern_edge_v1_probe_proto_rawDescGZIP() []byte {
 	return file_postern_edge_v1_probe_proto_rawDescData
 }
 
-var file_postern_edge_v1_probe_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_postern_edge_v1_probe_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_postern_edge_v1_probe_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_postern_edge_v1_probe_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_postern_edge_v1_probe_proto_goTypes = []any{
-	(ProbeStep)(0),      // 0: postern.edge.v1.ProbeStep
-	(*Probe)(nil),       // 1: postern.edge.v1.Probe
-	(*ProbeResult)(nil), // 2: postern.edge.v1.ProbeResult
-	nil,                 // 3: postern.edge.v1.Probe.HeadersEntry
-	(*AccessKey)(nil),   // 4: postern.edge.v1.AccessKey
-	(*Decision)(nil),    // 5: postern.edge.v1.Decision
+	(StepOutcome)(0),       // 0: postern.edge.v1.StepOutcome
+	(ProbeStep)(0),         // 1: postern.edge.v1.ProbeStep
+	(*Probe)(nil),          // 2: postern.edge.v1.Probe
+	(*ProbeResult)(nil),    // 3: postern.edge.v1.ProbeResult
+	(*StepResult)(nil),     // 4: postern.edge.v1.StepResult
+	(*BackendRequest)(nil), // 5: postern.edge.v1.BackendRequest
+	nil,                    // 6: postern.edge.v1.Probe.HeadersEntry
+	nil,                    // 7: postern.edge.v1.BackendRequest.HeadersEntry
+	(*AccessKey)(nil),      // 8: postern.edge.v1.AccessKey
+	(*Decision)(nil),       // 9: postern.edge.v1.Decision
 }
 var file_postern_edge_v1_probe_proto_depIdxs = []int32{
-	3, // 0: postern.edge.v1.Probe.headers:type_name -> postern.edge.v1.Probe.HeadersEntry
-	4, // 1: postern.edge.v1.Probe.caller:type_name -> postern.edge.v1.AccessKey
-	5, // 2: postern.edge.v1.ProbeResult.decision:type_name -> postern.edge.v1.Decision
-	0, // 3: postern.edge.v1.ProbeResult.refused_at:type_name -> postern.edge.v1.ProbeStep
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	6, // 0: postern.edge.v1.Probe.headers:type_name -> postern.edge.v1.Probe.HeadersEntry
+	8, // 1: postern.edge.v1.Probe.caller:type_name -> postern.edge.v1.AccessKey
+	9, // 2: postern.edge.v1.ProbeResult.decision:type_name -> postern.edge.v1.Decision
+	1, // 3: postern.edge.v1.ProbeResult.refused_at:type_name -> postern.edge.v1.ProbeStep
+	4, // 4: postern.edge.v1.ProbeResult.steps:type_name -> postern.edge.v1.StepResult
+	5, // 5: postern.edge.v1.ProbeResult.backend:type_name -> postern.edge.v1.BackendRequest
+	0, // 6: postern.edge.v1.StepResult.outcome:type_name -> postern.edge.v1.StepOutcome
+	7, // 7: postern.edge.v1.BackendRequest.headers:type_name -> postern.edge.v1.BackendRequest.HeadersEntry
+	8, // [8:8] is the sub-list for method output_type
+	8, // [8:8] is the sub-list for method input_type
+	8, // [8:8] is the sub-list for extension type_name
+	8, // [8:8] is the sub-list for extension extendee
+	0, // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_postern_edge_v1_probe_proto_init() }
@@ -417,8 +789,8 @@ func file_postern_edge_v1_probe_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_edge_v1_probe_proto_rawDesc), len(file_postern_edge_v1_probe_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   3,
+			NumEnums:      2,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
