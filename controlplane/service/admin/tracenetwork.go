@@ -63,25 +63,6 @@ func (t *trace) followInterface(p *adminv1.ConnectionPath, to reach.Interface) e
 	return t.followRequest(p, arrival{endpoint: endpoint.GetVpcEndpointId(), address: to.Address(), source: t.client.address})
 }
 
-// followOutside follows a connection to an address that no network interface has.
-func (t *trace) followOutside(p *adminv1.ConnectionPath, address netip.Addr) error {
-	if address.IsPrivate() && t.view.Settings().GetAddresses() != "as-is" {
-		addHops(p, reach.Hop{Kind: reach.KindRoute, Detail: "no network interface has the address " + address.String()})
-		return nil
-	}
-	if t.client.inVPC {
-		addHops(p, reach.ToInternet(t.view, t.client.at)...)
-	}
-	switch {
-	case len(p.GetHops()) > 0 && !p.GetReached():
-		return nil
-	case address.IsLoopback() || t.target.api != nil:
-		return t.followRequest(p, arrival{source: t.client.address})
-	}
-	addUnchecked(p, reach.KindRoute, address.String(), "is outside the simulated network")
-	return nil
-}
-
 // network returns the hops from the client to a port of an interface.
 func (t *trace) network(to reach.Interface, port int32) []reach.Hop {
 	return t.withheld(to, t.client.path(t.view, to, port))
