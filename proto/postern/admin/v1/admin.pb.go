@@ -3284,6 +3284,139 @@ func (x *EnsureFunctionSessionResponse) GetRoleError() string {
 	return ""
 }
 
+type RouteFunctionCallRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The function's ARN, which may include a version or an alias.
+	Function string `protobuf:"bytes,1,opt,name=function,proto3" json:"function,omitempty"`
+	Subnet   string `protobuf:"bytes,2,opt,name=subnet,proto3" json:"subnet,omitempty"`
+	// The host name of an AWS service, or an IP address.
+	Host          string `protobuf:"bytes,3,opt,name=host,proto3" json:"host,omitempty"`
+	Port          int32  `protobuf:"varint,4,opt,name=port,proto3" json:"port,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RouteFunctionCallRequest) Reset() {
+	*x = RouteFunctionCallRequest{}
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RouteFunctionCallRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RouteFunctionCallRequest) ProtoMessage() {}
+
+func (x *RouteFunctionCallRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RouteFunctionCallRequest.ProtoReflect.Descriptor instead.
+func (*RouteFunctionCallRequest) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *RouteFunctionCallRequest) GetFunction() string {
+	if x != nil {
+		return x.Function
+	}
+	return ""
+}
+
+func (x *RouteFunctionCallRequest) GetSubnet() string {
+	if x != nil {
+		return x.Subnet
+	}
+	return ""
+}
+
+func (x *RouteFunctionCallRequest) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *RouteFunctionCallRequest) GetPort() int32 {
+	if x != nil {
+		return x.Port
+	}
+	return 0
+}
+
+type RouteFunctionCallResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// True if the connection must fail.
+	Stopped bool `protobuf:"varint,1,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	// Why the connection fails on AWS, or empty if it succeeds there.
+	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	// A sealed CallOrigin, which accompanies the request to the service in the header X-Postern-Origin.
+	Origin        string `protobuf:"bytes,3,opt,name=origin,proto3" json:"origin,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RouteFunctionCallResponse) Reset() {
+	*x = RouteFunctionCallResponse{}
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RouteFunctionCallResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RouteFunctionCallResponse) ProtoMessage() {}
+
+func (x *RouteFunctionCallResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RouteFunctionCallResponse.ProtoReflect.Descriptor instead.
+func (*RouteFunctionCallResponse) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *RouteFunctionCallResponse) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
+	}
+	return false
+}
+
+func (x *RouteFunctionCallResponse) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *RouteFunctionCallResponse) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
+}
+
 type CreateInstanceSessionRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	InstanceId    string                 `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
@@ -3293,7 +3426,7 @@ type CreateInstanceSessionRequest struct {
 
 func (x *CreateInstanceSessionRequest) Reset() {
 	*x = CreateInstanceSessionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3305,7 +3438,7 @@ func (x *CreateInstanceSessionRequest) String() string {
 func (*CreateInstanceSessionRequest) ProtoMessage() {}
 
 func (x *CreateInstanceSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3318,7 +3451,7 @@ func (x *CreateInstanceSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateInstanceSessionRequest.ProtoReflect.Descriptor instead.
 func (*CreateInstanceSessionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{48}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CreateInstanceSessionRequest) GetInstanceId() string {
@@ -3344,7 +3477,7 @@ type CreateInstanceSessionResponse struct {
 
 func (x *CreateInstanceSessionResponse) Reset() {
 	*x = CreateInstanceSessionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3356,7 +3489,7 @@ func (x *CreateInstanceSessionResponse) String() string {
 func (*CreateInstanceSessionResponse) ProtoMessage() {}
 
 func (x *CreateInstanceSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3369,7 +3502,7 @@ func (x *CreateInstanceSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateInstanceSessionResponse.ProtoReflect.Descriptor instead.
 func (*CreateInstanceSessionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{49}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CreateInstanceSessionResponse) GetAccessKeyId() string {
@@ -3418,7 +3551,7 @@ type AddressMapping struct {
 
 func (x *AddressMapping) Reset() {
 	*x = AddressMapping{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3430,7 +3563,7 @@ func (x *AddressMapping) String() string {
 func (*AddressMapping) ProtoMessage() {}
 
 func (x *AddressMapping) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3443,7 +3576,7 @@ func (x *AddressMapping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressMapping.ProtoReflect.Descriptor instead.
 func (*AddressMapping) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{50}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *AddressMapping) GetVpc() string {
@@ -3483,7 +3616,7 @@ type KeepServerRequest struct {
 
 func (x *KeepServerRequest) Reset() {
 	*x = KeepServerRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3495,7 +3628,7 @@ func (x *KeepServerRequest) String() string {
 func (*KeepServerRequest) ProtoMessage() {}
 
 func (x *KeepServerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3508,7 +3641,7 @@ func (x *KeepServerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepServerRequest.ProtoReflect.Descriptor instead.
 func (*KeepServerRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{51}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *KeepServerRequest) GetVpc() string {
@@ -3577,7 +3710,7 @@ type KeepServerResponse struct {
 
 func (x *KeepServerResponse) Reset() {
 	*x = KeepServerResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3589,7 +3722,7 @@ func (x *KeepServerResponse) String() string {
 func (*KeepServerResponse) ProtoMessage() {}
 
 func (x *KeepServerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3602,7 +3735,7 @@ func (x *KeepServerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepServerResponse.ProtoReflect.Descriptor instead.
 func (*KeepServerResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{52}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *KeepServerResponse) GetServer() *v11.Server {
@@ -3682,7 +3815,7 @@ type RemoteClient struct {
 
 func (x *RemoteClient) Reset() {
 	*x = RemoteClient{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3694,7 +3827,7 @@ func (x *RemoteClient) String() string {
 func (*RemoteClient) ProtoMessage() {}
 
 func (x *RemoteClient) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3707,7 +3840,7 @@ func (x *RemoteClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoteClient.ProtoReflect.Descriptor instead.
 func (*RemoteClient) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{53}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RemoteClient) GetAddress() string {
@@ -3744,7 +3877,7 @@ type Ingress struct {
 
 func (x *Ingress) Reset() {
 	*x = Ingress{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3756,7 +3889,7 @@ func (x *Ingress) String() string {
 func (*Ingress) ProtoMessage() {}
 
 func (x *Ingress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3769,7 +3902,7 @@ func (x *Ingress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ingress.ProtoReflect.Descriptor instead.
 func (*Ingress) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{54}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Ingress) GetFromPort() uint32 {
@@ -3803,7 +3936,7 @@ type RemoveServerRequest struct {
 
 func (x *RemoveServerRequest) Reset() {
 	*x = RemoveServerRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3815,7 +3948,7 @@ func (x *RemoveServerRequest) String() string {
 func (*RemoveServerRequest) ProtoMessage() {}
 
 func (x *RemoveServerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3828,7 +3961,7 @@ func (x *RemoveServerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServerRequest.ProtoReflect.Descriptor instead.
 func (*RemoveServerRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{55}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RemoveServerRequest) GetVpc() string {
@@ -3854,7 +3987,7 @@ type RemoveServerResponse struct {
 
 func (x *RemoveServerResponse) Reset() {
 	*x = RemoveServerResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3866,7 +3999,7 @@ func (x *RemoveServerResponse) String() string {
 func (*RemoveServerResponse) ProtoMessage() {}
 
 func (x *RemoveServerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3879,7 +4012,7 @@ func (x *RemoveServerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServerResponse.ProtoReflect.Descriptor instead.
 func (*RemoveServerResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{56}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RemoveServerResponse) GetIndex() uint64 {
@@ -3899,7 +4032,7 @@ type ListServersRequest struct {
 
 func (x *ListServersRequest) Reset() {
 	*x = ListServersRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3911,7 +4044,7 @@ func (x *ListServersRequest) String() string {
 func (*ListServersRequest) ProtoMessage() {}
 
 func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3924,7 +4057,7 @@ func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersRequest.ProtoReflect.Descriptor instead.
 func (*ListServersRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{57}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ListServersRequest) GetVpc() string {
@@ -3943,7 +4076,7 @@ type ListServersResponse struct {
 
 func (x *ListServersResponse) Reset() {
 	*x = ListServersResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3955,7 +4088,7 @@ func (x *ListServersResponse) String() string {
 func (*ListServersResponse) ProtoMessage() {}
 
 func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3968,7 +4101,7 @@ func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersResponse.ProtoReflect.Descriptor instead.
 func (*ListServersResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{58}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ListServersResponse) GetServers() []*v11.Server {
@@ -3988,7 +4121,7 @@ type ExplainDecisionRequest struct {
 
 func (x *ExplainDecisionRequest) Reset() {
 	*x = ExplainDecisionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4000,7 +4133,7 @@ func (x *ExplainDecisionRequest) String() string {
 func (*ExplainDecisionRequest) ProtoMessage() {}
 
 func (x *ExplainDecisionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4013,7 +4146,7 @@ func (x *ExplainDecisionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainDecisionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainDecisionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{59}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ExplainDecisionRequest) GetId() string {
@@ -4032,7 +4165,7 @@ type ExplainDecisionResponse struct {
 
 func (x *ExplainDecisionResponse) Reset() {
 	*x = ExplainDecisionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4044,7 +4177,7 @@ func (x *ExplainDecisionResponse) String() string {
 func (*ExplainDecisionResponse) ProtoMessage() {}
 
 func (x *ExplainDecisionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4057,7 +4190,7 @@ func (x *ExplainDecisionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainDecisionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainDecisionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{60}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ExplainDecisionResponse) GetDecision() *v12.Decision {
@@ -4077,7 +4210,7 @@ type ListDecisionsRequest struct {
 
 func (x *ListDecisionsRequest) Reset() {
 	*x = ListDecisionsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4089,7 +4222,7 @@ func (x *ListDecisionsRequest) String() string {
 func (*ListDecisionsRequest) ProtoMessage() {}
 
 func (x *ListDecisionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4102,7 +4235,7 @@ func (x *ListDecisionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDecisionsRequest.ProtoReflect.Descriptor instead.
 func (*ListDecisionsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{61}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ListDecisionsRequest) GetQuery() *v12.DecisionQuery {
@@ -4124,7 +4257,7 @@ type ListDecisionsResponse struct {
 
 func (x *ListDecisionsResponse) Reset() {
 	*x = ListDecisionsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4136,7 +4269,7 @@ func (x *ListDecisionsResponse) String() string {
 func (*ListDecisionsResponse) ProtoMessage() {}
 
 func (x *ListDecisionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4149,7 +4282,7 @@ func (x *ListDecisionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDecisionsResponse.ProtoReflect.Descriptor instead.
 func (*ListDecisionsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{62}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ListDecisionsResponse) GetDecisions() []*v12.Decision {
@@ -4176,7 +4309,7 @@ type TryPolicyRequest struct {
 
 func (x *TryPolicyRequest) Reset() {
 	*x = TryPolicyRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4188,7 +4321,7 @@ func (x *TryPolicyRequest) String() string {
 func (*TryPolicyRequest) ProtoMessage() {}
 
 func (x *TryPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4201,7 +4334,7 @@ func (x *TryPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TryPolicyRequest.ProtoReflect.Descriptor instead.
 func (*TryPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{63}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *TryPolicyRequest) GetTrial() *v12.PolicyTrial {
@@ -4222,7 +4355,7 @@ type TryPolicyResponse struct {
 
 func (x *TryPolicyResponse) Reset() {
 	*x = TryPolicyResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4234,7 +4367,7 @@ func (x *TryPolicyResponse) String() string {
 func (*TryPolicyResponse) ProtoMessage() {}
 
 func (x *TryPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4247,7 +4380,7 @@ func (x *TryPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TryPolicyResponse.ProtoReflect.Descriptor instead.
 func (*TryPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{64}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *TryPolicyResponse) GetResult() *v12.TrialResult {
@@ -4274,7 +4407,7 @@ type GetCanaryCountsRequest struct {
 
 func (x *GetCanaryCountsRequest) Reset() {
 	*x = GetCanaryCountsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4286,7 +4419,7 @@ func (x *GetCanaryCountsRequest) String() string {
 func (*GetCanaryCountsRequest) ProtoMessage() {}
 
 func (x *GetCanaryCountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4299,7 +4432,7 @@ func (x *GetCanaryCountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCanaryCountsRequest.ProtoReflect.Descriptor instead.
 func (*GetCanaryCountsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{65}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *GetCanaryCountsRequest) GetQuery() *v12.CanaryQuery {
@@ -4323,7 +4456,7 @@ type GetCanaryCountsResponse struct {
 
 func (x *GetCanaryCountsResponse) Reset() {
 	*x = GetCanaryCountsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4335,7 +4468,7 @@ func (x *GetCanaryCountsResponse) String() string {
 func (*GetCanaryCountsResponse) ProtoMessage() {}
 
 func (x *GetCanaryCountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4348,7 +4481,7 @@ func (x *GetCanaryCountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCanaryCountsResponse.ProtoReflect.Descriptor instead.
 func (*GetCanaryCountsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{66}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *GetCanaryCountsResponse) GetEdges() map[string]*v12.CanaryCounts {
@@ -4380,7 +4513,7 @@ type GetTrafficRequest struct {
 
 func (x *GetTrafficRequest) Reset() {
 	*x = GetTrafficRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4392,7 +4525,7 @@ func (x *GetTrafficRequest) String() string {
 func (*GetTrafficRequest) ProtoMessage() {}
 
 func (x *GetTrafficRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4405,7 +4538,7 @@ func (x *GetTrafficRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrafficRequest.ProtoReflect.Descriptor instead.
 func (*GetTrafficRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{67}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{69}
 }
 
 type GetTrafficResponse struct {
@@ -4419,7 +4552,7 @@ type GetTrafficResponse struct {
 
 func (x *GetTrafficResponse) Reset() {
 	*x = GetTrafficResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4431,7 +4564,7 @@ func (x *GetTrafficResponse) String() string {
 func (*GetTrafficResponse) ProtoMessage() {}
 
 func (x *GetTrafficResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4444,7 +4577,7 @@ func (x *GetTrafficResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrafficResponse.ProtoReflect.Descriptor instead.
 func (*GetTrafficResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{68}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *GetTrafficResponse) GetTraffic() *v12.Traffic {
@@ -4471,7 +4604,7 @@ type ReadLogsRequest struct {
 
 func (x *ReadLogsRequest) Reset() {
 	*x = ReadLogsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4483,7 +4616,7 @@ func (x *ReadLogsRequest) String() string {
 func (*ReadLogsRequest) ProtoMessage() {}
 
 func (x *ReadLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4496,7 +4629,7 @@ func (x *ReadLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{69}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ReadLogsRequest) GetQuery() *v12.LogQuery {
@@ -4520,7 +4653,7 @@ type ReadLogsResponse struct {
 
 func (x *ReadLogsResponse) Reset() {
 	*x = ReadLogsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4532,7 +4665,7 @@ func (x *ReadLogsResponse) String() string {
 func (*ReadLogsResponse) ProtoMessage() {}
 
 func (x *ReadLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4545,7 +4678,7 @@ func (x *ReadLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsResponse.ProtoReflect.Descriptor instead.
 func (*ReadLogsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{70}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ReadLogsResponse) GetPages() map[string]*v12.LogPage {
@@ -4578,7 +4711,7 @@ type ExplainNameRequest struct {
 
 func (x *ExplainNameRequest) Reset() {
 	*x = ExplainNameRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4590,7 +4723,7 @@ func (x *ExplainNameRequest) String() string {
 func (*ExplainNameRequest) ProtoMessage() {}
 
 func (x *ExplainNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4603,7 +4736,7 @@ func (x *ExplainNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNameRequest.ProtoReflect.Descriptor instead.
 func (*ExplainNameRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{71}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ExplainNameRequest) GetQuestion() *v13.Question {
@@ -4626,7 +4759,7 @@ type ExplainNameResponse struct {
 
 func (x *ExplainNameResponse) Reset() {
 	*x = ExplainNameResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4638,7 +4771,7 @@ func (x *ExplainNameResponse) String() string {
 func (*ExplainNameResponse) ProtoMessage() {}
 
 func (x *ExplainNameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4651,7 +4784,7 @@ func (x *ExplainNameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNameResponse.ProtoReflect.Descriptor instead.
 func (*ExplainNameResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{72}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ExplainNameResponse) GetCauses() []string {
@@ -4686,7 +4819,7 @@ type NameServer struct {
 
 func (x *NameServer) Reset() {
 	*x = NameServer{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4698,7 +4831,7 @@ func (x *NameServer) String() string {
 func (*NameServer) ProtoMessage() {}
 
 func (x *NameServer) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4711,7 +4844,7 @@ func (x *NameServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameServer.ProtoReflect.Descriptor instead.
 func (*NameServer) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{73}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *NameServer) GetId() string {
@@ -4752,7 +4885,7 @@ type ExplainConnectionRequest struct {
 
 func (x *ExplainConnectionRequest) Reset() {
 	*x = ExplainConnectionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4764,7 +4897,7 @@ func (x *ExplainConnectionRequest) String() string {
 func (*ExplainConnectionRequest) ProtoMessage() {}
 
 func (x *ExplainConnectionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4777,7 +4910,7 @@ func (x *ExplainConnectionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainConnectionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainConnectionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{74}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ExplainConnectionRequest) GetClient() string {
@@ -4863,7 +4996,7 @@ type ExplainConnectionResponse struct {
 
 func (x *ExplainConnectionResponse) Reset() {
 	*x = ExplainConnectionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4875,7 +5008,7 @@ func (x *ExplainConnectionResponse) String() string {
 func (*ExplainConnectionResponse) ProtoMessage() {}
 
 func (x *ExplainConnectionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4888,7 +5021,7 @@ func (x *ExplainConnectionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainConnectionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainConnectionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{75}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ExplainConnectionResponse) GetPaths() []*ConnectionPath {
@@ -4948,7 +5081,7 @@ type ConnectionPath struct {
 
 func (x *ConnectionPath) Reset() {
 	*x = ConnectionPath{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4960,7 +5093,7 @@ func (x *ConnectionPath) String() string {
 func (*ConnectionPath) ProtoMessage() {}
 
 func (x *ConnectionPath) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4973,7 +5106,7 @@ func (x *ConnectionPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionPath.ProtoReflect.Descriptor instead.
 func (*ConnectionPath) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{76}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ConnectionPath) GetSource() string {
@@ -5050,7 +5183,7 @@ type Hop struct {
 
 func (x *Hop) Reset() {
 	*x = Hop{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5062,7 +5195,7 @@ func (x *Hop) String() string {
 func (*Hop) ProtoMessage() {}
 
 func (x *Hop) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5075,7 +5208,7 @@ func (x *Hop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hop.ProtoReflect.Descriptor instead.
 func (*Hop) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{77}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Hop) GetKind() string {
@@ -5135,7 +5268,7 @@ type ListWarningsRequest struct {
 
 func (x *ListWarningsRequest) Reset() {
 	*x = ListWarningsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5147,7 +5280,7 @@ func (x *ListWarningsRequest) String() string {
 func (*ListWarningsRequest) ProtoMessage() {}
 
 func (x *ListWarningsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5160,7 +5293,7 @@ func (x *ListWarningsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWarningsRequest.ProtoReflect.Descriptor instead.
 func (*ListWarningsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{78}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{80}
 }
 
 type ListWarningsResponse struct {
@@ -5174,7 +5307,7 @@ type ListWarningsResponse struct {
 
 func (x *ListWarningsResponse) Reset() {
 	*x = ListWarningsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5186,7 +5319,7 @@ func (x *ListWarningsResponse) String() string {
 func (*ListWarningsResponse) ProtoMessage() {}
 
 func (x *ListWarningsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5199,7 +5332,7 @@ func (x *ListWarningsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWarningsResponse.ProtoReflect.Descriptor instead.
 func (*ListWarningsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{79}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListWarningsResponse) GetWarnings() []*Warning {
@@ -5232,7 +5365,7 @@ type Warning struct {
 
 func (x *Warning) Reset() {
 	*x = Warning{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5244,7 +5377,7 @@ func (x *Warning) String() string {
 func (*Warning) ProtoMessage() {}
 
 func (x *Warning) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5257,7 +5390,7 @@ func (x *Warning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Warning.ProtoReflect.Descriptor instead.
 func (*Warning) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{80}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Warning) GetKind() string {
@@ -5313,7 +5446,7 @@ type FollowDnsChangesRequest struct {
 
 func (x *FollowDnsChangesRequest) Reset() {
 	*x = FollowDnsChangesRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5325,7 +5458,7 @@ func (x *FollowDnsChangesRequest) String() string {
 func (*FollowDnsChangesRequest) ProtoMessage() {}
 
 func (x *FollowDnsChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5338,7 +5471,7 @@ func (x *FollowDnsChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowDnsChangesRequest.ProtoReflect.Descriptor instead.
 func (*FollowDnsChangesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{81}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *FollowDnsChangesRequest) GetSubject() string {
@@ -5367,7 +5500,7 @@ type FollowDnsChangesResponse struct {
 
 func (x *FollowDnsChangesResponse) Reset() {
 	*x = FollowDnsChangesResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5379,7 +5512,7 @@ func (x *FollowDnsChangesResponse) String() string {
 func (*FollowDnsChangesResponse) ProtoMessage() {}
 
 func (x *FollowDnsChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5392,7 +5525,7 @@ func (x *FollowDnsChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowDnsChangesResponse.ProtoReflect.Descriptor instead.
 func (*FollowDnsChangesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{82}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *FollowDnsChangesResponse) GetChanges() []*DnsChangeStatus {
@@ -5434,7 +5567,7 @@ type NameServerProgress struct {
 
 func (x *NameServerProgress) Reset() {
 	*x = NameServerProgress{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5446,7 +5579,7 @@ func (x *NameServerProgress) String() string {
 func (*NameServerProgress) ProtoMessage() {}
 
 func (x *NameServerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5459,7 +5592,7 @@ func (x *NameServerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameServerProgress.ProtoReflect.Descriptor instead.
 func (*NameServerProgress) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{83}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *NameServerProgress) GetId() string {
@@ -5484,7 +5617,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5496,7 +5629,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5509,7 +5642,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{84}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{86}
 }
 
 type ResetResponse struct {
@@ -5521,7 +5654,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5533,7 +5666,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5546,7 +5679,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{85}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ResetResponse) GetIndex() uint64 {
@@ -5574,7 +5707,7 @@ type ListAuditEventsRequest struct {
 
 func (x *ListAuditEventsRequest) Reset() {
 	*x = ListAuditEventsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5586,7 +5719,7 @@ func (x *ListAuditEventsRequest) String() string {
 func (*ListAuditEventsRequest) ProtoMessage() {}
 
 func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5599,7 +5732,7 @@ func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{86}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ListAuditEventsRequest) GetAfter() string {
@@ -5648,7 +5781,7 @@ type ListAuditEventsResponse struct {
 
 func (x *ListAuditEventsResponse) Reset() {
 	*x = ListAuditEventsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5660,7 +5793,7 @@ func (x *ListAuditEventsResponse) String() string {
 func (*ListAuditEventsResponse) ProtoMessage() {}
 
 func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5673,7 +5806,7 @@ func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{87}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ListAuditEventsResponse) GetEvents() []*AuditEvent {
@@ -5713,7 +5846,7 @@ type AuditEvent struct {
 
 func (x *AuditEvent) Reset() {
 	*x = AuditEvent{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5725,7 +5858,7 @@ func (x *AuditEvent) String() string {
 func (*AuditEvent) ProtoMessage() {}
 
 func (x *AuditEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5738,7 +5871,7 @@ func (x *AuditEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEvent.ProtoReflect.Descriptor instead.
 func (*AuditEvent) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{88}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *AuditEvent) GetId() string {
@@ -5855,7 +5988,7 @@ type AuditChange struct {
 
 func (x *AuditChange) Reset() {
 	*x = AuditChange{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5867,7 +6000,7 @@ func (x *AuditChange) String() string {
 func (*AuditChange) ProtoMessage() {}
 
 func (x *AuditChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5880,7 +6013,7 @@ func (x *AuditChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditChange.ProtoReflect.Descriptor instead.
 func (*AuditChange) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{89}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *AuditChange) GetType() string {
@@ -5935,7 +6068,7 @@ type CreateAccountRequest struct {
 
 func (x *CreateAccountRequest) Reset() {
 	*x = CreateAccountRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5947,7 +6080,7 @@ func (x *CreateAccountRequest) String() string {
 func (*CreateAccountRequest) ProtoMessage() {}
 
 func (x *CreateAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5960,7 +6093,7 @@ func (x *CreateAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAccountRequest.ProtoReflect.Descriptor instead.
 func (*CreateAccountRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{90}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *CreateAccountRequest) GetId() string {
@@ -5988,7 +6121,7 @@ type CreateAccountResponse struct {
 
 func (x *CreateAccountResponse) Reset() {
 	*x = CreateAccountResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6000,7 +6133,7 @@ func (x *CreateAccountResponse) String() string {
 func (*CreateAccountResponse) ProtoMessage() {}
 
 func (x *CreateAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6013,7 +6146,7 @@ func (x *CreateAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAccountResponse.ProtoReflect.Descriptor instead.
 func (*CreateAccountResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{91}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *CreateAccountResponse) GetAccount() *Account {
@@ -6045,7 +6178,7 @@ type CreateConsoleLinkRequest struct {
 
 func (x *CreateConsoleLinkRequest) Reset() {
 	*x = CreateConsoleLinkRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6057,7 +6190,7 @@ func (x *CreateConsoleLinkRequest) String() string {
 func (*CreateConsoleLinkRequest) ProtoMessage() {}
 
 func (x *CreateConsoleLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6070,7 +6203,7 @@ func (x *CreateConsoleLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateConsoleLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateConsoleLinkRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{92}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{94}
 }
 
 type CreateConsoleLinkResponse struct {
@@ -6084,7 +6217,7 @@ type CreateConsoleLinkResponse struct {
 
 func (x *CreateConsoleLinkResponse) Reset() {
 	*x = CreateConsoleLinkResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6096,7 +6229,7 @@ func (x *CreateConsoleLinkResponse) String() string {
 func (*CreateConsoleLinkResponse) ProtoMessage() {}
 
 func (x *CreateConsoleLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6109,7 +6242,7 @@ func (x *CreateConsoleLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateConsoleLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateConsoleLinkResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{93}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *CreateConsoleLinkResponse) GetToken() string {
@@ -6135,7 +6268,7 @@ type UseConsoleLinkRequest struct {
 
 func (x *UseConsoleLinkRequest) Reset() {
 	*x = UseConsoleLinkRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6147,7 +6280,7 @@ func (x *UseConsoleLinkRequest) String() string {
 func (*UseConsoleLinkRequest) ProtoMessage() {}
 
 func (x *UseConsoleLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6160,7 +6293,7 @@ func (x *UseConsoleLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseConsoleLinkRequest.ProtoReflect.Descriptor instead.
 func (*UseConsoleLinkRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{94}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *UseConsoleLinkRequest) GetToken() string {
@@ -6178,7 +6311,7 @@ type UseConsoleLinkResponse struct {
 
 func (x *UseConsoleLinkResponse) Reset() {
 	*x = UseConsoleLinkResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6190,7 +6323,7 @@ func (x *UseConsoleLinkResponse) String() string {
 func (*UseConsoleLinkResponse) ProtoMessage() {}
 
 func (x *UseConsoleLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6203,7 +6336,7 @@ func (x *UseConsoleLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseConsoleLinkResponse.ProtoReflect.Descriptor instead.
 func (*UseConsoleLinkResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{95}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{97}
 }
 
 type ListAccountsRequest struct {
@@ -6214,7 +6347,7 @@ type ListAccountsRequest struct {
 
 func (x *ListAccountsRequest) Reset() {
 	*x = ListAccountsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6226,7 +6359,7 @@ func (x *ListAccountsRequest) String() string {
 func (*ListAccountsRequest) ProtoMessage() {}
 
 func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6239,7 +6372,7 @@ func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ListAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{96}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{98}
 }
 
 type ListAccountsResponse struct {
@@ -6252,7 +6385,7 @@ type ListAccountsResponse struct {
 
 func (x *ListAccountsResponse) Reset() {
 	*x = ListAccountsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6264,7 +6397,7 @@ func (x *ListAccountsResponse) String() string {
 func (*ListAccountsResponse) ProtoMessage() {}
 
 func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6277,7 +6410,7 @@ func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ListAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{97}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ListAccountsResponse) GetAccounts() []*Account {
@@ -6304,7 +6437,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6316,7 +6449,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6329,7 +6462,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{98}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Account) GetId() string {
@@ -6389,7 +6522,7 @@ type HashStateRequest struct {
 
 func (x *HashStateRequest) Reset() {
 	*x = HashStateRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6401,7 +6534,7 @@ func (x *HashStateRequest) String() string {
 func (*HashStateRequest) ProtoMessage() {}
 
 func (x *HashStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6414,7 +6547,7 @@ func (x *HashStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashStateRequest.ProtoReflect.Descriptor instead.
 func (*HashStateRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{99}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{101}
 }
 
 type HashStateResponse struct {
@@ -6427,7 +6560,7 @@ type HashStateResponse struct {
 
 func (x *HashStateResponse) Reset() {
 	*x = HashStateResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6439,7 +6572,7 @@ func (x *HashStateResponse) String() string {
 func (*HashStateResponse) ProtoMessage() {}
 
 func (x *HashStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6452,7 +6585,7 @@ func (x *HashStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashStateResponse.ProtoReflect.Descriptor instead.
 func (*HashStateResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{100}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *HashStateResponse) GetIndex() uint64 {
@@ -6477,7 +6610,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6489,7 +6622,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6502,7 +6635,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{101}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{103}
 }
 
 type SaveSnapshotResponse struct {
@@ -6514,7 +6647,7 @@ type SaveSnapshotResponse struct {
 
 func (x *SaveSnapshotResponse) Reset() {
 	*x = SaveSnapshotResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6526,7 +6659,7 @@ func (x *SaveSnapshotResponse) String() string {
 func (*SaveSnapshotResponse) ProtoMessage() {}
 
 func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6539,7 +6672,7 @@ func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{102}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *SaveSnapshotResponse) GetData() []byte {
@@ -6823,7 +6956,16 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x11secret_access_key\x18\x02 \x01(\tR\x0fsecretAccessKey\x12#\n" +
 	"\rsession_token\x18\x03 \x01(\tR\fsessionToken\x12\x1d\n" +
 	"\n" +
-	"role_error\x18\x04 \x01(\tR\troleError\"?\n" +
+	"role_error\x18\x04 \x01(\tR\troleError\"v\n" +
+	"\x18RouteFunctionCallRequest\x12\x1a\n" +
+	"\bfunction\x18\x01 \x01(\tR\bfunction\x12\x16\n" +
+	"\x06subnet\x18\x02 \x01(\tR\x06subnet\x12\x12\n" +
+	"\x04host\x18\x03 \x01(\tR\x04host\x12\x12\n" +
+	"\x04port\x18\x04 \x01(\x05R\x04port\"e\n" +
+	"\x19RouteFunctionCallResponse\x12\x18\n" +
+	"\astopped\x18\x01 \x01(\bR\astopped\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x16\n" +
+	"\x06origin\x18\x03 \x01(\tR\x06origin\"?\n" +
 	"\x1cCreateInstanceSessionRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\"\xcb\x01\n" +
@@ -7083,7 +7225,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x11VERDICT_UNCHECKED\x10\x02\x12\x13\n" +
 	"\x0fVERDICT_PARTIAL\x10\x03\x12\x13\n" +
 	"\x0fVERDICT_STOPPED\x10\x04\x12\x13\n" +
-	"\x0fVERDICT_UNKNOWN\x10\x052\x83 \n" +
+	"\x0fVERDICT_UNKNOWN\x10\x052\xf1 \n" +
 	"\x05Admin\x12K\n" +
 	"\x06Status\x12\x1f.postern.admin.v1.StatusRequest\x1a .postern.admin.v1.StatusResponse\x12G\n" +
 	"\x04Wait\x12\x1d.postern.admin.v1.WaitRequest\x1a\x1e.postern.admin.v1.WaitResponse0\x01\x12T\n" +
@@ -7105,7 +7247,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\rListDnsFaults\x12&.postern.admin.v1.ListDnsFaultsRequest\x1a'.postern.admin.v1.ListDnsFaultsResponse\x12k\n" +
 	"\x0eClearDnsFaults\x12'.postern.admin.v1.ClearDnsFaultsRequest\x1a(.postern.admin.v1.ClearDnsFaultsResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12e\n" +
 	"\fEnsureClient\x12%.postern.admin.v1.EnsureClientRequest\x1a&.postern.admin.v1.EnsureClientResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\x80\x01\n" +
-	"\x15EnsureFunctionSession\x12..postern.admin.v1.EnsureFunctionSessionRequest\x1a/.postern.admin.v1.EnsureFunctionSessionResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\x80\x01\n" +
+	"\x15EnsureFunctionSession\x12..postern.admin.v1.EnsureFunctionSessionRequest\x1a/.postern.admin.v1.EnsureFunctionSessionResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12l\n" +
+	"\x11RouteFunctionCall\x12*.postern.admin.v1.RouteFunctionCallRequest\x1a+.postern.admin.v1.RouteFunctionCallResponse\x12\x80\x01\n" +
 	"\x15CreateInstanceSession\x12..postern.admin.v1.CreateInstanceSessionRequest\x1a/.postern.admin.v1.CreateInstanceSessionResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12_\n" +
 	"\n" +
 	"KeepServer\x12#.postern.admin.v1.KeepServerRequest\x1a$.postern.admin.v1.KeepServerResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12e\n" +
@@ -7144,7 +7287,7 @@ func file_postern_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 118)
+var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 120)
 var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(Verdict)(0),                          // 0: postern.admin.v1.Verdict
 	(*StatusRequest)(nil),                 // 1: postern.admin.v1.StatusRequest
@@ -7195,93 +7338,95 @@ var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(*EnsureClientResponse)(nil),          // 46: postern.admin.v1.EnsureClientResponse
 	(*EnsureFunctionSessionRequest)(nil),  // 47: postern.admin.v1.EnsureFunctionSessionRequest
 	(*EnsureFunctionSessionResponse)(nil), // 48: postern.admin.v1.EnsureFunctionSessionResponse
-	(*CreateInstanceSessionRequest)(nil),  // 49: postern.admin.v1.CreateInstanceSessionRequest
-	(*CreateInstanceSessionResponse)(nil), // 50: postern.admin.v1.CreateInstanceSessionResponse
-	(*AddressMapping)(nil),                // 51: postern.admin.v1.AddressMapping
-	(*KeepServerRequest)(nil),             // 52: postern.admin.v1.KeepServerRequest
-	(*KeepServerResponse)(nil),            // 53: postern.admin.v1.KeepServerResponse
-	(*RemoteClient)(nil),                  // 54: postern.admin.v1.RemoteClient
-	(*Ingress)(nil),                       // 55: postern.admin.v1.Ingress
-	(*RemoveServerRequest)(nil),           // 56: postern.admin.v1.RemoveServerRequest
-	(*RemoveServerResponse)(nil),          // 57: postern.admin.v1.RemoveServerResponse
-	(*ListServersRequest)(nil),            // 58: postern.admin.v1.ListServersRequest
-	(*ListServersResponse)(nil),           // 59: postern.admin.v1.ListServersResponse
-	(*ExplainDecisionRequest)(nil),        // 60: postern.admin.v1.ExplainDecisionRequest
-	(*ExplainDecisionResponse)(nil),       // 61: postern.admin.v1.ExplainDecisionResponse
-	(*ListDecisionsRequest)(nil),          // 62: postern.admin.v1.ListDecisionsRequest
-	(*ListDecisionsResponse)(nil),         // 63: postern.admin.v1.ListDecisionsResponse
-	(*TryPolicyRequest)(nil),              // 64: postern.admin.v1.TryPolicyRequest
-	(*TryPolicyResponse)(nil),             // 65: postern.admin.v1.TryPolicyResponse
-	(*GetCanaryCountsRequest)(nil),        // 66: postern.admin.v1.GetCanaryCountsRequest
-	(*GetCanaryCountsResponse)(nil),       // 67: postern.admin.v1.GetCanaryCountsResponse
-	(*GetTrafficRequest)(nil),             // 68: postern.admin.v1.GetTrafficRequest
-	(*GetTrafficResponse)(nil),            // 69: postern.admin.v1.GetTrafficResponse
-	(*ReadLogsRequest)(nil),               // 70: postern.admin.v1.ReadLogsRequest
-	(*ReadLogsResponse)(nil),              // 71: postern.admin.v1.ReadLogsResponse
-	(*ExplainNameRequest)(nil),            // 72: postern.admin.v1.ExplainNameRequest
-	(*ExplainNameResponse)(nil),           // 73: postern.admin.v1.ExplainNameResponse
-	(*NameServer)(nil),                    // 74: postern.admin.v1.NameServer
-	(*ExplainConnectionRequest)(nil),      // 75: postern.admin.v1.ExplainConnectionRequest
-	(*ExplainConnectionResponse)(nil),     // 76: postern.admin.v1.ExplainConnectionResponse
-	(*ConnectionPath)(nil),                // 77: postern.admin.v1.ConnectionPath
-	(*Hop)(nil),                           // 78: postern.admin.v1.Hop
-	(*ListWarningsRequest)(nil),           // 79: postern.admin.v1.ListWarningsRequest
-	(*ListWarningsResponse)(nil),          // 80: postern.admin.v1.ListWarningsResponse
-	(*Warning)(nil),                       // 81: postern.admin.v1.Warning
-	(*FollowDnsChangesRequest)(nil),       // 82: postern.admin.v1.FollowDnsChangesRequest
-	(*FollowDnsChangesResponse)(nil),      // 83: postern.admin.v1.FollowDnsChangesResponse
-	(*NameServerProgress)(nil),            // 84: postern.admin.v1.NameServerProgress
-	(*ResetRequest)(nil),                  // 85: postern.admin.v1.ResetRequest
-	(*ResetResponse)(nil),                 // 86: postern.admin.v1.ResetResponse
-	(*ListAuditEventsRequest)(nil),        // 87: postern.admin.v1.ListAuditEventsRequest
-	(*ListAuditEventsResponse)(nil),       // 88: postern.admin.v1.ListAuditEventsResponse
-	(*AuditEvent)(nil),                    // 89: postern.admin.v1.AuditEvent
-	(*AuditChange)(nil),                   // 90: postern.admin.v1.AuditChange
-	(*CreateAccountRequest)(nil),          // 91: postern.admin.v1.CreateAccountRequest
-	(*CreateAccountResponse)(nil),         // 92: postern.admin.v1.CreateAccountResponse
-	(*CreateConsoleLinkRequest)(nil),      // 93: postern.admin.v1.CreateConsoleLinkRequest
-	(*CreateConsoleLinkResponse)(nil),     // 94: postern.admin.v1.CreateConsoleLinkResponse
-	(*UseConsoleLinkRequest)(nil),         // 95: postern.admin.v1.UseConsoleLinkRequest
-	(*UseConsoleLinkResponse)(nil),        // 96: postern.admin.v1.UseConsoleLinkResponse
-	(*ListAccountsRequest)(nil),           // 97: postern.admin.v1.ListAccountsRequest
-	(*ListAccountsResponse)(nil),          // 98: postern.admin.v1.ListAccountsResponse
-	(*Account)(nil),                       // 99: postern.admin.v1.Account
-	(*HashStateRequest)(nil),              // 100: postern.admin.v1.HashStateRequest
-	(*HashStateResponse)(nil),             // 101: postern.admin.v1.HashStateResponse
-	(*SaveSnapshotRequest)(nil),           // 102: postern.admin.v1.SaveSnapshotRequest
-	(*SaveSnapshotResponse)(nil),          // 103: postern.admin.v1.SaveSnapshotResponse
-	nil,                                   // 104: postern.admin.v1.Settings.FunctionsEntry
-	nil,                                   // 105: postern.admin.v1.Settings.IssuersEntry
-	nil,                                   // 106: postern.admin.v1.Settings.LoadBalancersEntry
-	nil,                                   // 107: postern.admin.v1.Settings.OrganizationsEntry
-	nil,                                   // 108: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	nil,                                   // 109: postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	nil,                                   // 110: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	nil,                                   // 111: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	nil,                                   // 112: postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	nil,                                   // 113: postern.admin.v1.ReadLogsResponse.PagesEntry
-	nil,                                   // 114: postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	nil,                                   // 115: postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	nil,                                   // 116: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	nil,                                   // 117: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	nil,                                   // 118: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	(*v1.Certificate)(nil),                // 119: postern.sync.v1.Certificate
-	(*v11.DnsProfile)(nil),                // 120: postern.state.v1.DnsProfile
-	(*v11.Server)(nil),                    // 121: postern.state.v1.Server
-	(*v11.BalancerSocket)(nil),            // 122: postern.state.v1.BalancerSocket
-	(*v11.ServerPort)(nil),                // 123: postern.state.v1.ServerPort
-	(*v12.Decision)(nil),                  // 124: postern.edge.v1.Decision
-	(*v12.DecisionQuery)(nil),             // 125: postern.edge.v1.DecisionQuery
-	(*v12.PolicyTrial)(nil),               // 126: postern.edge.v1.PolicyTrial
-	(*v12.TrialResult)(nil),               // 127: postern.edge.v1.TrialResult
-	(*v12.CanaryQuery)(nil),               // 128: postern.edge.v1.CanaryQuery
-	(*v12.Traffic)(nil),                   // 129: postern.edge.v1.Traffic
-	(*v12.LogQuery)(nil),                  // 130: postern.edge.v1.LogQuery
-	(*v13.Question)(nil),                  // 131: postern.dns.v1.Question
-	(*v13.Explanation)(nil),               // 132: postern.dns.v1.Explanation
-	(*v13.Progress)(nil),                  // 133: postern.dns.v1.Progress
-	(*v12.CanaryCounts)(nil),              // 134: postern.edge.v1.CanaryCounts
-	(*v12.LogPage)(nil),                   // 135: postern.edge.v1.LogPage
+	(*RouteFunctionCallRequest)(nil),      // 49: postern.admin.v1.RouteFunctionCallRequest
+	(*RouteFunctionCallResponse)(nil),     // 50: postern.admin.v1.RouteFunctionCallResponse
+	(*CreateInstanceSessionRequest)(nil),  // 51: postern.admin.v1.CreateInstanceSessionRequest
+	(*CreateInstanceSessionResponse)(nil), // 52: postern.admin.v1.CreateInstanceSessionResponse
+	(*AddressMapping)(nil),                // 53: postern.admin.v1.AddressMapping
+	(*KeepServerRequest)(nil),             // 54: postern.admin.v1.KeepServerRequest
+	(*KeepServerResponse)(nil),            // 55: postern.admin.v1.KeepServerResponse
+	(*RemoteClient)(nil),                  // 56: postern.admin.v1.RemoteClient
+	(*Ingress)(nil),                       // 57: postern.admin.v1.Ingress
+	(*RemoveServerRequest)(nil),           // 58: postern.admin.v1.RemoveServerRequest
+	(*RemoveServerResponse)(nil),          // 59: postern.admin.v1.RemoveServerResponse
+	(*ListServersRequest)(nil),            // 60: postern.admin.v1.ListServersRequest
+	(*ListServersResponse)(nil),           // 61: postern.admin.v1.ListServersResponse
+	(*ExplainDecisionRequest)(nil),        // 62: postern.admin.v1.ExplainDecisionRequest
+	(*ExplainDecisionResponse)(nil),       // 63: postern.admin.v1.ExplainDecisionResponse
+	(*ListDecisionsRequest)(nil),          // 64: postern.admin.v1.ListDecisionsRequest
+	(*ListDecisionsResponse)(nil),         // 65: postern.admin.v1.ListDecisionsResponse
+	(*TryPolicyRequest)(nil),              // 66: postern.admin.v1.TryPolicyRequest
+	(*TryPolicyResponse)(nil),             // 67: postern.admin.v1.TryPolicyResponse
+	(*GetCanaryCountsRequest)(nil),        // 68: postern.admin.v1.GetCanaryCountsRequest
+	(*GetCanaryCountsResponse)(nil),       // 69: postern.admin.v1.GetCanaryCountsResponse
+	(*GetTrafficRequest)(nil),             // 70: postern.admin.v1.GetTrafficRequest
+	(*GetTrafficResponse)(nil),            // 71: postern.admin.v1.GetTrafficResponse
+	(*ReadLogsRequest)(nil),               // 72: postern.admin.v1.ReadLogsRequest
+	(*ReadLogsResponse)(nil),              // 73: postern.admin.v1.ReadLogsResponse
+	(*ExplainNameRequest)(nil),            // 74: postern.admin.v1.ExplainNameRequest
+	(*ExplainNameResponse)(nil),           // 75: postern.admin.v1.ExplainNameResponse
+	(*NameServer)(nil),                    // 76: postern.admin.v1.NameServer
+	(*ExplainConnectionRequest)(nil),      // 77: postern.admin.v1.ExplainConnectionRequest
+	(*ExplainConnectionResponse)(nil),     // 78: postern.admin.v1.ExplainConnectionResponse
+	(*ConnectionPath)(nil),                // 79: postern.admin.v1.ConnectionPath
+	(*Hop)(nil),                           // 80: postern.admin.v1.Hop
+	(*ListWarningsRequest)(nil),           // 81: postern.admin.v1.ListWarningsRequest
+	(*ListWarningsResponse)(nil),          // 82: postern.admin.v1.ListWarningsResponse
+	(*Warning)(nil),                       // 83: postern.admin.v1.Warning
+	(*FollowDnsChangesRequest)(nil),       // 84: postern.admin.v1.FollowDnsChangesRequest
+	(*FollowDnsChangesResponse)(nil),      // 85: postern.admin.v1.FollowDnsChangesResponse
+	(*NameServerProgress)(nil),            // 86: postern.admin.v1.NameServerProgress
+	(*ResetRequest)(nil),                  // 87: postern.admin.v1.ResetRequest
+	(*ResetResponse)(nil),                 // 88: postern.admin.v1.ResetResponse
+	(*ListAuditEventsRequest)(nil),        // 89: postern.admin.v1.ListAuditEventsRequest
+	(*ListAuditEventsResponse)(nil),       // 90: postern.admin.v1.ListAuditEventsResponse
+	(*AuditEvent)(nil),                    // 91: postern.admin.v1.AuditEvent
+	(*AuditChange)(nil),                   // 92: postern.admin.v1.AuditChange
+	(*CreateAccountRequest)(nil),          // 93: postern.admin.v1.CreateAccountRequest
+	(*CreateAccountResponse)(nil),         // 94: postern.admin.v1.CreateAccountResponse
+	(*CreateConsoleLinkRequest)(nil),      // 95: postern.admin.v1.CreateConsoleLinkRequest
+	(*CreateConsoleLinkResponse)(nil),     // 96: postern.admin.v1.CreateConsoleLinkResponse
+	(*UseConsoleLinkRequest)(nil),         // 97: postern.admin.v1.UseConsoleLinkRequest
+	(*UseConsoleLinkResponse)(nil),        // 98: postern.admin.v1.UseConsoleLinkResponse
+	(*ListAccountsRequest)(nil),           // 99: postern.admin.v1.ListAccountsRequest
+	(*ListAccountsResponse)(nil),          // 100: postern.admin.v1.ListAccountsResponse
+	(*Account)(nil),                       // 101: postern.admin.v1.Account
+	(*HashStateRequest)(nil),              // 102: postern.admin.v1.HashStateRequest
+	(*HashStateResponse)(nil),             // 103: postern.admin.v1.HashStateResponse
+	(*SaveSnapshotRequest)(nil),           // 104: postern.admin.v1.SaveSnapshotRequest
+	(*SaveSnapshotResponse)(nil),          // 105: postern.admin.v1.SaveSnapshotResponse
+	nil,                                   // 106: postern.admin.v1.Settings.FunctionsEntry
+	nil,                                   // 107: postern.admin.v1.Settings.IssuersEntry
+	nil,                                   // 108: postern.admin.v1.Settings.LoadBalancersEntry
+	nil,                                   // 109: postern.admin.v1.Settings.OrganizationsEntry
+	nil,                                   // 110: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	nil,                                   // 111: postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	nil,                                   // 112: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	nil,                                   // 113: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	nil,                                   // 114: postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	nil,                                   // 115: postern.admin.v1.ReadLogsResponse.PagesEntry
+	nil,                                   // 116: postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	nil,                                   // 117: postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	nil,                                   // 118: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	nil,                                   // 119: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	nil,                                   // 120: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	(*v1.Certificate)(nil),                // 121: postern.sync.v1.Certificate
+	(*v11.DnsProfile)(nil),                // 122: postern.state.v1.DnsProfile
+	(*v11.Server)(nil),                    // 123: postern.state.v1.Server
+	(*v11.BalancerSocket)(nil),            // 124: postern.state.v1.BalancerSocket
+	(*v11.ServerPort)(nil),                // 125: postern.state.v1.ServerPort
+	(*v12.Decision)(nil),                  // 126: postern.edge.v1.Decision
+	(*v12.DecisionQuery)(nil),             // 127: postern.edge.v1.DecisionQuery
+	(*v12.PolicyTrial)(nil),               // 128: postern.edge.v1.PolicyTrial
+	(*v12.TrialResult)(nil),               // 129: postern.edge.v1.TrialResult
+	(*v12.CanaryQuery)(nil),               // 130: postern.edge.v1.CanaryQuery
+	(*v12.Traffic)(nil),                   // 131: postern.edge.v1.Traffic
+	(*v12.LogQuery)(nil),                  // 132: postern.edge.v1.LogQuery
+	(*v13.Question)(nil),                  // 133: postern.dns.v1.Question
+	(*v13.Explanation)(nil),               // 134: postern.dns.v1.Explanation
+	(*v13.Progress)(nil),                  // 135: postern.dns.v1.Progress
+	(*v12.CanaryCounts)(nil),              // 136: postern.edge.v1.CanaryCounts
+	(*v12.LogPage)(nil),                   // 137: postern.edge.v1.LogPage
 }
 var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	4,   // 0: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
@@ -7294,12 +7439,12 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	2,   // 7: postern.admin.v1.ListPeersResponse.nodes:type_name -> postern.admin.v1.Node
 	17,  // 8: postern.admin.v1.RegisterPlacesRequest.places:type_name -> postern.admin.v1.PlaceRegistration
 	26,  // 9: postern.admin.v1.ListCertificatesResponse.holders:type_name -> postern.admin.v1.HeldCertificates
-	119, // 10: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
-	120, // 11: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
-	104, // 12: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
-	105, // 13: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
-	106, // 14: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
-	107, // 15: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
+	121, // 10: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
+	122, // 11: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	106, // 12: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
+	107, // 13: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
+	108, // 14: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
+	109, // 15: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
 	27,  // 16: postern.admin.v1.GetSettingsResponse.settings:type_name -> postern.admin.v1.Settings
 	27,  // 17: postern.admin.v1.UpdateSettingsRequest.settings:type_name -> postern.admin.v1.Settings
 	27,  // 18: postern.admin.v1.UpdateSettingsResponse.settings:type_name -> postern.admin.v1.Settings
@@ -7309,52 +7454,52 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	38,  // 22: postern.admin.v1.SetDnsFaultResponse.fault:type_name -> postern.admin.v1.DnsFault
 	38,  // 23: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
 	38,  // 24: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
-	51,  // 25: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
-	121, // 26: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
-	122, // 27: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
-	123, // 28: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
-	121, // 29: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
-	55,  // 30: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
-	51,  // 31: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
-	54,  // 32: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
-	121, // 33: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
-	124, // 34: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
-	125, // 35: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
-	124, // 36: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
-	108, // 37: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	126, // 38: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
-	127, // 39: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
-	109, // 40: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	128, // 41: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
-	110, // 42: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	111, // 43: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	129, // 44: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
-	112, // 45: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	130, // 46: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
-	113, // 47: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
-	114, // 48: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	131, // 49: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
-	74,  // 50: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
-	115, // 51: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	132, // 52: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
-	116, // 53: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	77,  // 54: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
+	53,  // 25: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
+	123, // 26: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
+	124, // 27: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
+	125, // 28: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
+	123, // 29: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
+	57,  // 30: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
+	53,  // 31: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
+	56,  // 32: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
+	123, // 33: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
+	126, // 34: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
+	127, // 35: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
+	126, // 36: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
+	110, // 37: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	128, // 38: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
+	129, // 39: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
+	111, // 40: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	130, // 41: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
+	112, // 42: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	113, // 43: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	131, // 44: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
+	114, // 45: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	132, // 46: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
+	115, // 47: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
+	116, // 48: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	133, // 49: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
+	76,  // 50: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
+	117, // 51: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	134, // 52: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
+	118, // 53: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	79,  // 54: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
 	0,   // 55: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
-	117, // 56: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	78,  // 57: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
-	124, // 58: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
-	81,  // 59: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
+	119, // 56: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	80,  // 57: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
+	126, // 58: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
+	83,  // 59: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
 	35,  // 60: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	84,  // 61: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
-	118, // 62: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	86,  // 61: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
+	120, // 62: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
 	4,   // 63: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	133, // 64: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
-	89,  // 65: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
-	90,  // 66: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
-	99,  // 67: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
-	99,  // 68: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
-	134, // 69: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
-	135, // 70: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
+	135, // 64: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
+	91,  // 65: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
+	92,  // 66: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
+	101, // 67: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
+	101, // 68: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
+	136, // 69: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
+	137, // 70: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
 	1,   // 71: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
 	7,   // 72: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
 	9,   // 73: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
@@ -7374,71 +7519,73 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	43,  // 87: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
 	45,  // 88: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
 	47,  // 89: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
-	49,  // 90: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
-	52,  // 91: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
-	56,  // 92: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
-	58,  // 93: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
-	60,  // 94: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
-	62,  // 95: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
-	64,  // 96: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
-	66,  // 97: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
-	68,  // 98: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
-	70,  // 99: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	72,  // 100: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	75,  // 101: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	79,  // 102: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	82,  // 103: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	87,  // 104: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	91,  // 105: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	97,  // 106: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	93,  // 107: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	95,  // 108: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	102, // 109: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	100, // 110: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	85,  // 111: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	6,   // 112: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	8,   // 113: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	10,  // 114: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	12,  // 115: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	14,  // 116: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	16,  // 117: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	19,  // 118: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	21,  // 119: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	23,  // 120: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	25,  // 121: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	29,  // 122: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	31,  // 123: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	33,  // 124: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	37,  // 125: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	40,  // 126: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	42,  // 127: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	44,  // 128: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	46,  // 129: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	48,  // 130: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	50,  // 131: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
-	53,  // 132: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	57,  // 133: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	59,  // 134: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	61,  // 135: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	63,  // 136: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	65,  // 137: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	67,  // 138: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	69,  // 139: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
-	71,  // 140: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	73,  // 141: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	76,  // 142: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	80,  // 143: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	83,  // 144: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	88,  // 145: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	92,  // 146: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	98,  // 147: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	94,  // 148: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	96,  // 149: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	103, // 150: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	101, // 151: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	86,  // 152: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	112, // [112:153] is the sub-list for method output_type
-	71,  // [71:112] is the sub-list for method input_type
+	49,  // 90: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
+	51,  // 91: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
+	54,  // 92: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
+	58,  // 93: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
+	60,  // 94: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
+	62,  // 95: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
+	64,  // 96: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
+	66,  // 97: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
+	68,  // 98: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
+	70,  // 99: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
+	72,  // 100: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	74,  // 101: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	77,  // 102: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	81,  // 103: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	84,  // 104: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	89,  // 105: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	93,  // 106: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	99,  // 107: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	95,  // 108: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	97,  // 109: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	104, // 110: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	102, // 111: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	87,  // 112: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	6,   // 113: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	8,   // 114: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	10,  // 115: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	12,  // 116: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	14,  // 117: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	16,  // 118: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	19,  // 119: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	21,  // 120: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	23,  // 121: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	25,  // 122: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	29,  // 123: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	31,  // 124: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	33,  // 125: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	37,  // 126: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	40,  // 127: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	42,  // 128: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	44,  // 129: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	46,  // 130: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	48,  // 131: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	50,  // 132: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
+	52,  // 133: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	55,  // 134: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	59,  // 135: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	61,  // 136: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	63,  // 137: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	65,  // 138: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	67,  // 139: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	69,  // 140: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	71,  // 141: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
+	73,  // 142: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	75,  // 143: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	78,  // 144: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	82,  // 145: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	85,  // 146: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	90,  // 147: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	94,  // 148: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	100, // 149: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	96,  // 150: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	98,  // 151: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	105, // 152: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	103, // 153: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	88,  // 154: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	113, // [113:155] is the sub-list for method output_type
+	71,  // [71:113] is the sub-list for method input_type
 	71,  // [71:71] is the sub-list for extension type_name
 	71,  // [71:71] is the sub-list for extension extendee
 	0,   // [0:71] is the sub-list for field type_name
@@ -7456,7 +7603,7 @@ func file_postern_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_admin_v1_admin_proto_rawDesc), len(file_postern_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   118,
+			NumMessages:   120,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -40,6 +40,7 @@ const (
 	Admin_ClearDnsFaults_FullMethodName        = "/postern.admin.v1.Admin/ClearDnsFaults"
 	Admin_EnsureClient_FullMethodName          = "/postern.admin.v1.Admin/EnsureClient"
 	Admin_EnsureFunctionSession_FullMethodName = "/postern.admin.v1.Admin/EnsureFunctionSession"
+	Admin_RouteFunctionCall_FullMethodName     = "/postern.admin.v1.Admin/RouteFunctionCall"
 	Admin_CreateInstanceSession_FullMethodName = "/postern.admin.v1.Admin/CreateInstanceSession"
 	Admin_KeepServer_FullMethodName            = "/postern.admin.v1.Admin/KeepServer"
 	Admin_RemoveServer_FullMethodName          = "/postern.admin.v1.Admin/RemoveServer"
@@ -101,6 +102,9 @@ type AdminClient interface {
 	// EnsureFunctionSession returns session credentials for the execution role of a function in
 	// the caller's account. It is for the programs that run deployed functions.
 	EnsureFunctionSession(ctx context.Context, in *EnsureFunctionSessionRequest, opts ...grpc.CallOption) (*EnsureFunctionSessionResponse, error)
+	// RouteFunctionCall decides whether a function in a VPC reaches a host outside of VPCs. It is for the programs
+	// that run deployed functions, and needs the permission postern:EnsureFunctionSession.
+	RouteFunctionCall(ctx context.Context, in *RouteFunctionCallRequest, opts ...grpc.CallOption) (*RouteFunctionCallResponse, error)
 	// CreateInstanceSession returns session credentials for the role of an EC2 instance. It is for the programs
 	// that run at the instance. With authentication, the instance must be the caller's.
 	CreateInstanceSession(ctx context.Context, in *CreateInstanceSessionRequest, opts ...grpc.CallOption) (*CreateInstanceSessionResponse, error)
@@ -363,6 +367,16 @@ func (c *adminClient) EnsureFunctionSession(ctx context.Context, in *EnsureFunct
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(EnsureFunctionSessionResponse)
 	err := c.cc.Invoke(ctx, Admin_EnsureFunctionSession_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *adminClient) RouteFunctionCall(ctx context.Context, in *RouteFunctionCallRequest, opts ...grpc.CallOption) (*RouteFunctionCallResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RouteFunctionCallResponse)
+	err := c.cc.Invoke(ctx, Admin_RouteFunctionCall_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -635,6 +649,9 @@ type AdminServer interface {
 	// EnsureFunctionSession returns session credentials for the execution role of a function in
 	// the caller's account. It is for the programs that run deployed functions.
 	EnsureFunctionSession(context.Context, *EnsureFunctionSessionRequest) (*EnsureFunctionSessionResponse, error)
+	// RouteFunctionCall decides whether a function in a VPC reaches a host outside of VPCs. It is for the programs
+	// that run deployed functions, and needs the permission postern:EnsureFunctionSession.
+	RouteFunctionCall(context.Context, *RouteFunctionCallRequest) (*RouteFunctionCallResponse, error)
 	// CreateInstanceSession returns session credentials for the role of an EC2 instance. It is for the programs
 	// that run at the instance. With authentication, the instance must be the caller's.
 	CreateInstanceSession(context.Context, *CreateInstanceSessionRequest) (*CreateInstanceSessionResponse, error)
@@ -760,6 +777,9 @@ func (UnimplementedAdminServer) EnsureClient(context.Context, *EnsureClientReque
 }
 func (UnimplementedAdminServer) EnsureFunctionSession(context.Context, *EnsureFunctionSessionRequest) (*EnsureFunctionSessionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method EnsureFunctionSession not implemented")
+}
+func (UnimplementedAdminServer) RouteFunctionCall(context.Context, *RouteFunctionCallRequest) (*RouteFunctionCallResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RouteFunctionCall not implemented")
 }
 func (UnimplementedAdminServer) CreateInstanceSession(context.Context, *CreateInstanceSessionRequest) (*CreateInstanceSessionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CreateInstanceSession not implemented")
@@ -1179,6 +1199,24 @@ func _Admin_EnsureFunctionSession_Handler(srv interface{}, ctx context.Context, 
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(AdminServer).EnsureFunctionSession(ctx, req.(*EnsureFunctionSessionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Admin_RouteFunctionCall_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RouteFunctionCallRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServer).RouteFunctionCall(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Admin_RouteFunctionCall_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServer).RouteFunctionCall(ctx, req.(*RouteFunctionCallRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1650,6 +1688,10 @@ var Admin_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "EnsureFunctionSession",
 			Handler:    _Admin_EnsureFunctionSession_Handler,
+		},
+		{
+			MethodName: "RouteFunctionCall",
+			Handler:    _Admin_RouteFunctionCall_Handler,
 		},
 		{
 			MethodName: "CreateInstanceSession",

@@ -1458,9 +1458,12 @@ type Session struct {
 	MfaAt int64 `protobuf:"varint,17,opt,name=mfa_at,json=mfaAt,proto3" json:"mfa_at,omitempty"`
 	// The principal that requested the session: AIDA..., AROA..., or the account id
 	// for the root user.
-	BegunBy       string `protobuf:"bytes,18,opt,name=begun_by,json=begunBy,proto3" json:"begun_by,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	BegunBy string `protobuf:"bytes,18,opt,name=begun_by,json=begunBy,proto3" json:"begun_by,omitempty"`
+	// The ARN of the Lambda function that has assumed the role, directly or through other roles. It is empty for
+	// the function's execution role, whose session has that ARN in begun_by.
+	AssumedByFunction string `protobuf:"bytes,19,opt,name=assumed_by_function,json=assumedByFunction,proto3" json:"assumed_by_function,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Session) Reset() {
@@ -1615,6 +1618,13 @@ func (x *Session) GetMfaAt() int64 {
 func (x *Session) GetBegunBy() string {
 	if x != nil {
 		return x.BegunBy
+	}
+	return ""
+}
+
+func (x *Session) GetAssumedByFunction() string {
+	if x != nil {
+		return x.AssumedByFunction
 	}
 	return ""
 }
@@ -1847,7 +1857,7 @@ const file_postern_state_v1_identity_proto_rawDesc = "" +
 	"enabled_at\x18\x05 \x01(\x03R\tenabledAt\x12\x14\n" +
 	"\x05drift\x18\x06 \x01(\x05R\x05drift\x12\x1b\n" +
 	"\tlast_step\x18\a \x01(\x03R\blastStep\x12,\n" +
-	"\x04tags\x18\b \x03(\v2\x18.postern.state.v1.IamTagR\x04tags\"\xaa\x04\n" +
+	"\x04tags\x18\b \x03(\v2\x18.postern.state.v1.IamTagR\x04tags\"\xda\x04\n" +
 	"\aSession\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x12\n" +
@@ -1871,7 +1881,8 @@ const file_postern_state_v1_identity_proto_rawDesc = "" +
 	"\x0fsource_identity\x18\x0f \x01(\tR\x0esourceIdentity\x12\x18\n" +
 	"\achained\x18\x10 \x01(\bR\achained\x12\x15\n" +
 	"\x06mfa_at\x18\x11 \x01(\x03R\x05mfaAt\x12\x19\n" +
-	"\bbegun_by\x18\x12 \x01(\tR\abegunBy\"\"\n" +
+	"\bbegun_by\x18\x12 \x01(\tR\abegunBy\x12.\n" +
+	"\x13assumed_by_function\x18\x13 \x01(\tR\x11assumedByFunction\"\"\n" +
 	"\fSessionCount\x12\x12\n" +
 	"\x04ends\x18\x01 \x03(\x03R\x04ends\"\x1e\n" +
 	"\n" +
