@@ -151,6 +151,28 @@ func TestServerInVPC(t *testing.T) {
 		t.Errorf("a client that no group admits got %q, exit %d, want a timeout", got, exit)
 	}
 
+	// The rule that has just admitted a connection does not outlive the wait.
+	defaults, err := ec2.DescribeSecurityGroups(ctx, &ec2v1.DescribeSecurityGroupsRequest{GroupNames: []string{"default"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	own := defaults.GetSecurityGroups()[0].GroupId
+	allow := &ec2v1.AuthorizeSecurityGroupIngressRequest{GroupId: own, IpProtocol: new("-1"), CidrIp: new("0.0.0.0/0")}
+	if _, err := ec2.AuthorizeSecurityGroupIngress(ctx, allow); err != nil {
+		t.Fatal(err)
+	}
+	if got, exit := curl("http://"+host, "--security-group", group.GetGroupId()); exit != 0 {
+		t.Errorf("a client that a new rule admits got %q, exit %d, want a response", got, exit)
+	}
+	revoke := &ec2v1.RevokeSecurityGroupIngressRequest{GroupId: own, IpProtocol: allow.IpProtocol, CidrIp: allow.CidrIp}
+	if _, err := ec2.RevokeSecurityGroupIngress(ctx, revoke); err != nil {
+		t.Fatal(err)
+	}
+	waitLatest(t, ctx, c)
+	if got, exit := curl("http://"+host, "--security-group", group.GetGroupId()); exit != 28 {
+		t.Errorf("a client whose rule was revoked got %q, exit %d, want a timeout", got, exit)
+	}
+
 	// An API reaches the server once a rule admits it.
 	integrate(t, ctx, c, api, "http://"+host+"/pets")
 	if got, _ := curl("https://" + api.Name + "/test/"); !strings.Contains(got, "Endpoint request timed out") {

@@ -82,7 +82,7 @@ func (p *Proxy) connect(ctx context.Context, d demand) (net.Conn, error) {
 		return nil, &failure{failUser, err}
 	}
 	asked := time.Now()
-	place, err := p.place(ctx, where, asked.Add(-placementLife))
+	place, err := p.currentPlace(ctx, where, asked)
 	if err != nil {
 		return nil, fail(failGeneral, "place client %s: %w", where, err)
 	}
@@ -95,14 +95,6 @@ func (p *Proxy) connect(ctx context.Context, d demand) (net.Conn, error) {
 	var last error
 	for _, a := range addrs {
 		to, ok := place.target(netip.AddrPortFrom(a, d.port))
-		if !ok || place.mayLack(netip.AddrPortFrom(a, d.port)) || p.cfg.Guests && !place.serves(to) {
-			// The cached network configuration may predate the VPC or server that has this address, so
-			// fetch it again.
-			if place, err = p.place(ctx, where, asked); err != nil {
-				return nil, fail(failGeneral, "place client %s: %w", where, err)
-			}
-			to, ok = place.target(netip.AddrPortFrom(a, d.port))
-		}
 		if !ok {
 			last = fail(failUnreachable, "%s has address %s, to which there is no route from %s", d.host, a, where)
 			continue
@@ -187,6 +179,18 @@ func (p *Proxy) place(ctx context.Context, w Where, since time.Time) (Placement,
 		}
 	}
 	return known.Placement, nil
+}
+
+// currentPlace returns a network configuration that contains every write before the time asked, so that no
+// cached copy outlives the barrier. If the control plane fails or is slow, a recent copy is used instead.
+func (p *Proxy) currentPlace(ctx context.Context, w Where, asked time.Time) (Placement, error) {
+	p.mu.Lock()
+	recent := asked.Sub(p.placed[w.String()].at) < placementLife
+	p.mu.Unlock()
+	if recent {
+		return p.placeOrLast(ctx, w, asked)
+	}
+	return p.place(ctx, w, asked)
 }
 
 // resolve calls Config.Resolve and caches the result. It also evicts the cached results that are older than

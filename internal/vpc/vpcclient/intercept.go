@@ -105,28 +105,24 @@ func (p *Proxy) route(ctx context.Context, where Where, to netip.AddrPort, other
 	return r, true, nil
 }
 
-// placeFor returns the client's network configuration for routing a connection to the address to. It
-// fetches a new one if the cached one may not know that address yet.
+// placeFor returns the client's network configuration for routing a connection to the address to. It fetches
+// a new configuration for every address that may belong to the simulated network.
 func (p *Proxy) placeFor(ctx context.Context, where Where, to netip.AddrPort) (Placement, error) {
-	address, https := to.Addr(), to.Port() == portHTTPS
-	get := p.placeOrLast
-	if https && (address.IsLoopback() || address.IsPrivate()) {
+	address := to.Addr()
+	asked := time.Now()
+	if to.Port() == portHTTPS && (address.IsLoopback() || address.IsPrivate()) {
 		// This is probably an API call, which works only once the edges know the client. So wait for the
 		// control plane instead of falling back to an old configuration.
-		get = p.place
+		return p.currentPlace(ctx, where, asked)
 	}
-	asked := time.Now()
-	place, err := get(ctx, where, asked.Add(-placementLife))
-	if err != nil {
-		return place, err
+	if address.IsPrivate() || simulatedPublic.Contains(address) {
+		return p.placeOrLast(ctx, where, asked)
 	}
-	// Fetch the configuration again if the cached one may predate the VPC, network interface or server that
-	// has this address.
-	known := place.knows(address)
-	if known && (place.mayLack(to) || !address.IsPrivate()) || !known && (https && address.IsPrivate() || simulatedPublic.Contains(address)) {
-		return get(ctx, where, asked)
+	place, err := p.placeOrLast(ctx, where, asked.Add(-placementLife))
+	if err == nil && place.knows(address) {
+		return p.placeOrLast(ctx, where, asked)
 	}
-	return place, nil
+	return place, err
 }
 
 // simulates reports whether a connection leads into the simulated network. Users often give VPCs the same

@@ -55,8 +55,8 @@ const (
 	// idleTime is how long a connection may be idle in both directions before the
 	// proxy closes it.
 	idleTime = 15 * time.Minute
-	// placementLife is how long a client's network configuration (Placement) is used before it is fetched
-	// again.
+	// placementLife is how long a client's network configuration (Placement) is used for DNS queries and for
+	// connections to the internet. Connections into the simulated network fetch it again.
 	placementLife = 2 * time.Second
 	// placementKept is how long a client's network configuration stays cached after it was last fetched, as
 	// a fallback for when the control plane is down. Edges and resolvers continue to serve the client

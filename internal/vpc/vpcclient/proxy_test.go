@@ -456,15 +456,13 @@ func TestSilentResolver(t *testing.T) {
 	}
 }
 
-// A new VPC is reachable at once, although the client's cached placement does not contain it.
+// A VPC is reachable as soon as it exists, and no longer, whatever the client's cached placement contains.
 func TestPlacementFollowsNewVPC(t *testing.T) {
 	port := echo(t)
 	mappings := []Mapping{{VPC: "vpc-1", Prefix: netip.MustParsePrefix("10.70.0.0/16"), Octet: 70}}
-	asked := 0
 	p, err := New(Config{
 		Network: netx.Host(), Addr: "127.0.0.1:0", Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
 		Resolve: func(context.Context, Where) (Placement, error) {
-			asked++
 			return Placement{LocalAddr: netip.MustParseAddr(clientAddr), EdgePort: port, Mappings: mappings}, nil
 		},
 	})
@@ -475,7 +473,6 @@ func TestPlacementFollowsNewVPC(t *testing.T) {
 	if _, err := p.connect(t.Context(), d); kindOf(err) != failUnreachable {
 		t.Fatalf("before the VPC is there: %v, want no route", err)
 	}
-	before := asked
 	mappings = append(mappings, Mapping{VPC: "vpc-2", Prefix: netip.MustParsePrefix("10.71.0.0/16"), Octet: 71})
 	for range 3 {
 		conn, err := p.connect(t.Context(), d)
@@ -484,8 +481,9 @@ func TestPlacementFollowsNewVPC(t *testing.T) {
 		}
 		conn.Close()
 	}
-	if asked != before+1 {
-		t.Errorf("the placement was asked for %d times after the VPC was made, want once", asked-before)
+	mappings = mappings[:1]
+	if _, err := p.connect(t.Context(), d); kindOf(err) != failUnreachable {
+		t.Errorf("after the VPC was deleted: %v, want no route", err)
 	}
 }
 

@@ -49,14 +49,3 @@ func (p *Placement) hasServer(address netip.Addr) bool {
 	_, ok := p.Servers[netip.AddrPortFrom(address.Unmap(), 0)]
 	return ok
 }
-
-// mayLack reports whether to could be a server or a load balancer's listener that was created after this
-// Placement was fetched. Port 443 of a private address is excluded, because it is the port of VPC endpoints.
-func (p *Placement) mayLack(to netip.AddrPort) bool {
-	_, server := p.Servers[to]
-	_, listener := p.listener(to)
-	if server || listener {
-		return false
-	}
-	return simulatedPublic.Contains(to.Addr()) || to.Addr().IsPrivate() && to.Port() != portHTTPS
-}

@@ -17,9 +17,6 @@ import (
 )
 
 const (
-	// rulesLife is how long cached security group rules may be used to admit a connection. Before a
-	// connection is refused, the rules are always fetched again.
-	rulesLife = time.Second
 	// silence is how long the connection of a client that is not admitted is held open without a response.
 	// Linux gives up after about this time if the packets are dropped.
 	silence   = 130 * time.Second
@@ -113,14 +110,8 @@ func (s *Server) ignore(ctx context.Context) {
 // admits reports whether a security group allows a connection from an address of this
 // host.
 func (s *Server) admits(ctx context.Context, source netip.Addr, port uint16) bool {
-	now := time.Now()
-	s.mu.Lock()
-	known, at := s.known, s.at
-	s.mu.Unlock()
-	if client, ok := clientOf(known, source, port); ok && now.Sub(at) < rulesLife && allowed(known, client, port) {
-		return true
-	}
-	known, err := s.keep(ctx, now)
+	// Fetch the rules for every connection, so that no copy of them outlives the barrier.
+	known, err := s.keep(ctx, time.Now())
 	if err != nil {
 		return false
 	}

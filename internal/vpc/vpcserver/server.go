@@ -313,7 +313,8 @@ func (s *Server) awaitName(ctx context.Context, version uint64) error {
 	for {
 		stream, err := s.cfg.Admin.Wait(ctx, request)
 		var m *adminv1.WaitResponse
-		for err == nil && !m.GetDone() {
+		// Do not wait for the pending effects of other resources once no place is blocking.
+		for err == nil && !m.GetDone() && (m == nil || len(m.GetBlocking()) > 0) {
 			m, err = stream.Recv()
 		}
 		if err != nil {
