@@ -10,11 +10,13 @@ import (
 	"github.com/posternhq/postern/controlplane/api/auth"
 	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/controlplane/dnsfeed"
+	"github.com/posternhq/postern/controlplane/model/delay"
 	"github.com/posternhq/postern/controlplane/publish"
 	"github.com/posternhq/postern/controlplane/service/acm"
 	"github.com/posternhq/postern/controlplane/service/apigateway"
 	"github.com/posternhq/postern/controlplane/snapshot"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/clock"
 	"github.com/posternhq/postern/internal/pki"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
@@ -25,10 +27,11 @@ import (
 // tracks the versions that they have.
 func (s *Server) publish(keyring *pki.Keyring) error {
 	s.barrier = publish.NewBarrier(publish.BarrierConfig{
-		View:   s.leaderView,
-		Store:  s.node.Store(),
-		Term:   s.node.Term,
-		Faults: s.cfg.Faults,
+		View:     s.leaderView,
+		Store:    s.node.Store(),
+		Term:     s.node.Term,
+		Faults:   s.cfg.Faults,
+		Schedule: delay.Schedule{Now: clock.Now},
 	})
 	var err error
 	s.publisher, err = publish.New(publish.Config{

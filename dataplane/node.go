@@ -99,6 +99,7 @@ type Node struct {
 	cfg       Config
 	edge      *edge.Edge
 	balancers *balancer.Server
+	timetable delivery.Timetable
 	receive   *receive.Receiver
 	logs      *stagelog.Writer // nil without Config.APILog
 	removed   atomic.Bool
@@ -156,6 +157,7 @@ func New(cfg Config) (*Node, error) {
 		Traffic:      n.edge.Traffic,
 		Usage:        n.edge.Usage(),
 		Lacks:        n.lacks,
+		Pending:      n.pending,
 		Degraded:     n.edge.Degraded,
 		Logger:       logger.With("component", "receive"),
 	})
@@ -176,6 +178,7 @@ func New(cfg Config) (*Node, error) {
 func (n *Node) Install(t *compile.Table) {
 	n.edge.Install(t)
 	n.balancers.Install(t)
+	n.timetable.Replace(t.Index(), n.lateInterfaces(t))
 }
 
 // assigned returns the address ranges that the edge must not connect to when it calls integrations and

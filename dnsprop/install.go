@@ -155,6 +155,7 @@ func (s *Server) Install(ctx context.Context, u delivery.Update) []delivery.Reje
 			v.resolver.Flush()
 		}
 	}
+	s.updateTimetable(u.Index)
 	s.tracker.index = max(s.tracker.index, u.Index)
 	s.metrics.index.Set(float64(s.tracker.index))
 	s.planBinding()

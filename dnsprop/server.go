@@ -16,6 +16,7 @@ import (
 	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/dnsprop/resolver"
 	"github.com/posternhq/postern/dnsprop/zone"
+	"github.com/posternhq/postern/internal/delivery"
 	"github.com/posternhq/postern/internal/sched"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
@@ -65,6 +66,8 @@ type Server struct {
 	released time.Time
 	vpcs     map[string]*vpc
 	tracker  tracker
+	// timetable holds the zones and rules that do not apply yet. It can be read without mu.
+	timetable delivery.Timetable
 	// next is the DNS time at which evaluate must run again, because a change then reaches an authority or
 	// a stale answer expires.
 	next int64

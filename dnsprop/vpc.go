@@ -15,6 +15,7 @@ import (
 	"github.com/posternhq/postern/dnsprop/message"
 	"github.com/posternhq/postern/dnsprop/rdata"
 	"github.com/posternhq/postern/dnsprop/resolver"
+	"github.com/posternhq/postern/internal/delivery"
 	"github.com/posternhq/postern/internal/netx"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 )
@@ -29,6 +30,7 @@ type vpc struct {
 	// inbound holds the sockets of the VPC's inbound Resolver endpoints, by address.
 	inbound map[netip.AddrPort]*socket
 	network network
+	starts  []delivery.Start
 }
 
 // network holds the address ranges of a VPC, and the octet N with which its addresses are translated to
@@ -127,6 +129,7 @@ func (s *Server) installVPC(ctx context.Context, id string, body []byte) error {
 		}
 	}
 	s.vpcs[id].network = n
+	s.vpcs[id].starts = startsOf(m)
 	s.installNamed(id, rules)
 	return s.openInbound(ctx, id, m.GetInboundAddresses(), octet)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/controlplane/dnsfeed"
 	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/controlplane/model/delay"
 	"github.com/posternhq/postern/controlplane/publish"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/admin"
@@ -66,7 +67,9 @@ func (l *cluster) startNode(m *member) error {
 		Sched:      p,
 		Rand:       l.randomness(),
 	})
-	n.barrier = publish.NewBarrier(publish.BarrierConfig{View: n.leaderView, Store: c.store, Term: c.Term, Faults: n.faults, Sched: p})
+	n.barrier = publish.NewBarrier(publish.BarrierConfig{
+		View: n.leaderView, Store: c.store, Term: c.Term, Faults: n.faults, Sched: p, Schedule: delay.Schedule{Now: p.wall},
+	})
 	n.publisher, err = publish.New(publish.Config{
 		Node:  m.name,
 		Store: c.store,

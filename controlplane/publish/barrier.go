@@ -55,6 +55,8 @@ type BarrierConfig struct {
 	// reporting a corrupt resource until it receives an intact snapshot. The Barrier uses Faults to ignore
 	// that report once the fault has ended.
 	Faults *fault.Set
+	// Schedule lists the effects that a wait must outlast. It may be nil.
+	Schedule Schedule
 	// Sched defaults to ordinary goroutines and real time.
 	Sched sched.Scheduler
 }
@@ -90,6 +92,8 @@ type placeState struct {
 	// node is the control-plane node that this edge or DNS server is connected to, or "".
 	node     string
 	degraded string
+	// pending holds the effects that have not started at the place. It covers all versions up to index.
+	pending []*syncv1.Pending
 	// current is the last time at which this edge or DNS server was known to be up to date, for the
 	// staleness metric. The leader stores its newest version in goal, and the time in goalAt. When goal is
 	// acknowledged, current advances to goalAt.
@@ -170,6 +174,11 @@ func (b *Barrier) merge(election uint64, node string, reports []*clusterv1.Place
 			// Skip the report: it is about an earlier instance, and another process has since registered
 			// under the same ID.
 			continue
+		}
+		// A report about an older version says nothing about the effects of a newer version, however recent
+		// the report is. The reports of one node arrive in order.
+		if r.GetIndex() > s.index || r.GetIndex() == s.index && (s.node == node || !contact.Before(s.contact)) {
+			s.pending = r.GetPending()
 		}
 		s.index, s.clean = max(s.index, r.GetIndex()), max(s.clean, r.GetCleanIndex())
 		if !contact.Before(s.contact) {
@@ -311,7 +320,7 @@ func (b *Barrier) describe(p *statev1.Place, now time.Time) *adminv1.Place {
 	}
 	silent := now.Sub(s.contact)
 	switch {
-	case s.node == "" || silent > unreachableAfter:
+	case s.unreachable(now):
 		out.State, out.Reason = "unreachable", fmt.Sprintf("silent for %s", silent.Round(100*time.Millisecond))
 		if len(s.rejections) > 0 {
 			out.Reason += "; before that: " + reasonOf(s.rejections)
@@ -324,6 +333,10 @@ func (b *Barrier) describe(p *statev1.Place, now time.Time) *adminv1.Place {
 		out.State, out.Reason = "degraded", s.degraded
 	}
 	return out
+}
+
+func (s *placeState) unreachable(now time.Time) bool {
+	return s.node == "" || now.Sub(s.contact) > unreachableAfter
 }
 
 func reasonOf(list []*syncv1.Rejection) string {
@@ -357,7 +370,7 @@ const (
 	// It then denies all requests, so the Wait need not wait for it.
 	denies
 	// blocks means that the Wait must continue, because the edge or DNS server does not serve the version
-	// yet, or its state is unknown.
+	// yet, reports a pending effect of the version, or is in an unknown state.
 	blocks
 	// rejects means that the edge or DNS server has received the version, but rejected some of its
 	// resources.
@@ -386,9 +399,10 @@ func (b *Barrier) judge(p *statev1.Place, index uint64, began, now time.Time) (v
 		switch {
 		case s.lost(index, rejections):
 			return rejects, 0
-		case s.clean >= index:
+		case s.clean >= index && (p.GetKind() == "authority" || len(s.pendingAt(index)) == 0):
+			// The pending effects of a DNS server concern only its resolvers.
 			return shows, 0
-		case len(rejections) > 0 && (whole || s.index >= index):
+		case s.clean < index && len(rejections) > 0 && (whole || s.index >= index):
 			return rejects, 0
 		case s.contact.After(contact):
 			contact = s.contact

@@ -41,6 +41,8 @@ type carrier struct {
 	sentAt uint64
 	// degraded is the problem that the process reported in its last message, if any.
 	degraded string
+	// pending holds the effects that had not started according to the last message.
+	pending []*syncv1.Pending
 	// proof identifies the latest heartbeat that the leader has confirmed receiving.
 	proof proof
 }
@@ -166,6 +168,7 @@ func (c *connected) acknowledged(s *subscription, m *syncv1.Ack, sent uint64) bo
 			p.clean, p.rejections = max(p.clean, v.GetIndex()), nil
 		}
 	}
+	ca.pending = m.GetPending()
 	ca.heard(c.sched.Now(), m.GetSentAt(), m.GetDegraded(), len(m.GetVersions()) == 0)
 	c.touch(ca)
 	return true
@@ -199,6 +202,7 @@ func (c *connected) rejected(s *subscription, m *syncv1.Nack, sent uint64) (whol
 			of(p)
 		}
 	}
+	ca.pending = m.GetPending()
 	ca.heard(c.sched.Now(), m.GetSentAt(), m.GetDegraded(), false)
 	c.touch(ca)
 	return whole, true
@@ -267,6 +271,7 @@ func (c *connected) collect(all bool) ([]*clusterv1.PlaceReport, marks) {
 			reports = append(reports, &clusterv1.PlaceReport{
 				Place: p.id, Instance: p.instance, Index: p.index, CleanIndex: p.clean, Rejections: p.rejections,
 				SilentMs: now.Sub(ca.contact).Milliseconds(), Connected: ca.stream != nil, Degraded: ca.degraded,
+				Pending: ca.pending,
 			})
 		}
 	}

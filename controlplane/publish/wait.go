@@ -13,9 +13,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Wait blocks until every registered place (edge, name server or resolver) serves the version index, or
-// until a place has rejected part of that version. Index 0 means the newest version. The kinds "edges" and
-// "dns" select which places count; the default is both.
+// Wait blocks until every registered place (edge, name server or resolver) serves the version index and no
+// effect of that version is pending, or until a place has rejected part of the version. Index 0 means the
+// newest version. The kinds "edges" and "dns" select which places count; the default is both.
 //
 // The response names the places that do not serve the version. While waiting, Wait passes those places to
 // progress, unless it is nil. An error means that ctx ended or that this node stopped leading.
@@ -58,7 +58,8 @@ func (b *Barrier) Wait(
 			return w.response(found), nil
 		}
 		if progress != nil && said != len(found.blocking) {
-			if since := b.cfg.Sched.Now().Sub(reportedAt); since >= progressEvery {
+			// Report at once when the last place has arrived, because some callers do not wait for effects.
+			if since := b.cfg.Sched.Now().Sub(reportedAt); since >= progressEvery || len(found.blocking) == 0 {
 				progress(w.response(found))
 				said, reportedAt = len(found.blocking), b.cfg.Sched.Now()
 			} else {
@@ -117,6 +118,8 @@ type waiting struct {
 	// open holds the edges, name servers and resolvers that did not serve the version yet at the last
 	// check.
 	open []*statev1.Place
+	// scheduled is the result of Schedule.Watch. It is nil until the version exists.
+	scheduled func(*state.View) []*adminv1.PendingEffect
 }
 
 // consider resets the list of edges, name servers and resolvers to wait for, using the registrations in v.
@@ -135,6 +138,8 @@ type finding struct {
 	done, reached bool
 	// blocking holds the edges, name servers and resolvers that the Wait must keep waiting for.
 	blocking []*statev1.Place
+	// pending holds the effects that have not started yet.
+	pending []*adminv1.PendingEffect
 	// changed is closed at the next change.
 	changed <-chan struct{}
 	// again is how soon a timeout could change the result, or 0 if only a new report can change it.
@@ -143,11 +148,13 @@ type finding struct {
 
 // look checks which of the remaining edges, name servers and resolvers serve the version by now.
 func (w *waiting) look(v *state.View) (finding, error) {
+	var f finding
+	w.addScheduled(&f, v)
 	b := w.b
 	now := b.cfg.Sched.Now()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	f := finding{changed: b.changed}
+	f.changed = b.changed
 	if !b.holds(w.election) {
 		return f, ErrNotLeader
 	}
@@ -163,7 +170,12 @@ func (w *waiting) look(v *state.View) (finding, error) {
 			// block the wait. Keep checking it, because it may reconnect with an older version during the
 			// wait.
 		case blocks:
-			f.blocking = append(f.blocking, p)
+			if s := b.of(p); s != nil && s.clean >= w.index && !s.unreachable(now) {
+				f.addReported(p.GetId(), s.pendingAt(w.index))
+				f.again = sooner(f.again, unreachableAfter)
+			} else {
+				f.blocking = append(f.blocking, p)
+			}
 			if left > 0 {
 				f.again = sooner(f.again, left)
 			}
@@ -176,7 +188,7 @@ func (w *waiting) look(v *state.View) (finding, error) {
 	switch {
 	case len(rejecting) > 0:
 		f.done, f.blocking = true, rejecting
-	case len(f.blocking) == 0 && v.Index() >= w.index:
+	case len(f.blocking) == 0 && len(f.pending) == 0 && v.Index() >= w.index:
 		// Succeed only if the version exists. A future version has not been reached, even if there is no
 		// edge or DNS server to wait for.
 		f.done, f.reached = true, true
@@ -189,6 +201,7 @@ func (w *waiting) response(f finding) *adminv1.WaitResponse {
 	now := w.b.cfg.Sched.Now()
 	resp := &adminv1.WaitResponse{
 		Index: w.index, Reached: f.reached, Done: f.done, Total: uint32(w.total), WaitedMs: now.Sub(w.began).Milliseconds(),
+		Pending: f.pending,
 	}
 	w.b.mu.Lock()
 	defer w.b.mu.Unlock()

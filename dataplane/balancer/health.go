@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -36,14 +37,19 @@ type target struct {
 	streak int32
 	// next is closed when a check that has not begun yet has ended.
 	next chan struct{}
+	// unchecked is the oldest version that may have changed the target since the last check began, or 0.
+	// checking holds that value while the next check runs.
+	unchecked, checking uint64
 }
 
 // watch starts the health checks of a new target, or gives the checks of a known target its new description.
 // The caller holds mu.
 func (s *Server) watch(m *member) {
+	since := s.current.Load().index + 1
 	t := s.targets[m.key()]
 	if t == nil {
 		t = &target{wake: make(chan struct{}, 1), stop: make(chan struct{}), member: m, next: make(chan struct{})}
+		t.unchecked = since
 		m.health = t
 		s.targets[m.key()] = t
 		s.spawn(func(ctx context.Context) { s.runChecks(ctx, t) })
@@ -51,10 +57,11 @@ func (s *Server) watch(m *member) {
 	}
 	m.health = t
 	t.mu.Lock()
+	defer t.mu.Unlock()
 	before := t.member
 	t.member = m
-	t.mu.Unlock()
 	if !proto.Equal(before.group.TargetGroup, m.group.TargetGroup) {
+		t.unchecked = cmp.Or(t.unchecked, since)
 		sched.Signal(t.wake)
 	}
 }
@@ -80,6 +87,8 @@ func (s *Server) runChecks(ctx context.Context, t *target) {
 		t.mu.Lock()
 		m, done := t.member, t.next
 		t.next = make(chan struct{})
+		t.checking = t.unchecked
+		t.unchecked = 0
 		t.mu.Unlock()
 		t.record(m.group, s.check(ctx, m))
 		close(done)
@@ -104,6 +113,7 @@ func (s *Server) runChecks(ctx context.Context, t *target) {
 func (t *target) record(g *group, result *elbv2v1.TargetHealth) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.checking = 0
 	healthy := result.GetState() == loadbalancer.Healthy
 	threshold := g.GetGroup().GetUnhealthyThresholdCount()
 	if healthy {

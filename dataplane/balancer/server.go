@@ -3,15 +3,18 @@ package balancer
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"log/slog"
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/posternhq/postern/dataplane/compile"
 	"github.com/posternhq/postern/dataplane/simpath"
 	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/delivery"
 	"github.com/posternhq/postern/internal/netx"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
@@ -45,6 +48,8 @@ type Server struct {
 	table *compile.Table
 	// sockets holds the listening sockets by address. An address that could not be bound has a nil entry.
 	sockets map[string]net.Listener
+	// unbound describes the addresses that this machine has, but that could not be bound.
+	unbound map[string]delivery.Pending
 	targets map[targetKey]*target
 
 	// flowsMu guards flows. It can be locked while mu is held.
@@ -54,7 +59,9 @@ type Server struct {
 
 // configuration is what a Server serves at one version. It is immutable.
 type configuration struct {
-	index     uint64
+	index uint64
+	// since is the oldest version that the previous configuration lacked.
+	since     uint64
 	balancers map[*compile.Balancer]*balancer
 	// entrances is keyed by the address of the socket.
 	entrances map[string]*entrance
@@ -84,6 +91,7 @@ type entrance struct {
 // New returns a Server without load balancers.
 func New(cfg Config) *Server {
 	s := &Server{cfg: cfg, sockets: map[string]net.Listener{}, targets: map[targetKey]*target{}, flows: map[*flow]struct{}{}}
+	s.unbound = map[string]delivery.Pending{}
 	s.current.Store(&configuration{replaced: make(chan struct{})})
 	return s
 }
@@ -135,6 +143,7 @@ func (s *Server) follow() {
 	old := s.current.Load()
 	next := &configuration{
 		index:     s.table.Index(),
+		since:     old.index + 1,
 		balancers: map[*compile.Balancer]*balancer{},
 		entrances: map[string]*entrance{},
 		groups:    map[string]*group{},
@@ -199,6 +208,7 @@ func (s *Server) bind(c *configuration) {
 	for address, socket := range s.sockets {
 		if c.entrances[address] == nil {
 			delete(s.sockets, address)
+			delete(s.unbound, address)
 			if socket != nil {
 				socket.Close()
 			}
@@ -214,10 +224,16 @@ func (s *Server) bind(c *configuration) {
 			if !tried {
 				s.cfg.Logger.Warn("can't listen for a load balancer; retrying", "balancer", e.balancer.GetArn(), "address", address, "error", err)
 			}
+			// An address that this machine lacks may belong to another edge, so the barrier does not wait for it.
+			if !tried && !errors.Is(err, syscall.EADDRNOTAVAIL) {
+				const reason = "a listener's address cannot be bound; the edge's log has the cause"
+				s.unbound[address] = delivery.Pending{Resource: e.balancer.GetArn(), Reason: reason, Since: c.since}
+			}
 			s.sockets[address] = nil
 			continue
 		}
 		s.sockets[address] = socket
+		delete(s.unbound, address)
 		s.spawn(func(ctx context.Context) { s.accept(ctx, socket, address) })
 	}
 }

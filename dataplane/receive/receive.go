@@ -97,6 +97,8 @@ type Config struct {
 	Traffic func(*edgev1.TrafficQuery) *edgev1.Traffic
 	// Usage enforces the edge's rate limits and quotas. If it is nil, nothing is counted.
 	Usage *usage.Meter
+	// Pending returns the effects of the installed versions that have not started yet. It may be nil.
+	Pending func() []delivery.Pending
 	// Lacks returns the resources that compiled but are not being served, such as a VPC endpoint whose
 	// address the edge can't listen on (see syncclient.Config). It may be nil.
 	Lacks func() []delivery.Rejection
@@ -148,6 +150,7 @@ func New(cfg Config) (*Receiver, error) {
 		Answer:       r.answer,
 		Certificates: cfg.Certificates,
 		Lacks:        cfg.Lacks,
+		Pending:      cfg.Pending,
 		Degraded:     cfg.Degraded,
 		Logger:       cfg.Logger, Clock: cfg.Clock, Rand: cfg.Rand, Sched: cfg.Sched,
 	}

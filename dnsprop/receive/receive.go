@@ -79,6 +79,7 @@ func New(cfg Config) (*Receiver, error) {
 		Verify:  cfg.Verify,
 		Install: r.install,
 		Answer:  r.answer,
+		Pending: cfg.Server.Pending,
 
 		Certificates: cfg.Certificates,
 		ManualAck:    true,

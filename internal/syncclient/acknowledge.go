@@ -79,11 +79,13 @@ func (c *Client) lacks() []delivery.Rejection {
 func (s *stream) ack(versions ...*syncv1.PlaceVersion) *syncv1.SubscribeRequest {
 	return &syncv1.SubscribeRequest{Message: &syncv1.SubscribeRequest_Ack{Ack: &syncv1.Ack{
 		Versions: versions, SentAt: uint64(s.c.cfg.Clock()), Degraded: s.c.Degraded(),
+		Pending: s.reportPending(),
 	}}}
 }
 
 func (s *stream) nack(place string, index uint64, list []*syncv1.Rejection) *syncv1.SubscribeRequest {
 	return &syncv1.SubscribeRequest{Message: &syncv1.SubscribeRequest_Nack{Nack: &syncv1.Nack{
 		Place: place, Index: index, Rejections: list, SentAt: uint64(s.c.cfg.Clock()), Degraded: s.c.Degraded(),
+		Pending: s.reportPending(),
 	}}}
 }

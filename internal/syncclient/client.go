@@ -62,6 +62,9 @@ type Config struct {
 	// Lacks returns the resources that are installed but not in effect because of a problem on this
 	// machine. They are reported as rejected while that lasts. Lacks may be nil.
 	Lacks func() []delivery.Rejection
+	// Pending returns the effects of the installed versions that have not started yet. It must cover a
+	// version before that version is acknowledged. It may be nil.
+	Pending func() []delivery.Pending
 	// ManualAck disables the acknowledgement of installed updates. The owner calls Ack instead.
 	ManualAck bool
 	// Degraded describes problems outside this package that impair the process although it is serving, such

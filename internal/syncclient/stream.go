@@ -67,6 +67,8 @@ type stream struct {
 	// lacks is the last list of locally unusable resources (from Config.Lacks) that was sent to the control
 	// plane. Only the method send uses it.
 	lacks []delivery.Rejection
+	// pending is the last list of pending effects that was sent. Only the method send uses it.
+	pending []delivery.Pending
 }
 
 // refusal is the error for a snapshot that the client rejects as a whole.
@@ -285,11 +287,19 @@ func (s *stream) send(ctx context.Context) {
 	beat := on.Now().Add(s.c.cfg.Heartbeat)
 	for {
 		heartbeat := false
-		switch on.Wait(ctx, max(beat.Sub(on.Now()), 0), s.wake) {
+		pause := max(beat.Sub(on.Now()), 0)
+		polling := len(s.pending) > 0 && pause > pendingPoll
+		if polling {
+			pause = pendingPoll
+		}
+		switch on.Wait(ctx, pause, s.wake) {
 		case sched.Ended:
 			return
 		case sched.Late:
-			heartbeat, beat = true, on.Now().Add(s.c.cfg.Heartbeat)
+			if !polling {
+				heartbeat = true
+				beat = on.Now().Add(s.c.cfg.Heartbeat)
+			}
 		}
 		s.mu.Lock()
 		due := s.due
@@ -306,7 +316,7 @@ func (s *stream) send(ctx context.Context) {
 		case due, heartbeat && s.c.Index() > 0 && !slices.Equal(s.lacks, s.c.lacks()):
 			list = s.acks()
 		}
-		if heartbeat {
+		if heartbeat || s.pendingChanged() {
 			list = append(list, s.ack())
 		}
 		for _, a := range answers {

@@ -3,9 +3,9 @@ package procs_test
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
 
 	"github.com/posternhq/postern/test/clusters"
@@ -33,7 +33,11 @@ func TestENILate(t *testing.T) {
 		t.Fatal(err)
 	}
 	did("admin", "fault", "clear", "--all") // endpoints created under the fault stay late
-	did("wait", "--latest", "--timeout", "30s")
+	did("wait", "--latest", "--for", "dns", "--timeout", "30s")
+	r, err := c.Command(ctx, "wait", "--latest", "--timeout", "1s")
+	if err != nil || r.Exit != 1 || !strings.Contains(r.Stdout, "interfaces, and the DNS clock is frozen") {
+		t.Errorf("wait while the interfaces are late: got %+v, %v, want exit code 1 and the reason", r, err)
+	}
 	vpc := defaultVPC(t, ctx, c.Nodes[0])
 	curl := func(ctx context.Context, patience string) (code string, exit int, errs string) {
 		run := exec.CommandContext(ctx, binary, "vpc", "exec", "--client-cache", "none", vpc, "--",
@@ -53,10 +57,8 @@ func TestENILate(t *testing.T) {
 		t.Errorf("a minute too early: exit %d, %q, %q", exit, code, errs)
 	}
 	did("dns", "advance", "1m")
-	eventually(t, "answer of the endpoint", func() error {
-		if code, exit, errs := curl(ctx, "20"); exit != 0 || code != "200" {
-			return fmt.Errorf("exit %d, %q, %q", exit, code, errs)
-		}
-		return nil
-	})
+	did("wait", "--latest", "--timeout", "30s")
+	if code, exit, errs := curl(ctx, "20"); exit != 0 || code != "200" {
+		t.Errorf("after the wait: got exit %d, %q, %q, want 200", exit, code, errs)
+	}
 }

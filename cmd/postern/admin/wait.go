@@ -15,6 +15,7 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/sched"
 )
 
@@ -30,6 +31,7 @@ type Wait struct {
 // Help is shown by `postern wait --help`.
 func (Wait) Help() string {
 	return `Returns when every place shows the version or a later one. A place is an edge, a name server or a resolver with its caches.
+The wait includes effects that start after their write, such as a pending endpoint or the first health check of a target.
 The command also waits for places that can't be reached, because they may still serve an older version, and names them.
 If the wait fails, or has lasted five seconds, the command says what holds each place back and how to fix that.
 Exit code 0: all places show the version; 1: the timeout expired, or a place rejected the version.
@@ -40,11 +42,26 @@ Examples:
 }
 
 type waitJSON struct {
-	Index    uint64      `json:"index"`
-	Reached  bool        `json:"reached"`
-	WaitedMS int64       `json:"waited_ms"`
-	Blocking []placeJSON `json:"blocking"`
-	Degraded []placeJSON `json:"degraded,omitempty"`
+	Index    uint64       `json:"index"`
+	Reached  bool         `json:"reached"`
+	WaitedMS int64        `json:"waited_ms"`
+	Blocking []placeJSON  `json:"blocking"`
+	Degraded []placeJSON  `json:"degraded,omitempty"`
+	Pending  []effectJSON `json:"pending,omitempty"`
+}
+
+type effectJSON struct {
+	Resource string `json:"resource,omitempty"`
+	Reason   string `json:"reason"`
+	Fix      string `json:"fix,omitempty"`
+}
+
+func effectsJSON(effects []*adminv1.PendingEffect) (list []effectJSON) {
+	for _, e := range effects {
+		o := progress.OfEffect(e)
+		list = append(list, effectJSON{Resource: e.GetResource(), Reason: o.Reason, Fix: o.Fix})
+	}
+	return list
 }
 
 func (c *Wait) Run(ctx context.Context, g *cli.Globals) error {
@@ -123,8 +140,12 @@ func (c *Wait) follow(
 		last, req.Index = m, m.GetIndex()
 		if interactive {
 			done := int(m.GetTotal()) - len(m.GetBlocking())
+			awaited := cli.Blockers(m.GetBlocking())
+			if len(m.GetBlocking()) == 0 && len(m.GetPending()) > 0 {
+				awaited = m.GetPending()[0].GetReason()
+			}
 			show(fmt.Sprintf("%s %d/%d places at version %d  %s",
-				cli.Bar(done, int(m.GetTotal()), 30), done, m.GetTotal(), m.GetIndex(), cli.Blockers(m.GetBlocking())))
+				cli.Bar(done, int(m.GetTotal()), 30), done, m.GetTotal(), m.GetIndex(), awaited))
 		}
 	}
 }
@@ -139,12 +160,15 @@ func (c *Wait) interim(ctx context.Context, client adminv1.AdminClient, version 
 		m, err = stream.Recv()
 	}
 	obstacles := explain(ctx, client, m)
-	if len(obstacles) == 0 || ctx.Err() != nil {
+	if ctx.Err() != nil {
 		return ""
 	}
 	var text strings.Builder
-	cli.Fprintf(&text, "still waiting for %d of %d places to show version %d\n", len(m.GetBlocking()), m.GetTotal(), version)
-	printBlocking(&text, m.GetBlocking(), obstacles)
+	if len(obstacles) > 0 {
+		cli.Fprintf(&text, "still waiting for %d of %d places to show version %d\n", len(m.GetBlocking()), m.GetTotal(), version)
+		printBlocking(&text, m.GetBlocking(), obstacles)
+	}
+	printPending(&text, m)
 	return text.String()
 }
 
@@ -173,10 +197,29 @@ func printBlocking(w io.Writer, places []*adminv1.Place, obstacles cli.Obstacles
 	obstacles.PrintFixes(w, places)
 }
 
+// printPending prints the effects that have not started yet, and the fix for the effect that starts last.
+func printPending(w io.Writer, m *adminv1.WaitResponse) {
+	if len(m.GetPending()) == 0 {
+		return
+	}
+	cli.Fprintf(w, "version %d has effects that have not started yet\n", m.GetIndex())
+	last := m.GetPending()[0]
+	for _, e := range m.GetPending() {
+		cli.Fprintf(w, "  %s\n", strings.TrimSpace(e.GetResource()+"  "+progress.OfEffect(e).Reason))
+		if e.GetDnsLeftMs() > last.GetDnsLeftMs() {
+			last = e
+		}
+	}
+	if fix := progress.OfEffect(last).Fix; fix != "" {
+		cli.Fprintf(w, "\n→ %s\n", fix)
+	}
+}
+
 func (c *Wait) answer(g *cli.Globals, m *adminv1.WaitResponse, obstacles cli.Obstacles) error {
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, waitJSON{
 			m.GetIndex(), m.GetReached(), m.GetWaitedMs(), withFixes(placesJSON(m.GetBlocking()), obstacles), placesJSON(m.GetDegraded()),
+			effectsJSON(m.GetPending()),
 		})
 	} else if m.GetReached() {
 		places := fmt.Sprintf("all %d places show", m.GetTotal())
@@ -188,9 +231,12 @@ func (c *Wait) answer(g *cli.Globals, m *adminv1.WaitResponse, obstacles cli.Obs
 			cli.Fprintf(g.Stdout, "  %s  %s  %s\n", p.GetId(), p.GetState(), p.GetReason())
 		}
 	} else {
-		cli.Fprintf(g.Stdout, "%d of %d places do not show version %d (waited %d ms)\n",
-			len(m.GetBlocking()), m.GetTotal(), m.GetIndex(), m.GetWaitedMs())
-		printBlocking(g.Stdout, m.GetBlocking(), obstacles)
+		if len(m.GetBlocking()) > 0 || len(m.GetPending()) == 0 {
+			cli.Fprintf(g.Stdout, "%d of %d places do not show version %d (waited %d ms)\n",
+				len(m.GetBlocking()), m.GetTotal(), m.GetIndex(), m.GetWaitedMs())
+			printBlocking(g.Stdout, m.GetBlocking(), obstacles)
+		}
+		printPending(g.Stdout, m)
 	}
 	if !m.GetReached() {
 		return cli.ExitCouldNot

@@ -214,6 +214,9 @@ func (s discreet) Send(m *adminv1.WaitResponse) error {
 	for i, p := range m.GetBlocking() {
 		m.Blocking[i] = &adminv1.Place{Id: p.GetId(), Kind: p.GetKind(), Version: p.GetVersion(), State: p.GetState()}
 	}
+	for _, e := range m.GetPending() {
+		e.Resource = ""
+	}
 	return s.ServerStreamingServer.Send(m)
 }
 

@@ -116,12 +116,9 @@ func (e Evidence) ofStep(s Step) Obstacle {
 		o.Fix = "send the change again: deploy the API, or repeat the association or the UPSERT. " +
 			"If that is impossible, postern dns advance 1h makes Postern resend it"
 	case s.UntilWall.IsZero():
-		o.Stuck = true
-		o.Reason += ", and the DNS clock is frozen"
-		o.Fix = fmt.Sprintf("run postern dns clock --speed 1, or postern dns advance %s", left)
+		o.frozen(left)
 	default:
-		o.Reason += ", for another " + For(time.Until(s.UntilWall))
-		o.Fix = fmt.Sprintf("wait, or skip the time with postern dns advance %s", left)
+		o.running(time.Until(s.UntilWall), left)
 	}
 	if len(e.Faults) > 0 {
 		o.Fix += ". Active DNS faults (" + Names(e.Faults, 3) + ") can affect new changes too: postern fault clear ends them"

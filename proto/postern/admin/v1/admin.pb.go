@@ -647,7 +647,10 @@ type WaitResponse struct {
 	Done bool `protobuf:"varint,6,opt,name=done,proto3" json:"done,omitempty"`
 	// The places that show the index but are degraded, for example because they cannot bind the address of
 	// an endpoint. It is set only if the index was reached.
-	Degraded      []*Place `protobuf:"bytes,7,rep,name=degraded,proto3" json:"degraded,omitempty"`
+	Degraded []*Place `protobuf:"bytes,7,rep,name=degraded,proto3" json:"degraded,omitempty"`
+	// Up to 100 effects of the versions up to the index that have not started yet. The index is not reached
+	// while there are any, even if no place is blocking.
+	Pending       []*PendingEffect `protobuf:"bytes,8,rep,name=pending,proto3" json:"pending,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -731,6 +734,94 @@ func (x *WaitResponse) GetDegraded() []*Place {
 	return nil
 }
 
+func (x *WaitResponse) GetPending() []*PendingEffect {
+	if x != nil {
+		return x.Pending
+	}
+	return nil
+}
+
+// PendingEffect is an effect of a committed write that has not started yet.
+type PendingEffect struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty for callers outside the operator's account.
+	Resource string `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
+	Reason   string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	// A place that reports the effect. It is empty for an effect that the state schedules.
+	Place string `protobuf:"bytes,3,opt,name=place,proto3" json:"place,omitempty"`
+	// The time until the effect starts on the DNS clock, or 0 if that is unknown.
+	DnsLeftMs int64 `protobuf:"varint,4,opt,name=dns_left_ms,json=dnsLeftMs,proto3" json:"dns_left_ms,omitempty"`
+	// The same time on the wall clock. It is also 0 while the DNS clock is frozen.
+	LeftMs        int64 `protobuf:"varint,5,opt,name=left_ms,json=leftMs,proto3" json:"left_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PendingEffect) Reset() {
+	*x = PendingEffect{}
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PendingEffect) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PendingEffect) ProtoMessage() {}
+
+func (x *PendingEffect) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PendingEffect.ProtoReflect.Descriptor instead.
+func (*PendingEffect) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *PendingEffect) GetResource() string {
+	if x != nil {
+		return x.Resource
+	}
+	return ""
+}
+
+func (x *PendingEffect) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *PendingEffect) GetPlace() string {
+	if x != nil {
+		return x.Place
+	}
+	return ""
+}
+
+func (x *PendingEffect) GetDnsLeftMs() int64 {
+	if x != nil {
+		return x.DnsLeftMs
+	}
+	return 0
+}
+
+func (x *PendingEffect) GetLeftMs() int64 {
+	if x != nil {
+		return x.LeftMs
+	}
+	return 0
+}
+
 type ListPeersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -739,7 +830,7 @@ type ListPeersRequest struct {
 
 func (x *ListPeersRequest) Reset() {
 	*x = ListPeersRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[8]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -751,7 +842,7 @@ func (x *ListPeersRequest) String() string {
 func (*ListPeersRequest) ProtoMessage() {}
 
 func (x *ListPeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[8]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -764,7 +855,7 @@ func (x *ListPeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPeersRequest.ProtoReflect.Descriptor instead.
 func (*ListPeersRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 type ListPeersResponse struct {
@@ -776,7 +867,7 @@ type ListPeersResponse struct {
 
 func (x *ListPeersResponse) Reset() {
 	*x = ListPeersResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[9]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -788,7 +879,7 @@ func (x *ListPeersResponse) String() string {
 func (*ListPeersResponse) ProtoMessage() {}
 
 func (x *ListPeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[9]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -801,7 +892,7 @@ func (x *ListPeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPeersResponse.ProtoReflect.Descriptor instead.
 func (*ListPeersResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListPeersResponse) GetNodes() []*Node {
@@ -822,7 +913,7 @@ type AddPeerRequest struct {
 
 func (x *AddPeerRequest) Reset() {
 	*x = AddPeerRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -834,7 +925,7 @@ func (x *AddPeerRequest) String() string {
 func (*AddPeerRequest) ProtoMessage() {}
 
 func (x *AddPeerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -847,7 +938,7 @@ func (x *AddPeerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddPeerRequest.ProtoReflect.Descriptor instead.
 func (*AddPeerRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AddPeerRequest) GetId() string {
@@ -879,7 +970,7 @@ type AddPeerResponse struct {
 
 func (x *AddPeerResponse) Reset() {
 	*x = AddPeerResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -891,7 +982,7 @@ func (x *AddPeerResponse) String() string {
 func (*AddPeerResponse) ProtoMessage() {}
 
 func (x *AddPeerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -904,7 +995,7 @@ func (x *AddPeerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddPeerResponse.ProtoReflect.Descriptor instead.
 func (*AddPeerResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 type RemovePeerRequest struct {
@@ -918,7 +1009,7 @@ type RemovePeerRequest struct {
 
 func (x *RemovePeerRequest) Reset() {
 	*x = RemovePeerRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -930,7 +1021,7 @@ func (x *RemovePeerRequest) String() string {
 func (*RemovePeerRequest) ProtoMessage() {}
 
 func (x *RemovePeerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -943,7 +1034,7 @@ func (x *RemovePeerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovePeerRequest.ProtoReflect.Descriptor instead.
 func (*RemovePeerRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RemovePeerRequest) GetId() string {
@@ -968,7 +1059,7 @@ type RemovePeerResponse struct {
 
 func (x *RemovePeerResponse) Reset() {
 	*x = RemovePeerResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -980,7 +1071,7 @@ func (x *RemovePeerResponse) String() string {
 func (*RemovePeerResponse) ProtoMessage() {}
 
 func (x *RemovePeerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -993,7 +1084,7 @@ func (x *RemovePeerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovePeerResponse.ProtoReflect.Descriptor instead.
 func (*RemovePeerResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 type TransferLeaderRequest struct {
@@ -1006,7 +1097,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1018,7 +1109,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1031,7 +1122,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TransferLeaderRequest) GetId() string {
@@ -1049,7 +1140,7 @@ type TransferLeaderResponse struct {
 
 func (x *TransferLeaderResponse) Reset() {
 	*x = TransferLeaderResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1061,7 +1152,7 @@ func (x *TransferLeaderResponse) String() string {
 func (*TransferLeaderResponse) ProtoMessage() {}
 
 func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1074,7 +1165,7 @@ func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 type PlaceRegistration struct {
@@ -1093,7 +1184,7 @@ type PlaceRegistration struct {
 
 func (x *PlaceRegistration) Reset() {
 	*x = PlaceRegistration{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1105,7 +1196,7 @@ func (x *PlaceRegistration) String() string {
 func (*PlaceRegistration) ProtoMessage() {}
 
 func (x *PlaceRegistration) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1118,7 +1209,7 @@ func (x *PlaceRegistration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceRegistration.ProtoReflect.Descriptor instead.
 func (*PlaceRegistration) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PlaceRegistration) GetId() string {
@@ -1188,7 +1279,7 @@ type RegisterPlacesRequest struct {
 
 func (x *RegisterPlacesRequest) Reset() {
 	*x = RegisterPlacesRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[17]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1200,7 +1291,7 @@ func (x *RegisterPlacesRequest) String() string {
 func (*RegisterPlacesRequest) ProtoMessage() {}
 
 func (x *RegisterPlacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[17]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1213,7 +1304,7 @@ func (x *RegisterPlacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterPlacesRequest.ProtoReflect.Descriptor instead.
 func (*RegisterPlacesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{17}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RegisterPlacesRequest) GetPlaces() []*PlaceRegistration {
@@ -1239,7 +1330,7 @@ type RegisterPlacesResponse struct {
 
 func (x *RegisterPlacesResponse) Reset() {
 	*x = RegisterPlacesResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1251,7 +1342,7 @@ func (x *RegisterPlacesResponse) String() string {
 func (*RegisterPlacesResponse) ProtoMessage() {}
 
 func (x *RegisterPlacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1264,7 +1355,7 @@ func (x *RegisterPlacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterPlacesResponse.ProtoReflect.Descriptor instead.
 func (*RegisterPlacesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{18}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RegisterPlacesResponse) GetIndex() uint64 {
@@ -1285,7 +1376,7 @@ type RemovePlaceRequest struct {
 
 func (x *RemovePlaceRequest) Reset() {
 	*x = RemovePlaceRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[19]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1297,7 +1388,7 @@ func (x *RemovePlaceRequest) String() string {
 func (*RemovePlaceRequest) ProtoMessage() {}
 
 func (x *RemovePlaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[19]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1310,7 +1401,7 @@ func (x *RemovePlaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovePlaceRequest.ProtoReflect.Descriptor instead.
 func (*RemovePlaceRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{19}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RemovePlaceRequest) GetId() string {
@@ -1336,7 +1427,7 @@ type RemovePlaceResponse struct {
 
 func (x *RemovePlaceResponse) Reset() {
 	*x = RemovePlaceResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1348,7 +1439,7 @@ func (x *RemovePlaceResponse) String() string {
 func (*RemovePlaceResponse) ProtoMessage() {}
 
 func (x *RemovePlaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1361,7 +1452,7 @@ func (x *RemovePlaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovePlaceResponse.ProtoReflect.Descriptor instead.
 func (*RemovePlaceResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{20}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RemovePlaceResponse) GetIndex() uint64 {
@@ -1381,7 +1472,7 @@ type RevokeCertificateRequest struct {
 
 func (x *RevokeCertificateRequest) Reset() {
 	*x = RevokeCertificateRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1393,7 +1484,7 @@ func (x *RevokeCertificateRequest) String() string {
 func (*RevokeCertificateRequest) ProtoMessage() {}
 
 func (x *RevokeCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1406,7 +1497,7 @@ func (x *RevokeCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeCertificateRequest.ProtoReflect.Descriptor instead.
 func (*RevokeCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{21}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RevokeCertificateRequest) GetRole() string {
@@ -1434,7 +1525,7 @@ type RevokeCertificateResponse struct {
 
 func (x *RevokeCertificateResponse) Reset() {
 	*x = RevokeCertificateResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[22]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1446,7 +1537,7 @@ func (x *RevokeCertificateResponse) String() string {
 func (*RevokeCertificateResponse) ProtoMessage() {}
 
 func (x *RevokeCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[22]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1459,7 +1550,7 @@ func (x *RevokeCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeCertificateResponse.ProtoReflect.Descriptor instead.
 func (*RevokeCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{22}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RevokeCertificateResponse) GetIndex() uint64 {
@@ -1484,7 +1575,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[23]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1496,7 +1587,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[23]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1509,7 +1600,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{23}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{24}
 }
 
 type ListCertificatesResponse struct {
@@ -1521,7 +1612,7 @@ type ListCertificatesResponse struct {
 
 func (x *ListCertificatesResponse) Reset() {
 	*x = ListCertificatesResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[24]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1533,7 +1624,7 @@ func (x *ListCertificatesResponse) String() string {
 func (*ListCertificatesResponse) ProtoMessage() {}
 
 func (x *ListCertificatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[24]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1546,7 +1637,7 @@ func (x *ListCertificatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesResponse.ProtoReflect.Descriptor instead.
 func (*ListCertificatesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{24}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListCertificatesResponse) GetHolders() []*HeldCertificates {
@@ -1570,7 +1661,7 @@ type HeldCertificates struct {
 
 func (x *HeldCertificates) Reset() {
 	*x = HeldCertificates{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[25]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1582,7 +1673,7 @@ func (x *HeldCertificates) String() string {
 func (*HeldCertificates) ProtoMessage() {}
 
 func (x *HeldCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[25]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1595,7 +1686,7 @@ func (x *HeldCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldCertificates.ProtoReflect.Descriptor instead.
 func (*HeldCertificates) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{25}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *HeldCertificates) GetRole() string {
@@ -1673,7 +1764,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[26]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1685,7 +1776,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[26]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1698,7 +1789,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{26}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Settings) GetDnsProfile() string {
@@ -1842,7 +1933,7 @@ type GetSettingsRequest struct {
 
 func (x *GetSettingsRequest) Reset() {
 	*x = GetSettingsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[27]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1854,7 +1945,7 @@ func (x *GetSettingsRequest) String() string {
 func (*GetSettingsRequest) ProtoMessage() {}
 
 func (x *GetSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[27]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1867,7 +1958,7 @@ func (x *GetSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{27}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{28}
 }
 
 type GetSettingsResponse struct {
@@ -1882,7 +1973,7 @@ type GetSettingsResponse struct {
 
 func (x *GetSettingsResponse) Reset() {
 	*x = GetSettingsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[28]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1894,7 +1985,7 @@ func (x *GetSettingsResponse) String() string {
 func (*GetSettingsResponse) ProtoMessage() {}
 
 func (x *GetSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[28]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1907,7 +1998,7 @@ func (x *GetSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettingsResponse.ProtoReflect.Descriptor instead.
 func (*GetSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{28}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GetSettingsResponse) GetSettings() *Settings {
@@ -1940,7 +2031,7 @@ type UpdateSettingsRequest struct {
 
 func (x *UpdateSettingsRequest) Reset() {
 	*x = UpdateSettingsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[29]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1952,7 +2043,7 @@ func (x *UpdateSettingsRequest) String() string {
 func (*UpdateSettingsRequest) ProtoMessage() {}
 
 func (x *UpdateSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[29]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1965,7 +2056,7 @@ func (x *UpdateSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateSettingsRequest.ProtoReflect.Descriptor instead.
 func (*UpdateSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{29}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *UpdateSettingsRequest) GetSettings() *Settings {
@@ -1985,7 +2076,7 @@ type UpdateSettingsResponse struct {
 
 func (x *UpdateSettingsResponse) Reset() {
 	*x = UpdateSettingsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[30]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1997,7 +2088,7 @@ func (x *UpdateSettingsResponse) String() string {
 func (*UpdateSettingsResponse) ProtoMessage() {}
 
 func (x *UpdateSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[30]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2010,7 +2101,7 @@ func (x *UpdateSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateSettingsResponse.ProtoReflect.Descriptor instead.
 func (*UpdateSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{30}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *UpdateSettingsResponse) GetSettings() *Settings {
@@ -2036,7 +2127,7 @@ type AdvanceDnsRequest struct {
 
 func (x *AdvanceDnsRequest) Reset() {
 	*x = AdvanceDnsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[31]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2048,7 +2139,7 @@ func (x *AdvanceDnsRequest) String() string {
 func (*AdvanceDnsRequest) ProtoMessage() {}
 
 func (x *AdvanceDnsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[31]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2061,7 +2152,7 @@ func (x *AdvanceDnsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceDnsRequest.ProtoReflect.Descriptor instead.
 func (*AdvanceDnsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{31}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AdvanceDnsRequest) GetDurationMs() int64 {
@@ -2081,7 +2172,7 @@ type AdvanceDnsResponse struct {
 
 func (x *AdvanceDnsResponse) Reset() {
 	*x = AdvanceDnsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[32]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2093,7 +2184,7 @@ func (x *AdvanceDnsResponse) String() string {
 func (*AdvanceDnsResponse) ProtoMessage() {}
 
 func (x *AdvanceDnsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[32]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2106,7 +2197,7 @@ func (x *AdvanceDnsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceDnsResponse.ProtoReflect.Descriptor instead.
 func (*AdvanceDnsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{32}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AdvanceDnsResponse) GetDnsNowUnixNano() int64 {
@@ -2141,7 +2232,7 @@ type ListDnsChangesRequest struct {
 
 func (x *ListDnsChangesRequest) Reset() {
 	*x = ListDnsChangesRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2153,7 +2244,7 @@ func (x *ListDnsChangesRequest) String() string {
 func (*ListDnsChangesRequest) ProtoMessage() {}
 
 func (x *ListDnsChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2166,7 +2257,7 @@ func (x *ListDnsChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDnsChangesRequest.ProtoReflect.Descriptor instead.
 func (*ListDnsChangesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{33}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ListDnsChangesRequest) GetSubject() string {
@@ -2215,7 +2306,7 @@ type DnsChangeStatus struct {
 
 func (x *DnsChangeStatus) Reset() {
 	*x = DnsChangeStatus{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[34]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2227,7 +2318,7 @@ func (x *DnsChangeStatus) String() string {
 func (*DnsChangeStatus) ProtoMessage() {}
 
 func (x *DnsChangeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[34]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2240,7 +2331,7 @@ func (x *DnsChangeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsChangeStatus.ProtoReflect.Descriptor instead.
 func (*DnsChangeStatus) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{34}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DnsChangeStatus) GetId() string {
@@ -2324,7 +2415,7 @@ type AuthorityInstant struct {
 
 func (x *AuthorityInstant) Reset() {
 	*x = AuthorityInstant{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2336,7 +2427,7 @@ func (x *AuthorityInstant) String() string {
 func (*AuthorityInstant) ProtoMessage() {}
 
 func (x *AuthorityInstant) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2349,7 +2440,7 @@ func (x *AuthorityInstant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityInstant.ProtoReflect.Descriptor instead.
 func (*AuthorityInstant) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{35}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AuthorityInstant) GetPlace() string {
@@ -2407,7 +2498,7 @@ type ListDnsChangesResponse struct {
 
 func (x *ListDnsChangesResponse) Reset() {
 	*x = ListDnsChangesResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[36]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2419,7 +2510,7 @@ func (x *ListDnsChangesResponse) String() string {
 func (*ListDnsChangesResponse) ProtoMessage() {}
 
 func (x *ListDnsChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[36]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2432,7 +2523,7 @@ func (x *ListDnsChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDnsChangesResponse.ProtoReflect.Descriptor instead.
 func (*ListDnsChangesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{36}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ListDnsChangesResponse) GetChanges() []*DnsChangeStatus {
@@ -2475,7 +2566,7 @@ type DnsFault struct {
 
 func (x *DnsFault) Reset() {
 	*x = DnsFault{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[37]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2487,7 +2578,7 @@ func (x *DnsFault) String() string {
 func (*DnsFault) ProtoMessage() {}
 
 func (x *DnsFault) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[37]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2500,7 +2591,7 @@ func (x *DnsFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsFault.ProtoReflect.Descriptor instead.
 func (*DnsFault) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{37}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DnsFault) GetId() string {
@@ -2575,7 +2666,7 @@ type SetDnsFaultRequest struct {
 
 func (x *SetDnsFaultRequest) Reset() {
 	*x = SetDnsFaultRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[38]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2587,7 +2678,7 @@ func (x *SetDnsFaultRequest) String() string {
 func (*SetDnsFaultRequest) ProtoMessage() {}
 
 func (x *SetDnsFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[38]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2600,7 +2691,7 @@ func (x *SetDnsFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDnsFaultRequest.ProtoReflect.Descriptor instead.
 func (*SetDnsFaultRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{38}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SetDnsFaultRequest) GetKind() string {
@@ -2655,7 +2746,7 @@ type SetDnsFaultResponse struct {
 
 func (x *SetDnsFaultResponse) Reset() {
 	*x = SetDnsFaultResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[39]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2667,7 +2758,7 @@ func (x *SetDnsFaultResponse) String() string {
 func (*SetDnsFaultResponse) ProtoMessage() {}
 
 func (x *SetDnsFaultResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[39]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2680,7 +2771,7 @@ func (x *SetDnsFaultResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDnsFaultResponse.ProtoReflect.Descriptor instead.
 func (*SetDnsFaultResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{39}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SetDnsFaultResponse) GetFault() *DnsFault {
@@ -2705,7 +2796,7 @@ type ListDnsFaultsRequest struct {
 
 func (x *ListDnsFaultsRequest) Reset() {
 	*x = ListDnsFaultsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[40]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2717,7 +2808,7 @@ func (x *ListDnsFaultsRequest) String() string {
 func (*ListDnsFaultsRequest) ProtoMessage() {}
 
 func (x *ListDnsFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[40]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2730,7 +2821,7 @@ func (x *ListDnsFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDnsFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListDnsFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{40}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{41}
 }
 
 type ListDnsFaultsResponse struct {
@@ -2742,7 +2833,7 @@ type ListDnsFaultsResponse struct {
 
 func (x *ListDnsFaultsResponse) Reset() {
 	*x = ListDnsFaultsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[41]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2754,7 +2845,7 @@ func (x *ListDnsFaultsResponse) String() string {
 func (*ListDnsFaultsResponse) ProtoMessage() {}
 
 func (x *ListDnsFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[41]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2767,7 +2858,7 @@ func (x *ListDnsFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDnsFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListDnsFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{41}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ListDnsFaultsResponse) GetFaults() []*DnsFault {
@@ -2787,7 +2878,7 @@ type ClearDnsFaultsRequest struct {
 
 func (x *ClearDnsFaultsRequest) Reset() {
 	*x = ClearDnsFaultsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[42]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2799,7 +2890,7 @@ func (x *ClearDnsFaultsRequest) String() string {
 func (*ClearDnsFaultsRequest) ProtoMessage() {}
 
 func (x *ClearDnsFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[42]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2812,7 +2903,7 @@ func (x *ClearDnsFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearDnsFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ClearDnsFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{42}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ClearDnsFaultsRequest) GetIds() []string {
@@ -2839,7 +2930,7 @@ type ClearDnsFaultsResponse struct {
 
 func (x *ClearDnsFaultsResponse) Reset() {
 	*x = ClearDnsFaultsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[43]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2851,7 +2942,7 @@ func (x *ClearDnsFaultsResponse) String() string {
 func (*ClearDnsFaultsResponse) ProtoMessage() {}
 
 func (x *ClearDnsFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[43]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2864,7 +2955,7 @@ func (x *ClearDnsFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearDnsFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ClearDnsFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{43}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ClearDnsFaultsResponse) GetCleared() []*DnsFault {
@@ -2900,7 +2991,7 @@ type EnsureClientRequest struct {
 
 func (x *EnsureClientRequest) Reset() {
 	*x = EnsureClientRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[44]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2912,7 +3003,7 @@ func (x *EnsureClientRequest) String() string {
 func (*EnsureClientRequest) ProtoMessage() {}
 
 func (x *EnsureClientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[44]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2925,7 +3016,7 @@ func (x *EnsureClientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnsureClientRequest.ProtoReflect.Descriptor instead.
 func (*EnsureClientRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{44}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *EnsureClientRequest) GetAccount() string {
@@ -3017,7 +3108,7 @@ type EnsureClientResponse struct {
 
 func (x *EnsureClientResponse) Reset() {
 	*x = EnsureClientResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[45]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3029,7 +3120,7 @@ func (x *EnsureClientResponse) String() string {
 func (*EnsureClientResponse) ProtoMessage() {}
 
 func (x *EnsureClientResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[45]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3042,7 +3133,7 @@ func (x *EnsureClientResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnsureClientResponse.ProtoReflect.Descriptor instead.
 func (*EnsureClientResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{45}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *EnsureClientResponse) GetNetworkInterfaceId() string {
@@ -3164,7 +3255,7 @@ type EnsureFunctionSessionRequest struct {
 
 func (x *EnsureFunctionSessionRequest) Reset() {
 	*x = EnsureFunctionSessionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[46]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3176,7 +3267,7 @@ func (x *EnsureFunctionSessionRequest) String() string {
 func (*EnsureFunctionSessionRequest) ProtoMessage() {}
 
 func (x *EnsureFunctionSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[46]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3189,7 +3280,7 @@ func (x *EnsureFunctionSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnsureFunctionSessionRequest.ProtoReflect.Descriptor instead.
 func (*EnsureFunctionSessionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{46}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *EnsureFunctionSessionRequest) GetFunctionName() string {
@@ -3228,7 +3319,7 @@ type EnsureFunctionSessionResponse struct {
 
 func (x *EnsureFunctionSessionResponse) Reset() {
 	*x = EnsureFunctionSessionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[47]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3240,7 +3331,7 @@ func (x *EnsureFunctionSessionResponse) String() string {
 func (*EnsureFunctionSessionResponse) ProtoMessage() {}
 
 func (x *EnsureFunctionSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[47]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3253,7 +3344,7 @@ func (x *EnsureFunctionSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnsureFunctionSessionResponse.ProtoReflect.Descriptor instead.
 func (*EnsureFunctionSessionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{47}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *EnsureFunctionSessionResponse) GetAccessKeyId() string {
@@ -3298,7 +3389,7 @@ type RouteFunctionCallRequest struct {
 
 func (x *RouteFunctionCallRequest) Reset() {
 	*x = RouteFunctionCallRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3310,7 +3401,7 @@ func (x *RouteFunctionCallRequest) String() string {
 func (*RouteFunctionCallRequest) ProtoMessage() {}
 
 func (x *RouteFunctionCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3323,7 +3414,7 @@ func (x *RouteFunctionCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteFunctionCallRequest.ProtoReflect.Descriptor instead.
 func (*RouteFunctionCallRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{48}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RouteFunctionCallRequest) GetFunction() string {
@@ -3368,7 +3459,7 @@ type RouteFunctionCallResponse struct {
 
 func (x *RouteFunctionCallResponse) Reset() {
 	*x = RouteFunctionCallResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3380,7 +3471,7 @@ func (x *RouteFunctionCallResponse) String() string {
 func (*RouteFunctionCallResponse) ProtoMessage() {}
 
 func (x *RouteFunctionCallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3393,7 +3484,7 @@ func (x *RouteFunctionCallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteFunctionCallResponse.ProtoReflect.Descriptor instead.
 func (*RouteFunctionCallResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{49}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RouteFunctionCallResponse) GetStopped() bool {
@@ -3426,7 +3517,7 @@ type CreateInstanceSessionRequest struct {
 
 func (x *CreateInstanceSessionRequest) Reset() {
 	*x = CreateInstanceSessionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3438,7 +3529,7 @@ func (x *CreateInstanceSessionRequest) String() string {
 func (*CreateInstanceSessionRequest) ProtoMessage() {}
 
 func (x *CreateInstanceSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3451,7 +3542,7 @@ func (x *CreateInstanceSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateInstanceSessionRequest.ProtoReflect.Descriptor instead.
 func (*CreateInstanceSessionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{50}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CreateInstanceSessionRequest) GetInstanceId() string {
@@ -3477,7 +3568,7 @@ type CreateInstanceSessionResponse struct {
 
 func (x *CreateInstanceSessionResponse) Reset() {
 	*x = CreateInstanceSessionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3489,7 +3580,7 @@ func (x *CreateInstanceSessionResponse) String() string {
 func (*CreateInstanceSessionResponse) ProtoMessage() {}
 
 func (x *CreateInstanceSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3502,7 +3593,7 @@ func (x *CreateInstanceSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateInstanceSessionResponse.ProtoReflect.Descriptor instead.
 func (*CreateInstanceSessionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{51}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CreateInstanceSessionResponse) GetAccessKeyId() string {
@@ -3551,7 +3642,7 @@ type AddressMapping struct {
 
 func (x *AddressMapping) Reset() {
 	*x = AddressMapping{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3563,7 +3654,7 @@ func (x *AddressMapping) String() string {
 func (*AddressMapping) ProtoMessage() {}
 
 func (x *AddressMapping) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3576,7 +3667,7 @@ func (x *AddressMapping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressMapping.ProtoReflect.Descriptor instead.
 func (*AddressMapping) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{52}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AddressMapping) GetVpc() string {
@@ -3616,7 +3707,7 @@ type KeepServerRequest struct {
 
 func (x *KeepServerRequest) Reset() {
 	*x = KeepServerRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3628,7 +3719,7 @@ func (x *KeepServerRequest) String() string {
 func (*KeepServerRequest) ProtoMessage() {}
 
 func (x *KeepServerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3641,7 +3732,7 @@ func (x *KeepServerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepServerRequest.ProtoReflect.Descriptor instead.
 func (*KeepServerRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{53}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *KeepServerRequest) GetVpc() string {
@@ -3710,7 +3801,7 @@ type KeepServerResponse struct {
 
 func (x *KeepServerResponse) Reset() {
 	*x = KeepServerResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3722,7 +3813,7 @@ func (x *KeepServerResponse) String() string {
 func (*KeepServerResponse) ProtoMessage() {}
 
 func (x *KeepServerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3735,7 +3826,7 @@ func (x *KeepServerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepServerResponse.ProtoReflect.Descriptor instead.
 func (*KeepServerResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{54}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *KeepServerResponse) GetServer() *v11.Server {
@@ -3815,7 +3906,7 @@ type RemoteClient struct {
 
 func (x *RemoteClient) Reset() {
 	*x = RemoteClient{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3827,7 +3918,7 @@ func (x *RemoteClient) String() string {
 func (*RemoteClient) ProtoMessage() {}
 
 func (x *RemoteClient) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3840,7 +3931,7 @@ func (x *RemoteClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoteClient.ProtoReflect.Descriptor instead.
 func (*RemoteClient) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{55}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RemoteClient) GetAddress() string {
@@ -3877,7 +3968,7 @@ type Ingress struct {
 
 func (x *Ingress) Reset() {
 	*x = Ingress{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3889,7 +3980,7 @@ func (x *Ingress) String() string {
 func (*Ingress) ProtoMessage() {}
 
 func (x *Ingress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3902,7 +3993,7 @@ func (x *Ingress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ingress.ProtoReflect.Descriptor instead.
 func (*Ingress) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{56}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Ingress) GetFromPort() uint32 {
@@ -3936,7 +4027,7 @@ type RemoveServerRequest struct {
 
 func (x *RemoveServerRequest) Reset() {
 	*x = RemoveServerRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3948,7 +4039,7 @@ func (x *RemoveServerRequest) String() string {
 func (*RemoveServerRequest) ProtoMessage() {}
 
 func (x *RemoveServerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3961,7 +4052,7 @@ func (x *RemoveServerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServerRequest.ProtoReflect.Descriptor instead.
 func (*RemoveServerRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{57}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RemoveServerRequest) GetVpc() string {
@@ -3987,7 +4078,7 @@ type RemoveServerResponse struct {
 
 func (x *RemoveServerResponse) Reset() {
 	*x = RemoveServerResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3999,7 +4090,7 @@ func (x *RemoveServerResponse) String() string {
 func (*RemoveServerResponse) ProtoMessage() {}
 
 func (x *RemoveServerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4012,7 +4103,7 @@ func (x *RemoveServerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServerResponse.ProtoReflect.Descriptor instead.
 func (*RemoveServerResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{58}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RemoveServerResponse) GetIndex() uint64 {
@@ -4032,7 +4123,7 @@ type ListServersRequest struct {
 
 func (x *ListServersRequest) Reset() {
 	*x = ListServersRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4044,7 +4135,7 @@ func (x *ListServersRequest) String() string {
 func (*ListServersRequest) ProtoMessage() {}
 
 func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4057,7 +4148,7 @@ func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersRequest.ProtoReflect.Descriptor instead.
 func (*ListServersRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{59}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ListServersRequest) GetVpc() string {
@@ -4076,7 +4167,7 @@ type ListServersResponse struct {
 
 func (x *ListServersResponse) Reset() {
 	*x = ListServersResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4088,7 +4179,7 @@ func (x *ListServersResponse) String() string {
 func (*ListServersResponse) ProtoMessage() {}
 
 func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4101,7 +4192,7 @@ func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersResponse.ProtoReflect.Descriptor instead.
 func (*ListServersResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{60}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ListServersResponse) GetServers() []*v11.Server {
@@ -4121,7 +4212,7 @@ type ExplainDecisionRequest struct {
 
 func (x *ExplainDecisionRequest) Reset() {
 	*x = ExplainDecisionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4133,7 +4224,7 @@ func (x *ExplainDecisionRequest) String() string {
 func (*ExplainDecisionRequest) ProtoMessage() {}
 
 func (x *ExplainDecisionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4146,7 +4237,7 @@ func (x *ExplainDecisionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainDecisionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainDecisionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{61}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ExplainDecisionRequest) GetId() string {
@@ -4165,7 +4256,7 @@ type ExplainDecisionResponse struct {
 
 func (x *ExplainDecisionResponse) Reset() {
 	*x = ExplainDecisionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4177,7 +4268,7 @@ func (x *ExplainDecisionResponse) String() string {
 func (*ExplainDecisionResponse) ProtoMessage() {}
 
 func (x *ExplainDecisionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4190,7 +4281,7 @@ func (x *ExplainDecisionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainDecisionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainDecisionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{62}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ExplainDecisionResponse) GetDecision() *v12.Decision {
@@ -4210,7 +4301,7 @@ type ListDecisionsRequest struct {
 
 func (x *ListDecisionsRequest) Reset() {
 	*x = ListDecisionsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4222,7 +4313,7 @@ func (x *ListDecisionsRequest) String() string {
 func (*ListDecisionsRequest) ProtoMessage() {}
 
 func (x *ListDecisionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4235,7 +4326,7 @@ func (x *ListDecisionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDecisionsRequest.ProtoReflect.Descriptor instead.
 func (*ListDecisionsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{63}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ListDecisionsRequest) GetQuery() *v12.DecisionQuery {
@@ -4257,7 +4348,7 @@ type ListDecisionsResponse struct {
 
 func (x *ListDecisionsResponse) Reset() {
 	*x = ListDecisionsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4269,7 +4360,7 @@ func (x *ListDecisionsResponse) String() string {
 func (*ListDecisionsResponse) ProtoMessage() {}
 
 func (x *ListDecisionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4282,7 +4373,7 @@ func (x *ListDecisionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDecisionsResponse.ProtoReflect.Descriptor instead.
 func (*ListDecisionsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{64}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ListDecisionsResponse) GetDecisions() []*v12.Decision {
@@ -4309,7 +4400,7 @@ type TryPolicyRequest struct {
 
 func (x *TryPolicyRequest) Reset() {
 	*x = TryPolicyRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4321,7 +4412,7 @@ func (x *TryPolicyRequest) String() string {
 func (*TryPolicyRequest) ProtoMessage() {}
 
 func (x *TryPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4334,7 +4425,7 @@ func (x *TryPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TryPolicyRequest.ProtoReflect.Descriptor instead.
 func (*TryPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{65}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *TryPolicyRequest) GetTrial() *v12.PolicyTrial {
@@ -4355,7 +4446,7 @@ type TryPolicyResponse struct {
 
 func (x *TryPolicyResponse) Reset() {
 	*x = TryPolicyResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4367,7 +4458,7 @@ func (x *TryPolicyResponse) String() string {
 func (*TryPolicyResponse) ProtoMessage() {}
 
 func (x *TryPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4380,7 +4471,7 @@ func (x *TryPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TryPolicyResponse.ProtoReflect.Descriptor instead.
 func (*TryPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{66}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *TryPolicyResponse) GetResult() *v12.TrialResult {
@@ -4407,7 +4498,7 @@ type GetCanaryCountsRequest struct {
 
 func (x *GetCanaryCountsRequest) Reset() {
 	*x = GetCanaryCountsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4419,7 +4510,7 @@ func (x *GetCanaryCountsRequest) String() string {
 func (*GetCanaryCountsRequest) ProtoMessage() {}
 
 func (x *GetCanaryCountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4432,7 +4523,7 @@ func (x *GetCanaryCountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCanaryCountsRequest.ProtoReflect.Descriptor instead.
 func (*GetCanaryCountsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{67}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *GetCanaryCountsRequest) GetQuery() *v12.CanaryQuery {
@@ -4456,7 +4547,7 @@ type GetCanaryCountsResponse struct {
 
 func (x *GetCanaryCountsResponse) Reset() {
 	*x = GetCanaryCountsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4468,7 +4559,7 @@ func (x *GetCanaryCountsResponse) String() string {
 func (*GetCanaryCountsResponse) ProtoMessage() {}
 
 func (x *GetCanaryCountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4481,7 +4572,7 @@ func (x *GetCanaryCountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCanaryCountsResponse.ProtoReflect.Descriptor instead.
 func (*GetCanaryCountsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{68}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *GetCanaryCountsResponse) GetEdges() map[string]*v12.CanaryCounts {
@@ -4513,7 +4604,7 @@ type GetTrafficRequest struct {
 
 func (x *GetTrafficRequest) Reset() {
 	*x = GetTrafficRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4525,7 +4616,7 @@ func (x *GetTrafficRequest) String() string {
 func (*GetTrafficRequest) ProtoMessage() {}
 
 func (x *GetTrafficRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4538,7 +4629,7 @@ func (x *GetTrafficRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrafficRequest.ProtoReflect.Descriptor instead.
 func (*GetTrafficRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{69}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{70}
 }
 
 type GetTrafficResponse struct {
@@ -4552,7 +4643,7 @@ type GetTrafficResponse struct {
 
 func (x *GetTrafficResponse) Reset() {
 	*x = GetTrafficResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4564,7 +4655,7 @@ func (x *GetTrafficResponse) String() string {
 func (*GetTrafficResponse) ProtoMessage() {}
 
 func (x *GetTrafficResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4577,7 +4668,7 @@ func (x *GetTrafficResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrafficResponse.ProtoReflect.Descriptor instead.
 func (*GetTrafficResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{70}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *GetTrafficResponse) GetTraffic() *v12.Traffic {
@@ -4604,7 +4695,7 @@ type ReadLogsRequest struct {
 
 func (x *ReadLogsRequest) Reset() {
 	*x = ReadLogsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4616,7 +4707,7 @@ func (x *ReadLogsRequest) String() string {
 func (*ReadLogsRequest) ProtoMessage() {}
 
 func (x *ReadLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4629,7 +4720,7 @@ func (x *ReadLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{71}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ReadLogsRequest) GetQuery() *v12.LogQuery {
@@ -4653,7 +4744,7 @@ type ReadLogsResponse struct {
 
 func (x *ReadLogsResponse) Reset() {
 	*x = ReadLogsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4665,7 +4756,7 @@ func (x *ReadLogsResponse) String() string {
 func (*ReadLogsResponse) ProtoMessage() {}
 
 func (x *ReadLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4678,7 +4769,7 @@ func (x *ReadLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsResponse.ProtoReflect.Descriptor instead.
 func (*ReadLogsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{72}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ReadLogsResponse) GetPages() map[string]*v12.LogPage {
@@ -4711,7 +4802,7 @@ type ExplainNameRequest struct {
 
 func (x *ExplainNameRequest) Reset() {
 	*x = ExplainNameRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4723,7 +4814,7 @@ func (x *ExplainNameRequest) String() string {
 func (*ExplainNameRequest) ProtoMessage() {}
 
 func (x *ExplainNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4736,7 +4827,7 @@ func (x *ExplainNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNameRequest.ProtoReflect.Descriptor instead.
 func (*ExplainNameRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{73}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ExplainNameRequest) GetQuestion() *v13.Question {
@@ -4759,7 +4850,7 @@ type ExplainNameResponse struct {
 
 func (x *ExplainNameResponse) Reset() {
 	*x = ExplainNameResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4771,7 +4862,7 @@ func (x *ExplainNameResponse) String() string {
 func (*ExplainNameResponse) ProtoMessage() {}
 
 func (x *ExplainNameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4784,7 +4875,7 @@ func (x *ExplainNameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNameResponse.ProtoReflect.Descriptor instead.
 func (*ExplainNameResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{74}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ExplainNameResponse) GetCauses() []string {
@@ -4819,7 +4910,7 @@ type NameServer struct {
 
 func (x *NameServer) Reset() {
 	*x = NameServer{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4831,7 +4922,7 @@ func (x *NameServer) String() string {
 func (*NameServer) ProtoMessage() {}
 
 func (x *NameServer) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4844,7 +4935,7 @@ func (x *NameServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameServer.ProtoReflect.Descriptor instead.
 func (*NameServer) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{75}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *NameServer) GetId() string {
@@ -4885,7 +4976,7 @@ type ExplainConnectionRequest struct {
 
 func (x *ExplainConnectionRequest) Reset() {
 	*x = ExplainConnectionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4897,7 +4988,7 @@ func (x *ExplainConnectionRequest) String() string {
 func (*ExplainConnectionRequest) ProtoMessage() {}
 
 func (x *ExplainConnectionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4910,7 +5001,7 @@ func (x *ExplainConnectionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainConnectionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainConnectionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{76}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ExplainConnectionRequest) GetClient() string {
@@ -4996,7 +5087,7 @@ type ExplainConnectionResponse struct {
 
 func (x *ExplainConnectionResponse) Reset() {
 	*x = ExplainConnectionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5008,7 +5099,7 @@ func (x *ExplainConnectionResponse) String() string {
 func (*ExplainConnectionResponse) ProtoMessage() {}
 
 func (x *ExplainConnectionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5021,7 +5112,7 @@ func (x *ExplainConnectionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainConnectionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainConnectionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{77}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ExplainConnectionResponse) GetPaths() []*ConnectionPath {
@@ -5081,7 +5172,7 @@ type ConnectionPath struct {
 
 func (x *ConnectionPath) Reset() {
 	*x = ConnectionPath{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5093,7 +5184,7 @@ func (x *ConnectionPath) String() string {
 func (*ConnectionPath) ProtoMessage() {}
 
 func (x *ConnectionPath) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5106,7 +5197,7 @@ func (x *ConnectionPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionPath.ProtoReflect.Descriptor instead.
 func (*ConnectionPath) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{78}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ConnectionPath) GetSource() string {
@@ -5183,7 +5274,7 @@ type Hop struct {
 
 func (x *Hop) Reset() {
 	*x = Hop{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5195,7 +5286,7 @@ func (x *Hop) String() string {
 func (*Hop) ProtoMessage() {}
 
 func (x *Hop) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5208,7 +5299,7 @@ func (x *Hop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hop.ProtoReflect.Descriptor instead.
 func (*Hop) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{79}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Hop) GetKind() string {
@@ -5268,7 +5359,7 @@ type ListWarningsRequest struct {
 
 func (x *ListWarningsRequest) Reset() {
 	*x = ListWarningsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5280,7 +5371,7 @@ func (x *ListWarningsRequest) String() string {
 func (*ListWarningsRequest) ProtoMessage() {}
 
 func (x *ListWarningsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5293,7 +5384,7 @@ func (x *ListWarningsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWarningsRequest.ProtoReflect.Descriptor instead.
 func (*ListWarningsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{80}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{81}
 }
 
 type ListWarningsResponse struct {
@@ -5307,7 +5398,7 @@ type ListWarningsResponse struct {
 
 func (x *ListWarningsResponse) Reset() {
 	*x = ListWarningsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5319,7 +5410,7 @@ func (x *ListWarningsResponse) String() string {
 func (*ListWarningsResponse) ProtoMessage() {}
 
 func (x *ListWarningsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5332,7 +5423,7 @@ func (x *ListWarningsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWarningsResponse.ProtoReflect.Descriptor instead.
 func (*ListWarningsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{81}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ListWarningsResponse) GetWarnings() []*Warning {
@@ -5365,7 +5456,7 @@ type Warning struct {
 
 func (x *Warning) Reset() {
 	*x = Warning{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5377,7 +5468,7 @@ func (x *Warning) String() string {
 func (*Warning) ProtoMessage() {}
 
 func (x *Warning) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5390,7 +5481,7 @@ func (x *Warning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Warning.ProtoReflect.Descriptor instead.
 func (*Warning) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{82}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Warning) GetKind() string {
@@ -5446,7 +5537,7 @@ type FollowDnsChangesRequest struct {
 
 func (x *FollowDnsChangesRequest) Reset() {
 	*x = FollowDnsChangesRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5458,7 +5549,7 @@ func (x *FollowDnsChangesRequest) String() string {
 func (*FollowDnsChangesRequest) ProtoMessage() {}
 
 func (x *FollowDnsChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5471,7 +5562,7 @@ func (x *FollowDnsChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowDnsChangesRequest.ProtoReflect.Descriptor instead.
 func (*FollowDnsChangesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{83}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *FollowDnsChangesRequest) GetSubject() string {
@@ -5500,7 +5591,7 @@ type FollowDnsChangesResponse struct {
 
 func (x *FollowDnsChangesResponse) Reset() {
 	*x = FollowDnsChangesResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5512,7 +5603,7 @@ func (x *FollowDnsChangesResponse) String() string {
 func (*FollowDnsChangesResponse) ProtoMessage() {}
 
 func (x *FollowDnsChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5525,7 +5616,7 @@ func (x *FollowDnsChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowDnsChangesResponse.ProtoReflect.Descriptor instead.
 func (*FollowDnsChangesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{84}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *FollowDnsChangesResponse) GetChanges() []*DnsChangeStatus {
@@ -5567,7 +5658,7 @@ type NameServerProgress struct {
 
 func (x *NameServerProgress) Reset() {
 	*x = NameServerProgress{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5579,7 +5670,7 @@ func (x *NameServerProgress) String() string {
 func (*NameServerProgress) ProtoMessage() {}
 
 func (x *NameServerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5592,7 +5683,7 @@ func (x *NameServerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameServerProgress.ProtoReflect.Descriptor instead.
 func (*NameServerProgress) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{85}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *NameServerProgress) GetId() string {
@@ -5617,7 +5708,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5629,7 +5720,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5642,7 +5733,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{86}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{87}
 }
 
 type ResetResponse struct {
@@ -5654,7 +5745,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5666,7 +5757,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5679,7 +5770,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{87}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ResetResponse) GetIndex() uint64 {
@@ -5707,7 +5798,7 @@ type ListAuditEventsRequest struct {
 
 func (x *ListAuditEventsRequest) Reset() {
 	*x = ListAuditEventsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5719,7 +5810,7 @@ func (x *ListAuditEventsRequest) String() string {
 func (*ListAuditEventsRequest) ProtoMessage() {}
 
 func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5732,7 +5823,7 @@ func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{88}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ListAuditEventsRequest) GetAfter() string {
@@ -5781,7 +5872,7 @@ type ListAuditEventsResponse struct {
 
 func (x *ListAuditEventsResponse) Reset() {
 	*x = ListAuditEventsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5793,7 +5884,7 @@ func (x *ListAuditEventsResponse) String() string {
 func (*ListAuditEventsResponse) ProtoMessage() {}
 
 func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5806,7 +5897,7 @@ func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{89}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ListAuditEventsResponse) GetEvents() []*AuditEvent {
@@ -5846,7 +5937,7 @@ type AuditEvent struct {
 
 func (x *AuditEvent) Reset() {
 	*x = AuditEvent{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5858,7 +5949,7 @@ func (x *AuditEvent) String() string {
 func (*AuditEvent) ProtoMessage() {}
 
 func (x *AuditEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5871,7 +5962,7 @@ func (x *AuditEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEvent.ProtoReflect.Descriptor instead.
 func (*AuditEvent) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{90}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *AuditEvent) GetId() string {
@@ -5988,7 +6079,7 @@ type AuditChange struct {
 
 func (x *AuditChange) Reset() {
 	*x = AuditChange{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6000,7 +6091,7 @@ func (x *AuditChange) String() string {
 func (*AuditChange) ProtoMessage() {}
 
 func (x *AuditChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6013,7 +6104,7 @@ func (x *AuditChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditChange.ProtoReflect.Descriptor instead.
 func (*AuditChange) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{91}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *AuditChange) GetType() string {
@@ -6068,7 +6159,7 @@ type CreateAccountRequest struct {
 
 func (x *CreateAccountRequest) Reset() {
 	*x = CreateAccountRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6080,7 +6171,7 @@ func (x *CreateAccountRequest) String() string {
 func (*CreateAccountRequest) ProtoMessage() {}
 
 func (x *CreateAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6093,7 +6184,7 @@ func (x *CreateAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAccountRequest.ProtoReflect.Descriptor instead.
 func (*CreateAccountRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{92}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *CreateAccountRequest) GetId() string {
@@ -6121,7 +6212,7 @@ type CreateAccountResponse struct {
 
 func (x *CreateAccountResponse) Reset() {
 	*x = CreateAccountResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6133,7 +6224,7 @@ func (x *CreateAccountResponse) String() string {
 func (*CreateAccountResponse) ProtoMessage() {}
 
 func (x *CreateAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6146,7 +6237,7 @@ func (x *CreateAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAccountResponse.ProtoReflect.Descriptor instead.
 func (*CreateAccountResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{93}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *CreateAccountResponse) GetAccount() *Account {
@@ -6178,7 +6269,7 @@ type CreateConsoleLinkRequest struct {
 
 func (x *CreateConsoleLinkRequest) Reset() {
 	*x = CreateConsoleLinkRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6190,7 +6281,7 @@ func (x *CreateConsoleLinkRequest) String() string {
 func (*CreateConsoleLinkRequest) ProtoMessage() {}
 
 func (x *CreateConsoleLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6203,7 +6294,7 @@ func (x *CreateConsoleLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateConsoleLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateConsoleLinkRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{94}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{95}
 }
 
 type CreateConsoleLinkResponse struct {
@@ -6217,7 +6308,7 @@ type CreateConsoleLinkResponse struct {
 
 func (x *CreateConsoleLinkResponse) Reset() {
 	*x = CreateConsoleLinkResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6229,7 +6320,7 @@ func (x *CreateConsoleLinkResponse) String() string {
 func (*CreateConsoleLinkResponse) ProtoMessage() {}
 
 func (x *CreateConsoleLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6242,7 +6333,7 @@ func (x *CreateConsoleLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateConsoleLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateConsoleLinkResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{95}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *CreateConsoleLinkResponse) GetToken() string {
@@ -6268,7 +6359,7 @@ type UseConsoleLinkRequest struct {
 
 func (x *UseConsoleLinkRequest) Reset() {
 	*x = UseConsoleLinkRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6280,7 +6371,7 @@ func (x *UseConsoleLinkRequest) String() string {
 func (*UseConsoleLinkRequest) ProtoMessage() {}
 
 func (x *UseConsoleLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6293,7 +6384,7 @@ func (x *UseConsoleLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseConsoleLinkRequest.ProtoReflect.Descriptor instead.
 func (*UseConsoleLinkRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{96}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *UseConsoleLinkRequest) GetToken() string {
@@ -6311,7 +6402,7 @@ type UseConsoleLinkResponse struct {
 
 func (x *UseConsoleLinkResponse) Reset() {
 	*x = UseConsoleLinkResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6323,7 +6414,7 @@ func (x *UseConsoleLinkResponse) String() string {
 func (*UseConsoleLinkResponse) ProtoMessage() {}
 
 func (x *UseConsoleLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6336,7 +6427,7 @@ func (x *UseConsoleLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseConsoleLinkResponse.ProtoReflect.Descriptor instead.
 func (*UseConsoleLinkResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{97}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{98}
 }
 
 type ListAccountsRequest struct {
@@ -6347,7 +6438,7 @@ type ListAccountsRequest struct {
 
 func (x *ListAccountsRequest) Reset() {
 	*x = ListAccountsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6359,7 +6450,7 @@ func (x *ListAccountsRequest) String() string {
 func (*ListAccountsRequest) ProtoMessage() {}
 
 func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6372,7 +6463,7 @@ func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ListAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{98}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{99}
 }
 
 type ListAccountsResponse struct {
@@ -6385,7 +6476,7 @@ type ListAccountsResponse struct {
 
 func (x *ListAccountsResponse) Reset() {
 	*x = ListAccountsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6397,7 +6488,7 @@ func (x *ListAccountsResponse) String() string {
 func (*ListAccountsResponse) ProtoMessage() {}
 
 func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6410,7 +6501,7 @@ func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ListAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{99}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ListAccountsResponse) GetAccounts() []*Account {
@@ -6437,7 +6528,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6449,7 +6540,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6462,7 +6553,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{100}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Account) GetId() string {
@@ -6522,7 +6613,7 @@ type HashStateRequest struct {
 
 func (x *HashStateRequest) Reset() {
 	*x = HashStateRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6534,7 +6625,7 @@ func (x *HashStateRequest) String() string {
 func (*HashStateRequest) ProtoMessage() {}
 
 func (x *HashStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6547,7 +6638,7 @@ func (x *HashStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashStateRequest.ProtoReflect.Descriptor instead.
 func (*HashStateRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{101}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{102}
 }
 
 type HashStateResponse struct {
@@ -6560,7 +6651,7 @@ type HashStateResponse struct {
 
 func (x *HashStateResponse) Reset() {
 	*x = HashStateResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6572,7 +6663,7 @@ func (x *HashStateResponse) String() string {
 func (*HashStateResponse) ProtoMessage() {}
 
 func (x *HashStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6585,7 +6676,7 @@ func (x *HashStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashStateResponse.ProtoReflect.Descriptor instead.
 func (*HashStateResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{102}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *HashStateResponse) GetIndex() uint64 {
@@ -6610,7 +6701,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6622,7 +6713,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6635,7 +6726,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{103}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{104}
 }
 
 type SaveSnapshotResponse struct {
@@ -6647,7 +6738,7 @@ type SaveSnapshotResponse struct {
 
 func (x *SaveSnapshotResponse) Reset() {
 	*x = SaveSnapshotResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6659,7 +6750,7 @@ func (x *SaveSnapshotResponse) String() string {
 func (*SaveSnapshotResponse) ProtoMessage() {}
 
 func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6672,7 +6763,7 @@ func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{104}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *SaveSnapshotResponse) GetData() []byte {
@@ -6734,7 +6825,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05kinds\x18\x02 \x03(\tR\x05kinds\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x03 \x01(\x03R\ttimeoutMs\"\xef\x01\n" +
+	"timeout_ms\x18\x03 \x01(\x03R\ttimeoutMs\"\xaa\x02\n" +
 	"\fWaitResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x18\n" +
 	"\areached\x18\x02 \x01(\bR\areached\x12\x1b\n" +
@@ -6742,7 +6833,14 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\bblocking\x18\x04 \x03(\v2\x17.postern.admin.v1.PlaceR\bblocking\x12\x14\n" +
 	"\x05total\x18\x05 \x01(\rR\x05total\x12\x12\n" +
 	"\x04done\x18\x06 \x01(\bR\x04done\x123\n" +
-	"\bdegraded\x18\a \x03(\v2\x17.postern.admin.v1.PlaceR\bdegraded\"\x12\n" +
+	"\bdegraded\x18\a \x03(\v2\x17.postern.admin.v1.PlaceR\bdegraded\x129\n" +
+	"\apending\x18\b \x03(\v2\x1f.postern.admin.v1.PendingEffectR\apending\"\x92\x01\n" +
+	"\rPendingEffect\x12\x1a\n" +
+	"\bresource\x18\x01 \x01(\tR\bresource\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05place\x18\x03 \x01(\tR\x05place\x12\x1e\n" +
+	"\vdns_left_ms\x18\x04 \x01(\x03R\tdnsLeftMs\x12\x17\n" +
+	"\aleft_ms\x18\x05 \x01(\x03R\x06leftMs\"\x12\n" +
 	"\x10ListPeersRequest\"A\n" +
 	"\x11ListPeersResponse\x12,\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x16.postern.admin.v1.NodeR\x05nodes\"V\n" +
@@ -7287,7 +7385,7 @@ func file_postern_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 120)
+var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 121)
 var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(Verdict)(0),                          // 0: postern.admin.v1.Verdict
 	(*StatusRequest)(nil),                 // 1: postern.admin.v1.StatusRequest
@@ -7298,297 +7396,299 @@ var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(*StatusResponse)(nil),                // 6: postern.admin.v1.StatusResponse
 	(*WaitRequest)(nil),                   // 7: postern.admin.v1.WaitRequest
 	(*WaitResponse)(nil),                  // 8: postern.admin.v1.WaitResponse
-	(*ListPeersRequest)(nil),              // 9: postern.admin.v1.ListPeersRequest
-	(*ListPeersResponse)(nil),             // 10: postern.admin.v1.ListPeersResponse
-	(*AddPeerRequest)(nil),                // 11: postern.admin.v1.AddPeerRequest
-	(*AddPeerResponse)(nil),               // 12: postern.admin.v1.AddPeerResponse
-	(*RemovePeerRequest)(nil),             // 13: postern.admin.v1.RemovePeerRequest
-	(*RemovePeerResponse)(nil),            // 14: postern.admin.v1.RemovePeerResponse
-	(*TransferLeaderRequest)(nil),         // 15: postern.admin.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil),        // 16: postern.admin.v1.TransferLeaderResponse
-	(*PlaceRegistration)(nil),             // 17: postern.admin.v1.PlaceRegistration
-	(*RegisterPlacesRequest)(nil),         // 18: postern.admin.v1.RegisterPlacesRequest
-	(*RegisterPlacesResponse)(nil),        // 19: postern.admin.v1.RegisterPlacesResponse
-	(*RemovePlaceRequest)(nil),            // 20: postern.admin.v1.RemovePlaceRequest
-	(*RemovePlaceResponse)(nil),           // 21: postern.admin.v1.RemovePlaceResponse
-	(*RevokeCertificateRequest)(nil),      // 22: postern.admin.v1.RevokeCertificateRequest
-	(*RevokeCertificateResponse)(nil),     // 23: postern.admin.v1.RevokeCertificateResponse
-	(*ListCertificatesRequest)(nil),       // 24: postern.admin.v1.ListCertificatesRequest
-	(*ListCertificatesResponse)(nil),      // 25: postern.admin.v1.ListCertificatesResponse
-	(*HeldCertificates)(nil),              // 26: postern.admin.v1.HeldCertificates
-	(*Settings)(nil),                      // 27: postern.admin.v1.Settings
-	(*GetSettingsRequest)(nil),            // 28: postern.admin.v1.GetSettingsRequest
-	(*GetSettingsResponse)(nil),           // 29: postern.admin.v1.GetSettingsResponse
-	(*UpdateSettingsRequest)(nil),         // 30: postern.admin.v1.UpdateSettingsRequest
-	(*UpdateSettingsResponse)(nil),        // 31: postern.admin.v1.UpdateSettingsResponse
-	(*AdvanceDnsRequest)(nil),             // 32: postern.admin.v1.AdvanceDnsRequest
-	(*AdvanceDnsResponse)(nil),            // 33: postern.admin.v1.AdvanceDnsResponse
-	(*ListDnsChangesRequest)(nil),         // 34: postern.admin.v1.ListDnsChangesRequest
-	(*DnsChangeStatus)(nil),               // 35: postern.admin.v1.DnsChangeStatus
-	(*AuthorityInstant)(nil),              // 36: postern.admin.v1.AuthorityInstant
-	(*ListDnsChangesResponse)(nil),        // 37: postern.admin.v1.ListDnsChangesResponse
-	(*DnsFault)(nil),                      // 38: postern.admin.v1.DnsFault
-	(*SetDnsFaultRequest)(nil),            // 39: postern.admin.v1.SetDnsFaultRequest
-	(*SetDnsFaultResponse)(nil),           // 40: postern.admin.v1.SetDnsFaultResponse
-	(*ListDnsFaultsRequest)(nil),          // 41: postern.admin.v1.ListDnsFaultsRequest
-	(*ListDnsFaultsResponse)(nil),         // 42: postern.admin.v1.ListDnsFaultsResponse
-	(*ClearDnsFaultsRequest)(nil),         // 43: postern.admin.v1.ClearDnsFaultsRequest
-	(*ClearDnsFaultsResponse)(nil),        // 44: postern.admin.v1.ClearDnsFaultsResponse
-	(*EnsureClientRequest)(nil),           // 45: postern.admin.v1.EnsureClientRequest
-	(*EnsureClientResponse)(nil),          // 46: postern.admin.v1.EnsureClientResponse
-	(*EnsureFunctionSessionRequest)(nil),  // 47: postern.admin.v1.EnsureFunctionSessionRequest
-	(*EnsureFunctionSessionResponse)(nil), // 48: postern.admin.v1.EnsureFunctionSessionResponse
-	(*RouteFunctionCallRequest)(nil),      // 49: postern.admin.v1.RouteFunctionCallRequest
-	(*RouteFunctionCallResponse)(nil),     // 50: postern.admin.v1.RouteFunctionCallResponse
-	(*CreateInstanceSessionRequest)(nil),  // 51: postern.admin.v1.CreateInstanceSessionRequest
-	(*CreateInstanceSessionResponse)(nil), // 52: postern.admin.v1.CreateInstanceSessionResponse
-	(*AddressMapping)(nil),                // 53: postern.admin.v1.AddressMapping
-	(*KeepServerRequest)(nil),             // 54: postern.admin.v1.KeepServerRequest
-	(*KeepServerResponse)(nil),            // 55: postern.admin.v1.KeepServerResponse
-	(*RemoteClient)(nil),                  // 56: postern.admin.v1.RemoteClient
-	(*Ingress)(nil),                       // 57: postern.admin.v1.Ingress
-	(*RemoveServerRequest)(nil),           // 58: postern.admin.v1.RemoveServerRequest
-	(*RemoveServerResponse)(nil),          // 59: postern.admin.v1.RemoveServerResponse
-	(*ListServersRequest)(nil),            // 60: postern.admin.v1.ListServersRequest
-	(*ListServersResponse)(nil),           // 61: postern.admin.v1.ListServersResponse
-	(*ExplainDecisionRequest)(nil),        // 62: postern.admin.v1.ExplainDecisionRequest
-	(*ExplainDecisionResponse)(nil),       // 63: postern.admin.v1.ExplainDecisionResponse
-	(*ListDecisionsRequest)(nil),          // 64: postern.admin.v1.ListDecisionsRequest
-	(*ListDecisionsResponse)(nil),         // 65: postern.admin.v1.ListDecisionsResponse
-	(*TryPolicyRequest)(nil),              // 66: postern.admin.v1.TryPolicyRequest
-	(*TryPolicyResponse)(nil),             // 67: postern.admin.v1.TryPolicyResponse
-	(*GetCanaryCountsRequest)(nil),        // 68: postern.admin.v1.GetCanaryCountsRequest
-	(*GetCanaryCountsResponse)(nil),       // 69: postern.admin.v1.GetCanaryCountsResponse
-	(*GetTrafficRequest)(nil),             // 70: postern.admin.v1.GetTrafficRequest
-	(*GetTrafficResponse)(nil),            // 71: postern.admin.v1.GetTrafficResponse
-	(*ReadLogsRequest)(nil),               // 72: postern.admin.v1.ReadLogsRequest
-	(*ReadLogsResponse)(nil),              // 73: postern.admin.v1.ReadLogsResponse
-	(*ExplainNameRequest)(nil),            // 74: postern.admin.v1.ExplainNameRequest
-	(*ExplainNameResponse)(nil),           // 75: postern.admin.v1.ExplainNameResponse
-	(*NameServer)(nil),                    // 76: postern.admin.v1.NameServer
-	(*ExplainConnectionRequest)(nil),      // 77: postern.admin.v1.ExplainConnectionRequest
-	(*ExplainConnectionResponse)(nil),     // 78: postern.admin.v1.ExplainConnectionResponse
-	(*ConnectionPath)(nil),                // 79: postern.admin.v1.ConnectionPath
-	(*Hop)(nil),                           // 80: postern.admin.v1.Hop
-	(*ListWarningsRequest)(nil),           // 81: postern.admin.v1.ListWarningsRequest
-	(*ListWarningsResponse)(nil),          // 82: postern.admin.v1.ListWarningsResponse
-	(*Warning)(nil),                       // 83: postern.admin.v1.Warning
-	(*FollowDnsChangesRequest)(nil),       // 84: postern.admin.v1.FollowDnsChangesRequest
-	(*FollowDnsChangesResponse)(nil),      // 85: postern.admin.v1.FollowDnsChangesResponse
-	(*NameServerProgress)(nil),            // 86: postern.admin.v1.NameServerProgress
-	(*ResetRequest)(nil),                  // 87: postern.admin.v1.ResetRequest
-	(*ResetResponse)(nil),                 // 88: postern.admin.v1.ResetResponse
-	(*ListAuditEventsRequest)(nil),        // 89: postern.admin.v1.ListAuditEventsRequest
-	(*ListAuditEventsResponse)(nil),       // 90: postern.admin.v1.ListAuditEventsResponse
-	(*AuditEvent)(nil),                    // 91: postern.admin.v1.AuditEvent
-	(*AuditChange)(nil),                   // 92: postern.admin.v1.AuditChange
-	(*CreateAccountRequest)(nil),          // 93: postern.admin.v1.CreateAccountRequest
-	(*CreateAccountResponse)(nil),         // 94: postern.admin.v1.CreateAccountResponse
-	(*CreateConsoleLinkRequest)(nil),      // 95: postern.admin.v1.CreateConsoleLinkRequest
-	(*CreateConsoleLinkResponse)(nil),     // 96: postern.admin.v1.CreateConsoleLinkResponse
-	(*UseConsoleLinkRequest)(nil),         // 97: postern.admin.v1.UseConsoleLinkRequest
-	(*UseConsoleLinkResponse)(nil),        // 98: postern.admin.v1.UseConsoleLinkResponse
-	(*ListAccountsRequest)(nil),           // 99: postern.admin.v1.ListAccountsRequest
-	(*ListAccountsResponse)(nil),          // 100: postern.admin.v1.ListAccountsResponse
-	(*Account)(nil),                       // 101: postern.admin.v1.Account
-	(*HashStateRequest)(nil),              // 102: postern.admin.v1.HashStateRequest
-	(*HashStateResponse)(nil),             // 103: postern.admin.v1.HashStateResponse
-	(*SaveSnapshotRequest)(nil),           // 104: postern.admin.v1.SaveSnapshotRequest
-	(*SaveSnapshotResponse)(nil),          // 105: postern.admin.v1.SaveSnapshotResponse
-	nil,                                   // 106: postern.admin.v1.Settings.FunctionsEntry
-	nil,                                   // 107: postern.admin.v1.Settings.IssuersEntry
-	nil,                                   // 108: postern.admin.v1.Settings.LoadBalancersEntry
-	nil,                                   // 109: postern.admin.v1.Settings.OrganizationsEntry
-	nil,                                   // 110: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	nil,                                   // 111: postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	nil,                                   // 112: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	nil,                                   // 113: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	nil,                                   // 114: postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	nil,                                   // 115: postern.admin.v1.ReadLogsResponse.PagesEntry
-	nil,                                   // 116: postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	nil,                                   // 117: postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	nil,                                   // 118: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	nil,                                   // 119: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	nil,                                   // 120: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	(*v1.Certificate)(nil),                // 121: postern.sync.v1.Certificate
-	(*v11.DnsProfile)(nil),                // 122: postern.state.v1.DnsProfile
-	(*v11.Server)(nil),                    // 123: postern.state.v1.Server
-	(*v11.BalancerSocket)(nil),            // 124: postern.state.v1.BalancerSocket
-	(*v11.ServerPort)(nil),                // 125: postern.state.v1.ServerPort
-	(*v12.Decision)(nil),                  // 126: postern.edge.v1.Decision
-	(*v12.DecisionQuery)(nil),             // 127: postern.edge.v1.DecisionQuery
-	(*v12.PolicyTrial)(nil),               // 128: postern.edge.v1.PolicyTrial
-	(*v12.TrialResult)(nil),               // 129: postern.edge.v1.TrialResult
-	(*v12.CanaryQuery)(nil),               // 130: postern.edge.v1.CanaryQuery
-	(*v12.Traffic)(nil),                   // 131: postern.edge.v1.Traffic
-	(*v12.LogQuery)(nil),                  // 132: postern.edge.v1.LogQuery
-	(*v13.Question)(nil),                  // 133: postern.dns.v1.Question
-	(*v13.Explanation)(nil),               // 134: postern.dns.v1.Explanation
-	(*v13.Progress)(nil),                  // 135: postern.dns.v1.Progress
-	(*v12.CanaryCounts)(nil),              // 136: postern.edge.v1.CanaryCounts
-	(*v12.LogPage)(nil),                   // 137: postern.edge.v1.LogPage
+	(*PendingEffect)(nil),                 // 9: postern.admin.v1.PendingEffect
+	(*ListPeersRequest)(nil),              // 10: postern.admin.v1.ListPeersRequest
+	(*ListPeersResponse)(nil),             // 11: postern.admin.v1.ListPeersResponse
+	(*AddPeerRequest)(nil),                // 12: postern.admin.v1.AddPeerRequest
+	(*AddPeerResponse)(nil),               // 13: postern.admin.v1.AddPeerResponse
+	(*RemovePeerRequest)(nil),             // 14: postern.admin.v1.RemovePeerRequest
+	(*RemovePeerResponse)(nil),            // 15: postern.admin.v1.RemovePeerResponse
+	(*TransferLeaderRequest)(nil),         // 16: postern.admin.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil),        // 17: postern.admin.v1.TransferLeaderResponse
+	(*PlaceRegistration)(nil),             // 18: postern.admin.v1.PlaceRegistration
+	(*RegisterPlacesRequest)(nil),         // 19: postern.admin.v1.RegisterPlacesRequest
+	(*RegisterPlacesResponse)(nil),        // 20: postern.admin.v1.RegisterPlacesResponse
+	(*RemovePlaceRequest)(nil),            // 21: postern.admin.v1.RemovePlaceRequest
+	(*RemovePlaceResponse)(nil),           // 22: postern.admin.v1.RemovePlaceResponse
+	(*RevokeCertificateRequest)(nil),      // 23: postern.admin.v1.RevokeCertificateRequest
+	(*RevokeCertificateResponse)(nil),     // 24: postern.admin.v1.RevokeCertificateResponse
+	(*ListCertificatesRequest)(nil),       // 25: postern.admin.v1.ListCertificatesRequest
+	(*ListCertificatesResponse)(nil),      // 26: postern.admin.v1.ListCertificatesResponse
+	(*HeldCertificates)(nil),              // 27: postern.admin.v1.HeldCertificates
+	(*Settings)(nil),                      // 28: postern.admin.v1.Settings
+	(*GetSettingsRequest)(nil),            // 29: postern.admin.v1.GetSettingsRequest
+	(*GetSettingsResponse)(nil),           // 30: postern.admin.v1.GetSettingsResponse
+	(*UpdateSettingsRequest)(nil),         // 31: postern.admin.v1.UpdateSettingsRequest
+	(*UpdateSettingsResponse)(nil),        // 32: postern.admin.v1.UpdateSettingsResponse
+	(*AdvanceDnsRequest)(nil),             // 33: postern.admin.v1.AdvanceDnsRequest
+	(*AdvanceDnsResponse)(nil),            // 34: postern.admin.v1.AdvanceDnsResponse
+	(*ListDnsChangesRequest)(nil),         // 35: postern.admin.v1.ListDnsChangesRequest
+	(*DnsChangeStatus)(nil),               // 36: postern.admin.v1.DnsChangeStatus
+	(*AuthorityInstant)(nil),              // 37: postern.admin.v1.AuthorityInstant
+	(*ListDnsChangesResponse)(nil),        // 38: postern.admin.v1.ListDnsChangesResponse
+	(*DnsFault)(nil),                      // 39: postern.admin.v1.DnsFault
+	(*SetDnsFaultRequest)(nil),            // 40: postern.admin.v1.SetDnsFaultRequest
+	(*SetDnsFaultResponse)(nil),           // 41: postern.admin.v1.SetDnsFaultResponse
+	(*ListDnsFaultsRequest)(nil),          // 42: postern.admin.v1.ListDnsFaultsRequest
+	(*ListDnsFaultsResponse)(nil),         // 43: postern.admin.v1.ListDnsFaultsResponse
+	(*ClearDnsFaultsRequest)(nil),         // 44: postern.admin.v1.ClearDnsFaultsRequest
+	(*ClearDnsFaultsResponse)(nil),        // 45: postern.admin.v1.ClearDnsFaultsResponse
+	(*EnsureClientRequest)(nil),           // 46: postern.admin.v1.EnsureClientRequest
+	(*EnsureClientResponse)(nil),          // 47: postern.admin.v1.EnsureClientResponse
+	(*EnsureFunctionSessionRequest)(nil),  // 48: postern.admin.v1.EnsureFunctionSessionRequest
+	(*EnsureFunctionSessionResponse)(nil), // 49: postern.admin.v1.EnsureFunctionSessionResponse
+	(*RouteFunctionCallRequest)(nil),      // 50: postern.admin.v1.RouteFunctionCallRequest
+	(*RouteFunctionCallResponse)(nil),     // 51: postern.admin.v1.RouteFunctionCallResponse
+	(*CreateInstanceSessionRequest)(nil),  // 52: postern.admin.v1.CreateInstanceSessionRequest
+	(*CreateInstanceSessionResponse)(nil), // 53: postern.admin.v1.CreateInstanceSessionResponse
+	(*AddressMapping)(nil),                // 54: postern.admin.v1.AddressMapping
+	(*KeepServerRequest)(nil),             // 55: postern.admin.v1.KeepServerRequest
+	(*KeepServerResponse)(nil),            // 56: postern.admin.v1.KeepServerResponse
+	(*RemoteClient)(nil),                  // 57: postern.admin.v1.RemoteClient
+	(*Ingress)(nil),                       // 58: postern.admin.v1.Ingress
+	(*RemoveServerRequest)(nil),           // 59: postern.admin.v1.RemoveServerRequest
+	(*RemoveServerResponse)(nil),          // 60: postern.admin.v1.RemoveServerResponse
+	(*ListServersRequest)(nil),            // 61: postern.admin.v1.ListServersRequest
+	(*ListServersResponse)(nil),           // 62: postern.admin.v1.ListServersResponse
+	(*ExplainDecisionRequest)(nil),        // 63: postern.admin.v1.ExplainDecisionRequest
+	(*ExplainDecisionResponse)(nil),       // 64: postern.admin.v1.ExplainDecisionResponse
+	(*ListDecisionsRequest)(nil),          // 65: postern.admin.v1.ListDecisionsRequest
+	(*ListDecisionsResponse)(nil),         // 66: postern.admin.v1.ListDecisionsResponse
+	(*TryPolicyRequest)(nil),              // 67: postern.admin.v1.TryPolicyRequest
+	(*TryPolicyResponse)(nil),             // 68: postern.admin.v1.TryPolicyResponse
+	(*GetCanaryCountsRequest)(nil),        // 69: postern.admin.v1.GetCanaryCountsRequest
+	(*GetCanaryCountsResponse)(nil),       // 70: postern.admin.v1.GetCanaryCountsResponse
+	(*GetTrafficRequest)(nil),             // 71: postern.admin.v1.GetTrafficRequest
+	(*GetTrafficResponse)(nil),            // 72: postern.admin.v1.GetTrafficResponse
+	(*ReadLogsRequest)(nil),               // 73: postern.admin.v1.ReadLogsRequest
+	(*ReadLogsResponse)(nil),              // 74: postern.admin.v1.ReadLogsResponse
+	(*ExplainNameRequest)(nil),            // 75: postern.admin.v1.ExplainNameRequest
+	(*ExplainNameResponse)(nil),           // 76: postern.admin.v1.ExplainNameResponse
+	(*NameServer)(nil),                    // 77: postern.admin.v1.NameServer
+	(*ExplainConnectionRequest)(nil),      // 78: postern.admin.v1.ExplainConnectionRequest
+	(*ExplainConnectionResponse)(nil),     // 79: postern.admin.v1.ExplainConnectionResponse
+	(*ConnectionPath)(nil),                // 80: postern.admin.v1.ConnectionPath
+	(*Hop)(nil),                           // 81: postern.admin.v1.Hop
+	(*ListWarningsRequest)(nil),           // 82: postern.admin.v1.ListWarningsRequest
+	(*ListWarningsResponse)(nil),          // 83: postern.admin.v1.ListWarningsResponse
+	(*Warning)(nil),                       // 84: postern.admin.v1.Warning
+	(*FollowDnsChangesRequest)(nil),       // 85: postern.admin.v1.FollowDnsChangesRequest
+	(*FollowDnsChangesResponse)(nil),      // 86: postern.admin.v1.FollowDnsChangesResponse
+	(*NameServerProgress)(nil),            // 87: postern.admin.v1.NameServerProgress
+	(*ResetRequest)(nil),                  // 88: postern.admin.v1.ResetRequest
+	(*ResetResponse)(nil),                 // 89: postern.admin.v1.ResetResponse
+	(*ListAuditEventsRequest)(nil),        // 90: postern.admin.v1.ListAuditEventsRequest
+	(*ListAuditEventsResponse)(nil),       // 91: postern.admin.v1.ListAuditEventsResponse
+	(*AuditEvent)(nil),                    // 92: postern.admin.v1.AuditEvent
+	(*AuditChange)(nil),                   // 93: postern.admin.v1.AuditChange
+	(*CreateAccountRequest)(nil),          // 94: postern.admin.v1.CreateAccountRequest
+	(*CreateAccountResponse)(nil),         // 95: postern.admin.v1.CreateAccountResponse
+	(*CreateConsoleLinkRequest)(nil),      // 96: postern.admin.v1.CreateConsoleLinkRequest
+	(*CreateConsoleLinkResponse)(nil),     // 97: postern.admin.v1.CreateConsoleLinkResponse
+	(*UseConsoleLinkRequest)(nil),         // 98: postern.admin.v1.UseConsoleLinkRequest
+	(*UseConsoleLinkResponse)(nil),        // 99: postern.admin.v1.UseConsoleLinkResponse
+	(*ListAccountsRequest)(nil),           // 100: postern.admin.v1.ListAccountsRequest
+	(*ListAccountsResponse)(nil),          // 101: postern.admin.v1.ListAccountsResponse
+	(*Account)(nil),                       // 102: postern.admin.v1.Account
+	(*HashStateRequest)(nil),              // 103: postern.admin.v1.HashStateRequest
+	(*HashStateResponse)(nil),             // 104: postern.admin.v1.HashStateResponse
+	(*SaveSnapshotRequest)(nil),           // 105: postern.admin.v1.SaveSnapshotRequest
+	(*SaveSnapshotResponse)(nil),          // 106: postern.admin.v1.SaveSnapshotResponse
+	nil,                                   // 107: postern.admin.v1.Settings.FunctionsEntry
+	nil,                                   // 108: postern.admin.v1.Settings.IssuersEntry
+	nil,                                   // 109: postern.admin.v1.Settings.LoadBalancersEntry
+	nil,                                   // 110: postern.admin.v1.Settings.OrganizationsEntry
+	nil,                                   // 111: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	nil,                                   // 112: postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	nil,                                   // 113: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	nil,                                   // 114: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	nil,                                   // 115: postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	nil,                                   // 116: postern.admin.v1.ReadLogsResponse.PagesEntry
+	nil,                                   // 117: postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	nil,                                   // 118: postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	nil,                                   // 119: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	nil,                                   // 120: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	nil,                                   // 121: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	(*v1.Certificate)(nil),                // 122: postern.sync.v1.Certificate
+	(*v11.DnsProfile)(nil),                // 123: postern.state.v1.DnsProfile
+	(*v11.Server)(nil),                    // 124: postern.state.v1.Server
+	(*v11.BalancerSocket)(nil),            // 125: postern.state.v1.BalancerSocket
+	(*v11.ServerPort)(nil),                // 126: postern.state.v1.ServerPort
+	(*v12.Decision)(nil),                  // 127: postern.edge.v1.Decision
+	(*v12.DecisionQuery)(nil),             // 128: postern.edge.v1.DecisionQuery
+	(*v12.PolicyTrial)(nil),               // 129: postern.edge.v1.PolicyTrial
+	(*v12.TrialResult)(nil),               // 130: postern.edge.v1.TrialResult
+	(*v12.CanaryQuery)(nil),               // 131: postern.edge.v1.CanaryQuery
+	(*v12.Traffic)(nil),                   // 132: postern.edge.v1.Traffic
+	(*v12.LogQuery)(nil),                  // 133: postern.edge.v1.LogQuery
+	(*v13.Question)(nil),                  // 134: postern.dns.v1.Question
+	(*v13.Explanation)(nil),               // 135: postern.dns.v1.Explanation
+	(*v13.Progress)(nil),                  // 136: postern.dns.v1.Progress
+	(*v12.CanaryCounts)(nil),              // 137: postern.edge.v1.CanaryCounts
+	(*v12.LogPage)(nil),                   // 138: postern.edge.v1.LogPage
 }
 var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	4,   // 0: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
-	38,  // 1: postern.admin.v1.DnsStatus.faults:type_name -> postern.admin.v1.DnsFault
+	39,  // 1: postern.admin.v1.DnsStatus.faults:type_name -> postern.admin.v1.DnsFault
 	2,   // 2: postern.admin.v1.StatusResponse.nodes:type_name -> postern.admin.v1.Node
 	3,   // 3: postern.admin.v1.StatusResponse.places:type_name -> postern.admin.v1.Place
 	5,   // 4: postern.admin.v1.StatusResponse.dns:type_name -> postern.admin.v1.DnsStatus
 	3,   // 5: postern.admin.v1.WaitResponse.blocking:type_name -> postern.admin.v1.Place
 	3,   // 6: postern.admin.v1.WaitResponse.degraded:type_name -> postern.admin.v1.Place
-	2,   // 7: postern.admin.v1.ListPeersResponse.nodes:type_name -> postern.admin.v1.Node
-	17,  // 8: postern.admin.v1.RegisterPlacesRequest.places:type_name -> postern.admin.v1.PlaceRegistration
-	26,  // 9: postern.admin.v1.ListCertificatesResponse.holders:type_name -> postern.admin.v1.HeldCertificates
-	121, // 10: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
-	122, // 11: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
-	106, // 12: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
-	107, // 13: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
-	108, // 14: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
-	109, // 15: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
-	27,  // 16: postern.admin.v1.GetSettingsResponse.settings:type_name -> postern.admin.v1.Settings
-	27,  // 17: postern.admin.v1.UpdateSettingsRequest.settings:type_name -> postern.admin.v1.Settings
-	27,  // 18: postern.admin.v1.UpdateSettingsResponse.settings:type_name -> postern.admin.v1.Settings
-	36,  // 19: postern.admin.v1.DnsChangeStatus.instants:type_name -> postern.admin.v1.AuthorityInstant
-	35,  // 20: postern.admin.v1.ListDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	4,   // 21: postern.admin.v1.ListDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	38,  // 22: postern.admin.v1.SetDnsFaultResponse.fault:type_name -> postern.admin.v1.DnsFault
-	38,  // 23: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
-	38,  // 24: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
-	53,  // 25: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
-	123, // 26: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
-	124, // 27: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
-	125, // 28: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
-	123, // 29: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
-	57,  // 30: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
-	53,  // 31: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
-	56,  // 32: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
-	123, // 33: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
-	126, // 34: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
-	127, // 35: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
-	126, // 36: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
-	110, // 37: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	128, // 38: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
-	129, // 39: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
-	111, // 40: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	130, // 41: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
-	112, // 42: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	113, // 43: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	131, // 44: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
-	114, // 45: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	132, // 46: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
-	115, // 47: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
-	116, // 48: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	133, // 49: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
-	76,  // 50: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
-	117, // 51: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	134, // 52: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
-	118, // 53: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	79,  // 54: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
-	0,   // 55: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
-	119, // 56: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	80,  // 57: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
-	126, // 58: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
-	83,  // 59: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
-	35,  // 60: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	86,  // 61: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
-	120, // 62: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	4,   // 63: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	135, // 64: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
-	91,  // 65: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
-	92,  // 66: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
-	101, // 67: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
-	101, // 68: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
-	136, // 69: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
-	137, // 70: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
-	1,   // 71: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
-	7,   // 72: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
-	9,   // 73: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
-	11,  // 74: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
-	13,  // 75: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
-	15,  // 76: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
-	18,  // 77: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
-	20,  // 78: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
-	22,  // 79: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
-	24,  // 80: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
-	28,  // 81: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
-	30,  // 82: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
-	32,  // 83: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
-	34,  // 84: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
-	39,  // 85: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
-	41,  // 86: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
-	43,  // 87: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
-	45,  // 88: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
-	47,  // 89: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
-	49,  // 90: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
-	51,  // 91: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
-	54,  // 92: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
-	58,  // 93: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
-	60,  // 94: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
-	62,  // 95: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
-	64,  // 96: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
-	66,  // 97: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
-	68,  // 98: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
-	70,  // 99: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
-	72,  // 100: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	74,  // 101: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	77,  // 102: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	81,  // 103: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	84,  // 104: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	89,  // 105: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	93,  // 106: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	99,  // 107: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	95,  // 108: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	97,  // 109: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	104, // 110: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	102, // 111: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	87,  // 112: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	6,   // 113: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	8,   // 114: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	10,  // 115: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	12,  // 116: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	14,  // 117: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	16,  // 118: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	19,  // 119: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	21,  // 120: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	23,  // 121: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	25,  // 122: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	29,  // 123: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	31,  // 124: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	33,  // 125: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	37,  // 126: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	40,  // 127: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	42,  // 128: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	44,  // 129: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	46,  // 130: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	48,  // 131: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	50,  // 132: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
-	52,  // 133: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
-	55,  // 134: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	59,  // 135: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	61,  // 136: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	63,  // 137: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	65,  // 138: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	67,  // 139: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	69,  // 140: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	71,  // 141: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
-	73,  // 142: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	75,  // 143: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	78,  // 144: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	82,  // 145: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	85,  // 146: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	90,  // 147: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	94,  // 148: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	100, // 149: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	96,  // 150: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	98,  // 151: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	105, // 152: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	103, // 153: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	88,  // 154: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	113, // [113:155] is the sub-list for method output_type
-	71,  // [71:113] is the sub-list for method input_type
-	71,  // [71:71] is the sub-list for extension type_name
-	71,  // [71:71] is the sub-list for extension extendee
-	0,   // [0:71] is the sub-list for field type_name
+	9,   // 7: postern.admin.v1.WaitResponse.pending:type_name -> postern.admin.v1.PendingEffect
+	2,   // 8: postern.admin.v1.ListPeersResponse.nodes:type_name -> postern.admin.v1.Node
+	18,  // 9: postern.admin.v1.RegisterPlacesRequest.places:type_name -> postern.admin.v1.PlaceRegistration
+	27,  // 10: postern.admin.v1.ListCertificatesResponse.holders:type_name -> postern.admin.v1.HeldCertificates
+	122, // 11: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
+	123, // 12: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	107, // 13: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
+	108, // 14: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
+	109, // 15: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
+	110, // 16: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
+	28,  // 17: postern.admin.v1.GetSettingsResponse.settings:type_name -> postern.admin.v1.Settings
+	28,  // 18: postern.admin.v1.UpdateSettingsRequest.settings:type_name -> postern.admin.v1.Settings
+	28,  // 19: postern.admin.v1.UpdateSettingsResponse.settings:type_name -> postern.admin.v1.Settings
+	37,  // 20: postern.admin.v1.DnsChangeStatus.instants:type_name -> postern.admin.v1.AuthorityInstant
+	36,  // 21: postern.admin.v1.ListDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	4,   // 22: postern.admin.v1.ListDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	39,  // 23: postern.admin.v1.SetDnsFaultResponse.fault:type_name -> postern.admin.v1.DnsFault
+	39,  // 24: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
+	39,  // 25: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
+	54,  // 26: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
+	124, // 27: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
+	125, // 28: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
+	126, // 29: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
+	124, // 30: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
+	58,  // 31: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
+	54,  // 32: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
+	57,  // 33: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
+	124, // 34: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
+	127, // 35: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
+	128, // 36: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
+	127, // 37: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
+	111, // 38: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	129, // 39: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
+	130, // 40: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
+	112, // 41: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	131, // 42: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
+	113, // 43: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	114, // 44: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	132, // 45: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
+	115, // 46: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	133, // 47: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
+	116, // 48: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
+	117, // 49: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	134, // 50: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
+	77,  // 51: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
+	118, // 52: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	135, // 53: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
+	119, // 54: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	80,  // 55: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
+	0,   // 56: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
+	120, // 57: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	81,  // 58: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
+	127, // 59: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
+	84,  // 60: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
+	36,  // 61: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	87,  // 62: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
+	121, // 63: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	4,   // 64: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	136, // 65: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
+	92,  // 66: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
+	93,  // 67: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
+	102, // 68: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
+	102, // 69: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
+	137, // 70: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
+	138, // 71: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
+	1,   // 72: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
+	7,   // 73: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
+	10,  // 74: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
+	12,  // 75: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
+	14,  // 76: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
+	16,  // 77: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
+	19,  // 78: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
+	21,  // 79: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
+	23,  // 80: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
+	25,  // 81: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
+	29,  // 82: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
+	31,  // 83: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
+	33,  // 84: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
+	35,  // 85: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
+	40,  // 86: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
+	42,  // 87: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
+	44,  // 88: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
+	46,  // 89: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
+	48,  // 90: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
+	50,  // 91: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
+	52,  // 92: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
+	55,  // 93: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
+	59,  // 94: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
+	61,  // 95: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
+	63,  // 96: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
+	65,  // 97: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
+	67,  // 98: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
+	69,  // 99: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
+	71,  // 100: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
+	73,  // 101: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	75,  // 102: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	78,  // 103: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	82,  // 104: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	85,  // 105: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	90,  // 106: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	94,  // 107: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	100, // 108: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	96,  // 109: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	98,  // 110: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	105, // 111: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	103, // 112: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	88,  // 113: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	6,   // 114: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	8,   // 115: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	11,  // 116: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	13,  // 117: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	15,  // 118: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	17,  // 119: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	20,  // 120: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	22,  // 121: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	24,  // 122: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	26,  // 123: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	30,  // 124: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	32,  // 125: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	34,  // 126: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	38,  // 127: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	41,  // 128: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	43,  // 129: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	45,  // 130: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	47,  // 131: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	49,  // 132: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	51,  // 133: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
+	53,  // 134: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	56,  // 135: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	60,  // 136: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	62,  // 137: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	64,  // 138: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	66,  // 139: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	68,  // 140: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	70,  // 141: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	72,  // 142: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
+	74,  // 143: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	76,  // 144: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	79,  // 145: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	83,  // 146: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	86,  // 147: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	91,  // 148: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	95,  // 149: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	101, // 150: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	97,  // 151: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	99,  // 152: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	106, // 153: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	104, // 154: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	89,  // 155: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	114, // [114:156] is the sub-list for method output_type
+	72,  // [72:114] is the sub-list for method input_type
+	72,  // [72:72] is the sub-list for extension type_name
+	72,  // [72:72] is the sub-list for extension extendee
+	0,   // [0:72] is the sub-list for field type_name
 }
 
 func init() { file_postern_admin_v1_admin_proto_init() }
@@ -7596,14 +7696,14 @@ func file_postern_admin_v1_admin_proto_init() {
 	if File_postern_admin_v1_admin_proto != nil {
 		return
 	}
-	file_postern_admin_v1_admin_proto_msgTypes[26].OneofWrappers = []any{}
+	file_postern_admin_v1_admin_proto_msgTypes[27].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_admin_v1_admin_proto_rawDesc), len(file_postern_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   120,
+			NumMessages:   121,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

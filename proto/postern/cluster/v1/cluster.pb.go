@@ -938,9 +938,10 @@ type PlaceReport struct {
 	Connected  bool            `protobuf:"varint,4,opt,name=connected,proto3" json:"connected,omitempty"`
 	Rejections []*v1.Rejection `protobuf:"bytes,5,rep,name=rejections,proto3" json:"rejections,omitempty"`
 	// Newest index acknowledged without outstanding rejections.
-	CleanIndex    uint64 `protobuf:"varint,6,opt,name=clean_index,json=cleanIndex,proto3" json:"clean_index,omitempty"`
-	Instance      string `protobuf:"bytes,7,opt,name=instance,proto3" json:"instance,omitempty"`
-	Degraded      string `protobuf:"bytes,8,opt,name=degraded,proto3" json:"degraded,omitempty"` // as in postern.sync.v1.Ack
+	CleanIndex    uint64        `protobuf:"varint,6,opt,name=clean_index,json=cleanIndex,proto3" json:"clean_index,omitempty"`
+	Instance      string        `protobuf:"bytes,7,opt,name=instance,proto3" json:"instance,omitempty"`
+	Degraded      string        `protobuf:"bytes,8,opt,name=degraded,proto3" json:"degraded,omitempty"` // as in postern.sync.v1.Ack
+	Pending       []*v1.Pending `protobuf:"bytes,9,rep,name=pending,proto3" json:"pending,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1029,6 +1030,13 @@ func (x *PlaceReport) GetDegraded() string {
 		return x.Degraded
 	}
 	return ""
+}
+
+func (x *PlaceReport) GetPending() []*v1.Pending {
+	if x != nil {
+		return x.Pending
+	}
+	return nil
 }
 
 // ReportPlacesResponse answers one request, after the leader has confirmed that
@@ -2010,7 +2018,7 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\"d\n" +
 	"\x13ReportPlacesRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x129\n" +
-	"\areports\x18\x02 \x03(\v2\x1f.postern.cluster.v1.PlaceReportR\areports\"\x89\x02\n" +
+	"\areports\x18\x02 \x03(\v2\x1f.postern.cluster.v1.PlaceReportR\areports\"\xbd\x02\n" +
 	"\vPlaceReport\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\tR\x05place\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x1b\n" +
@@ -2022,7 +2030,8 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\vclean_index\x18\x06 \x01(\x04R\n" +
 	"cleanIndex\x12\x1a\n" +
 	"\binstance\x18\a \x01(\tR\binstance\x12\x1a\n" +
-	"\bdegraded\x18\b \x01(\tR\bdegraded\"B\n" +
+	"\bdegraded\x18\b \x01(\tR\bdegraded\x122\n" +
+	"\apending\x18\t \x03(\v2\x18.postern.sync.v1.PendingR\apending\"B\n" +
 	"\x14ReportPlacesResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05edges\x18\x02 \x01(\rR\x05edges\"M\n" +
@@ -2153,11 +2162,12 @@ var file_postern_cluster_v1_cluster_proto_goTypes = []any{
 	(*ProgressRequest)(nil),      // 34: postern.cluster.v1.ProgressRequest
 	(*ProgressResponse)(nil),     // 35: postern.cluster.v1.ProgressResponse
 	(*v1.Rejection)(nil),         // 36: postern.sync.v1.Rejection
-	(*v11.Usage)(nil),            // 37: postern.edge.v1.Usage
-	(v1.Domain)(0),               // 38: postern.sync.v1.Domain
-	(*v1.Query)(nil),             // 39: postern.sync.v1.Query
-	(*v1.Answer)(nil),            // 40: postern.sync.v1.Answer
-	(*v1.Certificate)(nil),       // 41: postern.sync.v1.Certificate
+	(*v1.Pending)(nil),           // 37: postern.sync.v1.Pending
+	(*v11.Usage)(nil),            // 38: postern.edge.v1.Usage
+	(v1.Domain)(0),               // 39: postern.sync.v1.Domain
+	(*v1.Query)(nil),             // 40: postern.sync.v1.Query
+	(*v1.Answer)(nil),            // 41: postern.sync.v1.Answer
+	(*v1.Certificate)(nil),       // 42: postern.sync.v1.Certificate
 }
 var file_postern_cluster_v1_cluster_proto_depIdxs = []int32{
 	9,  // 0: postern.cluster.v1.ForwardRequest.calls:type_name -> postern.cluster.v1.ForwardedCall
@@ -2166,48 +2176,49 @@ var file_postern_cluster_v1_cluster_proto_depIdxs = []int32{
 	10, // 3: postern.cluster.v1.ForwardedAnswer.metadata:type_name -> postern.cluster.v1.Header
 	18, // 4: postern.cluster.v1.ReportPlacesRequest.reports:type_name -> postern.cluster.v1.PlaceReport
 	36, // 5: postern.cluster.v1.PlaceReport.rejections:type_name -> postern.sync.v1.Rejection
-	21, // 6: postern.cluster.v1.RecordUsageRequest.reports:type_name -> postern.cluster.v1.EdgeUsage
-	37, // 7: postern.cluster.v1.EdgeUsage.usage:type_name -> postern.edge.v1.Usage
-	38, // 8: postern.cluster.v1.AskRequest.domain:type_name -> postern.sync.v1.Domain
-	39, // 9: postern.cluster.v1.AskRequest.query:type_name -> postern.sync.v1.Query
-	25, // 10: postern.cluster.v1.AskResponse.replies:type_name -> postern.cluster.v1.Reply
-	40, // 11: postern.cluster.v1.Reply.answer:type_name -> postern.sync.v1.Answer
-	41, // 12: postern.cluster.v1.ProgressResponse.certificates:type_name -> postern.sync.v1.Certificate
-	34, // 13: postern.cluster.v1.Peer.Progress:input_type -> postern.cluster.v1.ProgressRequest
-	15, // 14: postern.cluster.v1.Peer.ReadIndex:input_type -> postern.cluster.v1.ReadIndexRequest
-	17, // 15: postern.cluster.v1.Peer.ReportPlaces:input_type -> postern.cluster.v1.ReportPlacesRequest
-	23, // 16: postern.cluster.v1.Peer.Ask:input_type -> postern.cluster.v1.AskRequest
-	26, // 17: postern.cluster.v1.Peer.Join:input_type -> postern.cluster.v1.JoinRequest
-	28, // 18: postern.cluster.v1.Peer.Introduce:input_type -> postern.cluster.v1.IntroduceRequest
-	30, // 19: postern.cluster.v1.Peer.IsMember:input_type -> postern.cluster.v1.IsMemberRequest
-	32, // 20: postern.cluster.v1.Peer.Witness:input_type -> postern.cluster.v1.WitnessRequest
-	8,  // 21: postern.cluster.v1.Peer.Forward:input_type -> postern.cluster.v1.ForwardRequest
-	13, // 22: postern.cluster.v1.Peer.Settle:input_type -> postern.cluster.v1.SettleRequest
-	20, // 23: postern.cluster.v1.Peer.RecordUsage:input_type -> postern.cluster.v1.RecordUsageRequest
-	4,  // 24: postern.cluster.v1.Peer.SaveContent:input_type -> postern.cluster.v1.SaveContentRequest
-	6,  // 25: postern.cluster.v1.Peer.ReadContent:input_type -> postern.cluster.v1.ReadContentRequest
-	0,  // 26: postern.cluster.v1.Peer.HoldContent:input_type -> postern.cluster.v1.HoldContentRequest
-	2,  // 27: postern.cluster.v1.Peer.StateHash:input_type -> postern.cluster.v1.StateHashRequest
-	35, // 28: postern.cluster.v1.Peer.Progress:output_type -> postern.cluster.v1.ProgressResponse
-	16, // 29: postern.cluster.v1.Peer.ReadIndex:output_type -> postern.cluster.v1.ReadIndexResponse
-	19, // 30: postern.cluster.v1.Peer.ReportPlaces:output_type -> postern.cluster.v1.ReportPlacesResponse
-	24, // 31: postern.cluster.v1.Peer.Ask:output_type -> postern.cluster.v1.AskResponse
-	27, // 32: postern.cluster.v1.Peer.Join:output_type -> postern.cluster.v1.JoinResponse
-	29, // 33: postern.cluster.v1.Peer.Introduce:output_type -> postern.cluster.v1.IntroduceResponse
-	31, // 34: postern.cluster.v1.Peer.IsMember:output_type -> postern.cluster.v1.IsMemberResponse
-	33, // 35: postern.cluster.v1.Peer.Witness:output_type -> postern.cluster.v1.WitnessResponse
-	11, // 36: postern.cluster.v1.Peer.Forward:output_type -> postern.cluster.v1.ForwardResponse
-	14, // 37: postern.cluster.v1.Peer.Settle:output_type -> postern.cluster.v1.SettleResponse
-	22, // 38: postern.cluster.v1.Peer.RecordUsage:output_type -> postern.cluster.v1.RecordUsageResponse
-	5,  // 39: postern.cluster.v1.Peer.SaveContent:output_type -> postern.cluster.v1.SaveContentResponse
-	7,  // 40: postern.cluster.v1.Peer.ReadContent:output_type -> postern.cluster.v1.ReadContentResponse
-	1,  // 41: postern.cluster.v1.Peer.HoldContent:output_type -> postern.cluster.v1.HoldContentResponse
-	3,  // 42: postern.cluster.v1.Peer.StateHash:output_type -> postern.cluster.v1.StateHashResponse
-	28, // [28:43] is the sub-list for method output_type
-	13, // [13:28] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	37, // 6: postern.cluster.v1.PlaceReport.pending:type_name -> postern.sync.v1.Pending
+	21, // 7: postern.cluster.v1.RecordUsageRequest.reports:type_name -> postern.cluster.v1.EdgeUsage
+	38, // 8: postern.cluster.v1.EdgeUsage.usage:type_name -> postern.edge.v1.Usage
+	39, // 9: postern.cluster.v1.AskRequest.domain:type_name -> postern.sync.v1.Domain
+	40, // 10: postern.cluster.v1.AskRequest.query:type_name -> postern.sync.v1.Query
+	25, // 11: postern.cluster.v1.AskResponse.replies:type_name -> postern.cluster.v1.Reply
+	41, // 12: postern.cluster.v1.Reply.answer:type_name -> postern.sync.v1.Answer
+	42, // 13: postern.cluster.v1.ProgressResponse.certificates:type_name -> postern.sync.v1.Certificate
+	34, // 14: postern.cluster.v1.Peer.Progress:input_type -> postern.cluster.v1.ProgressRequest
+	15, // 15: postern.cluster.v1.Peer.ReadIndex:input_type -> postern.cluster.v1.ReadIndexRequest
+	17, // 16: postern.cluster.v1.Peer.ReportPlaces:input_type -> postern.cluster.v1.ReportPlacesRequest
+	23, // 17: postern.cluster.v1.Peer.Ask:input_type -> postern.cluster.v1.AskRequest
+	26, // 18: postern.cluster.v1.Peer.Join:input_type -> postern.cluster.v1.JoinRequest
+	28, // 19: postern.cluster.v1.Peer.Introduce:input_type -> postern.cluster.v1.IntroduceRequest
+	30, // 20: postern.cluster.v1.Peer.IsMember:input_type -> postern.cluster.v1.IsMemberRequest
+	32, // 21: postern.cluster.v1.Peer.Witness:input_type -> postern.cluster.v1.WitnessRequest
+	8,  // 22: postern.cluster.v1.Peer.Forward:input_type -> postern.cluster.v1.ForwardRequest
+	13, // 23: postern.cluster.v1.Peer.Settle:input_type -> postern.cluster.v1.SettleRequest
+	20, // 24: postern.cluster.v1.Peer.RecordUsage:input_type -> postern.cluster.v1.RecordUsageRequest
+	4,  // 25: postern.cluster.v1.Peer.SaveContent:input_type -> postern.cluster.v1.SaveContentRequest
+	6,  // 26: postern.cluster.v1.Peer.ReadContent:input_type -> postern.cluster.v1.ReadContentRequest
+	0,  // 27: postern.cluster.v1.Peer.HoldContent:input_type -> postern.cluster.v1.HoldContentRequest
+	2,  // 28: postern.cluster.v1.Peer.StateHash:input_type -> postern.cluster.v1.StateHashRequest
+	35, // 29: postern.cluster.v1.Peer.Progress:output_type -> postern.cluster.v1.ProgressResponse
+	16, // 30: postern.cluster.v1.Peer.ReadIndex:output_type -> postern.cluster.v1.ReadIndexResponse
+	19, // 31: postern.cluster.v1.Peer.ReportPlaces:output_type -> postern.cluster.v1.ReportPlacesResponse
+	24, // 32: postern.cluster.v1.Peer.Ask:output_type -> postern.cluster.v1.AskResponse
+	27, // 33: postern.cluster.v1.Peer.Join:output_type -> postern.cluster.v1.JoinResponse
+	29, // 34: postern.cluster.v1.Peer.Introduce:output_type -> postern.cluster.v1.IntroduceResponse
+	31, // 35: postern.cluster.v1.Peer.IsMember:output_type -> postern.cluster.v1.IsMemberResponse
+	33, // 36: postern.cluster.v1.Peer.Witness:output_type -> postern.cluster.v1.WitnessResponse
+	11, // 37: postern.cluster.v1.Peer.Forward:output_type -> postern.cluster.v1.ForwardResponse
+	14, // 38: postern.cluster.v1.Peer.Settle:output_type -> postern.cluster.v1.SettleResponse
+	22, // 39: postern.cluster.v1.Peer.RecordUsage:output_type -> postern.cluster.v1.RecordUsageResponse
+	5,  // 40: postern.cluster.v1.Peer.SaveContent:output_type -> postern.cluster.v1.SaveContentResponse
+	7,  // 41: postern.cluster.v1.Peer.ReadContent:output_type -> postern.cluster.v1.ReadContentResponse
+	1,  // 42: postern.cluster.v1.Peer.HoldContent:output_type -> postern.cluster.v1.HoldContentResponse
+	3,  // 43: postern.cluster.v1.Peer.StateHash:output_type -> postern.cluster.v1.StateHashResponse
+	29, // [29:44] is the sub-list for method output_type
+	14, // [14:29] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_postern_cluster_v1_cluster_proto_init() }

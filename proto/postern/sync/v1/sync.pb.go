@@ -428,7 +428,9 @@ type Ack struct {
 	SentAt   uint64                 `protobuf:"varint,2,opt,name=sent_at,json=sentAt,proto3" json:"sent_at,omitempty"`
 	// A problem that degrades the client although it still serves, such as a cache that cannot be written.
 	// Every Ack and Nack repeats it. It is empty if there is no problem.
-	Degraded      string `protobuf:"bytes,3,opt,name=degraded,proto3" json:"degraded,omitempty"`
+	Degraded string `protobuf:"bytes,3,opt,name=degraded,proto3" json:"degraded,omitempty"`
+	// The oldest effects of the installed versions that have not started yet. Every Ack and Nack repeats them.
+	Pending       []*Pending `protobuf:"bytes,4,rep,name=pending,proto3" json:"pending,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -484,6 +486,76 @@ func (x *Ack) GetDegraded() string {
 	return ""
 }
 
+func (x *Ack) GetPending() []*Pending {
+	if x != nil {
+		return x.Pending
+	}
+	return nil
+}
+
+// Pending is an effect of an installed version that has not started at a client yet. The barrier waits for it.
+type Pending struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Resource string                 `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
+	// The reason names no resource, because callers of every account can read it.
+	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The oldest version that may have caused the effect.
+	Since         uint64 `protobuf:"varint,3,opt,name=since,proto3" json:"since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Pending) Reset() {
+	*x = Pending{}
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Pending) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Pending) ProtoMessage() {}
+
+func (x *Pending) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Pending.ProtoReflect.Descriptor instead.
+func (*Pending) Descriptor() ([]byte, []int) {
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Pending) GetResource() string {
+	if x != nil {
+		return x.Resource
+	}
+	return ""
+}
+
+func (x *Pending) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Pending) GetSince() uint64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
 type PlaceVersion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Place         string                 `protobuf:"bytes,1,opt,name=place,proto3" json:"place,omitempty"`
@@ -494,7 +566,7 @@ type PlaceVersion struct {
 
 func (x *PlaceVersion) Reset() {
 	*x = PlaceVersion{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[4]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -506,7 +578,7 @@ func (x *PlaceVersion) String() string {
 func (*PlaceVersion) ProtoMessage() {}
 
 func (x *PlaceVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[4]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -519,7 +591,7 @@ func (x *PlaceVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceVersion.ProtoReflect.Descriptor instead.
 func (*PlaceVersion) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{4}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PlaceVersion) GetPlace() string {
@@ -547,13 +619,14 @@ type Nack struct {
 	Rejections    []*Rejection           `protobuf:"bytes,3,rep,name=rejections,proto3" json:"rejections,omitempty"`
 	SentAt        uint64                 `protobuf:"varint,4,opt,name=sent_at,json=sentAt,proto3" json:"sent_at,omitempty"`
 	Degraded      string                 `protobuf:"bytes,5,opt,name=degraded,proto3" json:"degraded,omitempty"` // as in Ack
+	Pending       []*Pending             `protobuf:"bytes,6,rep,name=pending,proto3" json:"pending,omitempty"`   // as in Ack
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Nack) Reset() {
 	*x = Nack{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[5]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -565,7 +638,7 @@ func (x *Nack) String() string {
 func (*Nack) ProtoMessage() {}
 
 func (x *Nack) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[5]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -578,7 +651,7 @@ func (x *Nack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Nack.ProtoReflect.Descriptor instead.
 func (*Nack) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{5}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Nack) GetPlace() string {
@@ -616,6 +689,13 @@ func (x *Nack) GetDegraded() string {
 	return ""
 }
 
+func (x *Nack) GetPending() []*Pending {
+	if x != nil {
+		return x.Pending
+	}
+	return nil
+}
+
 type Rejection struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Resource string                 `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
@@ -630,7 +710,7 @@ type Rejection struct {
 
 func (x *Rejection) Reset() {
 	*x = Rejection{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[6]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -642,7 +722,7 @@ func (x *Rejection) String() string {
 func (*Rejection) ProtoMessage() {}
 
 func (x *Rejection) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[6]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -655,7 +735,7 @@ func (x *Rejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejection.ProtoReflect.Descriptor instead.
 func (*Rejection) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{6}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Rejection) GetResource() string {
@@ -704,7 +784,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[7]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -716,7 +796,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[7]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -729,7 +809,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{7}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Answer) GetId() uint64 {
@@ -941,7 +1021,7 @@ type Certificates struct {
 
 func (x *Certificates) Reset() {
 	*x = Certificates{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[8]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -953,7 +1033,7 @@ func (x *Certificates) String() string {
 func (*Certificates) ProtoMessage() {}
 
 func (x *Certificates) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[8]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -966,7 +1046,7 @@ func (x *Certificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificates.ProtoReflect.Descriptor instead.
 func (*Certificates) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{8}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Certificates) GetCertificates() []*Certificate {
@@ -990,7 +1070,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[9]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1002,7 +1082,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[9]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1015,7 +1095,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{9}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Certificate) GetKind() string {
@@ -1069,7 +1149,7 @@ type SubscribeResponse struct {
 
 func (x *SubscribeResponse) Reset() {
 	*x = SubscribeResponse{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[10]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1081,7 +1161,7 @@ func (x *SubscribeResponse) String() string {
 func (*SubscribeResponse) ProtoMessage() {}
 
 func (x *SubscribeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[10]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1094,7 +1174,7 @@ func (x *SubscribeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeResponse.ProtoReflect.Descriptor instead.
 func (*SubscribeResponse) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{10}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SubscribeResponse) GetMessage() isSubscribeResponse_Message {
@@ -1214,7 +1294,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[11]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1226,7 +1306,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[11]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1239,7 +1319,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{11}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Snapshot) GetIndex() uint64 {
@@ -1324,7 +1404,7 @@ type Resource struct {
 
 func (x *Resource) Reset() {
 	*x = Resource{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[12]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1336,7 +1416,7 @@ func (x *Resource) String() string {
 func (*Resource) ProtoMessage() {}
 
 func (x *Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[12]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1349,7 +1429,7 @@ func (x *Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resource.ProtoReflect.Descriptor instead.
 func (*Resource) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{12}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Resource) GetName() string {
@@ -1391,7 +1471,7 @@ type Current struct {
 
 func (x *Current) Reset() {
 	*x = Current{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[13]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1403,7 +1483,7 @@ func (x *Current) String() string {
 func (*Current) ProtoMessage() {}
 
 func (x *Current) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[13]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1416,7 +1496,7 @@ func (x *Current) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Current.ProtoReflect.Descriptor instead.
 func (*Current) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{13}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Current) GetIndex() uint64 {
@@ -1459,7 +1539,7 @@ type Recorded struct {
 
 func (x *Recorded) Reset() {
 	*x = Recorded{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[14]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1471,7 +1551,7 @@ func (x *Recorded) String() string {
 func (*Recorded) ProtoMessage() {}
 
 func (x *Recorded) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[14]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1484,7 +1564,7 @@ func (x *Recorded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recorded.ProtoReflect.Descriptor instead.
 func (*Recorded) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{14}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Recorded) GetRun() string {
@@ -1512,7 +1592,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[15]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1524,7 +1604,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[15]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1537,7 +1617,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{15}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Refused) GetReason() string {
@@ -1581,7 +1661,7 @@ type Query struct {
 
 func (x *Query) Reset() {
 	*x = Query{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[16]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1593,7 +1673,7 @@ func (x *Query) String() string {
 func (*Query) ProtoMessage() {}
 
 func (x *Query) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[16]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1606,7 +1686,7 @@ func (x *Query) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Query.ProtoReflect.Descriptor instead.
 func (*Query) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{16}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Query) GetId() uint64 {
@@ -1801,7 +1881,7 @@ type CertificateQuestion struct {
 
 func (x *CertificateQuestion) Reset() {
 	*x = CertificateQuestion{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[17]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1813,7 +1893,7 @@ func (x *CertificateQuestion) String() string {
 func (*CertificateQuestion) ProtoMessage() {}
 
 func (x *CertificateQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[17]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1826,7 +1906,7 @@ func (x *CertificateQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateQuestion.ProtoReflect.Descriptor instead.
 func (*CertificateQuestion) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{17}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{18}
 }
 
 // CachedSnapshot is one frame of a client's cache on disk. The cache contains
@@ -1845,7 +1925,7 @@ type CachedSnapshot struct {
 
 func (x *CachedSnapshot) Reset() {
 	*x = CachedSnapshot{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[18]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1857,7 +1937,7 @@ func (x *CachedSnapshot) String() string {
 func (*CachedSnapshot) ProtoMessage() {}
 
 func (x *CachedSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[18]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1870,7 +1950,7 @@ func (x *CachedSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachedSnapshot.ProtoReflect.Descriptor instead.
 func (*CachedSnapshot) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{18}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CachedSnapshot) GetDomain() Domain {
@@ -1913,7 +1993,7 @@ type SealedFrame struct {
 
 func (x *SealedFrame) Reset() {
 	*x = SealedFrame{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[19]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1925,7 +2005,7 @@ func (x *SealedFrame) String() string {
 func (*SealedFrame) ProtoMessage() {}
 
 func (x *SealedFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[19]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1938,7 +2018,7 @@ func (x *SealedFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedFrame.ProtoReflect.Descriptor instead.
 func (*SealedFrame) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{19}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SealedFrame) GetKeyId() string {
@@ -1965,7 +2045,7 @@ type SignCertificateRequest struct {
 
 func (x *SignCertificateRequest) Reset() {
 	*x = SignCertificateRequest{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[20]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1977,7 +2057,7 @@ func (x *SignCertificateRequest) String() string {
 func (*SignCertificateRequest) ProtoMessage() {}
 
 func (x *SignCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[20]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1990,7 +2070,7 @@ func (x *SignCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignCertificateRequest.ProtoReflect.Descriptor instead.
 func (*SignCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{20}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SignCertificateRequest) GetCsr() []byte {
@@ -2010,7 +2090,7 @@ type SignCertificateResponse struct {
 
 func (x *SignCertificateResponse) Reset() {
 	*x = SignCertificateResponse{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[21]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2022,7 +2102,7 @@ func (x *SignCertificateResponse) String() string {
 func (*SignCertificateResponse) ProtoMessage() {}
 
 func (x *SignCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[21]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2035,7 +2115,7 @@ func (x *SignCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignCertificateResponse.ProtoReflect.Descriptor instead.
 func (*SignCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{21}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SignCertificateResponse) GetChain() [][]byte {
@@ -2077,14 +2157,19 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x1a\n" +
 	"\binstance\x18\x05 \x01(\tR\binstance\x12(\n" +
 	"\x10max_staleness_ms\x18\x06 \x01(\x03R\x0emaxStalenessMs\x12\x19\n" +
-	"\bvpc_port\x18\a \x01(\rR\avpcPort\"u\n" +
+	"\bvpc_port\x18\a \x01(\rR\avpcPort\"\xa9\x01\n" +
 	"\x03Ack\x129\n" +
 	"\bversions\x18\x01 \x03(\v2\x1d.postern.sync.v1.PlaceVersionR\bversions\x12\x17\n" +
 	"\asent_at\x18\x02 \x01(\x04R\x06sentAt\x12\x1a\n" +
-	"\bdegraded\x18\x03 \x01(\tR\bdegraded\":\n" +
+	"\bdegraded\x18\x03 \x01(\tR\bdegraded\x122\n" +
+	"\apending\x18\x04 \x03(\v2\x18.postern.sync.v1.PendingR\apending\"S\n" +
+	"\aPending\x12\x1a\n" +
+	"\bresource\x18\x01 \x01(\tR\bresource\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05since\x18\x03 \x01(\x04R\x05since\":\n" +
 	"\fPlaceVersion\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\tR\x05place\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\xa3\x01\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\xd7\x01\n" +
 	"\x04Nack\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\tR\x05place\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12:\n" +
@@ -2092,7 +2177,8 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"rejections\x18\x03 \x03(\v2\x1a.postern.sync.v1.RejectionR\n" +
 	"rejections\x12\x17\n" +
 	"\asent_at\x18\x04 \x01(\x04R\x06sentAt\x12\x1a\n" +
-	"\bdegraded\x18\x05 \x01(\tR\bdegraded\"U\n" +
+	"\bdegraded\x18\x05 \x01(\tR\bdegraded\x122\n" +
+	"\apending\x18\x06 \x03(\v2\x18.postern.sync.v1.PendingR\apending\"U\n" +
 	"\tRejection\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
@@ -2208,105 +2294,108 @@ func file_postern_sync_v1_sync_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_sync_v1_sync_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_postern_sync_v1_sync_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_postern_sync_v1_sync_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_postern_sync_v1_sync_proto_goTypes = []any{
 	(Domain)(0),                     // 0: postern.sync.v1.Domain
 	(*SubscribeRequest)(nil),        // 1: postern.sync.v1.SubscribeRequest
 	(*Hello)(nil),                   // 2: postern.sync.v1.Hello
 	(*PlaceInfo)(nil),               // 3: postern.sync.v1.PlaceInfo
 	(*Ack)(nil),                     // 4: postern.sync.v1.Ack
-	(*PlaceVersion)(nil),            // 5: postern.sync.v1.PlaceVersion
-	(*Nack)(nil),                    // 6: postern.sync.v1.Nack
-	(*Rejection)(nil),               // 7: postern.sync.v1.Rejection
-	(*Answer)(nil),                  // 8: postern.sync.v1.Answer
-	(*Certificates)(nil),            // 9: postern.sync.v1.Certificates
-	(*Certificate)(nil),             // 10: postern.sync.v1.Certificate
-	(*SubscribeResponse)(nil),       // 11: postern.sync.v1.SubscribeResponse
-	(*Snapshot)(nil),                // 12: postern.sync.v1.Snapshot
-	(*Resource)(nil),                // 13: postern.sync.v1.Resource
-	(*Current)(nil),                 // 14: postern.sync.v1.Current
-	(*Recorded)(nil),                // 15: postern.sync.v1.Recorded
-	(*Refused)(nil),                 // 16: postern.sync.v1.Refused
-	(*Query)(nil),                   // 17: postern.sync.v1.Query
-	(*CertificateQuestion)(nil),     // 18: postern.sync.v1.CertificateQuestion
-	(*CachedSnapshot)(nil),          // 19: postern.sync.v1.CachedSnapshot
-	(*SealedFrame)(nil),             // 20: postern.sync.v1.SealedFrame
-	(*SignCertificateRequest)(nil),  // 21: postern.sync.v1.SignCertificateRequest
-	(*SignCertificateResponse)(nil), // 22: postern.sync.v1.SignCertificateResponse
-	nil,                             // 23: postern.sync.v1.Hello.HashesEntry
-	(*v1.Usage)(nil),                // 24: postern.edge.v1.Usage
-	(*v1.Decision)(nil),             // 25: postern.edge.v1.Decision
-	(*v1.DecisionSearch)(nil),       // 26: postern.edge.v1.DecisionSearch
-	(*v11.Explanation)(nil),         // 27: postern.dns.v1.Explanation
-	(*v11.Progress)(nil),            // 28: postern.dns.v1.Progress
-	(*v1.LogPage)(nil),              // 29: postern.edge.v1.LogPage
-	(*v1.DecisionList)(nil),         // 30: postern.edge.v1.DecisionList
-	(*v1.TrialResult)(nil),          // 31: postern.edge.v1.TrialResult
-	(*v1.CanaryCounts)(nil),         // 32: postern.edge.v1.CanaryCounts
-	(*v1.Traffic)(nil),              // 33: postern.edge.v1.Traffic
-	(*v1.HealthReport)(nil),         // 34: postern.edge.v1.HealthReport
-	(*v1.ProbeResult)(nil),          // 35: postern.edge.v1.ProbeResult
-	(*v11.Question)(nil),            // 36: postern.dns.v1.Question
-	(*v11.ProgressQuestion)(nil),    // 37: postern.dns.v1.ProgressQuestion
-	(*v1.LogQuery)(nil),             // 38: postern.edge.v1.LogQuery
-	(*v1.DecisionQuery)(nil),        // 39: postern.edge.v1.DecisionQuery
-	(*v1.PolicyTrial)(nil),          // 40: postern.edge.v1.PolicyTrial
-	(*v1.CanaryQuery)(nil),          // 41: postern.edge.v1.CanaryQuery
-	(*v1.TrafficQuery)(nil),         // 42: postern.edge.v1.TrafficQuery
-	(*v1.HealthQuery)(nil),          // 43: postern.edge.v1.HealthQuery
-	(*v1.Probe)(nil),                // 44: postern.edge.v1.Probe
+	(*Pending)(nil),                 // 5: postern.sync.v1.Pending
+	(*PlaceVersion)(nil),            // 6: postern.sync.v1.PlaceVersion
+	(*Nack)(nil),                    // 7: postern.sync.v1.Nack
+	(*Rejection)(nil),               // 8: postern.sync.v1.Rejection
+	(*Answer)(nil),                  // 9: postern.sync.v1.Answer
+	(*Certificates)(nil),            // 10: postern.sync.v1.Certificates
+	(*Certificate)(nil),             // 11: postern.sync.v1.Certificate
+	(*SubscribeResponse)(nil),       // 12: postern.sync.v1.SubscribeResponse
+	(*Snapshot)(nil),                // 13: postern.sync.v1.Snapshot
+	(*Resource)(nil),                // 14: postern.sync.v1.Resource
+	(*Current)(nil),                 // 15: postern.sync.v1.Current
+	(*Recorded)(nil),                // 16: postern.sync.v1.Recorded
+	(*Refused)(nil),                 // 17: postern.sync.v1.Refused
+	(*Query)(nil),                   // 18: postern.sync.v1.Query
+	(*CertificateQuestion)(nil),     // 19: postern.sync.v1.CertificateQuestion
+	(*CachedSnapshot)(nil),          // 20: postern.sync.v1.CachedSnapshot
+	(*SealedFrame)(nil),             // 21: postern.sync.v1.SealedFrame
+	(*SignCertificateRequest)(nil),  // 22: postern.sync.v1.SignCertificateRequest
+	(*SignCertificateResponse)(nil), // 23: postern.sync.v1.SignCertificateResponse
+	nil,                             // 24: postern.sync.v1.Hello.HashesEntry
+	(*v1.Usage)(nil),                // 25: postern.edge.v1.Usage
+	(*v1.Decision)(nil),             // 26: postern.edge.v1.Decision
+	(*v1.DecisionSearch)(nil),       // 27: postern.edge.v1.DecisionSearch
+	(*v11.Explanation)(nil),         // 28: postern.dns.v1.Explanation
+	(*v11.Progress)(nil),            // 29: postern.dns.v1.Progress
+	(*v1.LogPage)(nil),              // 30: postern.edge.v1.LogPage
+	(*v1.DecisionList)(nil),         // 31: postern.edge.v1.DecisionList
+	(*v1.TrialResult)(nil),          // 32: postern.edge.v1.TrialResult
+	(*v1.CanaryCounts)(nil),         // 33: postern.edge.v1.CanaryCounts
+	(*v1.Traffic)(nil),              // 34: postern.edge.v1.Traffic
+	(*v1.HealthReport)(nil),         // 35: postern.edge.v1.HealthReport
+	(*v1.ProbeResult)(nil),          // 36: postern.edge.v1.ProbeResult
+	(*v11.Question)(nil),            // 37: postern.dns.v1.Question
+	(*v11.ProgressQuestion)(nil),    // 38: postern.dns.v1.ProgressQuestion
+	(*v1.LogQuery)(nil),             // 39: postern.edge.v1.LogQuery
+	(*v1.DecisionQuery)(nil),        // 40: postern.edge.v1.DecisionQuery
+	(*v1.PolicyTrial)(nil),          // 41: postern.edge.v1.PolicyTrial
+	(*v1.CanaryQuery)(nil),          // 42: postern.edge.v1.CanaryQuery
+	(*v1.TrafficQuery)(nil),         // 43: postern.edge.v1.TrafficQuery
+	(*v1.HealthQuery)(nil),          // 44: postern.edge.v1.HealthQuery
+	(*v1.Probe)(nil),                // 45: postern.edge.v1.Probe
 }
 var file_postern_sync_v1_sync_proto_depIdxs = []int32{
 	2,  // 0: postern.sync.v1.SubscribeRequest.hello:type_name -> postern.sync.v1.Hello
 	4,  // 1: postern.sync.v1.SubscribeRequest.ack:type_name -> postern.sync.v1.Ack
-	6,  // 2: postern.sync.v1.SubscribeRequest.nack:type_name -> postern.sync.v1.Nack
-	8,  // 3: postern.sync.v1.SubscribeRequest.answer:type_name -> postern.sync.v1.Answer
-	24, // 4: postern.sync.v1.SubscribeRequest.usage:type_name -> postern.edge.v1.Usage
+	7,  // 2: postern.sync.v1.SubscribeRequest.nack:type_name -> postern.sync.v1.Nack
+	9,  // 3: postern.sync.v1.SubscribeRequest.answer:type_name -> postern.sync.v1.Answer
+	25, // 4: postern.sync.v1.SubscribeRequest.usage:type_name -> postern.edge.v1.Usage
 	0,  // 5: postern.sync.v1.Hello.domain:type_name -> postern.sync.v1.Domain
 	3,  // 6: postern.sync.v1.Hello.places:type_name -> postern.sync.v1.PlaceInfo
-	23, // 7: postern.sync.v1.Hello.hashes:type_name -> postern.sync.v1.Hello.HashesEntry
-	5,  // 8: postern.sync.v1.Ack.versions:type_name -> postern.sync.v1.PlaceVersion
-	7,  // 9: postern.sync.v1.Nack.rejections:type_name -> postern.sync.v1.Rejection
-	25, // 10: postern.sync.v1.Answer.decision:type_name -> postern.edge.v1.Decision
-	26, // 11: postern.sync.v1.Answer.search:type_name -> postern.edge.v1.DecisionSearch
-	27, // 12: postern.sync.v1.Answer.explanation:type_name -> postern.dns.v1.Explanation
-	28, // 13: postern.sync.v1.Answer.progress:type_name -> postern.dns.v1.Progress
-	29, // 14: postern.sync.v1.Answer.logs:type_name -> postern.edge.v1.LogPage
-	30, // 15: postern.sync.v1.Answer.decisions:type_name -> postern.edge.v1.DecisionList
-	31, // 16: postern.sync.v1.Answer.trial:type_name -> postern.edge.v1.TrialResult
-	9,  // 17: postern.sync.v1.Answer.certificates:type_name -> postern.sync.v1.Certificates
-	32, // 18: postern.sync.v1.Answer.canary:type_name -> postern.edge.v1.CanaryCounts
-	33, // 19: postern.sync.v1.Answer.traffic:type_name -> postern.edge.v1.Traffic
-	34, // 20: postern.sync.v1.Answer.health:type_name -> postern.edge.v1.HealthReport
-	35, // 21: postern.sync.v1.Answer.probe:type_name -> postern.edge.v1.ProbeResult
-	10, // 22: postern.sync.v1.Certificates.certificates:type_name -> postern.sync.v1.Certificate
-	12, // 23: postern.sync.v1.SubscribeResponse.snapshot:type_name -> postern.sync.v1.Snapshot
-	14, // 24: postern.sync.v1.SubscribeResponse.current:type_name -> postern.sync.v1.Current
-	16, // 25: postern.sync.v1.SubscribeResponse.refused:type_name -> postern.sync.v1.Refused
-	17, // 26: postern.sync.v1.SubscribeResponse.query:type_name -> postern.sync.v1.Query
-	15, // 27: postern.sync.v1.SubscribeResponse.recorded:type_name -> postern.sync.v1.Recorded
-	13, // 28: postern.sync.v1.Snapshot.resources:type_name -> postern.sync.v1.Resource
-	36, // 29: postern.sync.v1.Query.name:type_name -> postern.dns.v1.Question
-	37, // 30: postern.sync.v1.Query.progress:type_name -> postern.dns.v1.ProgressQuestion
-	38, // 31: postern.sync.v1.Query.logs:type_name -> postern.edge.v1.LogQuery
-	39, // 32: postern.sync.v1.Query.decisions:type_name -> postern.edge.v1.DecisionQuery
-	40, // 33: postern.sync.v1.Query.trial:type_name -> postern.edge.v1.PolicyTrial
-	18, // 34: postern.sync.v1.Query.certificates:type_name -> postern.sync.v1.CertificateQuestion
-	41, // 35: postern.sync.v1.Query.canary:type_name -> postern.edge.v1.CanaryQuery
-	42, // 36: postern.sync.v1.Query.traffic:type_name -> postern.edge.v1.TrafficQuery
-	43, // 37: postern.sync.v1.Query.health:type_name -> postern.edge.v1.HealthQuery
-	44, // 38: postern.sync.v1.Query.probe:type_name -> postern.edge.v1.Probe
-	0,  // 39: postern.sync.v1.CachedSnapshot.domain:type_name -> postern.sync.v1.Domain
-	12, // 40: postern.sync.v1.CachedSnapshot.snapshot:type_name -> postern.sync.v1.Snapshot
-	1,  // 41: postern.sync.v1.EdgeSync.Subscribe:input_type -> postern.sync.v1.SubscribeRequest
-	21, // 42: postern.sync.v1.EdgeSync.SignCertificate:input_type -> postern.sync.v1.SignCertificateRequest
-	11, // 43: postern.sync.v1.EdgeSync.Subscribe:output_type -> postern.sync.v1.SubscribeResponse
-	22, // 44: postern.sync.v1.EdgeSync.SignCertificate:output_type -> postern.sync.v1.SignCertificateResponse
-	43, // [43:45] is the sub-list for method output_type
-	41, // [41:43] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	24, // 7: postern.sync.v1.Hello.hashes:type_name -> postern.sync.v1.Hello.HashesEntry
+	6,  // 8: postern.sync.v1.Ack.versions:type_name -> postern.sync.v1.PlaceVersion
+	5,  // 9: postern.sync.v1.Ack.pending:type_name -> postern.sync.v1.Pending
+	8,  // 10: postern.sync.v1.Nack.rejections:type_name -> postern.sync.v1.Rejection
+	5,  // 11: postern.sync.v1.Nack.pending:type_name -> postern.sync.v1.Pending
+	26, // 12: postern.sync.v1.Answer.decision:type_name -> postern.edge.v1.Decision
+	27, // 13: postern.sync.v1.Answer.search:type_name -> postern.edge.v1.DecisionSearch
+	28, // 14: postern.sync.v1.Answer.explanation:type_name -> postern.dns.v1.Explanation
+	29, // 15: postern.sync.v1.Answer.progress:type_name -> postern.dns.v1.Progress
+	30, // 16: postern.sync.v1.Answer.logs:type_name -> postern.edge.v1.LogPage
+	31, // 17: postern.sync.v1.Answer.decisions:type_name -> postern.edge.v1.DecisionList
+	32, // 18: postern.sync.v1.Answer.trial:type_name -> postern.edge.v1.TrialResult
+	10, // 19: postern.sync.v1.Answer.certificates:type_name -> postern.sync.v1.Certificates
+	33, // 20: postern.sync.v1.Answer.canary:type_name -> postern.edge.v1.CanaryCounts
+	34, // 21: postern.sync.v1.Answer.traffic:type_name -> postern.edge.v1.Traffic
+	35, // 22: postern.sync.v1.Answer.health:type_name -> postern.edge.v1.HealthReport
+	36, // 23: postern.sync.v1.Answer.probe:type_name -> postern.edge.v1.ProbeResult
+	11, // 24: postern.sync.v1.Certificates.certificates:type_name -> postern.sync.v1.Certificate
+	13, // 25: postern.sync.v1.SubscribeResponse.snapshot:type_name -> postern.sync.v1.Snapshot
+	15, // 26: postern.sync.v1.SubscribeResponse.current:type_name -> postern.sync.v1.Current
+	17, // 27: postern.sync.v1.SubscribeResponse.refused:type_name -> postern.sync.v1.Refused
+	18, // 28: postern.sync.v1.SubscribeResponse.query:type_name -> postern.sync.v1.Query
+	16, // 29: postern.sync.v1.SubscribeResponse.recorded:type_name -> postern.sync.v1.Recorded
+	14, // 30: postern.sync.v1.Snapshot.resources:type_name -> postern.sync.v1.Resource
+	37, // 31: postern.sync.v1.Query.name:type_name -> postern.dns.v1.Question
+	38, // 32: postern.sync.v1.Query.progress:type_name -> postern.dns.v1.ProgressQuestion
+	39, // 33: postern.sync.v1.Query.logs:type_name -> postern.edge.v1.LogQuery
+	40, // 34: postern.sync.v1.Query.decisions:type_name -> postern.edge.v1.DecisionQuery
+	41, // 35: postern.sync.v1.Query.trial:type_name -> postern.edge.v1.PolicyTrial
+	19, // 36: postern.sync.v1.Query.certificates:type_name -> postern.sync.v1.CertificateQuestion
+	42, // 37: postern.sync.v1.Query.canary:type_name -> postern.edge.v1.CanaryQuery
+	43, // 38: postern.sync.v1.Query.traffic:type_name -> postern.edge.v1.TrafficQuery
+	44, // 39: postern.sync.v1.Query.health:type_name -> postern.edge.v1.HealthQuery
+	45, // 40: postern.sync.v1.Query.probe:type_name -> postern.edge.v1.Probe
+	0,  // 41: postern.sync.v1.CachedSnapshot.domain:type_name -> postern.sync.v1.Domain
+	13, // 42: postern.sync.v1.CachedSnapshot.snapshot:type_name -> postern.sync.v1.Snapshot
+	1,  // 43: postern.sync.v1.EdgeSync.Subscribe:input_type -> postern.sync.v1.SubscribeRequest
+	22, // 44: postern.sync.v1.EdgeSync.SignCertificate:input_type -> postern.sync.v1.SignCertificateRequest
+	12, // 45: postern.sync.v1.EdgeSync.Subscribe:output_type -> postern.sync.v1.SubscribeResponse
+	23, // 46: postern.sync.v1.EdgeSync.SignCertificate:output_type -> postern.sync.v1.SignCertificateResponse
+	45, // [45:47] is the sub-list for method output_type
+	43, // [43:45] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_postern_sync_v1_sync_proto_init() }
@@ -2321,7 +2410,7 @@ func file_postern_sync_v1_sync_proto_init() {
 		(*SubscribeRequest_Answer)(nil),
 		(*SubscribeRequest_Usage)(nil),
 	}
-	file_postern_sync_v1_sync_proto_msgTypes[7].OneofWrappers = []any{
+	file_postern_sync_v1_sync_proto_msgTypes[8].OneofWrappers = []any{
 		(*Answer_Decision)(nil),
 		(*Answer_Search)(nil),
 		(*Answer_Explanation)(nil),
@@ -2335,14 +2424,14 @@ func file_postern_sync_v1_sync_proto_init() {
 		(*Answer_Health)(nil),
 		(*Answer_Probe)(nil),
 	}
-	file_postern_sync_v1_sync_proto_msgTypes[10].OneofWrappers = []any{
+	file_postern_sync_v1_sync_proto_msgTypes[11].OneofWrappers = []any{
 		(*SubscribeResponse_Snapshot)(nil),
 		(*SubscribeResponse_Current)(nil),
 		(*SubscribeResponse_Refused)(nil),
 		(*SubscribeResponse_Query)(nil),
 		(*SubscribeResponse_Recorded)(nil),
 	}
-	file_postern_sync_v1_sync_proto_msgTypes[16].OneofWrappers = []any{
+	file_postern_sync_v1_sync_proto_msgTypes[17].OneofWrappers = []any{
 		(*Query_Decision)(nil),
 		(*Query_Name)(nil),
 		(*Query_Progress)(nil),
@@ -2361,7 +2450,7 @@ func file_postern_sync_v1_sync_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_sync_v1_sync_proto_rawDesc), len(file_postern_sync_v1_sync_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

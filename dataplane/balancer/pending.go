@@ -1,0 +1,41 @@
+package balancer
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/posternhq/postern/internal/delivery"
+)
+
+// Pending returns the effects of the installed versions that have not started yet: listeners whose sockets
+// are not bound, and targets that have not been checked since they were registered or their group changed.
+func (s *Server) Pending() (list []delivery.Pending) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.spawn == nil {
+		for b := range s.table.Balancers() {
+			list = append(list, delivery.Pending{Resource: b.GetArn(), Reason: "the load balancer is not running", Since: 1})
+		}
+	}
+	for _, p := range s.unbound {
+		list = append(list, p)
+	}
+	for key, t := range s.targets {
+		if since := t.uncheckedSince(); since != 0 {
+			list = append(list, delivery.Pending{
+				Resource: fmt.Sprintf("%s:%d in %s", key.address, key.port, key.group),
+				Reason:   "the target's health check is running",
+				Since:    since,
+			})
+		}
+	}
+	return list
+}
+
+// uncheckedSince returns the oldest version that may have changed the target after its last completed check
+// began, or 0 if there is none.
+func (t *target) uncheckedSince() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return cmp.Or(t.checking, t.unchecked)
+}
