@@ -22,7 +22,10 @@ func DNSHistoryKey() Key {
 
 // Settings returns the settings, with defaults for those that were never
 // recorded. The caller must not modify the result.
-func (v *View) Settings() *statev1.Settings { return v.settings }
+func (v *View) Settings() *statev1.Settings {
+	v.watchID(statev1.Type_TYPE_SETTINGS, SettingsKey().ID)
+	return v.settings
+}
 
 // settings returns the settings in the tables, with defaults.
 func (t tables) settings() *statev1.Settings {

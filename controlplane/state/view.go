@@ -22,10 +22,14 @@ type View struct {
 	audits   auditLog
 	settings *statev1.Settings
 	hash     func() [32]byte
+	// memos holds the results of Memo, unless cache is set. reader is the result that is being computed for cache.
+	memos  *sync.Map
+	cache  *Cache
+	reader *result
 }
 
 func newView(index uint64, all tables, changes changeLog, audits auditLog, settings *statev1.Settings) *View {
-	v := &View{index: index, tables: all, changes: changes, audits: audits, settings: settings}
+	v := &View{index: index, tables: all, changes: changes, audits: audits, settings: settings, memos: &sync.Map{}}
 	v.hash = sync.OnceValue(v.sum)
 	return v
 }
@@ -38,12 +42,14 @@ func (v *View) Get(k Key) *statev1.Record {
 	if !known(k.Type) {
 		return nil
 	}
+	v.watchID(k.Type, k.ID)
 	return v.tables.lookup(slotOf(k)).read()
 }
 
 // List returns the records of one account and region whose id begins with the
 // prefix, by id.
 func (v *View) List(t statev1.Type, account, region, idPrefix string) iter.Seq[*statev1.Record] {
+	v.watchPrefix(t, idPrefix)
 	return v.records(t, escaped(account)+terminator+escaped(region)+terminator+escaped(idPrefix))
 }
 
@@ -60,6 +66,7 @@ func (r Ref) Read() *statev1.Record { return r.record.read() }
 // Refs is like List, but does not decode the records. It is for callers that read only a few of many
 // possibly large records. If account is empty, it covers all accounts. It returns no audit events.
 func (v *View) Refs(t statev1.Type, account, region, idPrefix string) iter.Seq[Ref] {
+	v.watchPrefix(t, "")
 	return func(yield func(Ref) bool) {
 		if !known(t) {
 			return
@@ -77,6 +84,7 @@ func (v *View) Refs(t statev1.Type, account, region, idPrefix string) iter.Seq[R
 // Find returns the record with this id in any account, or nil if there is none.
 // An empty region matches any region.
 func (v *View) Find(t statev1.Type, region, id string) *statev1.Record {
+	v.watchID(t, id)
 	prefix := escaped(id) + terminator
 	if region != "" {
 		prefix += escaped(region) + terminator
@@ -90,6 +98,7 @@ func (v *View) Find(t statev1.Type, region, id string) *statev1.Record {
 // FindPrefix returns the records of any account whose id begins with the
 // prefix, by id. An empty region matches any region.
 func (v *View) FindPrefix(t statev1.Type, region, idPrefix string) iter.Seq[*statev1.Record] {
+	v.watchPrefix(t, idPrefix)
 	all := v.named(t, escaped(idPrefix))
 	if region == "" {
 		return all
@@ -105,11 +114,13 @@ func (v *View) FindPrefix(t statev1.Type, region, idPrefix string) iter.Seq[*sta
 
 // All returns the records of one type, by account, region and id.
 func (v *View) All(t statev1.Type) iter.Seq[*statev1.Record] {
+	v.watchPrefix(t, "")
 	return v.records(t, "")
 }
 
 // After returns the records of k's type that follow k, by account, region and id.
 func (v *View) After(k Key) iter.Seq[*statev1.Record] {
+	v.watchPrefix(k.Type, "")
 	return func(yield func(*statev1.Record) bool) {
 		if !known(k.Type) {
 			return

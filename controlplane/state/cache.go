@@ -1,0 +1,189 @@
+package state
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// Cache keeps the results of Memo from one version to the next. It records which records each computation has read, and
+// discards a result when the value of such a record changes. A result must therefore not depend on the indexes of
+// records or Views.
+//
+// The zero value is an empty Cache. A Cache and its Views must not be used concurrently.
+type Cache struct {
+	view    *View
+	results map[any]*result
+	readers map[topic]map[*result]bool
+}
+
+// topic groups the records of a type whose IDs have the same first segment. An empty segment stands for all IDs.
+type topic struct {
+	of      statev1.Type
+	segment string
+}
+
+// result is a value that Memo has computed.
+type result struct {
+	key, value any
+	// reads holds the conditions that select the records on which the value depends.
+	reads map[topic][]func(*statev1.Record) bool
+	// inputs holds the results from which the value was computed, and users those that were computed from it.
+	inputs, users map[*result]bool
+}
+
+// Advance moves the cache to the version of v. It returns a View of that version on which Memo uses the cache, and the
+// keys of the discarded results in no particular order.
+func (c *Cache) Advance(v *View) (cached *View, discarded []any) {
+	var changes []Change
+	continues := c.view != nil && c.view.index <= v.index
+	if continues {
+		changes, continues = v.Changed(c.view.index)
+	}
+	if !continues {
+		discarded = slices.Collect(maps.Keys(c.results))
+		c.results = map[any]*result{}
+		c.readers = map[topic]map[*result]bool{}
+	}
+	for _, change := range changes {
+		for _, r := range c.affected(change) {
+			discarded = c.discard(r, discarded)
+		}
+	}
+	c.view = v
+	copied := *v
+	copied.cache = c
+	return &copied, discarded
+}
+
+// affected returns the results that have read a changed record, or would read it now.
+func (c *Cache) affected(change Change) (all []*result) {
+	segment, _, _ := strings.Cut(change.Key.ID, "/")
+	topics := []topic{{change.Key.Type, segment}, {change.Key.Type, ""}}
+	if len(c.readers[topics[0]])+len(c.readers[topics[1]]) == 0 {
+		return nil
+	}
+	before, after := c.view.Get(change.Key), change.Record
+	// Services rewrite an unchanged parent record to serialize the writes to its children.
+	if proto.Equal(&statev1.Record{Value: before.GetValue()}, &statev1.Record{Value: after.GetValue()}) {
+		return nil
+	}
+	selects := func(match func(*statev1.Record) bool) bool {
+		return before != nil && match(before) || after != nil && match(after)
+	}
+	for _, t := range topics {
+		for r := range c.readers[t] {
+			if slices.ContainsFunc(r.reads[t], selects) {
+				all = append(all, r)
+			}
+		}
+	}
+	return all
+}
+
+// discard removes a result and its users, and appends their keys to keys.
+func (c *Cache) discard(r *result, keys []any) []any {
+	if c.results[r.key] != r {
+		return keys
+	}
+	delete(c.results, r.key)
+	for t := range r.reads {
+		delete(c.readers[t], r)
+		if len(c.readers[t]) == 0 {
+			delete(c.readers, t)
+		}
+	}
+	for input := range r.inputs {
+		delete(input.users, r)
+	}
+	for user := range r.users {
+		keys = c.discard(user, keys)
+	}
+	return append(keys, r.key)
+}
+
+// Memo returns the result of compute, which must read the state only through its argument. The result is stored under
+// key for the life of v or, if v comes from a Cache, until a record that compute has read changes. As with the keys of
+// a context, each caller declares its own type for key. Callers must not modify the result.
+func Memo[K comparable, V any](v *View, key K, compute func(*View) V) V {
+	var stored any
+	if v.cache != nil {
+		stored = v.cached(key, func(v *View) any { return compute(v) })
+	} else if known, ok := v.memos.Load(key); ok {
+		stored = known
+	} else {
+		stored, _ = v.memos.LoadOrStore(key, compute(v))
+	}
+	value, _ := stored.(V)
+	return value
+}
+
+func (v *View) cached(key any, compute func(*View) any) any {
+	r := v.cache.results[key]
+	if r == nil {
+		r = &result{
+			key:    key,
+			reads:  map[topic][]func(*statev1.Record) bool{},
+			inputs: map[*result]bool{},
+			users:  map[*result]bool{},
+		}
+		inner := *v
+		inner.reader = r
+		r.value = compute(&inner)
+		v.cache.results[key] = r
+	}
+	if v.reader != nil {
+		r.users[v.reader] = true
+		v.reader.inputs[r] = true
+	}
+	return r.value
+}
+
+// watch records that the running computation depends on the records of a topic that match.
+func (v *View) watch(t topic, match func(*statev1.Record) bool) {
+	v.reader.reads[t] = append(v.reader.reads[t], match)
+	if v.cache.readers[t] == nil {
+		v.cache.readers[t] = map[*result]bool{}
+	}
+	v.cache.readers[t][v.reader] = true
+}
+
+// watchID records a dependency on the records with an ID in all accounts.
+func (v *View) watchID(t statev1.Type, id string) {
+	if v.reader == nil {
+		return
+	}
+	segment, _, _ := strings.Cut(id, "/")
+	v.watch(topic{t, segment}, func(r *statev1.Record) bool { return r.GetKey().GetId() == id })
+}
+
+// watchPrefix records a dependency on the records in all accounts whose IDs begin with a prefix.
+func (v *View) watchPrefix(t statev1.Type, prefix string) {
+	if v.reader == nil {
+		return
+	}
+	segment, _, complete := strings.Cut(prefix, "/")
+	if !complete {
+		segment = ""
+	}
+	v.watch(topic{t, segment}, func(r *statev1.Record) bool { return strings.HasPrefix(r.GetKey().GetId(), prefix) })
+}
+
+// Where returns the records of one type that match, by account, region and ID. A result in a Cache then depends only on
+// the matching records, whereas a loop over All depends on every record. match must depend only on its argument.
+func (v *View) Where(t statev1.Type, match func(*statev1.Record) bool) []*statev1.Record {
+	if v.reader != nil {
+		v.watch(topic{of: t}, match)
+	}
+	var all []*statev1.Record
+	for r := range v.records(t, "") {
+		if match(r) {
+			all = append(all, r)
+		}
+	}
+	return all
+}
