@@ -24,8 +24,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Balancer (balancer/{id}) is a load balancer. The control plane has already evaluated routes, network
-// ACLs and security groups, so the resource lists their results instead of their rules.
+// Balancer (balancer/{id}) is a load balancer. The control plane has already traced the paths to its targets.
+// Edges admit clients by the network of the balancer's VPC.
 type Balancer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The last part of the ARN.
@@ -36,6 +36,7 @@ type Balancer struct {
 	Groups     []*TargetGroup       `protobuf:"bytes,5,rep,name=groups,proto3" json:"groups,omitempty"`
 	// All attributes of the balancer, including those with default values.
 	Attributes    map[string]string `protobuf:"bytes,6,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	VpcId         string            `protobuf:"bytes,7,opt,name=vpc_id,json=vpcId,proto3" json:"vpc_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -112,12 +113,23 @@ func (x *Balancer) GetAttributes() map[string]string {
 	return nil
 }
 
+func (x *Balancer) GetVpcId() string {
+	if x != nil {
+		return x.VpcId
+	}
+	return ""
+}
+
 type BalancerInterface struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Zone  string                 `protobuf:"bytes,2,opt,name=zone,proto3" json:"zone,omitempty"`
 	// The address on this host from which the interface connects to targets.
-	BindAddress   string `protobuf:"bytes,3,opt,name=bind_address,json=bindAddress,proto3" json:"bind_address,omitempty"`
+	BindAddress string `protobuf:"bytes,3,opt,name=bind_address,json=bindAddress,proto3" json:"bind_address,omitempty"`
+	// The address in the VPC.
+	Address string `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
+	// Set if the interface must not pass connections to another zone when its own zone has no targets.
+	Zonal         bool `protobuf:"varint,5,opt,name=zonal,proto3" json:"zonal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -171,6 +183,20 @@ func (x *BalancerInterface) GetBindAddress() string {
 		return x.BindAddress
 	}
 	return ""
+}
+
+func (x *BalancerInterface) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *BalancerInterface) GetZonal() bool {
+	if x != nil {
+		return x.Zonal
+	}
+	return false
 }
 
 // Socket is an address on this host. Port 0 stands for the port on which edges serve endpoints.
@@ -334,11 +360,16 @@ type Entrance struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Socket      *Socket                `protobuf:"bytes,1,opt,name=socket,proto3" json:"socket,omitempty"`
 	InterfaceId string                 `protobuf:"bytes,2,opt,name=interface_id,json=interfaceId,proto3" json:"interface_id,omitempty"`
-	// Maps the address on this host of each admitted client to its address in its VPC.
+	// Maps the address on this host of each admitted client to its address in its VPC. Edges use clients and cidrs
+	// only if the VPC has no network.
 	Clients map[string]string `protobuf:"bytes,3,rep,name=clients,proto3" json:"clients,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The admitted ranges of clients that have no network interface: those on the internet, and those on
 	// a real network with --addresses=as-is.
-	Cidrs         []string `protobuf:"bytes,4,rep,name=cidrs,proto3" json:"cidrs,omitempty"`
+	Cidrs []string `protobuf:"bytes,4,rep,name=cidrs,proto3" json:"cidrs,omitempty"`
+	// The public address, if the socket stands for one.
+	PublicAddress string `protobuf:"bytes,5,opt,name=public_address,json=publicAddress,proto3" json:"public_address,omitempty"`
+	// The address on this host from which VPC links of version 1 connect, if they may.
+	PrivateLink   string `protobuf:"bytes,6,opt,name=private_link,json=privateLink,proto3" json:"private_link,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -399,6 +430,20 @@ func (x *Entrance) GetCidrs() []string {
 		return x.Cidrs
 	}
 	return nil
+}
+
+func (x *Entrance) GetPublicAddress() string {
+	if x != nil {
+		return x.PublicAddress
+	}
+	return ""
+}
+
+func (x *Entrance) GetPrivateLink() string {
+	if x != nil {
+		return x.PrivateLink
+	}
+	return ""
 }
 
 type BalancerCertificate struct {
@@ -549,8 +594,13 @@ type Target struct {
 	// The availability zone, or empty for a target outside the balancer's VPC.
 	Zone string `protobuf:"bytes,3,opt,name=zone,proto3" json:"zone,omitempty"`
 	// The paths for requests and for health checks, by the id of the balancer's interface.
-	Traffic       map[string]*Path `protobuf:"bytes,4,rep,name=traffic,proto3" json:"traffic,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Checks        map[string]*Path `protobuf:"bytes,5,rep,name=checks,proto3" json:"checks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Traffic map[string]*Path `protobuf:"bytes,4,rep,name=traffic,proto3" json:"traffic,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Checks  map[string]*Path `protobuf:"bytes,5,rep,name=checks,proto3" json:"checks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The ID under which the target is registered: an address, the ID of an instance or the ARN of a load balancer.
+	Id string `protobuf:"bytes,6,opt,name=id,proto3" json:"id,omitempty"`
+	// Set if the target sees the addresses of clients. These paths then replace traffic. They ignore network ACLs and
+	// security groups, which edges evaluate for each client.
+	Unfiltered    map[string]*Path `protobuf:"bytes,7,rep,name=unfiltered,proto3" json:"unfiltered,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -620,6 +670,20 @@ func (x *Target) GetChecks() map[string]*Path {
 	return nil
 }
 
+func (x *Target) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Target) GetUnfiltered() map[string]*Path {
+	if x != nil {
+		return x.Unfiltered
+	}
+	return nil
+}
+
 // Path is the way of a connection from one network interface to a port of another.
 type Path struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -630,7 +694,9 @@ type Path struct {
 	// The reason why the connection fails.
 	Failure string `protobuf:"bytes,3,opt,name=failure,proto3" json:"failure,omitempty"`
 	// Set if the destination refuses the connection. Other failures drop it, so that it times out.
-	Refused       bool `protobuf:"varint,4,opt,name=refused,proto3" json:"refused,omitempty"`
+	Refused bool `protobuf:"varint,4,opt,name=refused,proto3" json:"refused,omitempty"`
+	// The share of the connections that are dropped although to is set. failure then holds the reason.
+	Loss          float64 `protobuf:"fixed64,5,opt,name=loss,proto3" json:"loss,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -691,6 +757,13 @@ func (x *Path) GetRefused() bool {
 		return x.Refused
 	}
 	return false
+}
+
+func (x *Path) GetLoss() float64 {
+	if x != nil {
+		return x.Loss
+	}
+	return 0
 }
 
 // LinkRoute holds the paths from a VPC link to one listener of a load balancer. Port 0 holds the
@@ -858,7 +931,7 @@ var File_postern_edge_v1_balancer_proto protoreflect.FileDescriptor
 
 const file_postern_edge_v1_balancer_proto_rawDesc = "" +
 	"\n" +
-	"\x1epostern/edge/v1/balancer.proto\x12\x0fpostern.edge.v1\x1a\x1cpostern/elbv2/v1/elbv2.proto\"\xf1\x02\n" +
+	"\x1epostern/edge/v1/balancer.proto\x12\x0fpostern.edge.v1\x1a\x1cpostern/elbv2/v1/elbv2.proto\"\x88\x03\n" +
 	"\bBalancer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03arn\x18\x02 \x01(\tR\x03arn\x12B\n" +
@@ -869,14 +942,17 @@ const file_postern_edge_v1_balancer_proto_rawDesc = "" +
 	"\x06groups\x18\x05 \x03(\v2\x1c.postern.edge.v1.TargetGroupR\x06groups\x12I\n" +
 	"\n" +
 	"attributes\x18\x06 \x03(\v2).postern.edge.v1.Balancer.AttributesEntryR\n" +
-	"attributes\x1a=\n" +
+	"attributes\x12\x15\n" +
+	"\x06vpc_id\x18\a \x01(\tR\x05vpcId\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"Z\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8a\x01\n" +
 	"\x11BalancerInterface\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12!\n" +
-	"\fbind_address\x18\x03 \x01(\tR\vbindAddress\"6\n" +
+	"\fbind_address\x18\x03 \x01(\tR\vbindAddress\x12\x18\n" +
+	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x14\n" +
+	"\x05zonal\x18\x05 \x01(\bR\x05zonal\"6\n" +
 	"\x06Socket\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"\xc5\x03\n" +
@@ -895,12 +971,14 @@ const file_postern_edge_v1_balancer_proto_rawDesc = "" +
 	"attributes\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf2\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbc\x02\n" +
 	"\bEntrance\x12/\n" +
 	"\x06socket\x18\x01 \x01(\v2\x17.postern.edge.v1.SocketR\x06socket\x12!\n" +
 	"\finterface_id\x18\x02 \x01(\tR\vinterfaceId\x12@\n" +
 	"\aclients\x18\x03 \x03(\v2&.postern.edge.v1.Entrance.ClientsEntryR\aclients\x12\x14\n" +
-	"\x05cidrs\x18\x04 \x03(\tR\x05cidrs\x1a:\n" +
+	"\x05cidrs\x18\x04 \x03(\tR\x05cidrs\x12%\n" +
+	"\x0epublic_address\x18\x05 \x01(\tR\rpublicAddress\x12!\n" +
+	"\fprivate_link\x18\x06 \x01(\tR\vprivateLink\x1a:\n" +
 	"\fClientsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"b\n" +
@@ -919,24 +997,32 @@ const file_postern_edge_v1_balancer_proto_rawDesc = "" +
 	"\ainstant\x18\x05 \x01(\bR\ainstant\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xec\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9b\x04\n" +
 	"\x06Target\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\x12\x12\n" +
 	"\x04zone\x18\x03 \x01(\tR\x04zone\x12>\n" +
 	"\atraffic\x18\x04 \x03(\v2$.postern.edge.v1.Target.TrafficEntryR\atraffic\x12;\n" +
-	"\x06checks\x18\x05 \x03(\v2#.postern.edge.v1.Target.ChecksEntryR\x06checks\x1aQ\n" +
+	"\x06checks\x18\x05 \x03(\v2#.postern.edge.v1.Target.ChecksEntryR\x06checks\x12\x0e\n" +
+	"\x02id\x18\x06 \x01(\tR\x02id\x12G\n" +
+	"\n" +
+	"unfiltered\x18\a \x03(\v2'.postern.edge.v1.Target.UnfilteredEntryR\n" +
+	"unfiltered\x1aQ\n" +
 	"\fTrafficEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
 	"\x05value\x18\x02 \x01(\v2\x15.postern.edge.v1.PathR\x05value:\x028\x01\x1aP\n" +
 	"\vChecksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
-	"\x05value\x18\x02 \x01(\v2\x15.postern.edge.v1.PathR\x05value:\x028\x01\"w\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.postern.edge.v1.PathR\x05value:\x028\x01\x1aT\n" +
+	"\x0fUnfilteredEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.postern.edge.v1.PathR\x05value:\x028\x01\"\x8b\x01\n" +
 	"\x04Path\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12'\n" +
 	"\x02to\x18\x02 \x01(\v2\x17.postern.edge.v1.SocketR\x02to\x12\x18\n" +
 	"\afailure\x18\x03 \x01(\tR\afailure\x12\x18\n" +
-	"\arefused\x18\x04 \x01(\bR\arefused\"o\n" +
+	"\arefused\x18\x04 \x01(\bR\arefused\x12\x12\n" +
+	"\x04loss\x18\x05 \x01(\x01R\x04loss\"o\n" +
 	"\tLinkRoute\x12!\n" +
 	"\fbalancer_arn\x18\x01 \x01(\tR\vbalancerArn\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\x12+\n" +
@@ -959,7 +1045,7 @@ func file_postern_edge_v1_balancer_proto_rawDescGZIP() []byte {
 	return file_postern_edge_v1_balancer_proto_rawDescData
 }
 
-var file_postern_edge_v1_balancer_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_postern_edge_v1_balancer_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_postern_edge_v1_balancer_proto_goTypes = []any{
 	(*Balancer)(nil),                   // 0: postern.edge.v1.Balancer
 	(*BalancerInterface)(nil),          // 1: postern.edge.v1.BalancerInterface
@@ -979,9 +1065,10 @@ var file_postern_edge_v1_balancer_proto_goTypes = []any{
 	nil,                                // 15: postern.edge.v1.TargetGroup.AttributesEntry
 	nil,                                // 16: postern.edge.v1.Target.TrafficEntry
 	nil,                                // 17: postern.edge.v1.Target.ChecksEntry
-	(*v1.Rule)(nil),                    // 18: postern.elbv2.v1.Rule
-	(*v1.TargetGroup)(nil),             // 19: postern.elbv2.v1.TargetGroup
-	(*v1.TargetHealthDescription)(nil), // 20: postern.elbv2.v1.TargetHealthDescription
+	nil,                                // 18: postern.edge.v1.Target.UnfilteredEntry
+	(*v1.Rule)(nil),                    // 19: postern.elbv2.v1.Rule
+	(*v1.TargetGroup)(nil),             // 20: postern.elbv2.v1.TargetGroup
+	(*v1.TargetHealthDescription)(nil), // 21: postern.elbv2.v1.TargetHealthDescription
 }
 var file_postern_edge_v1_balancer_proto_depIdxs = []int32{
 	1,  // 0: postern.edge.v1.Balancer.interfaces:type_name -> postern.edge.v1.BalancerInterface
@@ -989,26 +1076,28 @@ var file_postern_edge_v1_balancer_proto_depIdxs = []int32{
 	6,  // 2: postern.edge.v1.Balancer.groups:type_name -> postern.edge.v1.TargetGroup
 	12, // 3: postern.edge.v1.Balancer.attributes:type_name -> postern.edge.v1.Balancer.AttributesEntry
 	4,  // 4: postern.edge.v1.BalancerListener.entrances:type_name -> postern.edge.v1.Entrance
-	18, // 5: postern.edge.v1.BalancerListener.rules:type_name -> postern.elbv2.v1.Rule
+	19, // 5: postern.edge.v1.BalancerListener.rules:type_name -> postern.elbv2.v1.Rule
 	5,  // 6: postern.edge.v1.BalancerListener.certificates:type_name -> postern.edge.v1.BalancerCertificate
 	13, // 7: postern.edge.v1.BalancerListener.attributes:type_name -> postern.edge.v1.BalancerListener.AttributesEntry
 	2,  // 8: postern.edge.v1.Entrance.socket:type_name -> postern.edge.v1.Socket
 	14, // 9: postern.edge.v1.Entrance.clients:type_name -> postern.edge.v1.Entrance.ClientsEntry
-	19, // 10: postern.edge.v1.TargetGroup.group:type_name -> postern.elbv2.v1.TargetGroup
+	20, // 10: postern.edge.v1.TargetGroup.group:type_name -> postern.elbv2.v1.TargetGroup
 	15, // 11: postern.edge.v1.TargetGroup.attributes:type_name -> postern.edge.v1.TargetGroup.AttributesEntry
 	7,  // 12: postern.edge.v1.TargetGroup.targets:type_name -> postern.edge.v1.Target
 	16, // 13: postern.edge.v1.Target.traffic:type_name -> postern.edge.v1.Target.TrafficEntry
 	17, // 14: postern.edge.v1.Target.checks:type_name -> postern.edge.v1.Target.ChecksEntry
-	2,  // 15: postern.edge.v1.Path.to:type_name -> postern.edge.v1.Socket
-	8,  // 16: postern.edge.v1.LinkRoute.paths:type_name -> postern.edge.v1.Path
-	20, // 17: postern.edge.v1.HealthReport.targets:type_name -> postern.elbv2.v1.TargetHealthDescription
-	8,  // 18: postern.edge.v1.Target.TrafficEntry.value:type_name -> postern.edge.v1.Path
-	8,  // 19: postern.edge.v1.Target.ChecksEntry.value:type_name -> postern.edge.v1.Path
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	18, // 15: postern.edge.v1.Target.unfiltered:type_name -> postern.edge.v1.Target.UnfilteredEntry
+	2,  // 16: postern.edge.v1.Path.to:type_name -> postern.edge.v1.Socket
+	8,  // 17: postern.edge.v1.LinkRoute.paths:type_name -> postern.edge.v1.Path
+	21, // 18: postern.edge.v1.HealthReport.targets:type_name -> postern.elbv2.v1.TargetHealthDescription
+	8,  // 19: postern.edge.v1.Target.TrafficEntry.value:type_name -> postern.edge.v1.Path
+	8,  // 20: postern.edge.v1.Target.ChecksEntry.value:type_name -> postern.edge.v1.Path
+	8,  // 21: postern.edge.v1.Target.UnfilteredEntry.value:type_name -> postern.edge.v1.Path
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_postern_edge_v1_balancer_proto_init() }
@@ -1022,7 +1111,7 @@ func file_postern_edge_v1_balancer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_edge_v1_balancer_proto_rawDesc), len(file_postern_edge_v1_balancer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

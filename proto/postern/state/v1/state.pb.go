@@ -4722,7 +4722,9 @@ type Place struct {
 	Carrier string `protobuf:"bytes,7,opt,name=carrier,proto3" json:"carrier,omitempty"`
 	// The port that clients in VPCs connect to. For an edge it is the port of endpoint addresses, and for
 	// a public resolver the port of the VPCs' resolvers. It is 0 for all other places.
-	VpcPort       uint32 `protobuf:"varint,8,opt,name=vpc_port,json=vpcPort,proto3" json:"vpc_port,omitempty"`
+	VpcPort uint32 `protobuf:"varint,8,opt,name=vpc_port,json=vpcPort,proto3" json:"vpc_port,omitempty"`
+	// Set for an edge that decides connections from the networks of VPCs. Edges of earlier releases do not.
+	ReadsNetworks bool `protobuf:"varint,140,opt,name=reads_networks,json=readsNetworks,proto3" json:"reads_networks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4811,6 +4813,13 @@ func (x *Place) GetVpcPort() uint32 {
 		return x.VpcPort
 	}
 	return 0
+}
+
+func (x *Place) GetReadsNetworks() bool {
+	if x != nil {
+		return x.ReadsNetworks
+	}
+	return false
 }
 
 // RRset is the record set of a name and type. An empty one means that there is none.
@@ -6077,9 +6086,13 @@ type Server struct {
 	VpcId              string                 `protobuf:"bytes,1,opt,name=vpc_id,json=vpcId,proto3" json:"vpc_id,omitempty"`
 	NetworkInterfaceId string                 `protobuf:"bytes,2,opt,name=network_interface_id,json=networkInterfaceId,proto3" json:"network_interface_id,omitempty"`
 	// The private name, in lower case and without a trailing dot.
-	Name          string        `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	Address       string        `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
-	Ports         []*ServerPort `protobuf:"bytes,5,rep,name=ports,proto3" json:"ports,omitempty"`
+	Name    string        `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Address string        `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
+	Ports   []*ServerPort `protobuf:"bytes,5,rep,name=ports,proto3" json:"ports,omitempty"`
+	// Set for a program at an EC2 instance. Such a server uses the instance's network interface, and needs no name.
+	InstanceId string `protobuf:"bytes,140,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
+	// Identifies a server at an instance, where several servers can share the network interface.
+	LeaseId       string `protobuf:"bytes,141,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6147,6 +6160,20 @@ func (x *Server) GetPorts() []*ServerPort {
 		return x.Ports
 	}
 	return nil
+}
+
+func (x *Server) GetInstanceId() string {
+	if x != nil {
+		return x.InstanceId
+	}
+	return ""
+}
+
+func (x *Server) GetLeaseId() string {
+	if x != nil {
+		return x.LeaseId
+	}
+	return ""
 }
 
 // ServerPort is a port at the server's address.
@@ -6626,7 +6653,7 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fRevokedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xd0\x01\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xf8\x01\n" +
 	"\x05Place\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +
@@ -6635,7 +6662,8 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\binstance\x18\x05 \x01(\tR\binstance\x12(\n" +
 	"\x10max_staleness_ms\x18\x06 \x01(\x03R\x0emaxStalenessMs\x12\x18\n" +
 	"\acarrier\x18\a \x01(\tR\acarrier\x12\x19\n" +
-	"\bvpc_port\x18\b \x01(\rR\avpcPort\"e\n" +
+	"\bvpc_port\x18\b \x01(\rR\avpcPort\x12&\n" +
+	"\x0ereads_networks\x18\x8c\x01 \x01(\bR\rreadsNetworks\"e\n" +
 	"\x05RRset\x12\x10\n" +
 	"\x03ttl\x18\x01 \x01(\rR\x03ttl\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x16\n" +
@@ -6748,13 +6776,16 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\vAuditChange\x12'\n" +
 	"\x03key\x18\x01 \x01(\v2\x15.postern.state.v1.KeyR\x03key\x12\x16\n" +
 	"\x06before\x18\x02 \x01(\fR\x06before\x12\x14\n" +
-	"\x05after\x18\x03 \x01(\fR\x05after\"\xb3\x01\n" +
+	"\x05after\x18\x03 \x01(\fR\x05after\"\xf1\x01\n" +
 	"\x06Server\x12\x15\n" +
 	"\x06vpc_id\x18\x01 \x01(\tR\x05vpcId\x120\n" +
 	"\x14network_interface_id\x18\x02 \x01(\tR\x12networkInterfaceId\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x04 \x01(\tR\aaddress\x122\n" +
-	"\x05ports\x18\x05 \x03(\v2\x1c.postern.state.v1.ServerPortR\x05ports\"4\n" +
+	"\x05ports\x18\x05 \x03(\v2\x1c.postern.state.v1.ServerPortR\x05ports\x12 \n" +
+	"\vinstance_id\x18\x8c\x01 \x01(\tR\n" +
+	"instanceId\x12\x1a\n" +
+	"\blease_id\x18\x8d\x01 \x01(\tR\aleaseId\"4\n" +
 	"\n" +
 	"ServerPort\x12\x12\n" +
 	"\x04port\x18\x01 \x01(\rR\x04port\x12\x12\n" +

@@ -1,0 +1,76 @@
+package topology
+
+import (
+	"math"
+	"slices"
+	"strings"
+)
+
+// These are the kinds of checks (hops) that a connection passes, in the order in which they apply.
+const (
+	KindRoute       = "route"
+	KindPeering     = "peering"
+	KindGateway     = "transit gateway"
+	KindBack        = "return route"
+	KindGatewayBack = "transit gateway, return"
+	KindACL         = "network ACLs"
+	KindEgress      = "egress rules"
+	KindIngress     = "ingress rules"
+)
+
+// Hop is one check on the path from a client to an address. A list of hops ends at the first hop that does not pass.
+type Hop struct {
+	Kind string
+	// Subject holds the IDs of the deciding resources, such as a route table, a peering connection or
+	// security groups.
+	Subject string
+	// GatewayOwner is set if a route table of a transit gateway decides. It is the account that may see that table.
+	GatewayOwner string
+	// Passes is false for the hop that stops the connection.
+	Passes bool
+	// Ignored is set if Postern lets the connection pass where AWS would not.
+	Ignored bool
+	// Partial is set, together with Passes, if the hop stops only some connections. Loss is then their share.
+	Partial bool
+	Loss    float64
+	Detail  string
+}
+
+// Stops reports whether the hops stop every connection.
+func Stops(hops []Hop) bool { return len(hops) > 0 && !hops[len(hops)-1].Passes }
+
+// Obstacle returns the hop that stops all connections, or else the hop that stops some. Its Loss is the share of the
+// stopped connections. The result is the zero Hop if all connections pass.
+func Obstacle(hops []Hop) Hop {
+	for _, hop := range slices.Backward(hops) {
+		if !hop.Passes {
+			hop.Loss = 1
+		}
+		if hop.Loss > 0 {
+			return hop
+		}
+	}
+	return Hop{}
+}
+
+// Reason returns the hop as one line.
+func (h Hop) Reason() string { return strings.TrimSpace(h.Kind+" "+h.Subject) + ": " + h.Detail }
+
+// Drops reports whether the connection from a port of this host belongs to the lost share of connections. The host
+// chooses ports from its own range, so the port only serves as a draw that stays the same for one connection. Port 0
+// stands for an unknown port, and passes if any port does.
+func Drops(loss float64, port uint16) bool {
+	// Multiples of the golden ratio spread consecutive ports evenly.
+	_, draw := math.Modf(float64(port) * math.Phi)
+	return 1-draw <= loss
+}
+
+// Lenient turns a hop that stops connections on AWS into the hop that this cluster has: without --strict, the
+// connections pass.
+func (n *Network) Lenient(hop Hop) Hop {
+	if n.Strict || hop.Passes && !hop.Partial {
+		return hop
+	}
+	detail := hop.Detail + ", which stops the connection on AWS; Postern enforces this only with --strict"
+	return Hop{Kind: hop.Kind, Subject: hop.Subject, Passes: true, Ignored: true, Detail: detail}
+}

@@ -1,0 +1,103 @@
+package topology
+
+import (
+	"net/netip"
+
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+)
+
+// Network gives access to the facts of one version. Its functions return nil for an unknown ID.
+type Network struct {
+	VPC     func(id string) *edgev1.VpcNetwork
+	Gateway func(id string) *edgev1.TransitGateway
+	// Strict is set if the cluster runs with --strict.
+	Strict bool
+}
+
+// Connect returns the hops of a connection to a port of a network interface. If the source is outside all VPCs, the
+// hops begin where its packets enter the destination's subnet.
+func (n *Network) Connect(from, to End, port int32) []Hop {
+	var hops []Hop
+	if from.VPC != nil {
+		hops = n.Route(from, to)
+	}
+	if Stops(hops) {
+		return hops
+	}
+	return append(hops, n.filter(from, to, port, from.sourcePorts())...)
+}
+
+// filter returns the hops of network ACLs and security groups.
+func (n *Network) filter(from, to End, port int32, sourcePorts portRange) []Hop {
+	var hops []Hop
+	// ACLs do not apply inside a subnet.
+	if from.VPC == nil || from.Subnet != to.Subnet {
+		hops = append(hops, n.acls(from, to, port, sourcePorts))
+	}
+	if !Stops(hops) && from.VPC != nil {
+		hop := n.Egress(from, to, port)
+		if !from.isBalancer() && !to.isBalancer() {
+			hop = n.Lenient(hop)
+		}
+		hops = append(hops, hop)
+	}
+	if Stops(hops) {
+		return hops
+	}
+	return append(hops, n.Ingress(from, to, port))
+}
+
+// Outbound returns the hops at which a connection to a host outside all VPCs leaves its source: the subnet's network ACL
+// and the egress rules. They apply only under --strict.
+func (n *Network) Outbound(from, to End, port int32) []Hop {
+	hops := []Hop{n.Lenient(n.ACLs(from, to, port))}
+	if Stops(hops) {
+		return hops
+	}
+	return append(hops, n.Lenient(n.Egress(from, to, port)))
+}
+
+// FromInternet returns the hops from a client on the internet to the public address of a network interface.
+func (n *Network) FromInternet(to End, port int32) []Hop {
+	hops := []Hop{internetRoute(to)}
+	if Stops(hops) {
+		return hops
+	}
+	return append(hops, n.Connect(End{Address: InternetClient}, to, port)...)
+}
+
+// Preserved returns the hops from a node of a network load balancer to a target that sees the client's own address. The
+// target's security groups must allow that address or a security group of the load balancer.
+func (n *Network) Preserved(client netip.Addr, node, to End, port int32) []Hop {
+	if client == to.Address {
+		detail := "the target is its own client, so its answers bypass the load balancer: turn preserve_client_ip.enabled off"
+		return []Hop{{Kind: KindBack, Detail: detail}}
+	}
+	hops := n.Route(node, to)
+	if Stops(hops) {
+		return hops
+	}
+	sourcePorts := n.Locate(node, client).sourcePorts()
+	node.Address = client
+	return append(hops, n.filter(node, to, port, sourcePorts)...)
+}
+
+// Locate returns the host that has an address from the viewpoint of a network interface. Several VPCs can use the same
+// address, so the interface's routes decide.
+func (n *Network) Locate(viewpoint End, address netip.Addr) End {
+	if id := n.nextVPC(viewpoint, address); id != "" {
+		if end, found := Interface(n.VPC(id), address); found {
+			return end
+		}
+	}
+	return Host(viewpoint.VPC, address)
+}
+
+// LossAtDestination returns the share of a source's connections that their destination must drop. Edges open the
+// connections of load balancers and VPC links, and drop a partial share before they connect.
+func LossAtDestination(from End, hops []Hop) float64 {
+	if !Stops(hops) && (from.isBalancer() || from.Kind == VPCLink) {
+		return 0
+	}
+	return Obstacle(hops).Loss
+}
