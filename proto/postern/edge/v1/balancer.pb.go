@@ -451,8 +451,10 @@ type BalancerCertificate struct {
 	Names []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
 	// An imported certificate in DER, leaf first, and its key in PEM. Without them, edges get
 	// certificates for the names from the cluster's CA.
-	Chain         [][]byte `protobuf:"bytes,2,rep,name=chain,proto3" json:"chain,omitempty"`
-	PrivateKey    string   `protobuf:"bytes,3,opt,name=private_key,json=privateKey,proto3" json:"private_key,omitempty"`
+	Chain      [][]byte `protobuf:"bytes,2,rep,name=chain,proto3" json:"chain,omitempty"`
+	PrivateKey string   `protobuf:"bytes,3,opt,name=private_key,json=privateKey,proto3" json:"private_key,omitempty"`
+	// Set if a private certificate authority would issue the certificate on AWS.
+	PrivateCa     bool `protobuf:"varint,4,opt,name=private_ca,json=privateCa,proto3" json:"private_ca,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -506,6 +508,13 @@ func (x *BalancerCertificate) GetPrivateKey() string {
 		return x.PrivateKey
 	}
 	return ""
+}
+
+func (x *BalancerCertificate) GetPrivateCa() bool {
+	if x != nil {
+		return x.PrivateCa
+	}
+	return false
 }
 
 type TargetGroup struct {
@@ -769,10 +778,12 @@ func (x *Path) GetLoss() float64 {
 // LinkRoute holds the paths from a VPC link to one listener of a load balancer. Port 0 holds the
 // reason why the balancer's other ports cannot be reached.
 type LinkRoute struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	BalancerArn   string                 `protobuf:"bytes,1,opt,name=balancer_arn,json=balancerArn,proto3" json:"balancer_arn,omitempty"`
-	Port          uint32                 `protobuf:"varint,2,opt,name=port,proto3" json:"port,omitempty"`
-	Paths         []*Path                `protobuf:"bytes,3,rep,name=paths,proto3" json:"paths,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	BalancerArn string                 `protobuf:"bytes,1,opt,name=balancer_arn,json=balancerArn,proto3" json:"balancer_arn,omitempty"`
+	Port        uint32                 `protobuf:"varint,2,opt,name=port,proto3" json:"port,omitempty"`
+	Paths       []*Path                `protobuf:"bytes,3,rep,name=paths,proto3" json:"paths,omitempty"`
+	// The certificates that are presented on this port, without their keys.
+	Certificates  []*BalancerCertificate `protobuf:"bytes,10,rep,name=certificates,proto3" json:"certificates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -824,6 +835,13 @@ func (x *LinkRoute) GetPort() uint32 {
 func (x *LinkRoute) GetPaths() []*Path {
 	if x != nil {
 		return x.Paths
+	}
+	return nil
+}
+
+func (x *LinkRoute) GetCertificates() []*BalancerCertificate {
+	if x != nil {
+		return x.Certificates
 	}
 	return nil
 }
@@ -981,12 +999,14 @@ const file_postern_edge_v1_balancer_proto_rawDesc = "" +
 	"\fprivate_link\x18\x06 \x01(\tR\vprivateLink\x1a:\n" +
 	"\fClientsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"b\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x81\x01\n" +
 	"\x13BalancerCertificate\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\x12\x14\n" +
 	"\x05chain\x18\x02 \x03(\fR\x05chain\x12\x1f\n" +
 	"\vprivate_key\x18\x03 \x01(\tR\n" +
-	"privateKey\"\xc3\x02\n" +
+	"privateKey\x12\x1d\n" +
+	"\n" +
+	"private_ca\x18\x04 \x01(\bR\tprivateCa\"\xc3\x02\n" +
 	"\vTargetGroup\x123\n" +
 	"\x05group\x18\x01 \x01(\v2\x1d.postern.elbv2.v1.TargetGroupR\x05group\x12L\n" +
 	"\n" +
@@ -1022,11 +1042,13 @@ const file_postern_edge_v1_balancer_proto_rawDesc = "" +
 	"\x02to\x18\x02 \x01(\v2\x17.postern.edge.v1.SocketR\x02to\x12\x18\n" +
 	"\afailure\x18\x03 \x01(\tR\afailure\x12\x18\n" +
 	"\arefused\x18\x04 \x01(\bR\arefused\x12\x12\n" +
-	"\x04loss\x18\x05 \x01(\x01R\x04loss\"o\n" +
+	"\x04loss\x18\x05 \x01(\x01R\x04loss\"\xb9\x01\n" +
 	"\tLinkRoute\x12!\n" +
 	"\fbalancer_arn\x18\x01 \x01(\tR\vbalancerArn\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\x12+\n" +
-	"\x05paths\x18\x03 \x03(\v2\x15.postern.edge.v1.PathR\x05paths\"M\n" +
+	"\x05paths\x18\x03 \x03(\v2\x15.postern.edge.v1.PathR\x05paths\x12H\n" +
+	"\fcertificates\x18\n" +
+	" \x03(\v2$.postern.edge.v1.BalancerCertificateR\fcertificates\"M\n" +
 	"\vHealthQuery\x12(\n" +
 	"\x10target_group_arn\x18\x01 \x01(\tR\x0etargetGroupArn\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"S\n" +
@@ -1089,15 +1111,16 @@ var file_postern_edge_v1_balancer_proto_depIdxs = []int32{
 	18, // 15: postern.edge.v1.Target.unfiltered:type_name -> postern.edge.v1.Target.UnfilteredEntry
 	2,  // 16: postern.edge.v1.Path.to:type_name -> postern.edge.v1.Socket
 	8,  // 17: postern.edge.v1.LinkRoute.paths:type_name -> postern.edge.v1.Path
-	21, // 18: postern.edge.v1.HealthReport.targets:type_name -> postern.elbv2.v1.TargetHealthDescription
-	8,  // 19: postern.edge.v1.Target.TrafficEntry.value:type_name -> postern.edge.v1.Path
-	8,  // 20: postern.edge.v1.Target.ChecksEntry.value:type_name -> postern.edge.v1.Path
-	8,  // 21: postern.edge.v1.Target.UnfilteredEntry.value:type_name -> postern.edge.v1.Path
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	5,  // 18: postern.edge.v1.LinkRoute.certificates:type_name -> postern.edge.v1.BalancerCertificate
+	21, // 19: postern.edge.v1.HealthReport.targets:type_name -> postern.elbv2.v1.TargetHealthDescription
+	8,  // 20: postern.edge.v1.Target.TrafficEntry.value:type_name -> postern.edge.v1.Path
+	8,  // 21: postern.edge.v1.Target.ChecksEntry.value:type_name -> postern.edge.v1.Path
+	8,  // 22: postern.edge.v1.Target.UnfilteredEntry.value:type_name -> postern.edge.v1.Path
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_postern_edge_v1_balancer_proto_init() }
