@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/api/constraint"
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/envelope"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -44,6 +45,10 @@ func (s *services) Invoke(ctx context.Context, method string, args, reply any, o
 		if o, ok := opt.(grpc.HeaderCallOption); ok {
 			*o.HeaderAddr = s.header
 		}
+	}
+	// Of a node's checks, apply only the one for lacking members, so that tests can send incomplete requests.
+	if err := constraint.Validate(method, s.request); err != nil && apierr.FromGRPC(err).Kind == apierr.KindUnsupported {
+		return err
 	}
 	if s.err != nil {
 		// Like a connection, return a status, not an *apierr.Error.

@@ -97,8 +97,7 @@ func (g *Gateway) invoke(
 	return out, nil
 }
 
-// lacking returns the error for an operation or request field that exists on AWS but that Postern does not
-// implement.
+// lacking returns the error for an operation that exists on AWS but that Postern does not implement.
 func lacking(operation string) *apierr.Error {
 	return apierr.Unsupported("Postern does not implement %s", operation)
 }

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/posternhq/postern/controlplane/api/constraint"
 	"github.com/posternhq/postern/controlplane/apierr"
 )
 
@@ -83,8 +84,10 @@ func (f *form) read(into protoreflect.Message, prefix string) *apierr.Error {
 	s := shapeOf(into.Descriptor())
 	for _, name := range slices.Sorted(maps.Keys(f.children)) {
 		m := s.query[name]
-		if m == nil && slices.ContainsFunc(s.lacking, func(l *member) bool { return l.query == name }) {
-			return lacking(name)
+		if i := slices.IndexFunc(s.lacking, func(l *member) bool { return l.query == name }); i >= 0 {
+			given := f.children[name]
+			constraint.SetLacking(into, s.lacking[i].desc, given.value != "" || len(given.children) > 0)
+			continue
 		}
 		if m == nil {
 			return unknownParameter(prefix + name)

@@ -15,6 +15,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/posternhq/postern/controlplane/api/constraint"
 	"github.com/posternhq/postern/controlplane/apierr"
 )
 
@@ -87,17 +88,7 @@ func readStructure(into protoreflect.Message, value any) *apierr.Error {
 		return err
 	}
 	for _, m := range s.lacking {
-		switch v := object[m.json].(type) {
-		case nil:
-		case bool, string:
-			// A member that Postern does not implement is accepted if it is false or "". Most SDKs omit
-			// such values, but some send them.
-			if v != false && v != "" {
-				return lacking(m.json)
-			}
-		default:
-			return lacking(m.json)
-		}
+		constraint.SetLacking(into, m.desc, object[m.json])
 	}
 	for _, m := range s.members {
 		if err := readMember(into, m, object[m.json]); err != nil {

@@ -46,7 +46,7 @@ func newRoute(m protoreflect.MethodDescriptor, op *operation) (*route, error) {
 			}
 			placed[r.file] = true
 		}
-		for _, member := range in.members {
+		for _, member := range slices.Concat(in.members, in.lacking) {
 			if !placed[member.desc] {
 				r.query = append(r.query, member)
 			}

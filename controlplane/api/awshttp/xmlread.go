@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/posternhq/postern/controlplane/api/constraint"
 	"github.com/posternhq/postern/controlplane/apierr"
 )
 
@@ -105,8 +106,9 @@ func (r *xmlReader) structure(start xml.StartElement, into protoreflect.Message,
 	seen := map[*member]bool{}
 	return r.children(start.Name.Local, func(t xml.StartElement) error {
 		m := s.xmlMember(t.Name.Local)
-		if m == nil && slices.ContainsFunc(s.lacking, func(l *member) bool { return l.xml == t.Name.Local }) {
-			return lacking(t.Name.Local)
+		if i := slices.IndexFunc(s.lacking, func(l *member) bool { return l.xml == t.Name.Local }); i >= 0 {
+			constraint.SetLacking(into, s.lacking[i].desc, true)
+			return r.skip(t, depth+1)
 		}
 		if m == nil {
 			return invalidXML("Invalid content was found starting with element '%s' in '%s'", t.Name.Local, start.Name.Local)
@@ -129,6 +131,27 @@ func (r *xmlReader) structure(start xml.StartElement, into protoreflect.Message,
 		}
 		return err
 	})
+}
+
+// skip discards an element, up to its end.
+func (r *xmlReader) skip(start xml.StartElement, depth int) error {
+	if err := r.enter(start, depth); err != nil {
+		return err
+	}
+	for {
+		token, err := r.decoder.Token()
+		if err != nil {
+			return unexpectedEOF(err)
+		}
+		switch t := token.(type) {
+		case xml.StartElement:
+			if err := r.skip(t, depth+1); err != nil {
+				return err
+			}
+		case xml.EndElement:
+			return nil
+		}
+	}
 }
 
 // list reads the entries inside a list's own element.

@@ -1,6 +1,8 @@
 // Package constraint validates the shape of a request before any business rule,
 // as AWS does: required members, enumerations and patterns, which the `member`
-// options of the .proto files declare.
+// options of the .proto files declare. It also refuses the members that Postern
+// lacks. Every call passes here, whether it comes from an AWS client, a gRPC
+// client, a stack or the console.
 //
 // Violations are reported in the wording of the service's protocol. API
 // Gateway, IAM and STS name all violations of a request in one answer; EC2 and
@@ -40,6 +42,9 @@ func Validate(method string, request proto.Message) error {
 	msg := request.ProtoReflect()
 	if msg.Descriptor() != m.input.desc {
 		return nil
+	}
+	if err := m.input.refuseLacking(msg); err != nil {
+		return err
 	}
 	if m.protocol == awsv1.Protocol_KIND_EC2_QUERY || m.protocol == awsv1.Protocol_KIND_REST_XML {
 		return missingParameter(m, msg)
@@ -107,6 +112,9 @@ type shape struct {
 	fields []field
 	// inner is true if some field at any depth is constrained.
 	inner bool
+	// lacking lists the members that Postern does not implement. hasLacking is true if there are any at any depth.
+	lacking    []protoreflect.FieldDescriptor
+	hasLacking bool
 }
 
 type field struct {
@@ -364,6 +372,12 @@ func newShape(desc protoreflect.MessageDescriptor, seen map[protoreflect.FullNam
 	for i := range all.Len() {
 		fd := all.Get(i)
 		member, _ := proto.GetExtension(fd.Options(), awsv1.E_Member).(*awsv1.Member)
+		if member.GetLacking() {
+			s.lacking = append(s.lacking, fd)
+			s.hasLacking = true
+			s.inner = true
+			continue
+		}
 		f := field{
 			desc:     fd,
 			query:    member.GetQuery(),
@@ -385,6 +399,7 @@ func newShape(desc protoreflect.MessageDescriptor, seen map[protoreflect.FullNam
 				f.list = inner
 			} else if below.inner {
 				f.message = below
+				s.hasLacking = s.hasLacking || below.hasLacking
 			}
 		}
 		if f.message != nil && fd.Name() == "patch_operations" && !f.required && f.min == nil && f.max == nil {

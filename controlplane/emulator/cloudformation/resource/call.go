@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
 
+	"github.com/posternhq/postern/controlplane/api/constraint"
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 	"github.com/posternhq/postern/controlplane/envelope"
@@ -155,6 +156,10 @@ func fill(m protoreflect.Message, in values) error {
 const queryCondition = "QueryStringKeyValuePair"
 
 func set(m protoreflect.Message, f protoreflect.FieldDescriptor, v any) error {
+	if constraint.IsLacking(f) {
+		constraint.SetLacking(m, f, v)
+		return nil
+	}
 	if f.IsMap() {
 		entries := m.Mutable(f).Map()
 		for key, item := range tree.Map(v) {

@@ -47,9 +47,15 @@ func updateFunction(s *Step) {
 // contains the cfn-response module.
 func (s *Step) code() values {
 	code, _ := s.values["Code"].(map[string]any)
+	// Postern lacks this member, so the service refuses a request that has it.
+	key := tree.Only(code, "SourceKMSKeyArn")
+	if s.operation.SkipsUnknown {
+		s.NoteIdle(tree.Keys(key))
+		clear(key)
+	}
 	source, ok := tree.Text(code["ZipFile"])
 	if !ok {
-		return tree.Only(code, "S3Bucket", "S3Key", "S3ObjectVersion", "ImageUri")
+		return tree.Merged(key, tree.Only(code, "S3Bucket", "S3Key", "S3ObjectVersion", "ImageUri"))
 	}
 	files := [][2]string{{"index.js", source}, {"cfn-response.js", responseJS}}
 	if strings.HasPrefix(s.text("Runtime"), "python") {
@@ -65,5 +71,5 @@ func (s *Step) code() values {
 		s.err = cmp.Or(s.err, err)
 	}
 	s.err = cmp.Or(s.err, w.Close())
-	return values{"ZipFile": archive.String()}
+	return tree.Merged(key, values{"ZipFile": archive.String()})
 }

@@ -137,7 +137,13 @@ func (s *Step) Note() string { return s.note }
 func (s *Step) Create(properties values) error {
 	s.values = properties
 	s.name()
-	err := s.create()
+	err := s.refuseLacking()
+	if err == nil {
+		err = s.create()
+	}
+	if err == nil && s.attributes[leftOutMark] == nil {
+		s.NoteIdle(slices.DeleteFunc(tree.Keys(s.values), func(name string) bool { return !s.isIdle(name) }))
+	}
 	// If a service was unavailable, do not delete the partly created resource. The leader retries the
 	// creation later, and continues after the calls that have succeeded.
 	if err == nil || IsUnavailable(err) {
@@ -174,6 +180,11 @@ func (s *Step) Adopt(physical string, properties values) error {
 // changes. State then returns the former properties, unless reverting has failed too.
 func (s *Step) Update(from *State, properties values) error {
 	s.loadUpdate(from, withName(s.kind, from, properties))
+	if err := s.refuseLacking(); err != nil {
+		s.values = s.old
+		return err
+	}
+	s.NoteIdle(slices.DeleteFunc(s.changed(), func(name string) bool { return !s.isIdle(name) }))
 	back := *s
 	back.old, back.values = s.values, maps.Clone(s.old)
 	err := s.update()

@@ -2,6 +2,7 @@ package resource
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -84,6 +85,10 @@ func recordChanges(action string, sets []any) (changes []any) {
 			tree.Map(v), "Name", "Type", "SetIdentifier", "Weight", "Region", "GeoLocation", "Failover",
 			"MultiValueAnswer", "TTL", "HealthCheckId", "AliasTarget",
 		)
+		if action != "DELETE" {
+			// The service refuses these members. Older versions dropped them, so an existing resource may have them.
+			maps.Copy(set, tree.Only(tree.Map(v), "CidrRoutingConfig", "GeoProximityLocation"))
+		}
 		if alias, ok := set["AliasTarget"].(map[string]any); ok {
 			set["AliasTarget"] = tree.Merged(values{"EvaluateTargetHealth": false}, alias)
 		}

@@ -417,7 +417,6 @@ var rows = map[string]row{
 		update:  updateFunction,
 		apart: []separate{
 			{property: "ReservedConcurrentExecutions", set: "PutFunctionConcurrency", unset: "DeleteFunctionConcurrency"},
-			{property: "CodeSigningConfigArn"},
 			{property: "PackageType"},
 		},
 		idle: idleOfFunctions,

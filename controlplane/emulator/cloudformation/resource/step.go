@@ -121,7 +121,7 @@ func (s *Step) ownName() string {
 	if s.service() == "ssm" {
 		stack = "CFN"
 	}
-	most := s.row.longest - len(random) - 1
+	most := cmp.Or(s.row.longest, longestForeignName) - len(random) - 1
 	if len(stack)+len(id) > most {
 		stack = stack[:min(len(stack), max(most/2, most-len(id)))]
 		id = id[:min(len(id), most-len(stack))]
@@ -168,7 +168,6 @@ func (s *Step) update() error {
 	if s.row.finish != nil && s.err == nil {
 		s.row.finish(s)
 	}
-	s.NoteIdle(slices.DeleteFunc(s.changed(), func(name string) bool { return !s.isIdle(name) }))
 	s.retag()
 	return s.err
 }
@@ -216,7 +215,7 @@ func (s *Step) isIdle(name string) bool {
 	if s.row.allIdle {
 		return name != s.row.name && name != SchemaOf(s.kind).Tags.Property
 	}
-	return slices.Contains(s.row.idle, name)
+	return slices.Contains(s.row.idle, name) || s.lackingMember(name) != nil
 }
 
 // changed returns the names of the properties that differ.
