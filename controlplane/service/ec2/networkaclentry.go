@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -49,9 +50,9 @@ func newEntry(req entryRequest) (*ec2v1.NetworkAclEntry, error) {
 		return nil, err
 	}
 	e := &ec2v1.NetworkAclEntry{
-		Egress: new(req.GetEgress()), RuleNumber: new(req.GetRuleNumber()), RuleAction: new(req.GetRuleAction()),
+		Egress: new(req.GetEgress()), RuleNumber: new(req.GetRuleNumber()), RuleAction: new(strings.ToLower(req.GetRuleAction())),
 	}
-	if a := req.GetRuleAction(); a != "allow" && a != "deny" {
+	if a := e.GetRuleAction(); a != "allow" && a != "deny" {
 		return nil, invalidValue("Value (%s) for parameter ruleAction is invalid. Valid values are allow and deny.", a)
 	}
 	v4, v6 := req.GetCidrBlock(), req.GetIpv6CidrBlock()
@@ -86,7 +87,7 @@ func checkEntryNumber(n int32) error {
 // setEntryProtocol sets the entry's protocol number and, depending on the protocol, its ports or its ICMP
 // type and code.
 func setEntryProtocol(e *ec2v1.NetworkAclEntry, req entryRequest) error {
-	number := req.GetProtocol()
+	number := strings.ToLower(req.GetProtocol())
 	for n, name := range protocolNames {
 		if name == number {
 			number = n

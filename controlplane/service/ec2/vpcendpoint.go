@@ -209,7 +209,7 @@ func (w *vpcWrite) enablePrivateDNS(e *statev1.VpcEndpoint) error {
 
 // checkAddressing refuses options that need IPv6, which endpoints do not support.
 func checkAddressing(ipAddressType string, options *ec2v1.DnsOptions) error {
-	if ipAddressType != "" && ipAddressType != "ipv4" {
+	if ipAddressType != "" && !strings.EqualFold(ipAddressType, "ipv4") {
 		return invalidParameter(
 			"The IP address type %s is not supported: the endpoints of Postern have IPv4 addresses only.",
 			ipAddressType)
