@@ -106,6 +106,7 @@ func (t *Invoker) Method(ctx context.Context, invocation service.TestInvocation,
 		Certificate: invocation.Certificate,
 		Trace:       trace,
 	}
+	call.Input.Strict = invocation.Settings.GetStrict()
 	pool := t.backends
 	switch {
 	case i.Function():

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/posternhq/postern/dataplane/compile"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 )
 
@@ -37,7 +36,7 @@ func (s *Server) tlsConfig(e *entrance) *tls.Config {
 		if len(e.listener.Certificates) == 0 {
 			return nil, errors.New("the listener has no certificate")
 		}
-		c, name := chooseCertificate(e.listener.Certificates, hello.ServerName)
+		c, name := loadbalancer.ChooseCertificate(e.listener.Certificates, hello.ServerName)
 		if c.Imported != nil {
 			return c.Imported, nil
 		}
@@ -47,20 +46,6 @@ func (s *Server) tlsConfig(e *entrance) *tls.Config {
 		return nil, errors.New("the cluster's CA has not yet signed a certificate for " + name)
 	}
 	return config
-}
-
-// chooseCertificate returns the certificate for the host that a client asks for, and the name in it that
-// covers the host. If no certificate covers the host, it returns the default certificate and its first name.
-func chooseCertificate(all []compile.BalancerCertificate, host string) (compile.BalancerCertificate, string) {
-	for _, c := range all {
-		if name := loadbalancer.Covering(c.Names, host); name != "" {
-			return c, name
-		}
-	}
-	for _, name := range all[0].Names {
-		return all[0], name
-	}
-	return all[0], ""
 }
 
 // targetTLS returns the configuration for a handshake with a target. As on AWS, the target's certificate is not

@@ -35,6 +35,9 @@ type BalancerCertificate struct {
 	Imported *tls.Certificate
 }
 
+// GetNames returns the names that the certificate covers.
+func (c BalancerCertificate) GetNames() []string { return c.Names }
+
 // Entrance is the socket for one address of a listener.
 type Entrance struct {
 	Socket *edgev1.Socket

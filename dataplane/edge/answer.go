@@ -26,6 +26,7 @@ func (e *Edge) answer(q *request, r *http.Request) verdict {
 	}
 	q.outgoing.Input.Path = &q.params
 	q.outgoing.Input.Context = q
+	q.outgoing.Input.Strict = q.in.Strict()
 	q.outgoing.Input.Authorizer = q.authorization.Event(q.askedFor)
 	q.outgoing.Input.Spelling = q
 	header := q.out.Header()

@@ -13,8 +13,8 @@ import (
 // identified holds the connections that present one client certificate. They are pooled separately, because
 // a backend attributes every request on a connection to that connection's certificate.
 type identified struct {
-	strict, insecure *resender
-	used             time.Time
+	transports
+	used time.Time
 }
 
 // certificates holds the connection pools for all client certificates.
@@ -42,8 +42,7 @@ func (p *Pool) of(m *edgev1.ClientCertificate) (*identified, error) {
 		return nil, fmt.Errorf("the stage's client certificate: %w", err)
 	}
 	shown := []tls.Certificate{{Certificate: [][]byte{m.GetCertificate()}, PrivateKey: key}}
-	made := &identified{used: now}
-	made.strict, made.insecure = p.resenders(shown)
+	made := &identified{transports: p.newTransports(shown), used: now}
 	for der, other := range c.all {
 		if now.Sub(other.used) > forgotten {
 			delete(c.all, der)
@@ -61,7 +60,6 @@ func (c *certificates) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, i := range c.all {
-		i.strict.close()
-		i.insecure.close()
+		i.closeIdle()
 	}
 }

@@ -56,11 +56,11 @@ func TestDeadlinesOfKeptConnections(t *testing.T) {
 	if err := call(time.Minute, 0); err != nil {
 		t.Fatal(err)
 	}
-	p.strict.direct.mu.Lock()
-	for _, kept := range p.strict.direct.idle {
+	p.verified.direct.mu.Lock()
+	for _, kept := range p.verified.direct.idle {
 		kept[0].readBy(time.Now().Add(20 * time.Millisecond))
 	}
-	p.strict.direct.mu.Unlock()
+	p.verified.direct.mu.Unlock()
 	if err := call(time.Minute, 60*time.Millisecond); err != nil {
 		t.Errorf("ended by the deadline of an earlier call: %v", err)
 	}

@@ -4,11 +4,11 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"net"
 
 	"github.com/posternhq/postern/dataplane/mapping"
+	"github.com/posternhq/postern/internal/aws/backendtls"
 	"github.com/posternhq/postern/internal/netx"
 )
 
@@ -16,7 +16,9 @@ import (
 // opened.
 type dialer struct {
 	network netx.Network
-	tls     *tls.Config
+	// certificates are presented to backends that ask for one.
+	certificates []tls.Certificate
+	verifier     backendtls.Verifier
 	// clusterCAs is Config.ClusterCAs.
 	clusterCAs func() *x509.CertPool
 }
@@ -44,12 +46,7 @@ func (d dialer) secured(ctx context.Context, network, address string) (*conn, er
 	if err != nil {
 		return nil, err
 	}
-	own := d.tls.Clone()
-	own.ServerName = name
-	if l != nil && l.paths != nil && d.clusterCAs != nil && !own.InsecureSkipVerify {
-		trustAlso(own, d.clusterCAs())
-	}
-	if err := c.secure(ctx, own); err != nil {
+	if err := c.secure(ctx, d.tlsConfig(name, l)); err != nil {
 		_ = c.Close()
 		err = fmt.Errorf("TLS handshake with %s: %w", name, err)
 		if l != nil {
@@ -74,20 +71,20 @@ func (d dialer) dial(ctx context.Context, network, address string, opts []netx.O
 	return newConn(raw), nil
 }
 
-// trustAlso makes a client accept the certificates that more has signed, besides those that its RootCAs have.
-func trustAlso(config *tls.Config, more *x509.CertPool) {
-	// The default verification knows only one pool, so VerifyConnection replaces it.
-	config.InsecureSkipVerify = true
-	config.VerifyConnection = func(state tls.ConnectionState) error {
-		options := x509.VerifyOptions{DNSName: config.ServerName, Roots: more, Intermediates: x509.NewCertPool()}
-		for _, c := range state.PeerCertificates[1:] {
-			options.Intermediates.AddCert(c)
-		}
-		_, err := state.PeerCertificates[0].Verify(options)
-		if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
-			options.Roots = config.RootCAs
-			_, err = state.PeerCertificates[0].Verify(options)
-		}
-		return err
+// tlsConfig returns the configuration for a handshake with a host. l is the VPC link that leads there, or nil.
+func (d dialer) tlsConfig(host string, l *link) *tls.Config {
+	verifier := d.verifier
+	verifier.Host = host
+	// The cluster's CA stands for Amazon's behind a simulated load balancer. If any CA will do, it is a known root.
+	if d.clusterCAs != nil && (verifier.Insecure || l != nil && l.paths != nil) {
+		verifier.ClusterCAs = d.clusterCAs()
+	}
+	return &tls.Config{
+		MinVersion:   tls.VersionTLS12,
+		ServerName:   host,
+		Certificates: d.certificates,
+		// VerifyConnection replaces the default verification.
+		InsecureSkipVerify: true,
+		VerifyConnection:   func(s tls.ConnectionState) error { return verifier.VerifyChain(s.PeerCertificates) },
 	}
 }

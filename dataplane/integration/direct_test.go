@@ -117,7 +117,7 @@ func TestConnectionsAreKept(t *testing.T) {
 						t.Fatalf("got %d %q, fault %v, %v", w.Code, w.Body, fault, err)
 					}
 				}
-				if p.insecure.direct.blind.Load() {
+				if p.unverified.direct.blind.Load() {
 					t.Skip("this system can't tell whether an idle connection has ended")
 				}
 				if got := b.connections(); got != test.conns {

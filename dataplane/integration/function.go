@@ -107,7 +107,7 @@ func (p *Pool) Invoke(client context.Context, timeout time.Duration, f Function,
 	defer done()
 	span := tracing.Call(out)
 	f.Trace.send(out)
-	res, err := p.strict.RoundTrip(out)
+	res, err := p.verified.RoundTrip(out)
 	f.Trace.receive(res)
 	span.Returned(res, err)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/posternhq/postern/dataplane/mapping"
+	"github.com/posternhq/postern/internal/aws/backendtls"
 	"github.com/posternhq/postern/internal/tracing"
 )
 
@@ -46,7 +47,7 @@ func (p *Pool) exchange(w http.ResponseWriter, c *Call) (Fault, error) {
 		return fault, err
 	}
 	ctx.sent()
-	way, err := p.way(c)
+	way, err := p.way(c, out)
 	if err != nil {
 		return Misconfigured, err
 	}
@@ -251,7 +252,7 @@ func failure(client, call context.Context, err error) (Fault, error) {
 		return Aborted, err
 	case call.Err() != nil:
 		return Timeout, err
-	case errors.As(err, &dns), errors.Is(err, errLink):
+	case errors.As(err, &dns), errors.Is(err, errLink), errors.As(err, new(*backendtls.Error)):
 		return Misconfigured, err
 	}
 	return Network, err

@@ -524,7 +524,7 @@ func TestTLSToBackends(t *testing.T) {
 	b := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "secure") }))
 	defer b.Close()
 	f := front{in: integrationOf("HTTP_PROXY", b.URL)}
-	if _, fault, _ := f.call(t); fault != Network {
+	if _, fault, _ := f.call(t); fault != Misconfigured {
 		t.Errorf("a backend that nobody vouches for: fault %d", fault)
 	}
 	f.in.TlsConfig = &apigatewayv1.TlsConfig{InsecureSkipVerification: proto.Bool(true)}

@@ -4,12 +4,15 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
+	"github.com/posternhq/postern/internal/aws/backendtls"
 	"github.com/posternhq/postern/internal/netx"
 )
 
@@ -30,10 +33,8 @@ type Config struct {
 
 // Pool keeps the connections to all backends.
 type Pool struct {
-	cfg    Config
-	strict *resender
-	// insecure is for integrations with tlsConfig.insecureSkipVerification.
-	insecure *resender
+	cfg Config
+	transports
 
 	certificates certificates
 }
@@ -41,15 +42,31 @@ type Pool struct {
 // New returns a Pool. It opens no connection before the first call.
 func New(cfg Config) *Pool {
 	p := &Pool{cfg: cfg}
-	p.strict, p.insecure = p.resenders(nil)
+	p.transports = p.newTransports(nil)
 	return p
 }
 
-// resenders returns two retrying HTTP transports. strict verifies the backend's certificate, and insecure
-// does not. Both present the client certificates in shown.
-func (p *Pool) resenders(shown []tls.Certificate) (strict, insecure *resender) {
-	return p.resender(&tls.Config{MinVersion: tls.VersionTLS12, RootCAs: p.cfg.RootCAs, Certificates: shown}),
-		p.resender(&tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true, Certificates: shown})
+// transports holds one retrying HTTP transport for each way of checking a backend's certificate, so that a call never
+// reuses a connection that has passed a weaker check.
+type transports struct {
+	verified *resender
+	// anyIssuer and unverified serve integrations with insecureSkipVerification, with and without strict mode.
+	anyIssuer, unverified *resender
+}
+
+// newTransports returns transports that present the client certificates in shown.
+func (p *Pool) newTransports(shown []tls.Certificate) transports {
+	return transports{
+		verified:   p.resender(shown, backendtls.Verifier{Roots: p.cfg.RootCAs}),
+		anyIssuer:  p.resender(shown, backendtls.Verifier{Roots: p.cfg.RootCAs, Insecure: true, Strict: true}),
+		unverified: p.resender(shown, backendtls.Verifier{Insecure: true}),
+	}
+}
+
+func (t *transports) closeIdle() {
+	t.verified.close()
+	t.anyIssuer.close()
+	t.unverified.close()
 }
 
 const (
@@ -63,8 +80,8 @@ const (
 	onceTimeout = 500 * time.Millisecond
 )
 
-func (p *Pool) resender(cfg *tls.Config) *resender {
-	dial := dialer{network: p.cfg.Network, tls: cfg, clusterCAs: p.cfg.ClusterCAs}
+func (p *Pool) resender(shown []tls.Certificate, verifier backendtls.Verifier) *resender {
+	dial := dialer{network: p.cfg.Network, certificates: shown, verifier: verifier, clusterCAs: p.cfg.ClusterCAs}
 	once := transport(dial)
 	once.DisableKeepAlives = true
 	return &resender{direct: &direct{dial: dial, once: onceTimeout}, again: transport(dial), once: once}
@@ -101,28 +118,38 @@ func transport(dial dialer) *http.Transport {
 }
 
 // RoundTrip sends a request on the edge's own behalf. It sets no timeout and follows no redirects.
-func (p *Pool) RoundTrip(req *http.Request) (*http.Response, error) { return p.strict.RoundTrip(req) }
+func (p *Pool) RoundTrip(req *http.Request) (*http.Response, error) { return p.verified.RoundTrip(req) }
 
 // Close closes the idle connections.
 func (p *Pool) Close() {
-	p.strict.close()
-	p.insecure.close()
+	p.closeIdle()
 	p.certificates.close()
 }
 
 // way returns the HTTP transport for a call. The choice depends on the stage's client certificate and on
-// whether the integration skips TLS verification.
-func (p *Pool) way(c *Call) (*resender, error) {
-	strict, insecure := p.strict, p.insecure
+// whether the integration skips TLS verification. It fails if the backend's certificate is known to be refused.
+func (p *Pool) way(c *Call, out *http.Request) (*resender, error) {
+	if c.Integration.Link != "" && out.URL.Scheme == "https" {
+		l := linkOf(out.Context())
+		verifier := backendtls.Verifier{Host: l.name, Insecure: c.Integration.Insecure, Strict: c.Input.Strict}
+		port := portOf(&url.URL{Scheme: out.URL.Scheme, Host: l.host})
+		if err := verifier.VerifyIssuer(c.Balancer.Certificates(port)); err != nil {
+			return nil, fmt.Errorf("%w: %w", errLink, err)
+		}
+	}
+	t := &p.transports
 	if c.Certificate != nil {
 		own, err := p.of(c.Certificate)
 		if err != nil {
 			return nil, err
 		}
-		strict, insecure = own.strict, own.insecure
+		t = &own.transports
 	}
-	if c.Integration.Insecure {
-		return insecure, nil
+	switch {
+	case !c.Integration.Insecure:
+		return t.verified, nil
+	case c.Input.Strict:
+		return t.anyIssuer, nil
 	}
-	return strict, nil
+	return t.unverified, nil
 }

@@ -202,7 +202,7 @@ func newCaller(t *testing.T, b *closer) *caller {
 	}
 	p := New(cfg)
 	t.Cleanup(p.Close)
-	p.strict.direct.once = idleTimeout // the tests may be slow
+	p.verified.direct.once = idleTimeout // the tests may be slow
 	return &caller{
 		network: network,
 		pool:    p,

@@ -21,6 +21,8 @@ type Input struct {
 	// Body is the whole body if the integration reads it (ReadsBody).
 	Body    []byte
 	Context Context
+	// Strict is true if the cluster runs with --strict.
+	Strict bool
 	// Damaged is set by the mapping if decoding a body as text changed it.
 	Damaged bool
 	// Authorizer is the authorizer's context that is passed to functions, or nil if the method has no

@@ -41,7 +41,7 @@ type API struct {
 type Integration struct {
 	Type    string
 	Timeout time.Duration
-	// Insecure means that the backend's certificate is not verified.
+	// Insecure is the setting insecureSkipVerification. See package backendtls.
 	Insecure bool
 	// Link is the id of the VPC link through which the backend is called; empty: none.
 	Link string
@@ -52,6 +52,8 @@ type Integration struct {
 
 	// broken is the configuration error with which every call fails, or nil if the integration is usable.
 	broken error
+	// unmapped is the error with which every call fails in strict mode, or nil.
+	unmapped error
 
 	// method is the HTTP method of the backend request. If it is ANY or empty, the client's method is used.
 	method string
@@ -118,6 +120,7 @@ func (i *Integration) compile(in *apigatewayv1.Integration, api API) (err error)
 		if i.uri, err = parseURI(in.GetUri(), api.Variables); err != nil {
 			return err
 		}
+		i.unmapped = i.uri.unmapped(i.params, i.Type == HTTPProxy)
 	case AWS, AWSProxy:
 		if err = i.compileAWS(in, api); err != nil {
 			return err
@@ -143,6 +146,10 @@ func (i *Integration) compile(in *apigatewayv1.Integration, api API) (err error)
 
 // Broken returns the configuration error with which every call fails, or nil if the integration is usable.
 func (i *Integration) Broken() error { return i.broken }
+
+// Unmapped returns an error if the URI has a placeholder that AWS does not fill, but that Postern fills unless it runs
+// in strict mode.
+func (i *Integration) Unmapped() error { return i.unmapped }
 
 // Calls reports whether the integration calls a backend, which is true of every type except MOCK. Only such
 // integrations need a trace ID.

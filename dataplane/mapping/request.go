@@ -79,6 +79,9 @@ func (i *Integration) Request(in *Input) (Outgoing, error) {
 	if err := i.mapBody(in, &out); err != nil {
 		return Outgoing{}, err
 	}
+	if in.Strict && i.unmapped != nil {
+		return Outgoing{}, i.unmapped
+	}
 	from := &message{header: in.Header, host: in.Host, hidden: hiddenFromMappings, body: in.Body}
 	var err error
 	if out.URL, err = i.uri.expand(in, i.params, from, i.Type == HTTPProxy); err != nil {

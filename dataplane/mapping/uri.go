@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/dataplane/route"
@@ -25,6 +26,8 @@ type uriPart struct {
 	placeholder bool
 	authority   bool
 	query       bool
+	// greedy is true if the placeholder is written {name+}.
+	greedy bool
 }
 
 var errURL = errors.New("uri is not an http or https URL")
@@ -60,11 +63,11 @@ func parseURI(text string, variables map[string]string) (uri, error) {
 			break
 		}
 		name, tail, closed := strings.Cut(after, "}")
-		name = strings.TrimSuffix(name, "+")
+		name, greedy := strings.CutSuffix(name, "+")
 		if !closed || name == "" {
 			return uri{}, fmt.Errorf("uri has an unclosed brace at %q", "{"+after)
 		}
-		u.parts = append(u.parts, uriPart{text: name, placeholder: true, authority: authority, query: query})
+		u.parts = append(u.parts, uriPart{text: name, placeholder: true, authority: authority, query: query, greedy: greedy})
 		rest = tail
 	}
 	return u, nil
@@ -121,6 +124,22 @@ func parseURL(text string) (*url.URL, error) {
 	}
 	u.Fragment, u.RawFragment = "", ""
 	return u, nil
+}
+
+// unmapped returns an error for the first placeholder that AWS leaves in the URI. Only a proxy integration needs a
+// mapping for each placeholder, because the templates of other integrations can supply the values.
+func (u *uri) unmapped(mappings []mapping, proxy bool) error {
+	for _, p := range u.parts {
+		mapped := slices.ContainsFunc(mappings, func(m mapping) bool { return m.to == toPath && m.name == p.text })
+		switch {
+		case p.greedy:
+			return fmt.Errorf("uri has the placeholder {%s+}, which no mapping can fill: write {%[1]s}", p.text)
+		case p.placeholder && proxy && !mapped:
+			return fmt.Errorf("uri has the placeholder {%s} without a mapping: "+
+				"add integration.request.path.%[1]s to the integration's requestParameters", p.text)
+		}
+	}
+	return nil
 }
 
 // expand returns the URL for one call, which the caller may modify. Values come

@@ -8,6 +8,7 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -38,4 +39,38 @@ func DomainCertificate(v *state.View, account string, d *apigatewayv1.DomainName
 		return r, fmt.Errorf("the certificate %s does not cover the domain name %s", arn, d.GetDomainName())
 	}
 	return r, nil
+}
+
+// Presented returns the certificates that the clients of a load balancer's listener can get, without their keys. A
+// TCP listener passes on those of the application load balancer behind it, if there is one.
+func Presented(v *state.View, balancer *statev1.Record, l *statev1.Listener) []*edgev1.BalancerCertificate {
+	if l.GetListener().GetProtocol() == loadbalancer.TCP {
+		l = listenerBehind(v, balancer, l)
+	}
+	var all []*edgev1.BalancerCertificate
+	for _, arn := range Certificates(l) {
+		stored := Beside(v, balancer, arn).GetAcmCertificate()
+		c := &edgev1.BalancerCertificate{
+			Names:     stored.GetDetail().GetSubjectAlternativeNames(),
+			PrivateCa: stored.GetDetail().GetType() == "PRIVATE",
+		}
+		if stored.GetPrivateKey() != nil {
+			c.Chain = stored.GetChain()
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// listenerBehind returns the listener of the load balancer that is the target of l, or nil.
+func listenerBehind(v *state.View, balancer *statev1.Record, l *statev1.Listener) *statev1.Listener {
+	for _, action := range l.GetListener().GetDefaultActions() {
+		for _, tuple := range action.GetForwardConfig().GetTargetGroups() {
+			g := Beside(v, balancer, tuple.GetTargetGroupArn()).GetTargetGroup()
+			if targets := g.GetTargets(); g.GetGroup().GetTargetType() == "alb" && len(targets) > 0 {
+				return ListenerOn(Beside(v, balancer, targets[0].GetId()).GetLoadBalancer(), targets[0].GetPort())
+			}
+		}
+	}
+	return nil
 }

@@ -42,6 +42,7 @@ func Link(v *state.View, r *statev1.Record) *edgev1.VpcLink {
 		m.Routes = append(m.Routes, &edgev1.LinkRoute{BalancerArn: arn, Paths: []*edgev1.Path{other}})
 		for _, l := range b.GetListeners() {
 			route := &edgev1.LinkRoute{BalancerArn: arn, Port: uint32(l.GetListener().GetPort())}
+			route.Certificates = balancing.Presented(v, record, l)
 			for _, leg := range b.FromLink(r, l.GetListener().GetPort()) {
 				route.Paths = append(route.Paths, leg.Path())
 			}
