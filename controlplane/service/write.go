@@ -43,7 +43,11 @@ func Change[A proto.Message](ctx context.Context, cfg Config, req proto.Message,
 		if err != nil {
 			return nil, err
 		}
-		return Decided[proto.Message](d.Txn, d.Answer, d.Warnings...), nil
+		violations, err := enforceValidity(v, req, d.Txn)
+		if err != nil {
+			return nil, err
+		}
+		return Decided[proto.Message](d.Txn, d.Answer, append(violations, d.Warnings...)...), nil
 	}}
 	done, err := w.run(ctx)
 	if err != nil {
