@@ -36,7 +36,7 @@ type Cluster struct {
 
 // Options configures a cluster. The zero value gives the cluster of the functions Start and New.
 type Options struct {
-	// Strict makes the cluster refuse everything that AWS would refuse, like `postern dev --strict`.
+	// Strict makes the cluster enforce the AWS rules that otherwise cause only warnings, like `postern dev --strict`.
 	Strict bool
 }
 

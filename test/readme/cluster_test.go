@@ -18,6 +18,7 @@ func TestClusterPage(t *testing.T) {
 		optional.Tool(t, tool)
 	}
 	dir := filepath.Join(t.TempDir(), "cluster")
+	t.Setenv("POSTERN_STRICT", "true")
 	t.Setenv("POSTERN_CLUSTER_DIR", dir)
 	t.Cleanup(func() {
 		if _, err := os.Stat(dir); err != nil {

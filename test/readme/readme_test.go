@@ -92,7 +92,7 @@ func example(t *testing.T, path string) {
 	}
 }
 
-// TestTour starts `postern dev` with its defaults, as the README says, and runs
+// TestTour starts `postern dev --strict`, as the README says, and runs
 // the tour's commands.
 func TestTour(t *testing.T) {
 	for _, tool := range []string{"bash", "aws", "curl", "openssl", "python3"} {
@@ -127,12 +127,12 @@ func TestTour(t *testing.T) {
 	}
 }
 
-// startDev starts a cluster on the default ports and stops it at the test's end.
+// startDev starts a strict cluster on the default ports and stops it at the test's end.
 func startDev(t *testing.T, ctx context.Context, binary, ready string, args ...string) {
 	t.Helper()
 	// Not bound to ctx, which ends before the cleanup: the cluster should stop
 	// gracefully.
-	dev := exec.Command(binary, append([]string{"dev", "--ready-file", ready}, args...)...)
+	dev := exec.Command(binary, append([]string{"dev", "--strict", "--ready-file", ready}, args...)...)
 	var output bytes.Buffer
 	dev.Stdout, dev.Stderr = &output, &output
 	if err := dev.Start(); err != nil {

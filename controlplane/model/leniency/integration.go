@@ -14,6 +14,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/aws/partition"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -28,22 +29,27 @@ var anyVerbs = []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTION
 
 // integrations finds the deployed methods that cannot call their backend or authorizer on AWS.
 func integrations(v *state.View, account string) []Finding {
-	if !exists(v, statev1.Type_TYPE_FUNCTION) && !exists(v, statev1.Type_TYPE_SERVER) {
-		return nil
-	}
 	var found []Finding
 	for r := range records(v, statev1.Type_TYPE_STAGE, account) {
-		stage := r.GetStage()
-		variables := stage.GetVariables().GetEntries()
-		found = append(found, inDeployment(v, r, stage.GetDeploymentId(), variables)...)
-		if canary := stage.GetCanarySettings(); canary.GetDeploymentId() != "" {
-			merged := map[string]string{}
-			maps.Copy(merged, variables)
-			maps.Copy(merged, canary.GetStageVariableOverrides().GetEntries())
-			found = append(found, inDeployment(v, r, canary.GetDeploymentId(), merged)...)
+		for _, s := range servedBy(v, r) {
+			found = append(found, s.check()...)
 		}
 	}
 	return found
+}
+
+// servedBy returns the deployments of a stage and of its canary.
+func servedBy(v *state.View, r *statev1.Record) []*served {
+	stage := r.GetStage()
+	variables := stage.GetVariables().GetEntries()
+	all := []*served{newServed(v, r, stage.GetDeploymentId(), variables)}
+	if canary := stage.GetCanarySettings(); canary.GetDeploymentId() != "" {
+		merged := map[string]string{}
+		maps.Copy(merged, variables)
+		maps.Copy(merged, canary.GetStageVariableOverrides().GetEntries())
+		all = append(all, newServed(v, r, canary.GetDeploymentId(), merged))
+	}
+	return all
 }
 
 // served is a deployment as a stage serves it.
@@ -53,23 +59,35 @@ type served struct {
 	deployment string
 	access     functionaccess.Stage
 	found      []Finding
+	// links caches VPC links by their IDs.
+	links map[string]*edgev1.VpcLink
 }
 
-func inDeployment(v *state.View, stage *statev1.Record, id string, variables map[string]string) []Finding {
+func newServed(v *state.View, stage *statev1.Record, id string, variables map[string]string) *served {
 	k := stage.GetKey()
 	apiID, name, _ := strings.Cut(k.GetId(), "/")
-	s := &served{
+	return &served{
 		api:        beside(k, statev1.Type_TYPE_REST_API, apiID),
 		stage:      name,
 		deployment: id,
+		links:      map[string]*edgev1.VpcLink{},
 		access:     functionaccess.Stage{View: v, Account: k.GetAccount(), Region: k.GetRegion(), Variables: variables, Strict: true},
 	}
-	d := v.Get(beside(k, statev1.Type_TYPE_DEPLOYMENT, apiID+"/"+id)).GetDeployment()
+}
+
+func (s *served) content() *statev1.Deployment {
+	return s.access.View.Get(beside(s.api.Proto(), statev1.Type_TYPE_DEPLOYMENT, s.api.ID+"/"+s.deployment)).GetDeployment()
+}
+
+func (s *served) check() []Finding {
+	d := s.content()
 	used := map[string]bool{}
 	for _, resource := range d.GetResources() {
 		for verb, m := range resource.GetResourceMethods() {
 			used[m.GetAuthorizerId()] = true
 			s.checkFunction(verb, resource.GetPath(), m)
+			s.checkPlaceholders(verb, resource.GetPath(), m.GetMethodIntegration())
+			s.checkCertificate(verb, resource.GetPath(), m.GetMethodIntegration())
 			s.checkServer(verb, resource.GetPath(), m.GetMethodIntegration())
 		}
 	}

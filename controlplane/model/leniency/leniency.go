@@ -1,8 +1,9 @@
 // Package leniency finds the parts of a configuration that fail on AWS, but that Postern accepts unless it runs with
 // --strict. docs/strict.md lists the leniencies. The leader logs new findings, stack operations report them as events,
-// and `postern warnings` and the console list them.
+// and `postern warnings` and the console list them. Gaps finds what even strict mode does not check.
 //
-// The package is pure: the findings depend only on a View.
+// The findings depend only on a View, except that imported certificates are checked against the clock and the
+// system's certificate authorities.
 package leniency
 
 import (
@@ -43,6 +44,7 @@ var checks = []func(v *state.View, account string) []Finding{
 	domainNames,
 	linkTargets,
 	resolverRoutes,
+	invalidSettings,
 }
 
 // Find returns the findings about an account's objects, or about all objects if account is empty. The order is stable.
@@ -51,6 +53,11 @@ func Find(v *state.View, account string) []Finding {
 	for _, check := range checks {
 		all = append(all, check(v, account)...)
 	}
+	return sorted(all)
+}
+
+// sorted puts findings in a stable order, and removes duplicates.
+func sorted(all []Finding) []Finding {
 	slices.SortFunc(all, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Subject.String(), b.Subject.String()), cmp.Compare(a.Message, b.Message))
 	})
@@ -66,14 +73,6 @@ func records(v *state.View, t statev1.Type, account string) iter.Seq[*statev1.Re
 			}
 		}
 	}
-}
-
-// exists reports whether the state has any record of a type.
-func exists(v *state.View, t statev1.Type) bool {
-	for range v.All(t) {
-		return true
-	}
-	return false
 }
 
 // beside returns the key of a record in the same account and region as k.

@@ -3,21 +3,37 @@ package admin
 import (
 	"context"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/posternhq/postern/controlplane/model/leniency"
 	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/service/apigateway"
+	"github.com/posternhq/postern/controlplane/service/ec2"
 	"github.com/posternhq/postern/controlplane/state"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 // ListWarnings lists the parts of the configuration that would fail on AWS. The operator sees those of all accounts.
-func (a *server) ListWarnings(ctx context.Context, _ *adminv1.ListWarningsRequest) (*adminv1.ListWarningsResponse, error) {
+func (a *server) ListWarnings(ctx context.Context, req *adminv1.ListWarningsRequest) (*adminv1.ListWarningsResponse, error) {
 	v, err := service.View(ctx, a.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
-	answer := &adminv1.ListWarningsResponse{Strict: v.Settings().GetStrict()}
-	for _, f := range leniency.Find(v, a.onlyOf(ctx, v)) {
-		answer.Warnings = append(answer.Warnings, &adminv1.Warning{
+	account := a.onlyOf(ctx, v)
+	answer := &adminv1.ListWarningsResponse{Strict: v.Settings().GetStrict(), Warnings: warningsOf(leniency.Find(v, account))}
+	if req.GetWithGaps() {
+		answer.Gaps = warningsOf(leniency.Gaps(v, account, leniency.GapSources{
+			Authenticates: a.cfg.Guarded,
+			Ineffective:   []func(proto.Message) []string{apigateway.Ineffective, ec2.Ineffective},
+		}))
+	}
+	return answer, nil
+}
+
+func warningsOf(findings []leniency.Finding) []*adminv1.Warning {
+	var all []*adminv1.Warning
+	for _, f := range findings {
+		all = append(all, &adminv1.Warning{
 			Kind:        string(f.Kind),
 			Account:     f.Subject.Account,
 			Region:      f.Subject.Region,
@@ -26,5 +42,5 @@ func (a *server) ListWarnings(ctx context.Context, _ *adminv1.ListWarningsReques
 			Message:     f.Message,
 		})
 	}
-	return answer, nil
+	return all
 }

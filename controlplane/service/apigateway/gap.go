@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/dataplane/mapping/template"
 	"github.com/posternhq/postern/dataplane/schema"
@@ -165,3 +167,6 @@ func addResource(f *service.FoundGaps, r *apigatewayv1.Resource) {
 		f.Add(verb+" "+r.GetPath(), r.GetResourceMethods()[verb])
 	}
 }
+
+// Ineffective describes the settings in a message that the service stores without effect.
+func Ineffective(m proto.Message) []string { return gaps.In(m) }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/posternhq/postern/controlplane/service"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -40,3 +42,6 @@ var gaps = service.NewGaps(service.GapRows{
 		(*ec2v1.PeeringConnectionOptions).GetAllowDnsResolutionFromRemoteVpc,
 		"allowDnsResolutionFromRemoteVpc: instances have no public host names"),
 })
+
+// Ineffective describes the settings in a message that the service stores without effect.
+func Ineffective(m proto.Message) []string { return gaps.In(m) }

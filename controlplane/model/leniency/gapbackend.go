@@ -1,0 +1,77 @@
+package leniency
+
+import (
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/dataplane/mapping"
+	"github.com/posternhq/postern/internal/aws/lambda"
+	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// stage finds the gaps in the calls that a stage makes.
+func (g *gapSearch) stage() {
+	for _, s := range servedBy(g.view, g.record) {
+		d := s.content()
+		for _, resource := range d.GetResources() {
+			for _, m := range resource.GetResourceMethods() {
+				s.backendGaps(m.GetMethodIntegration())
+			}
+		}
+		for _, a := range d.GetAuthorizers() {
+			s.functionGaps(a.GetAuthorizerUri())
+		}
+		g.found = append(g.found, s.found...)
+	}
+}
+
+func (s *served) backendGaps(in *apigatewayv1.Integration) {
+	uri := s.filled(in.GetUri())
+	called, _, isService := mapping.ParseServiceURI(uri)
+	switch {
+	case in.GetType() == mapping.Mock:
+	case called.Name == "lambda":
+		s.functionGaps(uri)
+	case isService:
+		if called.Name != "ssm" && !strings.HasSuffix(called.Name, "s3") {
+			s.add(ResourcePolicy, "", "API %s calls %s. Postern checks the integration's role, but not the policy of a queue, "+
+				"a topic or another resource of that service.", s.api.ID, called.Name)
+		}
+	case in.GetConnectionType() == "VPC_LINK":
+		if len(s.destination(in).Addresses) > 0 {
+			s.add(BackendAddress, "", "API %s calls a load balancer at an address from a setting, so no listener, target group or "+
+				"security group of that load balancer is checked.", s.api.ID)
+		}
+	default:
+		if u, err := url.Parse(uri); err == nil && isLocalHost(u.Hostname()) {
+			s.add(BackendAddress, "", "API %s calls %s without a VPC link. On AWS, such an integration reaches only public addresses.",
+				s.api.ID, u.Hostname())
+		}
+	}
+}
+
+func (s *served) functionGaps(uri string) {
+	arn, ok := lambda.ARNOf(s.filled(uri))
+	parts := strings.Split(arn, ":")
+	if !ok || len(parts) < 7 {
+		return
+	}
+	key := state.Key{Type: statev1.Type_TYPE_FUNCTION, Account: parts[4], Region: parts[3], ID: parts[6]}
+	if s.access.View.Get(key) == nil {
+		s.add(OwnFunction, "", "API %s calls the function %s, which is not deployed in Postern. If you run it yourself, "+
+			"its invoke permission, role and network are not checked.", s.api.ID, key.ID)
+	}
+}
+
+// isLocalHost reports whether a host cannot be on the internet.
+func isLocalHost(host string) bool {
+	if address, err := netip.ParseAddr(host); err == nil {
+		return !address.IsGlobalUnicast() || address.IsPrivate()
+	}
+	dot := strings.LastIndexByte(host, '.')
+	return host != "" && (dot < 0 || slices.Contains([]string{".internal", ".local", ".localhost"}, host[dot:]))
+}

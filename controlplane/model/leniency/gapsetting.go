@@ -1,0 +1,87 @@
+package leniency
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/model/balancing"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// noEffect reports settings of the current record that Postern stores without implementing them.
+func (g *gapSearch) noEffect(settings ...string) {
+	if len(settings) > 0 {
+		g.add(NoEffect, "These settings of the %s %s have no effect: %s.", state.TypeName(g.key.Type), g.key.ID, strings.Join(settings, "; "))
+	}
+}
+
+// onlyStored returns the check for a type whose records have no effect at all.
+func onlyStored(consequence string) func(*gapSearch) {
+	return func(g *gapSearch) {
+		g.add(NoEffect, "Postern only stores the %s %s: %s.", state.TypeName(g.key.Type), g.key.ID, consequence)
+	}
+}
+
+func (g *gapSearch) bucket() {
+	names := slices.Sorted(maps.Keys(g.record.GetBucket().GetSettings()))
+	g.noEffect(slices.DeleteFunc(names, func(name string) bool { return name == "BucketPolicy" })...)
+}
+
+func (g *gapSearch) functionSettings(f *statev1.Function) {
+	var names []string
+	note := func(set bool, name string) {
+		if set && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	cfg := f.GetConfiguration()
+	note(cfg.GetDeadLetterConfig() != nil, "DeadLetterConfig")
+	note(len(cfg.GetFileSystemConfigs()) > 0, "FileSystemConfigs")
+	note(cfg.GetKmsKeyArn() != "", "KMSKeyArn")
+	note(cfg.GetTracingConfig().GetMode() == "Active", "TracingConfig")
+	note(cfg.GetSnapStart().GetApplyOn() == "PublishedVersions", "SnapStart")
+	for _, layer := range cfg.GetLayers() {
+		note(!strings.Contains(layer.GetArn(), ":"+g.key.Account+":"), "the layer "+layer.GetArn())
+	}
+	for _, alias := range f.GetAliases() {
+		note(len(alias.GetRoutingConfig().GetAdditionalVersionWeights()) > 0, "the RoutingConfig of the alias "+alias.GetName())
+	}
+	for _, s := range f.GetSettings() {
+		note(s.GetEvents() != nil, "EventInvokeConfig")
+		note(s.GetProvisioned() != nil, "ProvisionedConcurrencyConfig")
+		note(s.GetUrl().GetInvokeMode() == "RESPONSE_STREAM", "InvokeMode")
+	}
+	g.noEffect(names...)
+}
+
+// effectiveAttributes lists the attributes of load balancers and target groups that Postern implements.
+var effectiveAttributes = []string{
+	balancing.DeletionProtection, balancing.PreserveClientIP, loadbalancer.ClientPort, loadbalancer.CrossZone,
+	loadbalancer.ForwardedFor, loadbalancer.HTTP2, loadbalancer.IdleTimeout, loadbalancer.PreserveHost, loadbalancer.ProxyProtocol,
+}
+
+func (g *gapSearch) attributes(given, defaults balancing.Attributes) {
+	g.noEffect(slices.DeleteFunc(slices.Sorted(maps.Keys(given)), func(key string) bool {
+		return given[key] == defaults[key] || slices.Contains(effectiveAttributes, key)
+	})...)
+}
+
+func (g *gapSearch) balancer() {
+	b := g.record.GetLoadBalancer()
+	g.attributes(b.GetAttributes(), balancing.BalancerAttributes(&statev1.LoadBalancer{Balancer: b.GetBalancer()}))
+	for _, l := range b.GetListeners() {
+		for _, rule := range balancing.Rules(l) {
+			if loadbalancer.Action(rule).GetForwardConfig().GetTargetGroupStickinessConfig().GetEnabled() {
+				g.noEffect("TargetGroupStickinessConfig")
+			}
+		}
+	}
+}
+
+func (g *gapSearch) targetGroup() {
+	group := g.record.GetTargetGroup()
+	g.attributes(group.GetAttributes(), balancing.GroupAttributes(&statev1.TargetGroup{Group: group.GetGroup()}))
+}
