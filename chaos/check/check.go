@@ -58,7 +58,7 @@ var Titles = [...]string{
 	2:  "control-plane operations are linearizable",
 	3:  "an edge's version never goes back",
 	4:  "one version decides a request",
-	5:  "after wait, no edge decides by an older version",
+	5:  "after wait, no edge or resolver uses an older version",
 	6:  "bad snapshots are never served",
 	7:  "edges and DNS answer without a control plane",
 	8:  "beyond the staleness bound, an edge denies",

@@ -105,7 +105,7 @@ type convergence struct {
 }
 
 func (c *convergence) add(l history.Line) {
-	if l.Kind != history.Wait || !c.faults.any || len(c.faults.active) > 0 || l.Call < c.faults.healed {
+	if l.Kind != history.Wait || l.Target == history.DNS || !c.faults.any || len(c.faults.active) > 0 || l.Call < c.faults.healed {
 		return
 	}
 	if c.since < c.faults.healed || c.since == 0 {

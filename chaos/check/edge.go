@@ -140,29 +140,6 @@ func (a *atomicity) verdict() Verdict {
 	return a.first.verdict()
 }
 
-// barrier checks guarantee 5: after a wait for a version, no edge uses an older version.
-type barrier struct {
-	first
-	waits maxima
-}
-
-func (b *barrier) add(l history.Line) {
-	if l.Kind == history.Wait && l.Outcome == history.OK {
-		b.waits.add(l)
-	}
-	if !decided(l) || b.faults.mayDeny(l) {
-		return
-	}
-	wait, ok := b.waits.before(l.Call)
-	if !ok {
-		return
-	}
-	if l.Version < wait.Version {
-		b.violated(fmt.Sprintf("%s decided by version %d after the wait for %d was done", l.Target, l.Version, wait.Version), wait, l)
-	}
-	b.saw()
-}
-
 // snapshots checks guarantee 6: while an edge receives bad snapshots, it keeps serving the deployments of
 // its last good version.
 type snapshots struct {

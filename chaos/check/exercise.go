@@ -32,7 +32,7 @@ var exercises = [...]struct {
 	2:  {nodes | clients, "a fault of a node or of its clients' connections, and reads or writes after it"},
 	3:  {nodes | edges, "a fault of a node or an edge, and calls after it"},
 	4:  {nodes | edges, "a fault of a node or an edge, and calls after it"},
-	5:  {nodes | edges, "a fault of a node or an edge, a wait, and calls after both"},
+	5:  {nodes | edges | servers, "a fault of a node, an edge or DNS, a wait, and calls or DNS queries after both"},
 	6:  {edges, "bad snapshots for an edge that is called"},
 	7:  {nodes, "a fault that leaves the cluster without a leader, and calls or DNS queries meanwhile"},
 	8:  {edges, "an edge with a staleness bound, cut off from all nodes for longer than that, and calls to it"},

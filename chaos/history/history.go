@@ -43,8 +43,8 @@ const (
 	Insist Kind = "insist"
 	// Resolve looks up the name Key. Value is the address, or empty if there is none.
 	Resolve Kind = "resolve"
-	// Wait waits until all edges and DNS servers serve the configuration Version. If Target is Edges, it
-	// waits only for the edges.
+	// Wait waits until all edges and DNS servers serve the configuration Version. If Target is Edges or DNS,
+	// it waits only for those places.
 	Wait Kind = "wait"
 	// Forge calls a private API from outside any VPC, with headers that claim a VPC endpoint as the origin.
 	Forge Kind = "forge"
@@ -68,6 +68,10 @@ const (
 	Healed Kind = "healed"
 	// Name records a change of the DNS name Key at Version. Value is "added" or "removed".
 	Name Kind = "name"
+	// RecheckAdded and RecheckRemoved record the answer of the resolver Target for the name Key. The name was
+	// added or removed before the last wait for DNS began. Value is the address, or empty if there is none.
+	RecheckAdded   Kind = "recheck-added"
+	RecheckRemoved Kind = "recheck-removed"
 	// Place records that Target, an edge or a DNS server, has applied the configuration up to Version.
 	Place Kind = "place"
 	// Leader means that Target is the leader.
@@ -184,6 +188,8 @@ const (
 	Clients = "clients"
 	// Edges is the Target of a call that any edge may answer.
 	Edges = "edges"
+	// DNS is the Target of a wait for name servers and resolvers.
+	DNS = "dns"
 	// Settle is the Client name of the final wait for the newest version, which runs after the load has
 	// stopped.
 	Settle = "settle"

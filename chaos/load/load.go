@@ -77,6 +77,8 @@ type Load struct {
 	gate      gate
 	private   private
 	lifetime  Lifetime
+	// rechecker is nil if the load does not test the barrier in DNS.
+	rechecker *Rechecker
 	// turn allows only one client at a time to change an API's association with the VPC endpoint. It guards
 	// aliases.
 	turn    sync.Mutex
@@ -102,6 +104,9 @@ func New(ctx context.Context, cfg Config) (*Load, error) {
 	if err := l.prepare(ctx); err != nil {
 		return nil, fmt.Errorf("prepare the load: %w", err)
 	}
+	if err := l.prepareRechecker(ctx); err != nil {
+		return nil, fmt.Errorf("prepare the check of the barrier in DNS: %w", err)
+	}
 	return l, nil
 }
 
@@ -119,6 +124,7 @@ func (l *Load) Run(ctx context.Context) error {
 	running := map[string]context.CancelFunc{}
 	group.Go(func() error { l.observe(ctx); return nil })
 	group.Go(func() error { l.waits(ctx); return nil })
+	group.Go(func() error { l.recheck(ctx); return nil })
 	group.Go(func() error { machine(ctx, l.cfg.Record); return nil })
 	for {
 		// Processes are added and removed while the load runs.

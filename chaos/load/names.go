@@ -24,6 +24,7 @@ func Settings() *adminv1.Settings {
 	name := "experiment"
 	return &adminv1.Settings{DnsProfile: &name, CustomDnsProfile: &statev1.DnsProfile{
 		Sync:        &statev1.DelayDistribution{Kind: "fixed", Values: []int64{int64(100 * time.Millisecond)}},
+		Endpoint:    &statev1.DelayDistribution{Kind: "fixed", Values: []int64{int64(500 * time.Millisecond)}},
 		PositiveTtl: 2,
 	}}
 }

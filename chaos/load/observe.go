@@ -81,6 +81,14 @@ func (o *observer) close() {
 }
 
 func (o *observer) admin(m Member) adminv1.AdminClient {
+	conn := o.conn(m)
+	if conn == nil {
+		return nil
+	}
+	return adminv1.NewAdminClient(conn)
+}
+
+func (o *observer) conn(m Member) *grpc.ClientConn {
 	conn := o.conns[m.API]
 	if conn == nil {
 		var err error
@@ -92,7 +100,7 @@ func (o *observer) admin(m Member) adminv1.AdminClient {
 		}
 		o.conns[m.API] = conn
 	}
-	return adminv1.NewAdminClient(conn)
+	return conn
 }
 
 // status asks all nodes for their status, concurrently because a node may hang. A node counts as the leader

@@ -54,13 +54,13 @@ func (l *cluster) startDNS(m *member) error {
 
 const typeA = 1
 
-// resolve looks up a name at the public resolver. The address is "" if the name has none.
-func (d *dnsProcess) resolve(name string, from netip.Addr) (address string, ttl uint32, answered bool) {
-	if !d.handler.Ready() {
+// resolve looks up a name at a resolver, which may be nil. The address is "" if the name has none.
+func resolve(resolver *message.Handler, name string, from netip.Addr) (address string, ttl uint32, answered bool) {
+	if resolver == nil || !resolver.Ready() {
 		return "", 0, false
 	}
 	name = strings.ToLower(name) + "."
-	reply := d.handler.Responder.Respond(message.Query{Name: name, Key: name, Type: typeA, Source: from})
+	reply := resolver.Responder.Respond(message.Query{Name: name, Key: name, Type: typeA, Source: from})
 	const noError, noName = 0, 3
 	if reply.Rcode != noError && reply.Rcode != noName {
 		return "", 0, false

@@ -63,6 +63,7 @@ type load struct {
 	gate      gate
 	private   private
 	lifetime  clients.Lifetime
+	rechecker *clients.Rechecker
 	aliases   []alias
 	// next is the index of the next alias to change.
 	next int
@@ -141,6 +142,7 @@ func (l *load) run(ctx context.Context, seed uint64) *sched.Group {
 	}
 	group.Go(func() { l.observe(ctx) })
 	group.Go(func() { l.waits(ctx) })
+	group.Go(func() { l.recheck(ctx) })
 	return group
 }
 
@@ -455,7 +457,7 @@ func (l *load) lookUp(ctx context.Context, c *client, name string) {
 	err := errUnreachable
 	if link := l.network.connect(l.p, c.at.process); link != nil {
 		served := c.at.dns
-		err = l.exchange(ctx, link, overhead, func(context.Context) { address, ttl, ok = served.resolve(name, internet) })
+		err = l.exchange(ctx, link, overhead, func(context.Context) { address, ttl, ok = resolve(served.handler, name, internet) })
 	}
 	answered(func(line *history.Line) {
 		switch {

@@ -145,6 +145,10 @@ func (l *load) prepare(ctx context.Context) error {
 	if err := l.connect(ctx, node); err != nil {
 		return fmt.Errorf("connect the private API: %w", err)
 	}
+	l.rechecker = &clients.Rechecker{Record: l.record.Recorder, Resolve: l.resolveInVPC}
+	if err := l.rechecker.Prepare(ctx, l.conn(node)); err != nil {
+		return fmt.Errorf("prepare the check of the barrier in DNS: %w", err)
+	}
 	_, err = l.wait(ctx, edges)
 	return err
 }

@@ -36,6 +36,7 @@ const (
 	edgeRestarts = "1s links edge1 nodes cut for 6s, 500ms process edge1 kill for 500ms"
 	outage       = "1s process nodes kill for 8s, 500ms process edge1 kill for 500ms"
 	dnsCut       = "0s links dns1 nodes cut for 2s"
+	longDNSCut   = "0s links dns1 nodes cut for 6s"
 	oldSnapshots = "0s snapshots edge1 old for 4s"
 	unsigned     = "0s snapshots edge1 unsigned for 4s"
 	uncompilable = "0s snapshots edge1 uncompilable for 4s"
@@ -64,6 +65,9 @@ var mutations = []mutation{
 	{"restart-from-old-cache", "goes on from an old part of its cache after a restart", 3, edgeRestarts, ""},
 	{"ack-before-install", "acknowledges a snapshot before it decides by it", 5, none, ""},
 	{"wait-ignores-unreachable", "ends a wait although an edge is cut off", 5, edgeCut, ""},
+	{"wait-ignores-effects", "ends a wait while an endpoint is pending", 5, none, ""},
+	{"wait-ignores-caches", "ends a wait while a resolver has cached an older answer", 5, none, ""},
+	{"wait-ignores-dns-server", "ends a wait although a DNS server is cut off", 5, longDNSCut, ""},
 	{"accept-unsigned", "accepts a snapshot without a signature", 6, unsigned, ""},
 	{"nack-drops-all", "gives up its whole snapshot for one resource that it can't read", 6, uncompilable, ""},
 	{"empty-without-stream", "forgets its snapshot when the control plane is gone", 7, allKilled, ""},
