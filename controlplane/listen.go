@@ -116,6 +116,7 @@ func (s *Server) listenHTTP() error {
 		CA:       s.cfg.CA.PEM,
 		Forward:  s.forward,
 		KeyOwner: s.keyOwner,
+		Admit:    s.relay.Admit,
 		Connect:  s.cfg.Connect,
 		Extra: map[string]http.Handler{
 			"/readyz/": debughttp.Readiness(s.Ready),
@@ -140,7 +141,7 @@ func (s *Server) listenHTTP() error {
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true)
 	s.http = &http.Server{
-		Handler:           s.closing.http(handler),
+		Handler:           s.closing.http(s.withOrigin(handler)),
 		Protocols:         protocols,
 		TLSConfig:         s.cfg.Identity.StrangerTLS(),
 		ReadHeaderTimeout: 10 * time.Second,

@@ -25,10 +25,12 @@ func (s *Server) connectOtherServices() {
 		Registerer: s.cfg.Registerer,
 	})
 	s.relay = relay.New(relay.Config{
-		View:     s.node.Store().View,
-		Services: func() relay.Services { return s.gateway },
-		Other:    s.forward.Transport,
-		Open:     s.cfg.Auth == AuthNone,
+		View:         s.node.Store().View,
+		Services:     func() relay.Services { return s.gateway },
+		Other:        s.forward.Transport,
+		FunctionCall: s.guard.FunctionCall,
+		RecordCall:   s.recordCall,
+		Open:         s.cfg.Auth == AuthNone,
 	})
 }
 

@@ -132,6 +132,7 @@ func New(cfg Config) (*Server, error) {
 		View:       s.proposer().ReadView,
 		Latest:     s.node.StaleView,
 		Keyring:    keyring,
+		RecordCall: s.recordCall,
 		Open:       cfg.Auth == AuthNone,
 		Registerer: cfg.Registerer,
 		Logger:     cfg.Logger.With("component", "guard", "node", cfg.ID),
@@ -215,6 +216,7 @@ func (s *Server) registerServices() {
 		AllowReset:  s.cfg.Auth == AuthNone,
 		Servers:     s.servers,
 		Save:        s.saveBackup,
+		RecordCall:  s.recordCall,
 		EditedSince: apigateway.EditedSince,
 	}))
 	clusterv1.RegisterPeerServer(s.rpc, peerServer{

@@ -121,7 +121,8 @@ func As(ctx context.Context, caller map[string]string) context.Context {
 func ForCaller(ctx context.Context) context.Context {
 	md := Metadata(ctx).Copy()
 	delete(md, Forwarded)
-	return metadata.NewOutgoingContext(ctx, md)
+	// The service's own call does not cross the caller's VPC endpoint.
+	return metadata.NewOutgoingContext(WithOrigin(ctx, nil), md)
 }
 
 // Get returns the value of a metadata key in an incoming call, or "" if there is none. name must be in
@@ -158,6 +159,10 @@ func Describe(ctx context.Context, r *policy.Request) {
 	r.Set(policy.KeySecureTransport, secure)
 	r.Set(policy.KeyUserAgent, Get(ctx, UserAgent))
 	r.Set(policy.KeyRequestedRegion, Get(ctx, Region))
+	conditions, _ := ctx.Value(conditionsKey{}).(map[string][]string)
+	for key, values := range conditions {
+		r.SetContext(key, values...)
+	}
 }
 
 // Stream returns s with another context.

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/model/identity"
+	"github.com/posternhq/postern/controlplane/model/serviceaccess"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/internal/clock"
@@ -17,40 +19,45 @@ func (r *Relay) authorize(v *state.View, caller *identity.Holder, q *request) (d
 	if err != nil {
 		return "", misconfigured("%v", err)
 	}
+	call := serviceaccess.Call{View: v, Caller: caller, Held: held, Lenient: !v.Settings().GetStrict()}
 	for _, needed := range q.permissions() {
-		asked := &policy.Request{Action: needed.action, Resource: []byte(needed.resource), Time: clock.Now()}
-		caller.Describe(asked)
-		asked.Set(policy.KeySecureTransport, "true")
-		asked.Set(policy.KeyRequestedRegion, q.region)
-		asked.Set(policy.KeyResourceAccount, caller.Account)
-		if prefix := q.URL.Query()["prefix"]; prefix != nil {
-			asked.SetContext("s3:prefix", prefix...)
+		if denial := q.denial(call, needed); denial != "" {
+			return denial, nil
 		}
-		all := held.Ask(asked)
-		all.SameAccount = true
-		all.Resource = identity.BucketVerdict(v, caller.Account, asked)
-		if outcome := all.Outcome(); !outcome.Allowed() {
-			return denialMessage(caller, needed, outcome), nil
-		}
-		if parts := strings.SplitN(needed.resource, ":", 6); len(parts) == 6 && parts[4] != "" && parts[4] != caller.Account {
-			return "", misconfigured("%s is not in the account %s, so its own policy must allow the call, and Postern cannot "+
-				"evaluate the policies of resources on another server", needed.resource, caller.Account)
+		if reason := needed.foreignTo(caller.Account); reason != "" {
+			return "", misconfigured("%s", reason)
 		}
 	}
 	return "", nil
 }
 
-func denialMessage(caller *identity.Holder, needed access, outcome policy.Outcome) string {
-	source := outcome.Source
-	if source != policy.SourceBoundary && source != policy.SourceSession && outcome.Effect != policy.ExplicitDeny {
-		source = policy.SourceIdentity
+// denial returns AWS's message if the caller lacks a permission, and otherwise "".
+func (q *request) denial(call serviceaccess.Call, needed access) string {
+	if outcome := call.Decide(q.policyRequest(call, needed)); !outcome.Allowed() {
+		return serviceaccess.Denial(call.Caller.ARN(), needed.action, needed.resource, outcome)
 	}
-	reason := fmt.Sprintf("because no %s allows the %s action", source, needed.action)
-	switch {
-	case outcome.Effect == policy.ExplicitDeny && source == policy.SourceIdentity:
-		reason = "with an explicit deny in an identity-based policy"
-	case outcome.Effect == policy.ExplicitDeny:
-		reason = "with an explicit deny in a " + source.String()
+	return ""
+}
+
+func (q *request) policyRequest(call serviceaccess.Call, needed access) *policy.Request {
+	asked := call.Request(needed.action, needed.resource, q.region, clock.Now())
+	if q.service.ID == "s3" {
+		for key, values := range serviceaccess.S3Conditions(q.Request) {
+			asked.SetContext(key, values...)
+		}
 	}
-	return fmt.Sprintf("User: %s is not authorized to perform: %s on resource: %s %s", caller.ARN(), needed.action, needed.resource, reason)
+	if namespace := q.text("Namespace"); q.service.ID == "cloudwatch" && namespace != "" {
+		asked.SetContext("cloudwatch:namespace", namespace)
+	}
+	return asked
+}
+
+// foreignTo explains why access to a resource of another account cannot be decided. It returns "" for the account's
+// own resources.
+func (a access) foreignTo(account string) string {
+	if parts := strings.SplitN(a.resource, ":", 6); len(parts) < 6 || !envelope.IsAccount(parts[4]) || parts[4] == account {
+		return ""
+	}
+	return fmt.Sprintf("%s is not in the account %s, so its own policy must allow the call, and Postern cannot "+
+		"evaluate the policies of resources on another server", a.resource, account)
 }

@@ -2,6 +2,7 @@ package relay
 
 import (
 	"cmp"
+	"encoding/xml"
 	"maps"
 	"net/url"
 	"slices"
@@ -39,6 +40,14 @@ func (q *request) permissions() []access {
 		resources = []string{q.text("StreamARN"), q.arn("stream/", q.text("StreamName"))}
 	case "firehose":
 		resources = []string{q.arn("deliverystream/", q.text("DeliveryStreamName"))}
+	case "apigateway":
+		action = q.Method
+	case "secretsmanager":
+		resources = []string{onlyARN(q.text("SecretId"))}
+	case "kms":
+		resources = []string{q.keyARN()}
+	case "cognito-idp":
+		resources = []string{q.arn("userpool/", q.text("UserPoolId"))}
 	case "events":
 		for _, entry := range listOf(q.parameters["Entries"]) {
 			resources = append(resources, q.arn("event-bus/", cmp.Or(textOf(entry, "EventBusName"), "default")))
@@ -66,7 +75,30 @@ func (q *request) permission(operation, resource string) access {
 	if prefix == "monitoring" {
 		prefix = "cloudwatch"
 	}
-	return access{action: prefix + ":" + operation, resource: cmp.Or(resource, "*")}
+	action := prefix + ":" + operation
+	return access{action: cmp.Or(renamedActions[action], action), resource: cmp.Or(resource, "*")}
+}
+
+// renamedActions maps operations to their IAM actions, where the names differ.
+var renamedActions = map[string]string{
+	"bedrock:Converse":       "bedrock:InvokeModel",
+	"bedrock:ConverseStream": "bedrock:InvokeModelWithResponseStream",
+	"lambda:Invoke":          "lambda:InvokeFunction",
+}
+
+func onlyARN(name string) string {
+	if !strings.HasPrefix(name, "arn:") {
+		return ""
+	}
+	return name
+}
+
+// keyARN returns the ARN of the KMS key that a request names, or "" if it names none or an alias.
+func (q *request) keyARN() string {
+	if strings.Contains(q.text("KeyId"), "alias/") {
+		return ""
+	}
+	return q.arn("key/", q.text("KeyId"))
 }
 
 // arn returns the ARN of a resource in the caller's account. It returns name itself if that is empty or
@@ -193,6 +225,16 @@ func (q *request) s3Permissions() []access {
 	case bucket == "":
 		resource = "*"
 	case q.operation == "DeleteObjects":
+		var listed struct {
+			Keys []string `xml:"Object>Key"`
+		}
+		if xml.Unmarshal(q.body, &listed) == nil && len(listed.Keys) > 0 {
+			var needed []access
+			for _, key := range listed.Keys {
+				needed = append(needed, q.permission(action, arn(bucket+"/"+key)))
+			}
+			return needed
+		}
 		resource = arn(bucket + "/*")
 	case key == "":
 		resource = arn(bucket)

@@ -1,6 +1,7 @@
 // Package relay makes the calls of AWS service integrations, for edges and for test invocations. For each
 // request it assumes the integration's role, evaluates the role's policies, and sends the request either to
-// Postern's own S3 or Systems Manager, or to the server that --other-services names.
+// Postern's own S3 or Systems Manager, or to the server that --other-services names. It applies the
+// same check to the requests that deployed functions send to that server.
 //
 // The work is done on a node, so that edges hold no AWS credentials and need no route to the other server.
 // The policies are evaluated here because emulators such as moto check no permissions. The package reads
@@ -20,9 +21,11 @@ import (
 
 	"github.com/posternhq/postern/controlplane/api/forward"
 	"github.com/posternhq/postern/controlplane/model/identity"
+	"github.com/posternhq/postern/controlplane/model/serviceaccess"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane/integration"
 	"github.com/posternhq/postern/internal/clock"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
@@ -44,6 +47,10 @@ type Config struct {
 	Services func() Services
 	// Other returns the transport to the server that provides a forwarded service.
 	Other func(service string) http.RoundTripper
+	// FunctionCall returns the caller of a request, or nil if the caller is not a deployed function.
+	FunctionCall func(ctx context.Context, accessKeyID, account string) (*serviceaccess.Call, error)
+	// RecordCall stores a warning about a call that AWS may deny.
+	RecordCall func(*statev1.ObservedCall)
 	// Open is true if the cluster does not authenticate callers.
 	Open bool
 }

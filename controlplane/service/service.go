@@ -3,15 +3,14 @@ package service
 import (
 	"context"
 	"crypto/rand"
-	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
 	"io"
 	"log/slog"
 	"math/big"
-	"strings"
 	"time"
 
+	"github.com/posternhq/postern/controlplane/model/ec2kind"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/clock"
 	"github.com/posternhq/postern/internal/pki"
@@ -141,10 +140,7 @@ func (cfg Config) EC2ID(prefix string) string {
 // DerivedID computes a deterministic ID for a resource that exists exactly once per owner, such as an
 // account or a VPC. The ID depends only on the strings in of, which identify the owner, so it does not need
 // to be stored.
-func DerivedID(prefix string, of ...string) string {
-	sum := sha256.Sum256([]byte(strings.Join(append(of, prefix), "\x00")))
-	return prefix + "-0" + hex.EncodeToString(sum[:8])
-}
+func DerivedID(prefix string, of ...string) string { return ec2kind.DerivedID(prefix, of...) }
 
 // Timestamp formats a time as EC2 and Route 53 do.
 func Timestamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }

@@ -34,7 +34,7 @@ var knownActions = []serviceActions{
 		ExplainDecision ExplainName FollowDnsChanges GetCanaryCounts GetSettings GetTraffic HashState KeepServer
 		ListAccounts ListAuditEvents ListCertificates ListDecisions ListDnsChanges ListDnsFaults
 		ListPeers ListServers ListWarnings
-		ReadLogs RegisterPlaces RemovePeer RemovePlace RemoveServer Reset RevokeCertificate SaveSnapshot SetDnsFault Status
+		ReadLogs RegisterPlaces RemovePeer RemovePlace RemoveServer Reset RevokeCertificate RouteFunctionCall SaveSnapshot SetDnsFault Status
 		TransferLeader TryPolicy UpdateSettings UseConsoleLink Wait`)},
 	{"ec2", false, strings.Fields(`
 		AcceptTransitGatewayVpcAttachment AcceptVpcPeeringConnection AllocateAddress AssignIpv6Addresses AssignPrivateIpAddresses

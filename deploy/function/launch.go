@@ -31,7 +31,8 @@ func (h *Host) launch(cmd *exec.Cmd) (release func(), err error) {
 	if _, unavailable := errors.AsType[*intercept.Unavailable](err); unavailable {
 		consequence := "requests that ignore AWS_ENDPOINT_URL go to the real network"
 		if network.WithProxy != nil {
-			consequence = "it gets a proxy, and requests that ignore HTTPS_PROXY are not inside its VPC"
+			consequence = "it gets a proxy, requests that ignore HTTPS_PROXY are not inside its VPC, " +
+				"and it needs no NAT gateway or endpoint to leave the VPC"
 			cmd.Env = network.WithProxy(cmd.Env)
 		}
 		h.unintercepted.Do(func() {

@@ -12,6 +12,7 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/model/identity"
+	"github.com/posternhq/postern/controlplane/model/serviceaccess"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/internal/aws/partition"
@@ -30,12 +31,14 @@ type Caller struct {
 	stale bool
 }
 
+const assumeRole = "sts:AssumeRole"
+
 // free lists the operations that need no permission. It includes AssumeRole, which the STS service
 // authorizes itself because the role's trust policy is involved.
 var free = map[string]bool{
 	"sts:GetCallerIdentity":     true,
 	"sts:GetSessionToken":       true,
-	"sts:AssumeRole":            true,
+	assumeRole:                  true,
 	"postern:CreateConsoleLink": true,
 	"postern:UseConsoleLink":    true,
 }
@@ -88,10 +91,15 @@ func (g *Guard) allow(ctx context.Context, c *Caller, method protoreflect.Method
 	where.imports = where.definition(req)
 	where.functionURL = envelope.IsFunctionURL(ctx)
 	for _, action := range actionsOf(method, req, where) {
+		if action.Name == assumeRole && envelope.Origin(ctx) != nil {
+			// STS evaluates the caller's own policies, which leaves the policy of the VPC endpoint.
+			unrestricted := &Caller{Holder: c.Holder, held: identity.Held{Root: true}, view: c.view}
+			return g.permit(ctx, unrestricted, g.request(ctx, where, assumeRole, text(req.ProtoReflect(), "role_arn")), method)
+		}
 		if free[action.Name] {
 			continue
 		}
-		if c.unproven() && (strings.HasPrefix(action.Name, "iam:") || action.Name == "postern:CreateAccount") {
+		if !g.cfg.Open && c.unproven() && (strings.HasPrefix(action.Name, "iam:") || action.Name == "postern:CreateAccount") {
 			return apierr.New(apierr.KindUnauthenticated, flawCodes[protocolOf(method)][unknownKey],
 				"The security token included in the request is invalid.")
 		}
@@ -103,7 +111,7 @@ func (g *Guard) allow(ctx context.Context, c *Caller, method protoreflect.Method
 		for _, resource := range action.Resources {
 			r := g.request(ctx, where, action.Name, resource)
 			where.describe(r, req)
-			if refused := c.permit(r, method); refused != nil {
+			if refused := g.permit(ctx, c, r, method); refused != nil {
 				return refused
 			}
 		}
@@ -111,12 +119,12 @@ func (g *Guard) allow(ctx context.Context, c *Caller, method protoreflect.Method
 	roles, service := where.passedRoles(req)
 	for _, given := range roles {
 		arn, role := where.storedRole(given)
-		if owner := accountIn(arn); envelope.IsAccount(owner) && owner != c.Account {
+		if owner := accountIn(arn); envelope.IsAccount(owner) && owner != c.Account && !g.cfg.Open {
 			return apierr.New(apierr.KindAccessDenied, "", "Cross-account pass role is not allowed.")
 		}
 		r := g.request(ctx, where, passRole, arn)
 		describePassing(r, role, service)
-		if refused := c.permit(r, method); refused != nil {
+		if refused := g.permit(ctx, c, r, method); refused != nil {
 			return refused
 		}
 	}
@@ -154,22 +162,37 @@ func accountIn(arn string) string {
 	return ""
 }
 
-// permit evaluates the caller's policies for one action on one resource, and returns the refusal if there is one.
-func (c *Caller) permit(r *policy.Request, method protoreflect.MethodDescriptor) *apierr.Error {
-	if o := c.outcome(r); !o.Allowed() {
+// permit decides one action on one resource, and returns the refusal if there is one. Without --strict, some
+// requests that AWS would deny only cause a warning.
+func (g *Guard) permit(ctx context.Context, c *Caller, r *policy.Request, method protoreflect.MethodDescriptor) *apierr.Error {
+	call := serviceaccess.Call{View: c.view, Caller: c.Holder, Held: c.held, Origin: envelope.Origin(ctx)}
+	refused := refusalOf(call, r, method)
+	if refused == nil {
+		return nil
+	}
+	switch {
+	case c.view.Settings().GetStrict():
+	case g.cfg.Open:
+		refused = nil
+	default:
+		call.Lenient = true
+		refused = refusalOf(call, r, method)
+	}
+	// A function may swallow the error, so its denied calls are recorded too.
+	if g.cfg.RecordCall != nil && (refused == nil || c.Function() != "") {
+		g.cfg.RecordCall(call.Observe(r, envelope.Get(ctx, envelope.Region)))
+	}
+	return refused
+}
+
+func refusalOf(call serviceaccess.Call, r *policy.Request, method protoreflect.MethodDescriptor) *apierr.Error {
+	if o := call.Decide(r); !o.Allowed() {
 		return denial(protocolOf(method), r.Principal.ARN, r.Action, string(r.Resource), o)
 	}
-	if arn, o := c.deniedSynonym(r); arn != "" {
+	if arn, o := deniedSynonym(call, r); arn != "" {
 		return denial(protocolOf(method), r.Principal.ARN, r.Action, arn, o)
 	}
 	return nil
-}
-
-func (c *Caller) outcome(r *policy.Request) policy.Outcome {
-	all := c.held.Ask(r)
-	all.SameAccount = true
-	all.Resource = identity.BucketVerdict(c.view, c.Account, r)
-	return all.Outcome()
 }
 
 // unproven reports whether the credentials are temporary credentials that a user or the root user obtained
@@ -190,25 +213,8 @@ func protocolOf(method protoreflect.MethodDescriptor) awsv1.Protocol_Kind {
 	return protocol.GetKind()
 }
 
-// why maps the kind of the deciding policy to the phrases that end AWS's denial messages. The first phrase
-// is for a missing allow, and the second for an explicit deny.
-var why = map[policy.Source][2]string{
-	policy.SourceIdentity: {"no identity-based policy allows", "an identity-based policy"},
-	policy.SourceResource: {"no identity-based policy allows", "a resource-based policy"},
-	policy.SourceBoundary: {"no permissions boundary allows", "a permissions boundary"},
-	policy.SourceSession:  {"no session policy allows", "a session policy"},
-}
-
 func denial(kind awsv1.Protocol_Kind, arn, action, resource string, o policy.Outcome) *apierr.Error {
-	words, known := why[o.Source]
-	if !known {
-		words = why[policy.SourceIdentity]
-	}
-	suffix := " because " + words[0] + " the " + action + " action"
-	if o.Effect == policy.ExplicitDeny {
-		suffix = " with an explicit deny in " + words[1]
-	}
-	text := "User: " + arn + " is not authorized to perform: " + action + " on resource: " + resource + suffix
+	text := serviceaccess.Denial(arn, action, resource, o)
 	if kind == awsv1.Protocol_KIND_EC2_QUERY {
 		text = "You are not authorized to perform this operation. " + text
 	}

@@ -131,6 +131,9 @@ func (g *Guard) Authorize(ctx context.Context, req any, info *grpc.UnaryServerIn
 	if g.cfg.Open {
 		if len(envelope.Metadata(ctx)[envelope.Forwarded]) == 0 {
 			ctx = g.identify(ctx)
+			if refused := g.judgeOpen(ctx, info.FullMethod, req); refused != nil {
+				return nil, refused
+			}
 		}
 		return handler(ctx, req)
 	}

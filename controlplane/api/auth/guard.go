@@ -20,6 +20,7 @@ import (
 	"github.com/posternhq/postern/internal/clock"
 	"github.com/posternhq/postern/internal/pki"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // Config configures a Guard.
@@ -32,12 +33,14 @@ type Config struct {
 	// Keyring decrypts the secrets of access keys.
 	Keyring *pki.Keyring
 	// Open turns authentication off, so that everyone may call everything. Access keys still identify their
-	// owners, but nothing is verified.
+	// owners, but nothing is verified. See judgeOpen for the policies that apply nevertheless.
 	Open bool
 	// The following fields are optional.
 	Now        func() time.Time
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
+	// RecordCall stores a warning about a call that AWS would deny.
+	RecordCall func(*statev1.ObservedCall)
 }
 
 // Guard authenticates and authorizes calls. It is safe for concurrent use.

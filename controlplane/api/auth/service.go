@@ -87,6 +87,10 @@ func termsOf(service string) terms {
 				w.Region = cmp.Or(region, w.Region)
 				return []action{{name, []string{w.ec2ARN("instance", r.GetInstanceId())}}}
 			}
+			if _, ok := req.(*adminv1.RouteFunctionCallRequest); ok {
+				// Both operations let their caller act as a function.
+				name = "postern:EnsureFunctionSession"
+			}
 			return []action{{name, []string{"*"}}}
 		},
 		describe: onlyTags,

@@ -3,6 +3,7 @@ package auth
 import (
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/model/serviceaccess"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/internal/aws/partition"
 )
@@ -48,26 +49,27 @@ func withPartition(arn, id string) string {
 const unnamed = "arn:none:none:::none"
 
 // deniedSynonym looks for an alternative ARN of the request's resource that the caller's policies deny
-// explicitly. It returns that ARN, or "" if there is none. It modifies r.
-func (c *Caller) deniedSynonym(r *policy.Request) (string, policy.Outcome) {
+// explicitly. It returns that ARN, or "" if there is none.
+func deniedSynonym(call serviceaccess.Call, r *policy.Request) (string, policy.Outcome) {
 	for _, arn := range synonyms(r) {
-		o := c.outcome(renamed(r, arn))
+		o := call.Decide(renamed(r, arn))
 		if o.Effect != policy.ExplicitDeny {
 			continue
 		}
 		// Check whether the Deny really names this alternative ARN, by testing a dummy ARN too. A Deny with
 		// NotResource or a negated condition matches almost any ARN, including the dummy. Ignore such a
 		// Deny, because it did not match the request's own ARN.
-		if c.outcome(renamed(r, unnamed)).Effect != policy.ExplicitDeny {
+		if call.Decide(renamed(r, unnamed)).Effect != policy.ExplicitDeny {
 			return arn, o
 		}
 	}
 	return "", policy.Outcome{}
 }
 
-// renamed sets the request's resource to arn. If the request attaches a policy, it also moves that policy's
+// renamed copies a request with the resource arn. If the request attaches a policy, it also moves that policy's
 // ARN into the same partition.
 func renamed(r *policy.Request, arn string) *policy.Request {
+	r = r.Clone()
 	r.Resource = []byte(arn)
 	if attached := r.Extra["iam:policyarn"]; len(attached) == 1 {
 		id, _, _ := strings.Cut(strings.TrimPrefix(arn, "arn:"), ":")

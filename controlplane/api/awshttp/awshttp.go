@@ -102,6 +102,8 @@ type Config struct {
 	// KeyOwner returns the account of an access key, or "" if the key is unknown. It selects the account of
 	// forwarded requests, and may be nil.
 	KeyOwner func(accessKeyID string) string
+	// Admit decides whether a request may be forwarded. If not, it writes the response. It may be nil.
+	Admit func(w http.ResponseWriter, r *http.Request, service, account, region, accessKeyID string) bool
 	// S3 serves Amazon S3 requests. If it returns an error, it has written nothing. The request's context
 	// carries the metadata for calling the gRPC services. If S3 is nil, such requests are refused like
 	// those for other missing services.
@@ -132,6 +134,7 @@ type Gateway struct {
 	urls     http.Handler
 	forward  *forward.Forwarder
 	keyOwner func(accessKeyID string) string
+	admit    func(w http.ResponseWriter, r *http.Request, service, account, region, accessKeyID string) bool
 	// bodies limits the memory for request bodies whose signatures are not verified yet.
 	bodies bodies.Memory
 
@@ -169,6 +172,7 @@ func New(cfg Config) (*Gateway, error) {
 		urls:     cfg.Functions,
 		forward:  cfg.Forward,
 		keyOwner: cfg.KeyOwner,
+		admit:    cfg.Admit,
 	}
 	g.bodies.Limit = maxBodies
 	g.bodies.Largest = maxCode

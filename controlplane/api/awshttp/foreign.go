@@ -37,6 +37,9 @@ func (g *Gateway) passOn(w http.ResponseWriter, r *http.Request, c *call, query 
 	// The other server sends its own request ID.
 	w.Header().Del("x-amzn-RequestId")
 	delete(w.Header(), "x-amzn-RequestId")
+	if g.admit != nil && !g.admit(w, r, service, c.account, c.region, c.accessKey) {
+		return
+	}
 	if c.accessKey != "" && g.Serves("cloudformation") && r.Header.Get(forward.AccountHeader) == "" {
 		// Stacks create their resources on the other server in their own account, so clients must look for
 		// the resources in the same account.

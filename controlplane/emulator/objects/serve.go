@@ -3,9 +3,7 @@ package objects
 import (
 	"context"
 	"encoding/xml"
-	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"strings"
 
@@ -14,7 +12,9 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/controlplane/model/serviceaccess"
 	"github.com/posternhq/postern/internal/aws/awsmodel"
+	"github.com/posternhq/postern/internal/aws/servicehost"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
 
@@ -59,12 +59,13 @@ var operations = map[string]func(*call) error{
 // Serve handles a request of an S3 client. The request's context must carry the metadata for calling the
 // node's services as that client. If Serve returns an error, it has not written a response.
 func (o *Objects) Serve(w http.ResponseWriter, r *http.Request) *apierr.Error {
-	if bucket := bucketIn(r.Host); bucket != "" {
+	if bucket := servicehost.Bucket(r.Host); bucket != "" {
 		// Convert a virtual-hosted request to path style, so that the rest of the code finds the bucket in
 		// the path.
 		r = r.Clone(r.Context())
 		r.URL.Path, r.URL.RawPath = "/"+bucket+r.URL.Path, "/"+bucket+r.URL.EscapedPath()
 	}
+	r = r.WithContext(envelope.WithConditions(r.Context(), serviceaccess.S3Conditions(r)))
 	operation := awsmodel.ByID("s3").Match(r)
 	c := &call{Objects: o, s3: s3v1.NewS3Client(conn{o.cfg.Conn, w.Header()}), ctx: r.Context(), w: w, r: r, query: r.URL.Query()}
 	c.bucket, c.key, _ = strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
@@ -94,30 +95,6 @@ func account(ctx context.Context) string {
 		return all[0]
 	}
 	return ""
-}
-
-// bucketIn returns the bucket that a Host header names, as in BUCKET.s3.us-east-1.amazonaws.com and
-// BUCKET.localhost:4780, or "" if it names none.
-func bucketIn(host string) string {
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
-	}
-	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
-		return ""
-	}
-	labels := strings.Split(strings.ToLower(host), ".")
-	for i, label := range labels {
-		if label == "s3" || strings.HasPrefix(label, "s3-") {
-			return strings.Join(labels[:i], ".")
-		}
-	}
-	// own is the number of labels in the endpoint's own host name: one for localhost, and two for a name
-	// such as postern.internal.
-	own := 2
-	if labels[len(labels)-1] == "localhost" {
-		own = 1
-	}
-	return strings.Join(labels[:max(0, len(labels)-own)], ".")
 }
 
 func (c *call) write(status int, body []byte) {

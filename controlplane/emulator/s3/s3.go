@@ -2,7 +2,7 @@
 // The package objects stores the content of objects and serves AWS's protocol.
 //
 // Only identities of a bucket's own account can use the bucket. Its settings are stored and returned, but
-// only its policy has an effect (see identity.BucketVerdict). The server is safe for concurrent use.
+// only its policy has an effect (see package serviceaccess). The server is safe for concurrent use.
 package s3
 
 import (

@@ -156,6 +156,11 @@ func statementsOf(function *statev1.Function, qualifier string) []statement {
 	return all
 }
 
+// Policy returns the resource-based policy of a function, or of one of its versions or aliases.
+func Policy(function *statev1.Function, qualifier string) string {
+	return document(statementsOf(function, qualifier), grantsNothing)
+}
+
 // document returns the policy that consists of the statements, or the policy empty if there are none.
 func document(statements []statement, empty string) string {
 	text, err := json.Marshal(map[string]any{"Version": "2012-10-17", "Statement": statements})

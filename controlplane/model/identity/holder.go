@@ -180,7 +180,24 @@ func (h *Holder) Describe(r *policy.Request) {
 	}
 	r.Set(policy.KeyTokenIssueTime, h.IssuedAt.UTC().Format(time.RFC3339))
 	r.SetMultiFactorAuth(h.Session.GetMfaAt())
+	if h.IsExecutionRole() {
+		r.SetContext("lambda:SourceFunctionArn", h.Function())
+	}
 	if id := h.Session.GetSourceIdentity(); id != "" {
 		r.SetContext("aws:SourceIdentity", id)
 	}
+}
+
+// Function returns the ARN of the Lambda function whose code holds the credentials, or "". The credentials are those
+// of the function's execution role, or of another role that the function has assumed.
+func (h *Holder) Function() string {
+	if h.IsExecutionRole() {
+		return h.Session.GetBegunBy()
+	}
+	return h.Session.GetAssumedByFunction()
+}
+
+// IsExecutionRole reports whether Lambda has issued the credentials to a function.
+func (h *Holder) IsExecutionRole() bool {
+	return strings.Contains(h.Session.GetBegunBy(), ":function:")
 }

@@ -39,6 +39,8 @@ func (f Finding) Concerns(id string) bool {
 var checks = []func(v *state.View, account string) []Finding{
 	integrations,
 	functions,
+	observedCalls,
+	bucketPolicies,
 	egressRules,
 	securityPolicies,
 	domainNames,

@@ -7,19 +7,16 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 )
 
-// anyPublicAddress stands for the addresses of public APIs when a route is chosen.
-var anyPublicAddress = netip.MustParseAddr("203.0.113.1")
+// anyPublicAddress stands for the addresses of public APIs and AWS's services. It is a reserved address
+// that is neither an Elastic IP nor in one of AWS's prefix lists.
+var anyPublicAddress = netip.MustParseAddr("192.88.99.1")
 
-// ToInternet returns the hops from a client in a VPC to a public API. Postern does not require a route to the
-// internet, even under --strict, so a missing route is reported as ignored.
+// ToInternet returns the hops from a program in a VPC to a public API. Only a deployed function needs a route to the
+// internet (see WayOut), so a missing route is reported as ignored, even under --strict.
 func ToInternet(v *state.View, from Interface) []Hop {
 	way := Hop{Kind: KindRoute, Subject: from.table.GetRouteTableId(), Passes: true}
 	if r, prefix := choose(v, from, anyPublicAddress); r != nil && r.GetState() == active {
 		way.Detail = prefix.String() + " → " + Target(r)
-		if from.function && !translates(r) {
-			way.Ignored = true
-			way.Detail += ", but a function has no public address, so on AWS it needs a NAT gateway; Postern needs none"
-		}
 	} else {
 		way.Ignored = true
 		way.Detail = "the table of " + from.subnet + " has no route to the internet, which stops the connection on AWS; Postern needs none"

@@ -285,13 +285,7 @@ func admitting(v *state.View, at, other Interface, port int32, egress bool) *ec2
 			if covers(rule.GetCidrIpv4()+rule.GetCidrIpv6()) || slices.Contains(other.groups, rule.GetReferencedGroupInfo().GetGroupId()) {
 				return rule
 			}
-			list := v.Get(state.Key{
-				Type:    statev1.Type_TYPE_PREFIX_LIST,
-				Account: k.GetAccount(),
-				Region:  k.GetRegion(),
-				ID:      rule.GetPrefixListId(),
-			})
-			if slices.ContainsFunc(list.GetPrefixList().GetEntries(), func(e *ec2v1.PrefixListEntry) bool { return covers(e.GetCidr()) }) {
+			if slices.ContainsFunc(PrefixListRanges(v, k, rule.GetPrefixListId()), covers) {
 				return rule
 			}
 		}

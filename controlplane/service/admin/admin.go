@@ -73,6 +73,8 @@ type Config struct {
 	// AllowReset permits the Reset operation, which deletes all resources. It is set only with --auth=none.
 	AllowReset bool
 	Servers    Servers
+	// RecordCall stores a warning if a call would fail on AWS.
+	RecordCall func(*statev1.ObservedCall)
 	// Save writes a backup of the state v to w.
 	Save func(ctx context.Context, w io.Writer, v *state.View, at time.Time) error
 	// EditedSince reports whether an API has been edited since one of its deployments was created. If it is

@@ -72,7 +72,7 @@ func (t *trace) functionClient(function *statev1.Record) (client, error) {
 	case subnet != "" && !slices.Contains(subnets, subnet):
 		return client{}, apierr.BadRequest("The function %s is not in %s. Its subnets are %v", cfg.GetFunctionName(), subnet, subnets)
 	case len(subnets) == 0:
-		return client{address: netip.MustParseAddr(publicHost), role: cfg.GetRole()}, nil
+		return client{address: netip.MustParseAddr(publicHost), role: cfg.GetRole(), function: function}, nil
 	}
 	subnet := cmp.Or(t.req.GetSubnet(), subnets[0])
 	found, err := t.admin.findFunctionClient(t.view, t.caller, vpc.GetVpcId(), subnet, vpc.GetSecurityGroupIds())
@@ -83,5 +83,5 @@ func (t *trace) functionClient(function *statev1.Record) (client, error) {
 	if !ok {
 		return client{}, noInterface(cfg.GetFunctionName())
 	}
-	return client{address: at.Address(), at: at, inVPC: true, role: cfg.GetRole()}, nil
+	return client{address: at.Address(), at: at, inVPC: true, role: cfg.GetRole(), function: function}, nil
 }

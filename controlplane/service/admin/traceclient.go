@@ -25,6 +25,8 @@ type client struct {
 	routes     []string
 	// role is the ARN of the role of a function or an instance, or "".
 	role string
+	// function is the record of a deployed function or of its version, or nil for other clients.
+	function *statev1.Record
 }
 
 // findClient returns the client that the request names.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/internal/aws/servicehost"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 )
 
@@ -18,6 +19,9 @@ func (t *trace) followName() error {
 	host := t.target.host
 	if address, ok := parseAddress(host); ok {
 		return t.followAddress(t.newPath(host), address, nil)
+	}
+	if t.client.function != nil && servicehost.IsService(host) {
+		return t.followHost()
 	}
 	explained, err := t.admin.explainName(t.ctx, &dnsv1.Question{Name: host, Type: "A", Place: t.client.resolver()})
 	if err != nil {
@@ -31,6 +35,9 @@ func (t *trace) followName() error {
 			return apierr.New(apierr.KindInvalid, "InvalidParameterValue",
 				"The resolver %s forwards %s to another server: use the address that this server returns as the target",
 				t.client.resolver(), host)
+		}
+		if t.client.function != nil && o.GetResult().GetRcode() == "REFUSED" && !servicehost.IsAWS(host) {
+			return t.followHost()
 		}
 		addresses := addressesIn(o.GetResult().GetRecords())
 		if len(addresses) == 0 && !followed[host] {

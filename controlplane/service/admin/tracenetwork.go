@@ -34,7 +34,7 @@ func (t *trace) followAddress(p *adminv1.ConnectionPath, address netip.Addr, res
 		addHops(p, *resolved)
 	}
 	if public != nil {
-		return t.enterBalancer(p, public, node, true)
+		return t.leaveVPC(p, address.String(), func(p *adminv1.ConnectionPath) error { return t.enterBalancer(p, public, node, true) })
 	}
 	if !inVPC {
 		return t.followOutside(p, address)

@@ -4,8 +4,12 @@ import (
 	"net/netip"
 
 	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/internal/aws/servicehost"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
+
+// hopPermission is the kind of the hop at which an AWS service authorizes a function's call.
+const hopPermission = "permission"
 
 // followOutside follows a connection to an address that no network interface has.
 func (t *trace) followOutside(p *adminv1.ConnectionPath, address netip.Addr) error {
@@ -13,7 +17,16 @@ func (t *trace) followOutside(p *adminv1.ConnectionPath, address netip.Addr) err
 		addHops(p, reach.Hop{Kind: reach.KindRoute, Detail: "no network interface has the address " + address.String()})
 		return nil
 	}
-	if t.client.inVPC {
+	if t.client.function != nil && address.IsLoopback() && t.target.port != httpsPort && t.target.api == nil {
+		addUnchecked(p, reach.KindRoute, address.String(), "is this machine: to check a call to an AWS service, "+
+			"use a URL such as https://"+servicehost.Name("sts", t.caller.Region))
+		return nil
+	}
+	return t.leaveVPC(p, address.String(), func(p *adminv1.ConnectionPath) error { return t.arriveOutside(p, address) })
+}
+
+func (t *trace) arriveOutside(p *adminv1.ConnectionPath, address netip.Addr) error {
+	if t.client.inVPC && t.client.function == nil {
 		addHops(p, reach.ToInternet(t.view, t.client.at)...)
 	}
 	switch {
@@ -24,4 +37,52 @@ func (t *trace) followOutside(p *adminv1.ConnectionPath, address netip.Addr) err
 	}
 	addUnchecked(p, reach.KindRoute, address.String(), "is outside the simulated network")
 	return nil
+}
+
+// followHost follows a function's connection to a name that the simulated DNS does not serve: an AWS service, or a
+// host on the internet.
+func (t *trace) followHost() error {
+	host := t.target.host
+	p := t.newPath(host)
+	if servicehost.IsService(host) && t.target.port != httpPort && t.target.port != httpsPort {
+		addHops(p, reach.Hop{Kind: hopPort, Subject: host, Detail: "Postern serves AWS's host names only on ports 80 and 443"})
+		return nil
+	}
+	return t.leaveVPC(p, host, func(p *adminv1.ConnectionPath) error {
+		if servicehost.IsService(host) {
+			addUnchecked(p, hopPermission, t.client.role, "depends on the operation: the role and the policies of the endpoint "+
+				"and the resource decide, and postern warnings lists the calls that they have denied")
+		} else {
+			addUnchecked(p, reach.KindRoute, host, "is outside the simulated network")
+		}
+		return nil
+	})
+}
+
+// leaveVPC adds a function's way out of its VPC to p, once for each subnet, and calls next for the paths that get out.
+// For any other client, it only calls next.
+func (t *trace) leaveVPC(p *adminv1.ConnectionPath, host string, next func(*adminv1.ConnectionPath) error) error {
+	if t.client.function == nil || !t.client.inVPC {
+		return next(p)
+	}
+	sources := interfacesOf(t.view, t.client.function)
+	if t.req.GetSubnet() != "" || len(sources) == 0 {
+		sources = []reach.Interface{t.client.at}
+	}
+	var choices []string
+	for _, from := range sources {
+		choices = append(choices, "from "+from.Subnet())
+	}
+	return t.branch(p, choices, func(i int, p *adminv1.ConnectionPath) error {
+		way := reach.WayOut(t.view, sources[i], host, t.target.port)
+		p.Source = sources[i].Address().String()
+		addHops(p, t.withheld(sources[i], way.Hops)...)
+		if way.Stopped() {
+			return nil
+		}
+		if way.Unchecked != "" {
+			addUnchecked(p, reach.KindNAT, "", way.Unchecked)
+		}
+		return next(p)
+	})
 }

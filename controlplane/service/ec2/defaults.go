@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
@@ -45,7 +46,7 @@ func (s *server) ensureDefaults(ctx context.Context, c service.Caller) error {
 	return err
 }
 
-// newDefaultVPC adds a default VPC to a Txn, with a default subnet in each zone.
+// newDefaultVPC adds a default VPC to a Txn, with a default subnet in each zone and a route to an internet gateway.
 func newDefaultVPC(cfg service.Config, v *state.View, c service.Caller, txn *statev1.Txn) (*statev1.Vpc, error) {
 	vpc, err := newVPC(cfg, v, c, txn, defaultNetwork)
 	if err != nil {
@@ -58,6 +59,16 @@ func newDefaultVPC(cfg service.Config, v *state.View, c service.Caller, txn *sta
 		subnet := newDefaultSubnet(cfg, c, id, i, z)
 		txn.Puts = append(txn.Puts, state.NewRecord(c.Key(statev1.Type_TYPE_SUBNET, id+"/"+subnet.GetSubnetId()), subnet))
 	}
+	gateway := &ec2v1.InternetGateway{InternetGatewayId: new(cfg.EC2ID("igw")), OwnerId: new(c.Account), Attachments: attachment(id)}
+	table := reach.NewRouteTable(vpc, vpc.GetMainRouteTableId())
+	table.Routes = []*ec2v1.Route{{
+		DestinationCidrBlock: new("0.0.0.0/0"),
+		GatewayId:            new(gateway.GetInternetGatewayId()),
+		Origin:               new("CreateRoute"),
+	}}
+	txn.Puts = append(txn.Puts,
+		state.NewRecord(c.Key(statev1.Type_TYPE_INTERNET_GATEWAY, gateway.GetInternetGatewayId()), gateway),
+		state.NewRecord(c.Key(statev1.Type_TYPE_ROUTE_TABLE, id+"/"+table.GetRouteTableId()), table))
 	return vpc, nil
 }
 

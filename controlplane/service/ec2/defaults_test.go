@@ -30,6 +30,7 @@ func TestDefaultsAreCreatedAgain(t *testing.T) {
 	for _, z := range []string{"a", "b", "c"} {
 		remove("us-west-2" + z)
 	}
+	detachDefaultGateway(t, l, vpc)
 	_, err = l.DeleteVpc(l.Ctx(), &ec2v1.DeleteVpcRequest{VpcId: &vpc})
 	servicetest.Must(t, 0, err)
 	_, err = subnet("us-west-2b")
@@ -63,4 +64,17 @@ func TestModifySubnetAttribute(t *testing.T) {
 	servicetest.WantCode(t, modify(&ec2v1.ModifySubnetAttributeRequest{MapPublicIpOnLaunch: on, EnableDns64: on}), "InvalidParameterCombination")
 	servicetest.WantCode(t, modify(&ec2v1.ModifySubnetAttributeRequest{AssignIpv6AddressOnCreation: on}), "InvalidParameterValue")
 	servicetest.WantCode(t, modify(&ec2v1.ModifySubnetAttributeRequest{PrivateDnsHostnameTypeOnLaunch: new("x")}), "InvalidParameterValue")
+}
+
+// detachDefaultGateway checks that the default VPC has an active route to an internet gateway, and detaches the gateway.
+func detachDefaultGateway(t *testing.T, l *lab, vpc string) {
+	t.Helper()
+	tables, err := l.DescribeRouteTables(l.Ctx(), &ec2v1.DescribeRouteTablesRequest{})
+	routes := servicetest.Must(t, tables, err).GetRouteTables()[0].GetRoutes()
+	last := routes[len(routes)-1]
+	if last.GetDestinationCidrBlock() != "0.0.0.0/0" || last.GetState() != "active" {
+		t.Fatalf("the default VPC has the routes %v, want an active route to 0.0.0.0/0", routes)
+	}
+	_, err = l.DetachInternetGateway(l.Ctx(), &ec2v1.DetachInternetGatewayRequest{InternetGatewayId: last.GatewayId, VpcId: &vpc})
+	servicetest.Must(t, 0, err)
 }

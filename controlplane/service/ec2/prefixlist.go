@@ -10,6 +10,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/model/ec2kind"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/partition"
@@ -23,44 +24,9 @@ const (
 	maxEntryChanges      = 100
 )
 
-// servicePrefixLists returns the AWS-managed prefix lists: one for each service with gateway endpoints, and
-// one for CloudFront. They contain documentation addresses (RFC 5737), because Postern does not route
-// traffic to these services.
-func servicePrefixLists(region string) []*statev1.PrefixList {
-	global := strings.TrimSuffix(partition.EndpointService(region, ""), region+".") + "global."
-	lists := []struct{ name, cidr string }{
-		{gatewayService(region, "s3"), "198.51.100.0/24"},
-		{gatewayService(region, "dynamodb"), "203.0.113.0/24"},
-		{global + "cloudfront.origin-facing", "192.0.2.0/24"},
-	}
-	var all []*statev1.PrefixList
-	for _, l := range lists {
-		id := servicePrefixList(region, l.name)
-		all = append(all, &statev1.PrefixList{
-			List: &ec2v1.ManagedPrefixList{
-				PrefixListId:   new(id),
-				PrefixListName: new(l.name),
-				PrefixListArn:  new(partition.ARN("ec2", region, "aws", "prefix-list/"+id)),
-				AddressFamily:  new("IPv4"),
-				OwnerId:        new("AWS"),
-				State:          new("create-complete"),
-			},
-			Entries: []*ec2v1.PrefixListEntry{{Cidr: new(l.cidr)}},
-		})
-	}
-	return all
-}
-
-// servicePrefixList returns the id of the list with the addresses of an AWS service.
-func servicePrefixList(region, name string) string { return service.DerivedID("pl", region, name) }
-
-// gatewayService returns the full endpoint service name, such as com.amazonaws.us-east-1.s3, of a service
-// that offers gateway endpoints.
-func gatewayService(region, name string) string { return partition.EndpointService(region, name) }
-
 // prefixLists returns the AWS-managed prefix lists and the caller's own lists.
 func prefixLists(v *state.View, c service.Caller) []*statev1.PrefixList {
-	all := servicePrefixLists(c.Region)
+	all := reach.ServicePrefixLists(c.Region)
 	for r := range v.List(statev1.Type_TYPE_PREFIX_LIST, c.Account, c.Region, "") {
 		all = append(all, r.GetPrefixList())
 	}
@@ -345,7 +311,7 @@ var prefixListListing = listing[*ec2v1.PrefixList]{
 	),
 	all: func(_ *server, _ *state.View, c service.Caller) []*ec2v1.PrefixList {
 		var all []*ec2v1.PrefixList
-		for _, l := range servicePrefixLists(c.Region) {
+		for _, l := range reach.ServicePrefixLists(c.Region) {
 			shown := &ec2v1.PrefixList{PrefixListId: l.GetList().PrefixListId, PrefixListName: l.GetList().PrefixListName}
 			for _, e := range l.GetEntries() {
 				shown.Cidrs = append(shown.Cidrs, e.GetCidr())

@@ -238,7 +238,7 @@ func (l *lab) network(vpc, subnet string) {
 		{DestinationCidrBlock: new("0.0.0.0/0"), NatGatewayId: natID},
 		{DestinationCidrBlock: new("10.9.0.0/16"), VpcPeeringConnectionId: peering},
 		{DestinationIpv6CidrBlock: new("::/0"), EgressOnlyInternetGatewayId: egressID},
-		{DestinationPrefixListId: new(servicePrefixList(servicetest.Region, gatewayService(servicetest.Region, "s3"))), GatewayId: &igw},
+		{DestinationPrefixListId: new(reach.ServicePrefixList(servicetest.Region, "com.amazonaws.us-west-2.s3")), GatewayId: &igw},
 	} {
 		r.RouteTableId = table
 		must(l.CreateRoute(ctx, r))

@@ -124,7 +124,7 @@ func addEndpointRoutes(v *state.View, c service.Caller, t *ec2v1.RouteTable) {
 		e := r.GetVpcEndpoint().GetEndpoint()
 		if e.GetVpcEndpointType() == "Gateway" && slices.Contains(e.GetRouteTableIds(), t.GetRouteTableId()) {
 			t.Routes = append(t.Routes, &ec2v1.Route{
-				DestinationPrefixListId: new(servicePrefixList(c.Region, e.GetServiceName())), GatewayId: e.VpcEndpointId,
+				DestinationPrefixListId: new(reach.ServicePrefixList(c.Region, e.GetServiceName())), GatewayId: e.VpcEndpointId,
 				Origin: new("CreateRoute"), State: new("active"),
 			})
 		}

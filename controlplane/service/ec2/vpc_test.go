@@ -95,6 +95,7 @@ func TestDefaultVPCDoesNotComeBack(t *testing.T) {
 		_, err := l.DeleteSubnet(l.Ctx(), &ec2v1.DeleteSubnetRequest{SubnetId: s.SubnetId})
 		servicetest.Must(t, 0, err)
 	}
+	detachDefaultGateway(t, l, *id)
 	if _, err := l.DeleteVpc(l.Ctx(), &ec2v1.DeleteVpcRequest{VpcId: id}); err != nil {
 		t.Fatal(err)
 	}

@@ -21,8 +21,8 @@ const (
 )
 
 // endpointService is a service that can be reached through VPC endpoints. Postern serves only execute-api.
-// Endpoints for other services can be created, so that configurations which need them can be applied, but
-// they accept no connections and their names do not resolve.
+// Endpoints for other services accept no connections and their names do not resolve, but they decide which
+// services a deployed function reaches (see reach.WayOut).
 type endpointService struct {
 	// name is the full service name, such as com.amazonaws.us-west-2.ecr.api.
 	name string

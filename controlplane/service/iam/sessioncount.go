@@ -24,6 +24,7 @@ const maxLive = 1000
 // one principal's concurrent requests take turns instead of conflicting (see service.Change).
 func countSession(v *state.View, txn *statev1.Txn, by *identity.Holder, s *statev1.Session) error {
 	s.BegunBy = by.ID()
+	s.AssumedByFunction = by.Function()
 	key := identity.SessionCountKey(s.GetBegunBy()).Proto()
 	r := v.Get(state.KeyOf(key))
 	live := []int64{s.GetExpiresAt()}

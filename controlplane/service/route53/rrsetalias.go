@@ -64,13 +64,14 @@ func (b *batch) aliasZone(target *statev1.ZoneAlias) (apex string, ok bool) {
 				return loadbalancer.Domain(labels[i], network) + ".", true
 			}
 		}
-		if labels[i] != "execute-api" || i+2 >= len(labels) || !envelope.IsRegion(labels[i+1]) {
+		if i+2 >= len(labels) || labels[i] != "execute-api" && labels[i+2] != "vpce" || !envelope.IsRegion(labels[i+1]) {
 			continue
 		}
 		region := labels[i+1]
 		switch target.GetHostedZoneId() {
 		case dnschange.EndpointZone(region):
-			return partition.EndpointDomain(region) + ".", true
+			// The endpoints of all services share the zone.
+			return strings.TrimPrefix(partition.EndpointDomain(region), "execute-api.") + ".", true
 		case dnschange.APIZone(region):
 			return dnschange.APIDomain(region) + ".", true
 		}

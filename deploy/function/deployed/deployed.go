@@ -102,7 +102,7 @@ func (r *Runner) URL() string {
 
 // Run serves until ctx ends. Then it ends all functions.
 func (r *Runner) Run(ctx context.Context) (err error) {
-	if r.services, err = startServices(r.cfg); err != nil {
+	if r.services, err = newServices(r.cfg); err != nil {
 		return fmt.Errorf("serve the host names of AWS for functions: %w", err)
 	}
 	defer r.services.close()

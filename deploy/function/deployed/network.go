@@ -3,6 +3,7 @@ package deployed
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -59,12 +60,22 @@ func (r *Runner) join(ctx context.Context, cfg *lambdav1.FunctionConfiguration, 
 		Elsewhere:       func(w vpcclient.Where) netx.Network { return vpcclient.Through(r.cfg.Connect, w) },
 	}
 	for _, where := range placesOf(cfg) {
+		exit := &exit{ctx: ctx, runner: r, function: one, arn: cfg.GetFunctionArn(), subnet: where.Subnet}
+		var handler http.Handler = r.services.proxy
+		if where.Lambda {
+			handler = exit
+		}
+		listeners, err := r.services.listen(ctx, handler)
+		if err != nil {
+			n.leave()
+			return nil, err
+		}
 		proxy, err := vpcclient.New(vpcclient.Config{
 			Network:  netx.Host(),
 			Addr:     "127.0.0.1:0",
 			Default:  where.String(),
 			Resolve:  placer.Place,
-			Services: &r.services.addresses,
+			Services: listeners,
 			Failed:   func(err error) { one.warn(err.Error()) },
 			Logger:   r.cfg.Logger.With("function", cfg.GetFunctionArn()),
 		})
@@ -81,7 +92,7 @@ func (r *Runner) join(ctx context.Context, cfg *lambdav1.FunctionConfiguration, 
 		if where.Lambda {
 			place.WithProxy = n.withProxy(ctx, proxy, one.warn)
 			observer := &observer{runner: r, function: one, arn: cfg.GetFunctionArn(), subnet: where.Subnet, work: &n.work}
-			place.Connections.Route = observer.observe(ctx, place.Connections.Route)
+			place.Connections.Route = exit.guard(listeners, observer.observe(ctx, place.Connections.Route))
 		}
 		n.places = append(n.places, place)
 	}

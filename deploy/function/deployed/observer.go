@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"net/url"
-	"strconv"
 	"sync"
 	"time"
 
@@ -40,32 +38,17 @@ type router = func(network string, to netip.AddrPort) (intercept.Route, bool, er
 func (o *observer) observe(ctx context.Context, route router) router {
 	return func(network string, to netip.AddrPort) (intercept.Route, bool, error) {
 		r, simulated, err := route(network, to)
-		if err != nil || network != "tcp" || to.Port() == portDNS {
+		address := to.Addr().Unmap()
+		if err != nil || network != "tcp" || to.Port() == portDNS || !simulated || address.IsLoopback() {
 			return r, simulated, err
 		}
-		address := to.Addr().Unmap()
-		switch {
-		case address.IsLoopback() && !simulated && !o.isCluster(to):
-			// The connection leads to the Runtime API or to another program on this machine.
-		case simulated && !address.IsLoopback():
-			last, known := o.explained.Load(to)
-			if !known || time.Since(last.(time.Time)) >= explainEvery {
-				o.explained.Store(to, time.Now())
-				o.work.Go(func() { o.explain(ctx, netip.AddrPortFrom(address, to.Port())) })
-			}
-		case !address.IsPrivate():
-			if reason := o.function.execution.Load().GetIsolation(); reason != "" {
-				o.function.warnOnce("the function connects to a host outside its VPC. " + reason)
-			}
+		last, known := o.explained.Load(to)
+		if !known || time.Since(last.(time.Time)) >= explainEvery {
+			o.explained.Store(to, time.Now())
+			o.work.Go(func() { o.explain(ctx, netip.AddrPortFrom(address, to.Port())) })
 		}
 		return r, simulated, nil
 	}
-}
-
-// isCluster reports whether a loopback address is that of the cluster's API, which stands for AWS's services.
-func (o *observer) isCluster(to netip.AddrPort) bool {
-	endpoint, err := url.Parse(o.runner.cfg.Endpoint)
-	return err == nil && endpoint.Port() == strconv.Itoa(int(to.Port()))
 }
 
 // explain logs the checks on the way to an address that stop a connection, or would stop it on AWS.

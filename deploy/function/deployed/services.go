@@ -1,6 +1,7 @@
 package deployed
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -16,8 +17,13 @@ import (
 	"net"
 	"net/http"
 	"net/http/httputil"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/posternhq/postern/internal/aws/servicehost"
 	"github.com/posternhq/postern/internal/httpguard"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
 )
@@ -28,8 +34,9 @@ import (
 // Its certificates come from a CA of its own, whose key exists only in this process and which only
 // functions trust. The cluster's CA, which people add to their browsers, never signs for these names.
 type services struct {
-	addresses vpcclient.Services
-	server    *http.Server
+	proxy *httputil.ReverseProxy
+	// endpoint is the URL of the cluster's API.
+	endpoint  *url.URL
 	transport *http.Transport
 	ca        *x509.Certificate
 	// key is shared by the CA and all its certificates.
@@ -40,9 +47,12 @@ type services struct {
 // because Config.Connect opens the connections.
 const clusterHost = "postern"
 
-// startServices listens on two ports of loopback and serves them until close is called.
-func startServices(cfg Config) (*services, error) {
-	s := &services{transport: &http.Transport{
+func newServices(cfg Config) (*services, error) {
+	endpoint, err := parseEndpoint(cfg.Endpoint)
+	if err != nil {
+		return nil, err
+	}
+	s := &services{endpoint: endpoint, transport: &http.Transport{
 		DialContext:        func(ctx context.Context, _, _ string) (net.Conn, error) { return cfg.Connect(ctx) },
 		DisableCompression: true,
 		IdleConnTimeout:    time.Minute,
@@ -51,7 +61,7 @@ func startServices(cfg Config) (*services, error) {
 		return nil, err
 	}
 	errorLog := slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug)
-	s.server = httpguard.NewServer(&httputil.ReverseProxy{
+	s.proxy = &httputil.ReverseProxy{
 		Transport: s.transport,
 		ErrorLog:  errorLog,
 		Rewrite: func(r *httputil.ProxyRequest) {
@@ -70,8 +80,19 @@ func startServices(cfg Config) (*services, error) {
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
 			http.Error(w, fmt.Sprintf("Postern serves %s for this function, and can't be reached: %v", r.Host, err), http.StatusBadGateway)
 		},
-	})
-	s.server.ErrorLog = errorLog
+	}
+	return s, nil
+}
+
+func parseEndpoint(address string) (*url.URL, error) {
+	if !strings.Contains(address, "://") {
+		address = "http://" + address
+	}
+	return url.Parse(address)
+}
+
+// listen serves a handler on two ports of loopback, with and without TLS, until ctx ends.
+func (s *services) listen(ctx context.Context, handler http.Handler) (*vpcclient.Services, error) {
 	loopback := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}
 	plain, err := net.ListenTCP("tcp4", loopback)
 	if err != nil {
@@ -81,18 +102,27 @@ func startServices(cfg Config) (*services, error) {
 	if err != nil {
 		return nil, errors.Join(err, plain.Close())
 	}
-	s.addresses.HTTP = plain.Addr().(*net.TCPAddr).AddrPort()
-	s.addresses.HTTPS = secure.Addr().(*net.TCPAddr).AddrPort()
+	server := httpguard.NewServer(handler)
+	server.ErrorLog = s.proxy.ErrorLog
 	// Serve returns when the server is closed.
-	go func() { _ = s.server.Serve(plain) }()
-	go func() { _ = s.server.Serve(tls.NewListener(secure, &tls.Config{GetCertificate: s.certificate})) }()
-	return s, nil
+	go func() { _ = server.Serve(plain) }()
+	go func() { _ = server.Serve(tls.NewListener(secure, &tls.Config{GetCertificate: s.certificate})) }()
+	context.AfterFunc(ctx, func() { _ = server.Close() })
+	return &vpcclient.Services{HTTP: plain.Addr().(*net.TCPAddr).AddrPort(), HTTPS: secure.Addr().(*net.TCPAddr).AddrPort()}, nil
 }
 
-func (s *services) close() {
-	_ = s.server.Close()
-	s.transport.CloseIdleConnections()
+// isCluster reports whether an address is that of the cluster's API, which stands for AWS's services.
+func (s *services) isCluster(ctx context.Context, to netip.AddrPort) bool {
+	port, err := net.DefaultResolver.LookupPort(ctx, "tcp", cmp.Or(s.endpoint.Port(), s.endpoint.Scheme))
+	if err != nil || port != int(to.Port()) {
+		return false
+	}
+	// If the name does not resolve, the function cannot have resolved it either.
+	addresses, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", s.endpoint.Hostname())
+	return slices.ContainsFunc(addresses, func(a netip.Addr) bool { return a.Unmap() == to.Addr() })
 }
+
+func (s *services) close() { s.transport.CloseIdleConnections() }
 
 func (s *services) createCA() (err error) {
 	if s.key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
@@ -116,17 +146,24 @@ func (s *services) createCA() (err error) {
 
 // certificate issues a certificate for the host name that a function asks for.
 func (s *services) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-	if !vpcclient.IsAWSName(hello.ServerName) {
-		return nil, fmt.Errorf("%q is not a host name of AWS", hello.ServerName)
+	// A client sends no name if it connects to an IP address.
+	name := cmp.Or(hello.ServerName, s.endpoint.Hostname())
+	if !servicehost.IsAWS(name) && !strings.HasSuffix("."+name, "."+s.endpoint.Hostname()) {
+		return nil, fmt.Errorf("%q is not a host name of AWS or of the cluster", name)
 	}
-	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
+	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: "Postern"},
-		DNSNames:    []string{hello.ServerName},
 		NotBefore:   s.ca.NotBefore,
 		NotAfter:    time.Now().Add(time.Hour),
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-	}, s.ca, s.key.Public(), s.key)
+	}
+	if address := net.ParseIP(name); address != nil {
+		template.IPAddresses = []net.IP{address}
+	} else {
+		template.DNSNames = []string{name}
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, s.ca, s.key.Public(), s.key)
 	if err != nil {
 		return nil, err
 	}

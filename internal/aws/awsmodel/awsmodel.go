@@ -104,6 +104,22 @@ func Targeted(target string) []*Service {
 	return filter(func(s *Service) bool { return s.Targeted(target) })
 }
 
+// Requested returns the service to which a request with a signing name belongs, or nil if AWS has no such service.
+func Requested(signingName string, r *http.Request) *Service {
+	all := Signed(signingName)
+	if len(all) == 0 {
+		return nil
+	}
+	if len(all) > 1 && signingName != "s3" {
+		for _, s := range all {
+			if s.Targeted(r.Header.Get("X-Amz-Target")) || s.Match(r) != "" {
+				return s
+			}
+		}
+	}
+	return all[0]
+}
+
 // ByID returns a service, or nil if AWS has none with this id.
 func ByID(id string) *Service {
 	for _, s := range services() {

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
+	"github.com/posternhq/postern/internal/aws/servicehost"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/vpc/intercept"
 )
@@ -203,7 +204,7 @@ func (n *nameservers) ask(network string, meant netip.AddrPort, query []byte) ([
 // services must never resolve to the real AWS.
 func (n *nameservers) askWithServices(network string, meant netip.AddrPort, query []byte) ([]byte, error) {
 	name := questionName(query)
-	if isServiceName(name) {
+	if servicehost.IsService(name) {
 		return answerForService(query)
 	}
 	var response []byte
@@ -214,7 +215,7 @@ func (n *nameservers) askWithServices(network string, meant netip.AddrPort, quer
 	switch {
 	case err == nil && !isForeign(response):
 		return response, nil
-	case !IsAWSName(name) && isSystemNameserver(meant.Addr()):
+	case !servicehost.IsAWS(name) && isSystemNameserver(meant.Addr()):
 		return n.askMachine(network, meant, query), nil
 	case err != nil:
 		return nil, err

@@ -2,13 +2,9 @@ package vpcclient
 
 import (
 	"net/netip"
-	"slices"
-	"strings"
 
 	"golang.org/x/net/dns/dnsmessage"
 
-	"github.com/posternhq/postern/internal/aws/loadbalancer"
-	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/vpc/intercept"
 )
 
@@ -34,23 +30,6 @@ func (s *Services) route(port uint16) (intercept.Route, error) {
 	}
 	return intercept.Route{}, fail(failUnreachable,
 		"connect to port %d of a host of AWS: these host names lead to Postern, which serves them only on ports 80 and 443", port)
-}
-
-// awsDomains lists the domains of AWS's services. The domain aws includes the dual-stack endpoints
-// under api.aws and the URLs of functions under on.aws.
-var awsDomains = append(partition.Suffixes(), "aws", "amazonwebservices.com.cn", "amazoncognito.com")
-
-// IsAWSName reports whether a host name is in a domain of AWS's services.
-func IsAWSName(name string) bool {
-	name = strings.ToLower(strings.TrimSuffix(name, "."))
-	return slices.ContainsFunc(awsDomains, func(domain string) bool { return strings.HasSuffix(name, "."+domain) })
-}
-
-// isServiceName reports whether name is the host name of an AWS service, whose requests go to the listeners
-// in Services. The names of APIs, VPC endpoints and load balancers do not count, because the simulated DNS
-// resolves them.
-func isServiceName(name string) bool {
-	return IsAWSName(name) && !strings.Contains(strings.ToLower(name), ".execute-api.") && !loadbalancer.IsHost(name)
 }
 
 // questionName returns the name that a query asks for, or "" if the query is malformed.

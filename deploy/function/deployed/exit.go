@@ -1,0 +1,151 @@
+package deployed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/internal/aws/awsmodel"
+	"github.com/posternhq/postern/internal/aws/lambda"
+	"github.com/posternhq/postern/internal/aws/servicehost"
+	"github.com/posternhq/postern/internal/pattern"
+	"github.com/posternhq/postern/internal/vpc/intercept"
+	"github.com/posternhq/postern/internal/vpc/vpcclient"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+const (
+	portHTTP  = 80
+	portHTTPS = 443
+	// decideTimeout limits one attempt to get the cluster's decision.
+	decideTimeout = 3 * time.Second
+)
+
+// exit applies the cluster's decision to the traffic by which a function leaves one subnet of its VPC: requests to
+// AWS's services, and connections to public addresses.
+type exit struct {
+	// ctx carries the function's account and region, and ends when the function is unloaded.
+	ctx      context.Context
+	runner   *Runner
+	function *running
+	// arn includes the function's version or alias.
+	arn    string
+	subnet string
+}
+
+var errNoWayOut = errors.New("the function has no way out of its VPC")
+
+// guard returns a router that stops the connections which cannot leave the VPC. It sends connections for the
+// cluster's API to listeners, because only a request shows which service the function calls.
+func (e *exit) guard(listeners *vpcclient.Services, route router) router {
+	return func(network string, to netip.AddrPort) (intercept.Route, bool, error) {
+		address := to.Addr().Unmap()
+		if network != "tcp" {
+			return route(network, to)
+		}
+		if services := e.runner.services; services.isCluster(e.ctx, netip.AddrPortFrom(address, to.Port())) {
+			if services.endpoint.Scheme == "https" {
+				return intercept.Route{To: listeners.HTTPS}, true, nil
+			}
+			return intercept.Route{To: listeners.HTTP}, true, nil
+		}
+		r, simulated, err := route(network, to)
+		if err != nil || r.To == listeners.HTTP || r.To == listeners.HTTPS || simulated && to.Port() == portDNS {
+			return r, simulated, err
+		}
+		// The names of public APIs resolve to loopback.
+		public := address.IsLoopback() && simulated || address.IsGlobalUnicast() && !address.IsPrivate()
+		if public && e.decide(address.String(), int32(to.Port())).GetStopped() {
+			return intercept.Route{}, false, errNoWayOut
+		}
+		return r, simulated, nil
+	}
+}
+
+// ServeHTTP passes a request for an AWS service to the cluster. If the function cannot reach the service, the request
+// gets no response, so that it times out as on AWS.
+func (e *exit) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	decision := e.decide(destinationOf(r, strings.Split(e.arn, ":")[3]))
+	if decision.GetStopped() {
+		// The server notices that the client has disconnected only after the body has been read.
+		_, _ = io.Copy(io.Discard, r.Body)
+		<-r.Context().Done()
+		panic(http.ErrAbortHandler)
+	}
+	r.Header.Set(servicehost.OriginHeader, decision.GetOrigin())
+	e.runner.services.proxy.ServeHTTP(w, r)
+}
+
+// decide asks the cluster about a connection, and writes the reason for a failure to the function's log.
+func (e *exit) decide(host string, port int32) *adminv1.RouteFunctionCallResponse {
+	ask := func(ctx context.Context) (*adminv1.RouteFunctionCallResponse, error) {
+		ctx, cancel := context.WithTimeout(ctx, decideTimeout)
+		defer cancel()
+		return e.runner.admin.RouteFunctionCall(ctx, &adminv1.RouteFunctionCallRequest{
+			Function: e.arn,
+			Subnet:   e.subnet,
+			Host:     host,
+			Port:     port,
+		})
+	}
+	decision, err := ask(e.ctx)
+	if unreachable(err) {
+		decision, err = ask(vpcclient.Stale(e.ctx))
+	}
+	destination := net.JoinHostPort(host, strconv.Itoa(int(port)))
+	if err != nil {
+		// A function keeps its access to the internet during an outage, if it had that access before. Under --strict,
+		// a request to a service must not evade the policy of an endpoint.
+		known := e.function.execution.Load()
+		stopped := known.GetStrict() && (known.GetIsolation() != "" || servicehost.IsAWS(host))
+		e.function.warn(fmt.Sprintf("the cluster could not check the connection from %s to %s: %v", e.subnet, destination, err))
+		return &adminv1.RouteFunctionCallResponse{Stopped: stopped}
+	}
+	switch reason := decision.GetReason(); {
+	case decision.GetStopped():
+		e.function.warn(fmt.Sprintf("the connection from %s to %s is stopped: %s", e.subnet, destination, reason))
+	case reason != "":
+		e.function.warnOnce(fmt.Sprintf("the connection from %s to %s would be stopped on AWS: %s", e.subnet, destination, reason))
+	}
+	return decision
+}
+
+// credentialScope matches the region and the service in the credential of a signature.
+var credentialScope = pattern.Lazy(`/([a-z0-9-]+)/([\w.-]+)/aws4_request`)
+
+// destinationOf returns the host and port to which a function in a region would send a request on AWS.
+func destinationOf(r *http.Request, region string) (host string, port int32) {
+	host = strings.TrimSuffix(strings.ToLower((&url.URL{Host: r.Host}).Hostname()), ".")
+	switch id, _ := lambda.OfURL(r.Host); {
+	case servicehost.IsAWS(host) && r.TLS == nil:
+		return host, portHTTP
+	case servicehost.IsAWS(host):
+		return host, portHTTPS
+	case id != "":
+		return id + ".lambda-url." + region + ".on.aws", portHTTPS
+	}
+	// An unsigned request is usually for S3, like the response of a custom resource.
+	prefix := "s3"
+	target := r.Header.Get("X-Amz-Target")
+	if scope := credentialScope().FindStringSubmatch(r.Header.Get("Authorization") + r.URL.Query().Get("X-Amz-Credential")); scope != nil {
+		region = scope[1]
+		prefix = scope[2]
+		if service := awsmodel.Requested(prefix, r); service != nil {
+			prefix = service.EndpointPrefix
+		}
+	} else if services := awsmodel.Targeted(target); len(services) > 0 {
+		prefix = services[0].EndpointPrefix
+	}
+	if strings.HasSuffix(target, ".StartSyncExecution") {
+		prefix = "sync-" + prefix
+	}
+	return servicehost.Name(prefix, region), portHTTPS
+}
