@@ -39,8 +39,6 @@ type Builder struct {
 	// regions counts the records in each region; located maps each counted record to its region.
 	regions map[string]int
 	located map[state.Key]string
-	// resolvers is the set of names of the VPC resources that are currently published.
-	resolvers map[string]bool
 }
 
 var _ snapshot.Source = (*Builder)(nil)
@@ -63,12 +61,11 @@ func (b *Builder) all(v *state.View) {
 	for r := range v.All(statev1.Type_TYPE_DNS_CHANGE) {
 		b.change(state.KeyOf(r.GetKey()), r)
 	}
-	b.vpcs(v)
+	b.vpcs(v, nil)
 	b.settings(v)
 }
 
 func (b *Builder) some(v *state.View, changes []state.Change) {
-	vpcs := false
 	for _, c := range changes {
 		r := c.Record
 		if c.Deleted {
@@ -80,23 +77,8 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 		case statev1.Type_TYPE_DNS_CHANGE:
 			b.change(c.Key, r)
 		}
-		switch c.Key.Type {
-		case statev1.Type_TYPE_VPC, statev1.Type_TYPE_VPC_ENDPOINT, statev1.Type_TYPE_HOSTED_ZONE,
-			statev1.Type_TYPE_SUBNET, statev1.Type_TYPE_ADDRESS, statev1.Type_TYPE_NETWORK_INTERFACE,
-			statev1.Type_TYPE_RESOLVER_RULE_ASSOCIATION, statev1.Type_TYPE_RESOLVER_ENDPOINT, statev1.Type_TYPE_RESOLVER_RULE:
-			vpcs = true
-		// These records matter only to Resolver rules: they decide who may use a rule, and whether its targets are reachable.
-		case statev1.Type_TYPE_SETTINGS, statev1.Type_TYPE_RESOURCE_SHARE, statev1.Type_TYPE_TRANSIT_GATEWAY,
-			statev1.Type_TYPE_VPC_PEERING_CONNECTION, statev1.Type_TYPE_PREFIX_LIST:
-			for range v.All(statev1.Type_TYPE_RESOLVER_RULE_ASSOCIATION) {
-				vpcs = true
-				break
-			}
-		}
 	}
-	if vpcs {
-		b.vpcs(v)
-	}
+	b.vpcs(v, changes)
 	b.settings(v)
 }
 

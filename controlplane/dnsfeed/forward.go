@@ -15,7 +15,7 @@ import (
 )
 
 // forwardRules returns the Resolver rules that are associated with a VPC.
-func forwardRules(v *state.View, vpc state.Key, assigned []string) (all []*dnsv1.ForwardRule) {
+func forwardRules(v *state.View, vpc state.Key) (all []*dnsv1.ForwardRule) {
 	for r := range v.List(statev1.Type_TYPE_RESOLVER_RULE_ASSOCIATION, vpc.Account, vpc.Region, vpc.ID+"/") {
 		a := r.GetResolverRuleAssociation()
 		// The rule of another account stops applying when it is deleted or no longer shared.
@@ -32,7 +32,7 @@ func forwardRules(v *state.View, vpc state.Key, assigned []string) (all []*dnsv1
 				target.Vpc = way.VPC
 			}
 			if address, err := netip.ParseAddr(ip); err == nil && target.GetVpc() == "" {
-				target.Assigned = slices.Contains(assigned, address.Unmap().WithZone("").String())
+				target.Assigned = slices.Contains(assignedAddresses(v), address.Unmap().WithZone("").String())
 			}
 			f.Targets = append(f.Targets, target)
 		}
@@ -40,6 +40,12 @@ func forwardRules(v *state.View, vpc state.Key, assigned []string) (all []*dnsv1
 	}
 	slices.SortFunc(all, func(a, b *dnsv1.ForwardRule) int { return strings.Compare(a.GetId(), b.GetId()) })
 	return all
+}
+
+// assignedAddresses computes the assigned addresses once for all VPCs.
+func assignedAddresses(v *state.View) []string {
+	type key struct{}
+	return state.Memo(v, key{}, state.AssignedAddresses)
 }
 
 // inboundEndpoints calls yield with the inbound endpoints of an account and region.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/snapshot"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/partition"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
@@ -26,30 +27,33 @@ func (b *Builder) change(k state.Key, r *statev1.Record) {
 	b.Offer(name, "", &dnsv1.Change{Change: c, Index: r.GetCreateIndex(), ModifyIndex: r.GetModifyIndex()})
 }
 
-// vpcs publishes, for each VPC, the resource that configures its resolvers. VPCs are far fewer than APIs
-// and depend on many types of records, so all VPC resources are rebuilt when any such record changes.
-func (b *Builder) vpcs(v *state.View) {
-	endpoints, zones := map[string][]state.Key{}, map[string][]*dnsv1.HostedZone{}
-	for r := range v.All(statev1.Type_TYPE_VPC_ENDPOINT) {
-		id := r.GetVpcEndpoint().GetEndpoint().GetVpcId()
-		endpoints[id] = append(endpoints[id], state.KeyOf(r.GetKey()))
-	}
-	for r := range v.All(statev1.Type_TYPE_HOSTED_ZONE) {
-		z := r.GetHostedZone()
-		for _, a := range z.GetVpcs() {
-			zones[a.GetVpcId()] = append(zones[a.GetVpcId()], &dnsv1.HostedZone{Id: z.GetId(), Name: z.GetName(), From: a.GetFrom()})
-		}
-	}
-	assigned := state.AssignedAddresses(v)
-	b.resolvers = b.Remake(b.resolvers, func() {
-		for r := range v.All(statev1.Type_TYPE_VPC) {
-			id := r.GetKey().GetId()
-			b.Offer(vpcPrefix+id, id, b.vpc(v, r, endpoints[id], zones[id], assigned))
-		}
-	})
+// vpcs publishes, for each VPC that the changes affect, the resource that configures its resolvers.
+func (b *Builder) vpcs(v *state.View, changes []state.Change) {
+	b.Derive(v, changes, snapshot.Derivations{statev1.Type_TYPE_VPC: func(v *state.View, r *statev1.Record) {
+		id := r.GetKey().GetId()
+		b.Offer(vpcPrefix+id, id, b.vpc(v, r))
+	}})
 }
 
-func (b *Builder) vpc(v *state.View, r *statev1.Record, endpoints []state.Key, zones []*dnsv1.HostedZone, assigned []string) *dnsv1.Vpc {
+// hostedZones returns the private hosted zones that are associated with a VPC.
+func hostedZones(v *state.View, vpc string) []*dnsv1.HostedZone {
+	associations := func(r *statev1.Record) (all []*dnsv1.HostedZone) {
+		z := r.GetHostedZone()
+		for _, a := range z.GetVpcs() {
+			if a.GetVpcId() == vpc {
+				all = append(all, &dnsv1.HostedZone{Id: z.GetId(), Name: z.GetName(), From: a.GetFrom()})
+			}
+		}
+		return all
+	}
+	var all []*dnsv1.HostedZone
+	for _, r := range v.Where(statev1.Type_TYPE_HOSTED_ZONE, func(r *statev1.Record) bool { return associations(r) != nil }) {
+		all = append(all, associations(r)...)
+	}
+	return all
+}
+
+func (b *Builder) vpc(v *state.View, r *statev1.Record) *dnsv1.Vpc {
 	k := state.KeyOf(r.GetKey())
 	id := r.GetKey().GetId()
 	vpc := r.GetVpc()
@@ -73,17 +77,18 @@ func (b *Builder) vpc(v *state.View, r *statev1.Record, endpoints []state.Key, z
 			m.Subnets = append(m.Subnets, &dnsv1.Subnet{Id: n.GetSubnetId(), Az: n.GetAvailabilityZone(), Cidr: n.GetCidrBlock()})
 		}
 	}
-	for _, e := range endpoints {
-		if z := privateZone(v, e, vpc.GetPrivateZoneId()); z != nil {
+	isInVPC := func(r *statev1.Record) bool { return r.GetVpcEndpoint().GetEndpoint().GetVpcId() == id }
+	for _, e := range v.Where(statev1.Type_TYPE_VPC_ENDPOINT, isInVPC) {
+		if z := privateZone(v, state.KeyOf(e.GetKey()), vpc.GetPrivateZoneId()); z != nil {
 			m.PrivateZones = append(m.PrivateZones, z)
 		}
 	}
 	slices.SortFunc(m.PrivateZones, func(a, b *dnsv1.PrivateZone) int {
 		return strings.Compare(a.GetVpcEndpointId(), b.GetVpcEndpointId())
 	})
-	m.HostedZones = zones
+	m.HostedZones = hostedZones(v, id)
 	slices.SortFunc(m.HostedZones, func(a, b *dnsv1.HostedZone) int { return strings.Compare(a.GetId(), b.GetId()) })
-	m.ForwardRules, m.InboundAddresses = forwardRules(v, k, assigned), inbound(v, k)
+	m.ForwardRules, m.InboundAddresses = forwardRules(v, k), inbound(v, k)
 	return m
 }
 

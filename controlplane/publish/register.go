@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/controlplane/snapshot"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -65,6 +66,7 @@ func (p *Publisher) register(ctx context.Context, domain syncv1.Domain, h *syncv
 	}
 	v := p.cfg.Store.View()
 	req := &adminv1.RegisterPlacesRequest{Exact: domain == syncv1.Domain_DOMAIN_DNS}
+	readsNetworks := slices.Contains(h.GetKinds(), snapshot.KindGateway)
 	for _, info := range h.GetPlaces() {
 		rec := placeRecord(v, info.GetId())
 		switch {
@@ -74,12 +76,13 @@ func (p *Publisher) register(ctx context.Context, domain syncv1.Domain, h *syncv
 			// Another process has taken over this ID. If the client has cached data, tell it that it was
 			// removed, so that it stops serving that data.
 			return false, 0, &refused{fmt.Sprintf("place %s is registered by another instance", info.GetId()), h.GetIndex() > 0}
-		case rec == nil || !sameRegistration(rec, h.GetCarrier(), info):
+		case rec == nil || !sameRegistration(rec, h.GetCarrier(), info) || rec.GetReadsNetworks() != readsNetworks:
 			fresh = true
 		}
 		req.Places = append(req.Places, &adminv1.PlaceRegistration{
 			Id: info.GetId(), Kind: info.GetKind(), Az: info.GetAz(), Address: info.GetAddress(),
 			Instance: info.GetInstance(), MaxStalenessMs: info.GetMaxStalenessMs(), Carrier: h.GetCarrier(), VpcPort: info.GetVpcPort(),
+			ReadsNetworks: readsNetworks,
 		})
 	}
 	if req.GetExact() && !fresh {

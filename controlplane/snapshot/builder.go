@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/state"
-	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/internal/aws/quota"
 	"github.com/posternhq/postern/internal/pki"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
@@ -24,11 +23,7 @@ type Config struct {
 // Builder builds the resources that edges receive. It implements Source.
 type Builder struct {
 	Offers
-	cfg   Config
-	clock propagation.Clock
-	// network holds the names of the VPC, security group and endpoint resources that are currently
-	// published (see Builder.networks).
-	network map[string]bool
+	cfg     Config
 	callers *callers
 	// foreign holds the stages that refer to a Lambda function in another account.
 	foreign map[state.Key]bool
@@ -58,14 +53,13 @@ func (b *Builder) all(v *state.View) {
 	b.foreign = map[state.Key]bool{}
 	b.ownFunctions = map[state.Key][]state.Key{}
 	b.strict = v.Settings().GetStrict()
-	b.settings(v)
 	for r := range v.All(statev1.Type_TYPE_REST_API) {
 		b.api(state.KeyOf(r.GetKey()), r)
 	}
 	for r := range v.All(statev1.Type_TYPE_STAGE) {
 		b.stage(v, state.KeyOf(r.GetKey()), r)
 	}
-	b.networks(v)
+	b.networks(v, nil)
 	for r := range v.All(statev1.Type_TYPE_USAGE_PLAN) {
 		b.usagePlan(v, state.KeyOf(r.GetKey()), r)
 	}
@@ -87,7 +81,6 @@ func (b *Builder) all(v *state.View) {
 // its access keys, and from an API key to the usage plans that have it.
 func (b *Builder) some(v *state.View, changes []state.Change) {
 	stages := map[state.Key]bool{}
-	networks := false
 	permissions := false
 	callers := &touchedCallers{principals: map[state.Key]bool{}, keys: map[string]bool{}}
 	stagesOf := func(k state.Key, apiID string) {
@@ -102,10 +95,6 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 		}
 		permissions = permissions || affectsPermissions(c.Key.Type)
 		switch c.Key.Type {
-		case statev1.Type_TYPE_SETTINGS:
-			// Rebuild the network resources, because the settings include the DNS clock, which determines
-			// when a delayed endpoint interface starts to accept clients.
-			networks = true
 		case statev1.Type_TYPE_REST_API:
 			// Check the API's stages only when the API is created or deleted. Its record changes far more
 			// often, because every change inside the API rewrites it.
@@ -119,18 +108,8 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 		case statev1.Type_TYPE_DEPLOYMENT:
 			apiID, _, _ := strings.Cut(c.Key.ID, "/")
 			stagesOf(c.Key, apiID)
-		// Changes to subnets, routes and network ACLs need no case here, because every change inside a VPC
-		// also rewrites the VPC's record. The same holds for the attachments and tables of a transit gateway.
-		case statev1.Type_TYPE_VPC, statev1.Type_TYPE_TRANSIT_GATEWAY,
-			statev1.Type_TYPE_NETWORK_INTERFACE, statev1.Type_TYPE_SERVER, statev1.Type_TYPE_VPC_PEERING_CONNECTION,
-			statev1.Type_TYPE_SECURITY_GROUP, statev1.Type_TYPE_PREFIX_LIST, statev1.Type_TYPE_VPC_ENDPOINT,
-			statev1.Type_TYPE_ADDRESS:
-			networks = true
 		case statev1.Type_TYPE_USAGE_PLAN:
 			b.usagePlan(v, c.Key, r)
-		case statev1.Type_TYPE_VPC_LINK, statev1.Type_TYPE_VPC_LINK_V2,
-			statev1.Type_TYPE_LOAD_BALANCER, statev1.Type_TYPE_TARGET_GROUP, statev1.Type_TYPE_ACM_CERTIFICATE:
-			networks = true
 		case statev1.Type_TYPE_USAGE_PLAN_KEY:
 			b.usagePlanKey(v, c.Key)
 		case statev1.Type_TYPE_USAGE:
@@ -161,11 +140,7 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 	for k := range stages {
 		b.stage(v, k, v.Get(k))
 	}
-	if networks {
-		// Rebuild the settings too, because they include the assigned addresses.
-		b.settings(v)
-		b.networks(v)
-	}
+	b.networks(v, changes)
 	b.callersOf(v, callers)
 }
 
@@ -186,12 +161,11 @@ func accountLimit(s *statev1.Settings) string {
 
 func (b *Builder) settings(v *state.View) {
 	s := v.Settings()
-	b.clock = propagation.ClockOf(s.GetDnsClock())
 	b.Offer("settings", "", &edgev1.Settings{
 		TlsMax: s.GetTlsMax(), DenyDetail: s.GetDenyDetail(), SourceIpOnPrivate: s.GetSourceIpOnPrivate(),
 		Functions: state.Functions(s), Issuers: s.GetIssuers(), AccountLimit: accountLimit(s),
 		Organizations: s.GetOrganizations(),
 		LoadBalancers: s.GetLoadBalancers(), AssignedAddresses: state.AssignedAddresses(v),
-		Strict: s.GetStrict(), OfflineClients: b.offlineClients(v),
+		Strict: s.GetStrict(), OfflineClients: offlineClients(v),
 	})
 }

@@ -151,7 +151,8 @@ func expect[M proto.Message](f *feed, name string, m, want M) {
 	if err := proto.Unmarshal(r.Body, m); err != nil {
 		f.t.Fatal(err)
 	}
-	if diff := cmp.Diff(want, m, protocmp.Transform()); diff != "" {
+	// The tests in test/network check the facts about VPCs by the decisions that follow from them.
+	if diff := cmp.Diff(want, m, protocmp.Transform(), protocmp.IgnoreFields(&edgev1.Vpc{}, "network")); diff != "" {
 		f.t.Fatalf("%s:\n%s", name, diff)
 	}
 }
@@ -207,48 +208,46 @@ func TestEndpointsFollowTheirNetwork(t *testing.T) {
 	f.step("settings", nil)
 	f.step("", puts(endpoint("vpc-1", "vpce-1", []string{"eni-1"}, []string{"sg-1"})))
 	f.step("settings vpc/vpc-1", puts(vpc("vpc-1", "10.7.0.0/16", 7)))
-	f.step("sg/sg-1", puts(group("vpc-1", "sg-1",
-		rule("tcp", 443, 443, "10.7.0.0/16"), rule("tcp", 0, 65535, "sg-2"), rule("-1", 0, 0, "10.8.0.0/16"),
+	// A group without members affects nothing.
+	f.step("", puts(group("vpc-1", "sg-2"), group("vpc-1", "sg-1",
+		rule("tcp", 443, 443, "10.7.1.0/24"), rule("tcp", 0, 65535, "sg-2"), rule("-1", 0, 0, "10.8.0.0/16"),
 		rule("tcp", 80, 442, "10.9.0.0/16"), rule("udp", 443, 443, "10.10.0.0/16"))))
-	f.step("settings vpce/vpce-1", puts(eni("vpc-1", "eni-1", "10.7.1.5")))
+	f.step("settings vpc/vpc-1 vpce/vpce-1", puts(eni("vpc-1", "eni-1", "10.7.1.5", "sg-1")))
+	f.step("settings vpc/vpc-1 vpce/vpce-1", puts(eni("vpc-1", "eni-c", "10.7.0.9", "sg-2")))
 	expect(f, "vpce/vpce-1", &edgev1.VpcEndpoint{}, &edgev1.VpcEndpoint{
 		Id: "vpce-1", Account: account, Region: region, VpcId: "vpc-1",
 		Enis:         []*edgev1.Eni{{Id: "eni-1", Az: "us-west-2a", Address: "10.7.1.5", BindAddress: "127.7.1.5"}},
-		IngressCidrs: []string{"10.7.0.0/16", "10.8.0.0/16"}, IngressGroups: []string{"sg-2"},
+		IngressCidrs: []string{"10.7.0.9/32", "10.7.1.0/24", "10.8.0.0/16"},
 	})
-	if f.have["vpce/vpce-1"].VPC != "vpc-1" || f.have["sg/sg-1"].VPC != "vpc-1" || f.have["vpc/vpc-1"].VPC != "" {
-		t.Fatal("endpoints and groups are scoped to their VPC, VPCs are for all")
+	if f.have["vpce/vpce-1"].VPC != "vpc-1" || f.have["vpc/vpc-1"].VPC != "" {
+		t.Fatal("endpoints are scoped to their VPC, VPCs are for all")
 	}
-	f.step("sg/sg-2", puts(group("vpc-1", "sg-2")))
-	// Interfaces change the members of a group, not the endpoint.
-	f.step("settings sg/sg-2", puts(eni("vpc-1", "eni-c", "10.7.0.9", "sg-2")))
-	expect(f, "sg/sg-2", &edgev1.SecurityGroup{}, &edgev1.SecurityGroup{Id: "sg-2", VpcId: "vpc-1", MemberAddresses: []string{"10.7.0.9"}})
-	f.step("sg/sg-1 sg/sg-2", puts(eni("vpc-1", "eni-c", "10.7.0.9", "sg-1")))
+	f.step("vpc/vpc-1 vpce/vpce-1", puts(eni("vpc-1", "eni-c", "10.7.0.9", "sg-1")))
 	// The rules of a group apply to its endpoints.
-	f.step("vpce/vpce-1", puts(group("vpc-1", "sg-1", rule("6", 443, 443, "0.0.0.0/0"))))
+	f.step("vpc/vpc-1 vpce/vpce-1", puts(group("vpc-1", "sg-1", rule("6", 443, 443, "0.0.0.0/0"))))
 	// The entries of a prefix list also apply, once the list exists.
 	fromList := rule("6", 443, 443, "")
 	fromList.CidrIpv4, fromList.PrefixListId = nil, new("pl-1")
-	f.step("vpce/vpce-1", puts(group("vpc-1", "sg-1", fromList)))
+	f.step("vpc/vpc-1 vpce/vpce-1", puts(group("vpc-1", "sg-1", fromList)))
 	list := &statev1.Record{
 		Key: key(statev1.Type_TYPE_PREFIX_LIST, "pl-1"),
 		Value: &statev1.Record_PrefixList{PrefixList: &statev1.PrefixList{
 			List: &ec2v1.ManagedPrefixList{PrefixListId: new("pl-1")}, Entries: []*ec2v1.PrefixListEntry{{Cidr: new("10.9.0.0/16")}},
 		}},
 	}
-	f.step("vpce/vpce-1", puts(list))
+	f.step("vpc/vpc-1 vpce/vpce-1", puts(list))
 	if got := new(edgev1.VpcEndpoint); proto.Unmarshal(f.have["vpce/vpce-1"].Body, got) != nil || !slices.Contains(got.GetIngressCidrs(), "10.9.0.0/16") {
 		t.Fatalf("the prefix list admits nobody: %v", got)
 	}
-	f.step("vpce/vpce-1", puts(group("vpc-1", "sg-1", rule("6", 443, 443, "0.0.0.0/0"))))
+	f.step("vpc/vpc-1 vpce/vpce-1", puts(group("vpc-1", "sg-1", rule("6", 443, 443, "0.0.0.0/0"))))
 	// Another address, another octet.
-	f.step("settings vpce/vpce-1", puts(eni("vpc-1", "eni-1", "10.7.1.6")))
+	f.step("settings vpc/vpc-1 vpce/vpce-1", puts(eni("vpc-1", "eni-1", "10.7.1.6", "sg-1")))
 	f.step("vpc/vpc-1 vpce/vpce-1", puts(vpc("vpc-1", "10.7.0.0/16", 9)))
 	// The endpoint is withdrawn if a resource that it refers to is missing.
-	f.step("settings -vpce/vpce-1", nil, key(statev1.Type_TYPE_NETWORK_INTERFACE, "vpc-1/eni-1"))
-	f.step("settings vpce/vpce-1", puts(eni("vpc-1", "eni-1", "10.7.1.6")))
-	f.step("-sg/sg-1 -vpce/vpce-1", nil, key(statev1.Type_TYPE_SECURITY_GROUP, "vpc-1/sg-1"))
-	f.step("sg/sg-1 vpce/vpce-1", puts(group("vpc-1", "sg-1")))
+	f.step("settings vpc/vpc-1 -vpce/vpce-1", nil, key(statev1.Type_TYPE_NETWORK_INTERFACE, "vpc-1/eni-1"))
+	f.step("settings vpc/vpc-1 vpce/vpce-1", puts(eni("vpc-1", "eni-1", "10.7.1.6", "sg-1")))
+	f.step("vpc/vpc-1 -vpce/vpce-1", nil, key(statev1.Type_TYPE_SECURITY_GROUP, "vpc-1/sg-1"))
+	f.step("vpce/vpce-1", puts(group("vpc-1", "sg-1")))
 	// A deleted endpoint is withdrawn while its state is still "deleting".
 	deleted := endpoint("vpc-1", "vpce-1", []string{"eni-1"}, []string{"sg-1"})
 	deleted.GetVpcEndpoint().DeletedAt = 5
@@ -271,7 +270,7 @@ func TestLateInterfacesFollowTheClock(t *testing.T) {
 	f := newFeed(t)
 	late := endpoint("vpc-1", "vpce-1", []string{"eni-1"}, []string{"sg-1"})
 	late.GetVpcEndpoint().Late = []*statev1.LateInterface{{AvailabilityZone: "us-west-2b", AcceptsAt: 5000}, {AvailabilityZone: "us-west-2a", AcceptsAt: 900}}
-	f.step("settings sg/sg-1 vpc/vpc-1 vpce/vpce-1", puts(vpc("vpc-1", "10.7.0.0/16", 7), group("vpc-1", "sg-1"), eni("vpc-1", "eni-1", "10.7.1.5"), late, clock(100, 1000, 2)))
+	f.step("settings vpc/vpc-1 vpce/vpce-1", puts(vpc("vpc-1", "10.7.0.0/16", 7), group("vpc-1", "sg-1"), eni("vpc-1", "eni-1", "10.7.1.5"), late, clock(100, 1000, 2)))
 	want := func(at int64) {
 		t.Helper()
 		expect(f, "vpce/vpce-1", &edgev1.VpcEndpoint{}, &edgev1.VpcEndpoint{
@@ -292,8 +291,8 @@ func TestLateInterfacesFollowTheClock(t *testing.T) {
 func TestOnPremisesClientsAreRouted(t *testing.T) {
 	f := newFeed(t)
 	f.step("settings vpc/vpc-1 vpc/vpc-2", puts(vpc("vpc-1", "10.7.0.0/16", 7), vpc("vpc-2", "10.8.0.0/16", 8)))
-	client := eni(onPremises, "eni-o", "192.168.3.4")
-	client.GetNetworkInterface().Tags = []*ec2v1.Tag{{Key: proto.String(tagRoutes), Value: proto.String("vpc-1,vpc-2")}}
+	client := eni("onprem", "eni-o", "192.168.3.4")
+	client.GetNetworkInterface().Tags = []*ec2v1.Tag{{Key: proto.String("postern:routes"), Value: proto.String("vpc-1,vpc-2")}}
 	f.step("settings vpc/vpc-1 vpc/vpc-2", puts(client))
 	expect(f, "vpc/vpc-2", &edgev1.Vpc{}, &edgev1.Vpc{Id: "vpc-2", Account: account, Region: region, Cidrs: []string{"10.8.0.0/16"}, LoopbackOctet: 8,
 		RoutedClients: []*edgev1.Client{{Address: "192.168.3.4", BindAddress: "127.255.3.4"}}})
@@ -308,7 +307,7 @@ func TestAddressesAsTheyAre(t *testing.T) {
 	f.apply(puts(vpc("vpc-1", "10.7.0.0/16", 7), eni("vpc-1", "eni-1", "10.7.1.5"), group("vpc-1", "sg-1"),
 		endpoint("vpc-1", "vpce-1", []string{"eni-1"}, []string{"sg-1"})))
 	f.update()
-	f.step("settings sg/sg-1 vpc/vpc-1 vpce/vpce-1", puts(&statev1.Record{Key: state.SettingsKey().Proto(), Value: &statev1.Record_Settings{
+	f.step("settings vpc/vpc-1 vpce/vpce-1", puts(&statev1.Record{Key: state.SettingsKey().Proto(), Value: &statev1.Record_Settings{
 		Settings: &statev1.Settings{Addresses: "as-is", TlsMax: "1.3"}}}))
 	expect(f, "settings", &edgev1.Settings{}, &edgev1.Settings{TlsMax: "1.3", DenyDetail: "detailed", SourceIpOnPrivate: "absent"})
 	var e edgev1.VpcEndpoint

@@ -24,6 +24,9 @@ type Offers struct {
 	removed map[string]bool
 	// made is the set of names offered during Remake. It is nil outside Remake.
 	made map[string]bool
+	// derived holds the names that Derive has offered for each record, and cache the records that it has read.
+	derived map[state.Key]map[string]bool
+	cache   state.Cache
 }
 
 // Follow implements Source.Update. If all resources must be rebuilt, it calls the callback all. Otherwise
@@ -35,6 +38,8 @@ func (o *Offers) Follow(v *state.View, all func(), some func([]state.Change)) (c
 	// An index below the last one means that the state was replaced.
 	if full = !o.built || !ok || v.Index() < o.index || asIs != o.AsIs; full {
 		o.AsIs, o.all = asIs, map[string]*Resource{}
+		o.derived = nil
+		o.cache = state.Cache{}
 		all()
 	} else {
 		some(changes)

@@ -29,20 +29,12 @@ func TestClientsOfPeeredVPCsAreRouted(t *testing.T) {
 			Status: &ec2v1.VpcPeeringConnectionStateReason{Code: proto.String("active")},
 		}},
 	}
-	withTable := func(id, cidr string, octet uint32, to string) []*statev1.Record {
-		r := vpc(id, cidr, octet)
-		r.GetVpc().MainRouteTableId = "rtb-" + id
-		return puts(r, &statev1.Record{
-			Key: key(statev1.Type_TYPE_ROUTE_TABLE, id+"/rtb-"+id),
-			Value: &statev1.Record_RouteTable{RouteTable: &ec2v1.RouteTable{
-				RouteTableId: proto.String("rtb-" + id),
-				Routes:       []*ec2v1.Route{{DestinationCidrBlock: &to, VpcPeeringConnectionId: proto.String("pcx-1")}},
-			}},
-		})
-	}
+	served := in(eni("vpc-2", "eni-1", "10.2.0.4"), "vpc-2")
+	served.GetNetworkInterface().InterfaceType = new("vpc_endpoint")
 	f := newFeed(t)
+	f.apply(puts(oldEdge()))
 	f.apply(append(withTable("vpc-1", "10.1.0.0/16", 1, "10.2.0.0/16"), vpc("vpc-2", "10.2.0.0/16", 2), group("vpc-2", "sg-1"), connection,
-		in(eni("vpc-1", "eni-client", "10.1.0.4"), "vpc-1"), in(eni("vpc-2", "eni-1", "10.2.0.4"), "vpc-2"), in(eni("vpc-2", "eni-2", "10.2.0.5"), "vpc-2"),
+		in(eni("vpc-1", "eni-client", "10.1.0.4"), "vpc-1"), served, in(eni("vpc-2", "eni-2", "10.2.0.5"), "vpc-2"),
 		endpoint("vpc-2", "vpce-1", []string{"eni-1"}, []string{"sg-1"})))
 	f.update()
 	want := &edgev1.Vpc{Id: "vpc-2", Account: account, Region: region, Cidrs: []string{"10.2.0.0/16"}, LoopbackOctet: 2}
@@ -53,9 +45,9 @@ func TestClientsOfPeeredVPCsAreRouted(t *testing.T) {
 	expect(f, "vpc/vpc-2", &edgev1.Vpc{}, want)
 
 	// Removing a route from the client's VPC updates the endpoint's VPC.
-	f.step("vpc/vpc-2", withTable("vpc-1", "10.1.0.0/16", 1, "10.9.0.0/16"))
-	f.step("vpc/vpc-2", withTable("vpc-1", "10.1.0.0/16", 1, "10.2.0.4/32"))
-	f.step("vpc/vpc-2", nil, connection.GetKey())
+	f.step("vpc/vpc-1 vpc/vpc-2", withTable("vpc-1", "10.1.0.0/16", 1, "10.9.0.0/16"))
+	f.step("vpc/vpc-1 vpc/vpc-2", withTable("vpc-1", "10.1.0.0/16", 1, "10.2.0.4/32"))
+	f.step("vpc/vpc-1 vpc/vpc-2", nil, connection.GetKey())
 	want.RoutedClients = nil
 	expect(f, "vpc/vpc-2", &edgev1.Vpc{}, want)
 }
@@ -71,9 +63,11 @@ func TestGroupOfPeeredVPC(t *testing.T) {
 		Status:           &ec2v1.VpcPeeringConnectionStateReason{Code: new("active")},
 	})
 	f := newFeed(t)
+	f.apply(puts(oldEdge()))
 	f.apply(puts(connection))
-	f.apply(puts(vpc("vpc-1", "10.1.0.0/16", 1), vpc("vpc-2", "10.2.0.0/16", 2), group("vpc-1", "sg-clients"), group("vpc-2", "sg-1", r),
-		eni("vpc-1", "eni-client", "10.1.0.4", "sg-clients"), eni("vpc-2", "eni-1", "10.2.0.4"), endpoint("vpc-2", "vpce-1", []string{"eni-1"}, []string{"sg-1"})))
+	f.apply(append(withTable("vpc-1", "10.1.0.0/16", 1, "10.2.0.0/16"), withTable("vpc-2", "10.2.0.0/16", 2, "10.1.0.0/16")...))
+	f.apply(puts(group("vpc-1", "sg-clients"), group("vpc-2", "sg-1", r),
+		eni("vpc-1", "eni-client", "10.1.0.4", "sg-clients"), eni("vpc-2", "eni-1", "10.2.0.4", "sg-1"), endpoint("vpc-2", "vpce-1", []string{"eni-1"}, []string{"sg-1"})))
 	admitted := func(want ...string) {
 		t.Helper()
 		f.update()
@@ -83,10 +77,28 @@ func TestGroupOfPeeredVPC(t *testing.T) {
 		}
 	}
 	admitted("10.1.0.4/32")
-	f.apply(puts(vpc("vpc-1", "10.1.0.0/16", 1), eni("vpc-1", "eni-more", "10.1.0.5", "sg-clients")))
-	admitted("10.1.0.4/32", "10.1.0.5/32")
-	f.apply(puts(vpc("vpc-1", "10.1.0.0/16", 1)), key(statev1.Type_TYPE_NETWORK_INTERFACE, "vpc-1/eni-client"))
+	f.apply(puts(eni("vpc-1", "eni-more", "10.1.0.5", "sg-clients")))
+	admitted("10.1.0.4/31")
+	f.apply(nil, key(statev1.Type_TYPE_NETWORK_INTERFACE, "vpc-1/eni-client"))
 	admitted("10.1.0.5/32")
 	f.apply(nil, connection.GetKey())
 	admitted()
+}
+
+// withTable returns a VPC with a route to the peering connection pcx-1.
+func withTable(id, cidr string, octet uint32, to string) []*statev1.Record {
+	r := vpc(id, cidr, octet)
+	r.GetVpc().MainRouteTableId = "rtb-" + id
+	return puts(r, &statev1.Record{
+		Key: key(statev1.Type_TYPE_ROUTE_TABLE, id+"/rtb-"+id),
+		Value: &statev1.Record_RouteTable{RouteTable: &ec2v1.RouteTable{
+			RouteTableId: proto.String("rtb-" + id),
+			Routes:       []*ec2v1.Route{{DestinationCidrBlock: &to, VpcPeeringConnectionId: proto.String("pcx-1")}},
+		}},
+	})
+}
+
+// oldEdge returns the registration of an edge of an earlier release, for which the clients in other VPCs are listed.
+func oldEdge() *statev1.Record {
+	return state.NewRecord(state.Key{Type: statev1.Type_TYPE_PLACE, ID: "edge1"}, &statev1.Place{Kind: "edge"})
 }

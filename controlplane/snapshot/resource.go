@@ -41,7 +41,7 @@ type Resource struct {
 // LaterKinds lists the resource kinds that were added after the first releases. They are sent only to edges
 // that declare support. An older edge would reject them, and every wait for a version would then fail to
 // complete.
-var LaterKinds = []string{kindUsagePlan, kindVPCLink, kindDomain, kindBalancer}
+var LaterKinds = []string{kindUsagePlan, kindVPCLink, kindDomain, kindBalancer, KindGateway}
 
 // NewResource encodes a message as a resource. It panics if the message can't
 // be encoded. Only invalid UTF-8 causes that, and the state holds none.

@@ -8,12 +8,8 @@ import (
 
 const kindVPCLink = "vpclink"
 
-// vpcLinks publishes the VPC links of both versions. Edges send the requests of integrations that use a
+// vpcLink publishes a VPC link of either version. Edges send the requests of integrations that use the
 // link to its load balancer.
-func (b *Builder) vpcLinks(v *state.View) {
-	for _, t := range []statev1.Type{statev1.Type_TYPE_VPC_LINK, statev1.Type_TYPE_VPC_LINK_V2} {
-		for r := range v.All(t) {
-			b.Offer(kindVPCLink+"/"+r.GetKey().GetId(), "", reach.Link(v, r))
-		}
-	}
+func (b *Builder) vpcLink(v *state.View, r *statev1.Record) {
+	b.Offer(kindVPCLink+"/"+r.GetKey().GetId(), "", reach.Link(v, r))
 }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -163,6 +164,10 @@ func (v *View) watchID(t statev1.Type, id string) {
 
 // watchPrefix records a dependency on the records in all accounts whose IDs begin with a prefix.
 func (v *View) watchPrefix(t statev1.Type, prefix string) {
+	v.watchMatching(t, prefix, func(*statev1.Record) bool { return true })
+}
+
+func (v *View) watchMatching(t statev1.Type, prefix string, match func(*statev1.Record) bool) {
 	if v.reader == nil {
 		return
 	}
@@ -170,17 +175,25 @@ func (v *View) watchPrefix(t statev1.Type, prefix string) {
 	if !complete {
 		segment = ""
 	}
-	v.watch(topic{t, segment}, func(r *statev1.Record) bool { return strings.HasPrefix(r.GetKey().GetId(), prefix) })
+	v.watch(topic{t, segment}, func(r *statev1.Record) bool { return strings.HasPrefix(r.GetKey().GetId(), prefix) && match(r) })
 }
 
 // Where returns the records of one type that match, by account, region and ID. A result in a Cache then depends only on
 // the matching records, whereas a loop over All depends on every record. match must depend only on its argument.
 func (v *View) Where(t statev1.Type, match func(*statev1.Record) bool) []*statev1.Record {
-	if v.reader != nil {
-		v.watch(topic{of: t}, match)
-	}
+	v.watchMatching(t, "", match)
+	return matching(v.records(t, ""), match)
+}
+
+// WherePrefix is like Where, for the records whose IDs begin with a prefix. It returns them by ID.
+func (v *View) WherePrefix(t statev1.Type, idPrefix string, match func(*statev1.Record) bool) []*statev1.Record {
+	v.watchMatching(t, idPrefix, match)
+	return matching(v.named(t, escaped(idPrefix)), match)
+}
+
+func matching(records iter.Seq[*statev1.Record], match func(*statev1.Record) bool) []*statev1.Record {
 	var all []*statev1.Record
-	for r := range v.records(t, "") {
+	for r := range records {
 		if match(r) {
 			all = append(all, r)
 		}

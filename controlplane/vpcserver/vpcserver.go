@@ -1,6 +1,7 @@
 package vpcserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +15,6 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/service"
-	"github.com/posternhq/postern/controlplane/service/ec2"
 	"github.com/posternhq/postern/controlplane/service/route53"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dnsprop/rdata"
@@ -38,6 +38,9 @@ type Servers struct {
 	mu sync.Mutex
 	// kept records when each server's lease was last renewed, or when the server was first seen.
 	kept map[state.Key]time.Time
+
+	cacheMu sync.Mutex
+	cache   state.Cache
 }
 
 // New returns a Servers that has seen no renewals yet.
@@ -49,9 +52,12 @@ func New(cfg service.Config) *Servers {
 // KeepServer creates a server in a VPC, or renews its lease and records its ports. It also recreates a
 // server that has disappeared, for example after a reset. The server then gets a different address.
 func (s *Servers) KeepServer(ctx context.Context, req *adminv1.KeepServerRequest) (*adminv1.KeepServerResponse, error) {
-	name, err := fullName(req.GetName())
-	if err != nil {
-		return nil, err
+	var name string
+	var err error
+	if req.GetName() != "" || req.GetInstanceId() == "" {
+		if name, err = fullName(req.GetName()); err != nil {
+			return nil, err
+		}
 	}
 	if err := checkPorts(req.GetPorts()); err != nil {
 		return nil, err
@@ -79,18 +85,17 @@ func (s *Servers) KeepServer(ctx context.Context, req *adminv1.KeepServerRequest
 			server.Ports = req.GetPorts()
 			return &statev1.Txn{Guards: []*statev1.Guard{service.Guard(r)}, Puts: []*statev1.Record{record(key, server)}}, nil
 		}
-		eni, txn, err := ec2.ServerInterface(
-			s.cfg, v, c, req.GetVpc(), req.GetSubnet(), req.GetSecurityGroups(), strings.TrimSuffix(name, "."),
-		)
-		if err != nil {
+		var txn *statev1.Txn
+		if server, txn, err = s.newServer(v, c, req, strings.TrimSuffix(name, ".")); err != nil {
 			return nil, err
 		}
-		server = &statev1.Server{
-			VpcId: req.GetVpc(), NetworkInterfaceId: eni.GetNetworkInterfaceId(),
-			Name: strings.TrimSuffix(name, "."), Address: eni.GetPrivateIpAddress(), Ports: req.GetPorts(),
-		}
-		key = serverKey(c, req.GetVpc(), eni.GetNetworkInterfaceId())
+		server.Name = strings.TrimSuffix(name, ".")
+		server.Ports = req.GetPorts()
+		key = serverKey(c, req.GetVpc(), cmp.Or(server.GetLeaseId(), server.GetNetworkInterfaceId()))
 		txn.Puts = append(txn.Puts, record(key, server))
+		if name == "" {
+			return txn, nil
+		}
 		return txn, s.names.Add(v, c, txn, req.GetVpc(), name, server.GetAddress(), func(address string) bool {
 			return slices.ContainsFunc(serversIn(v, c, req.GetVpc()), func(other *statev1.Server) bool {
 				return other.GetAddress() == address && other.GetName() == server.GetName()
@@ -108,19 +113,15 @@ func (s *Servers) KeepServer(ctx context.Context, req *adminv1.KeepServerRequest
 	if err != nil {
 		return nil, fmt.Errorf("address of %s: %w", server.GetNetworkInterfaceId(), err)
 	}
-	// Read the state again to see the result of the write above.
-	v := s.cfg.Cluster.StaleView()
 	octet := vpc.GetVpc().GetLoopbackOctet()
 	answer := &adminv1.KeepServerResponse{
-		Server:        server,
-		BindAddress:   netx.ToLoopback(octet, address).String(),
-		Index:         index,
-		LifeMs:        life.Milliseconds(),
-		Mapping:       &adminv1.AddressMapping{Vpc: req.GetVpc(), Cidr: vpc.GetVpc().GetVpc().GetCidrBlock(), LoopbackOctet: octet},
-		RemoteClients: remoteClients(v, c, server),
-		Routed:        routedTo(v, req.GetVpc()),
+		Server:      server,
+		BindAddress: netx.ToLoopback(octet, address).String(),
+		Index:       index,
+		LifeMs:      life.Milliseconds(),
+		Mapping:     &adminv1.AddressMapping{Vpc: req.GetVpc(), Cidr: vpc.GetVpc().GetVpc().GetCidrBlock(), LoopbackOctet: octet},
 	}
-	answer.Ingress, answer.SecurityGroups = ingress(v, c, server)
+	s.addAdmission(answer, key)
 	return answer, nil
 }
 
@@ -183,13 +184,16 @@ func (s *Servers) removal(v *state.View, c service.Caller, vpc, id string) (*sta
 		return nil, nil
 	}
 	server := r.GetServer()
+	txn := &statev1.Txn{Guards: []*statev1.Guard{service.Guard(r)}, Deletes: []*statev1.Key{r.GetKey()}}
+	if server.GetInstanceId() == "" {
+		txn.Deletes = append(txn.Deletes, c.Key(statev1.Type_TYPE_NETWORK_INTERFACE, vpc+"/"+id).Proto())
+	}
+	if server.GetName() == "" {
+		return txn, nil
+	}
 	name, err := rdata.Name(server.GetName())
 	if err != nil {
 		return nil, fmt.Errorf("name of %s: %w", id, err)
-	}
-	txn := &statev1.Txn{
-		Guards:  []*statev1.Guard{service.Guard(r)},
-		Deletes: []*statev1.Key{r.GetKey(), c.Key(statev1.Type_TYPE_NETWORK_INTERFACE, vpc+"/"+id).Proto()},
 	}
 	return txn, s.names.Remove(v, c, txn, vpc, name, server.GetAddress())
 }

@@ -227,12 +227,13 @@ func TestIngress(t *testing.T) {
 		})
 		servicetest.Must(t, 0, err)
 	}
-	inDefault := l.keep(&adminv1.KeepServerRequest{Name: "members"})
-	if in := inDefault.GetIngress(); len(in) != 1 || in[0].GetToPort() != 65535 || !slices.Equal(in[0].GetSources(), []string{"10.7.1.4/32"}) {
+	ports := []*statev1.ServerPort{{Port: 80, Bind: "127.7.1.4:40000"}}
+	inDefault := l.keep(&adminv1.KeepServerRequest{Name: "members", Ports: ports})
+	if in := inDefault.GetIngress(); len(in) != 1 || in[0].GetToPort() != 80 || !slices.Equal(in[0].GetSources(), []string{"10.7.1.4/32"}) {
 		t.Errorf("the default group admits %v, want its members", in)
 	}
-	in := l.keep(&adminv1.KeepServerRequest{Name: "web", SecurityGroups: []string{id}}).GetIngress()
-	if len(in) != 1 || in[0].GetFromPort() != 80 || in[0].GetToPort() != 81 || !slices.Equal(in[0].GetSources(), []string{"10.7.2.0/24"}) {
+	in := l.keep(&adminv1.KeepServerRequest{Name: "web", SecurityGroups: []string{id}, Ports: ports}).GetIngress()
+	if len(in) != 1 || in[0].GetFromPort() != 80 || in[0].GetToPort() != 80 || !slices.Equal(in[0].GetSources(), []string{"10.7.2.0/24"}) {
 		t.Errorf("the group admits %v", in)
 	}
 }

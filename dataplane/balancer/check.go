@@ -36,7 +36,7 @@ func (s *Server) check(ctx context.Context, m *member) *elbv2v1.TargetHealth {
 		return &elbv2v1.TargetHealth{State: new(loadbalancer.Unhealthy), Reason: &reason, Description: &description}
 	}
 	b := m.group.balancer
-	path := m.GetChecks()[b.nodeIn(m.GetZone(), b.nodes[0]).GetId()]
+	path := simpath.Draw(m.GetChecks()[b.nodeIn(m.GetZone(), b.nodes[0]).GetId()])
 	if simpath.Drops(path) {
 		return unhealthy(reasonTimeout, "Request timed out: "+path.GetFailure())
 	}

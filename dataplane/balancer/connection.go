@@ -63,15 +63,20 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, socket string) {
 	if err != nil || s.cfg.Stale != nil && s.cfg.Stale() {
 		return
 	}
-	e, source := s.admit(ctx, socket, peer.Addr().Unmap())
+	peer = netip.AddrPortFrom(peer.Addr().Unmap(), peer.Port())
+	e, source := s.admit(ctx, socket, peer)
 	if e == nil {
 		return
 	}
-	admitted := flow{conn: conn, socket: socket, peer: peer.Addr().Unmap(), entrance: e}
+	admitted := flow{conn: conn, socket: socket, peer: peer, entrance: e}
 	defer s.track(&admitted)()
-	c := client{Conn: conn, source: netip.AddrPortFrom(source, peer.Port()), socket: socket}
+	s.serveListener(ctx, e, admitted, client{Conn: conn, source: netip.AddrPortFrom(source, peer.Port()), socket: socket})
+}
+
+// serveListener speaks the protocol of a listener with an admitted client.
+func (s *Server) serveListener(ctx context.Context, e *entrance, admitted flow, c client) {
 	if loadbalancer.IsEncrypted(e.listener.GetProtocol()) {
-		secured := tls.Server(conn, s.tlsConfig(e))
+		secured := tls.Server(c.Conn, s.tlsConfig(e))
 		if err := handshake(ctx, secured); err != nil {
 			s.cfg.Logger.Debug("TLS handshake with a client failed", "balancer", e.balancer.GetArn(), "error", err)
 			return
@@ -88,30 +93,30 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, socket string) {
 // admit returns the entrance of a socket and the peer's address as the load balancer sees it. If the peer
 // may not connect, admit waits without responding, as if the packets were dropped. A newer configuration
 // can still admit the peer, just as a repeated packet would then get through. Otherwise the entrance is nil.
-func (s *Server) admit(ctx context.Context, socket string, peer netip.Addr) (*entrance, netip.Addr) {
+func (s *Server) admit(ctx context.Context, socket string, peer netip.AddrPort) (*entrance, netip.Addr) {
 	var timeout <-chan time.Time
 	for {
 		c := s.current.Load()
 		e := c.entrances[socket]
 		if e == nil {
-			return nil, peer
+			return nil, netip.Addr{}
 		}
-		if source, ok := e.Admit(peer); ok {
+		if source, ok := c.table.Admit(e.Entrance, peer); ok {
 			return e, source
 		}
 		if timeout == nil {
 			defer s.waiting.Add(-1)
 			if s.waiting.Add(1) > maxWaiting {
-				return nil, peer
+				return nil, netip.Addr{}
 			}
 			timeout = time.After(silence)
 		}
 		select {
 		case <-c.replaced:
 		case <-timeout:
-			return nil, peer
+			return nil, netip.Addr{}
 		case <-ctx.Done():
-			return nil, peer
+			return nil, netip.Addr{}
 		}
 	}
 }
@@ -122,20 +127,32 @@ var errNoTargets = errors.New("the target group has no targets")
 func (s *Server) serveTCP(ctx context.Context, f flow, c client) error {
 	e := f.entrance
 	g := e.balancer.chooseGroup(e.defaultAction())
-	t := g.chooseTarget()
+	t := g.chooseTarget(e.node)
 	if t == nil {
 		return errNoTargets
 	}
+	current := s.current.Load()
+	path, preserved := current.pathTo(e, t, c.source.Addr())
 	f.target = t
+	f.path = path
 	defer s.track(&f)()
-	conn, err := s.dial(ctx, e.pathTo(t))
+	path = simpath.Draw(path)
+	proxyProtocol := g.GetAttributes()[loadbalancer.ProxyProtocol] == "true"
+	socket := simpath.Address(path.GetTo(), s.cfg.Port)
+	if next := current.entrances[socket]; next != nil && preserved && !proxyProtocol {
+		// The target is an application load balancer. A new connection would hide the client's address from it.
+		c.socket = socket
+		s.serveListener(ctx, next, f, c)
+		return nil
+	}
+	conn, err := s.dial(ctx, path)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	upstream := conn
-	if g.GetAttributes()[loadbalancer.ProxyProtocol] == "true" {
+	if proxyProtocol {
 		called := &net.TCPAddr{IP: net.ParseIP(t.GetAddress()), Port: int(e.listener.GetPort())}
 		if _, err := proxyproto.HeaderProxyFromAddrs(2, net.TCPAddrFromAddrPort(c.source), called).WriteTo(conn); err != nil {
 			return err

@@ -18,11 +18,13 @@ type flow struct {
 	// conn is the client's TCP connection.
 	conn     net.Conn
 	socket   string
-	peer     netip.Addr
+	peer     netip.AddrPort
 	entrance *entrance
 	// target receives the connection's bytes. It is nil for an application load balancer, which chooses a target
 	// for each request from the current configuration, and before a network load balancer has chosen one.
 	target *member
+	// path leads to target.
+	path *edgev1.Path
 }
 
 // track records a flow until release is called. If the current configuration already forbids the flow, track
@@ -58,21 +60,24 @@ func (c *configuration) allows(f *flow) bool {
 	switch {
 	case now == nil:
 		return false
-	case now.balancer == before.balancer:
-		return true
 	case now.balancer.GetArn() != before.balancer.GetArn(),
 		now.listener.GetProtocol() != before.listener.GetProtocol(),
 		now.listener.GetSslPolicy() != before.listener.GetSslPolicy():
 		return false
 	}
-	if _, ok := now.Admit(f.peer); !ok {
+	source, ok := c.table.Admit(now.Entrance, f.peer)
+	if !ok {
 		return false
 	}
 	if f.target == nil {
 		return true
 	}
 	m := now.forwardsTo(f.target.key())
-	return m != nil && proto.Equal(now.pathTo(m), before.pathTo(f.target)) &&
+	if m == nil {
+		return false
+	}
+	path, _ := c.pathTo(now, m, source)
+	return proto.Equal(path, f.path) &&
 		m.group.GetAttributes()[loadbalancer.ProxyProtocol] == f.target.group.GetAttributes()[loadbalancer.ProxyProtocol]
 }
 
@@ -89,14 +94,15 @@ func (e *entrance) forwardsTo(key targetKey) *member {
 		return nil
 	}
 	for _, m := range g.members {
-		if m.key() == key {
+		if m.key() == key && g.mayChoose(e.node, m) {
 			return m
 		}
 	}
 	return nil
 }
 
-// pathTo returns the path to a target for a client that has arrived at this entrance.
-func (e *entrance) pathTo(m *member) *edgev1.Path {
-	return m.GetTraffic()[m.group.sourceOf(m, e.node).GetId()]
+// pathTo returns the path to a target for a client that has arrived at an entrance, and whether the target sees the
+// client's address.
+func (c *configuration) pathTo(e *entrance, m *member, client netip.Addr) (path *edgev1.Path, preserved bool) {
+	return c.table.PathToTarget(e.balancer.Balancer, m.group.sourceOf(m, e.node), m.Target, client)
 }

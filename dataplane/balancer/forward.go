@@ -40,12 +40,13 @@ func (s *Server) newTransport(idle time.Duration) *transport {
 
 // forward sends a request to a target of a group, and the target's response to the client.
 func (s *Server) forward(w http.ResponseWriter, r *request, g *group) {
-	t := g.chooseTarget()
+	t := g.chooseTarget(r.node)
 	if t == nil {
 		r.respondWithPage(w, http.StatusServiceUnavailable)
 		return
 	}
-	node := g.sourceOf(t, r.node).GetId()
+	node := r.node.GetId()
+	path := t.GetTraffic()[node]
 	proxy := &httputil.ReverseProxy{
 		Transport:     r.balancer.transports[node],
 		FlushInterval: -1,
@@ -55,6 +56,8 @@ func (s *Server) forward(w http.ResponseWriter, r *request, g *group) {
 			p.Out.URL.Host = net.JoinHostPort(t.GetAddress(), strconv.Itoa(int(t.GetPort())))
 			// ReverseProxy has removed the parameters that it cannot parse.
 			p.Out.URL.RawQuery = r.URL.RawQuery
+			// One lucky connection must not hide that others fail.
+			p.Out.Close = path.GetLoss() > 0
 			p.Out.Host = r.targetHost()
 			r.addForwardedHeaders(p.Out.Header)
 		},
@@ -73,7 +76,7 @@ func (s *Server) forward(w http.ResponseWriter, r *request, g *group) {
 	}
 	// Keep net/http from guessing a Content-Type that the target has not sent.
 	w.Header()["Content-Type"] = nil
-	proxy.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), pathKey{}, t.GetTraffic()[node])))
+	proxy.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), pathKey{}, path)))
 }
 
 // targetHost returns the Host header for the target. Unless an attribute preserves the header, AWS removes

@@ -2,6 +2,8 @@ package balancer
 
 import (
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
@@ -14,8 +16,8 @@ type group struct {
 	*edgev1.TargetGroup
 	balancer *balancer
 	members  []*member
-	// turn counts the choices of a target, for round-robin selection.
-	turn atomic.Uint64
+	// turns counts the choices of a target at each network interface, for round-robin selection.
+	turns map[string]*atomic.Uint64
 }
 
 // member is a target as one version of its group describes it.
@@ -28,7 +30,10 @@ type member struct {
 
 // newGroup returns a group, and starts or updates the health checks of its targets. The caller holds mu.
 func (s *Server) newGroup(b *balancer, m *edgev1.TargetGroup) *group {
-	g := &group{TargetGroup: m, balancer: b}
+	g := &group{TargetGroup: m, balancer: b, turns: map[string]*atomic.Uint64{}}
+	for _, node := range b.nodes {
+		g.turns[node.GetId()] = &atomic.Uint64{}
+	}
 	for _, t := range m.GetTargets() {
 		one := &member{Target: t, group: g}
 		s.watch(one)
@@ -51,37 +56,48 @@ func (b *balancer) chooseGroup(action *elbv2v1.Action) *group {
 	return chosen
 }
 
-// chooseTarget returns the next healthy target. As on AWS, all targets take turns if none is healthy. It
-// returns nil if the group is nil or has no targets.
-func (g *group) chooseTarget() *member {
-	if g == nil || len(g.members) == 0 {
+// chooseTarget returns the next target for a client that has arrived at a network interface. It returns nil if the
+// group is nil or has no target for that interface.
+func (g *group) chooseTarget(arrival *edgev1.BalancerInterface) *member {
+	if g == nil {
 		return nil
 	}
-	var candidates []*member
-	for _, m := range g.members {
-		if m.health.state().GetState() == loadbalancer.Healthy {
-			candidates = append(candidates, m)
-		}
-	}
+	candidates := loadbalancer.Select(g.at(arrival), g.members, func(m *member) (string, bool) {
+		return m.GetZone(), m.health.state().GetState() == loadbalancer.Healthy
+	})
 	if len(candidates) == 0 {
-		candidates = g.members
+		return nil
 	}
-	return candidates[g.turn.Add(1)%uint64(len(candidates))]
+	return candidates[g.turns[arrival.GetId()].Add(1)%uint64(len(candidates))]
+}
+
+// mayChoose reports whether chooseTarget can return a member, given suitable results of the health checks.
+func (g *group) mayChoose(arrival *edgev1.BalancerInterface, m *member) bool {
+	return slices.Contains(loadbalancer.Select(g.at(arrival), g.members, func(other *member) (string, bool) {
+		return other.GetZone(), other == m
+	}), m)
+}
+
+func (g *group) at(arrival *edgev1.BalancerInterface) loadbalancer.Node {
+	return loadbalancer.Node{
+		Zone:      arrival.GetZone(),
+		Protocol:  g.GetGroup().GetProtocol(),
+		CrossZone: loadbalancer.CrossesZones(g.balancer.GetAttributes(), g.GetAttributes()),
+		Zonal:     arrival.GetZonal(),
+	}
 }
 
 // sourceOf returns the network interface from which to connect to a target, for a client that has arrived at
 // the given interface. Without cross-zone load balancing, a target gets traffic only from its own zone.
 func (g *group) sourceOf(m *member, arrival *edgev1.BalancerInterface) *edgev1.BalancerInterface {
-	if loadbalancer.CrossesZones(g.balancer.GetAttributes(), g.GetAttributes()) {
-		return arrival
-	}
-	return g.balancer.nodeIn(m.GetZone(), arrival)
+	return g.balancer.nodeIn(g.at(arrival).SourceZone(m.GetZone()), arrival)
 }
 
-// nodeIn returns the balancer's network interface in a zone, or other if this edge serves none there.
+// nodeIn returns the balancer's network interface in a zone, or other if this edge cannot connect from there.
 func (b *balancer) nodeIn(zone string, other *edgev1.BalancerInterface) *edgev1.BalancerInterface {
-	for _, node := range b.nodes {
-		if node.GetZone() == zone {
+	for _, node := range b.GetInterfaces() {
+		// Every edge on a machine can use the simulated addresses of all zones.
+		if node.GetZone() == zone && (slices.Contains(b.nodes, node) || strings.HasPrefix(node.GetBindAddress(), "127.")) {
 			return node
 		}
 	}

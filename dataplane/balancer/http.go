@@ -107,20 +107,18 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *request) {
 	case loadbalancer.Forward:
 		s.forward(w, r, r.balancer.chooseGroup(action))
 	case loadbalancer.Redirect:
-		redirect(w, r, action.GetRedirectConfig())
+		redirect(w, r, action)
 	case loadbalancer.FixedResponse:
 		fixed := action.GetFixedResponseConfig()
-		status, err := strconv.Atoi(fixed.GetStatusCode())
-		if err != nil {
-			status = http.StatusInternalServerError
-		}
+		status := loadbalancer.Status(action)
 		r.respond(w, status, cmp.Or(fixed.GetContentType(), "text/plain")+"; charset=utf-8", fixed.GetMessageBody())
 	default:
 		r.respondWithPage(w, http.StatusInternalServerError)
 	}
 }
 
-func redirect(w http.ResponseWriter, r *request, c *elbv2v1.RedirectActionConfig) {
+func redirect(w http.ResponseWriter, r *request, action *elbv2v1.Action) {
+	c := action.GetRedirectConfig()
 	fill := strings.NewReplacer(
 		"#{protocol}", r.scheme(),
 		"#{host}", r.hostname(),
@@ -133,11 +131,7 @@ func redirect(w http.ResponseWriter, r *request, c *elbv2v1.RedirectActionConfig
 		location += "?" + query
 	}
 	w.Header().Set("Location", location)
-	status := http.StatusFound
-	if c.GetStatusCode() == "HTTP_301" {
-		status = http.StatusMovedPermanently
-	}
-	r.respondWithPage(w, status)
+	r.respondWithPage(w, loadbalancer.Status(action))
 }
 
 // respond sends a response of the load balancer's own.

@@ -59,6 +59,7 @@ type Server struct {
 
 // configuration is what a Server serves at one version. It is immutable.
 type configuration struct {
+	table *compile.Table
 	index uint64
 	// since is the oldest version that the previous configuration lacked.
 	since     uint64
@@ -141,7 +142,12 @@ func (s *Server) Run(ctx context.Context) error {
 // follow puts s.table into effect. The caller holds mu.
 func (s *Server) follow() {
 	old := s.current.Load()
+	if s.table.SameBalancers(old.table) {
+		s.followNetwork(old)
+		return
+	}
 	next := &configuration{
+		table:     s.table,
 		index:     s.table.Index(),
 		since:     old.index + 1,
 		balancers: map[*compile.Balancer]*balancer{},
@@ -167,6 +173,19 @@ func (s *Server) follow() {
 				t.CloseIdleConnections()
 			}
 		}
+	}
+}
+
+// followNetwork puts into effect a table whose load balancers have not changed. The caller holds mu.
+func (s *Server) followNetwork(old *configuration) {
+	next := *old
+	next.index = s.table.Index()
+	next.table = s.table
+	next.replaced = make(chan struct{})
+	s.current.Store(&next)
+	close(old.replaced)
+	if !s.table.SameNetwork(old.table) {
+		s.closeForbidden(&next)
 	}
 }
 

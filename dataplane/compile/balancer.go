@@ -44,13 +44,19 @@ type Entrance struct {
 	// Interface is the id of the balancer's network interface that has the address.
 	Interface string
 
+	vpc  string
+	port int32
+	// public and privateLink are invalid if the entrance has no such address.
+	address, public, privateLink netip.Addr
+
+	// clients and ranges list the admitted peers, for a VPC without facts.
 	clients map[string]string
 	ranges  []netip.Prefix
 }
 
-// Admit reports whether a peer on this host may connect. It also returns the peer's address as the load
+// lists reports whether the resource lists a peer on this host. It also returns the peer's address as the load
 // balancer sees it.
-func (e *Entrance) Admit(peer netip.Addr) (source netip.Addr, ok bool) {
+func (e *Entrance) lists(peer netip.Addr) (source netip.Addr, ok bool) {
 	if source, err := netip.ParseAddr(e.clients[peer.String()]); err == nil {
 		return source, true
 	}
@@ -60,7 +66,7 @@ func (e *Entrance) Admit(peer netip.Addr) (source netip.Addr, ok bool) {
 func compileBalancer(m *edgev1.Balancer) (*Balancer, error) {
 	b := &Balancer{Balancer: m}
 	for _, l := range m.GetListeners() {
-		listener, err := compileListener(l)
+		listener, err := compileListener(m, l)
 		if err != nil {
 			return nil, fmt.Errorf("listener on port %d: %w", l.GetPort(), err)
 		}
@@ -69,7 +75,7 @@ func compileBalancer(m *edgev1.Balancer) (*Balancer, error) {
 	return b, nil
 }
 
-func compileListener(m *edgev1.BalancerListener) (*BalancerListener, error) {
+func compileListener(b *edgev1.Balancer, m *edgev1.BalancerListener) (*BalancerListener, error) {
 	if !slices.Contains([]string{loadbalancer.HTTP, loadbalancer.HTTPS, loadbalancer.TCP, loadbalancer.TLS}, m.GetProtocol()) {
 		return nil, fmt.Errorf("unknown protocol %q", m.GetProtocol())
 	}
@@ -83,7 +89,21 @@ func compileListener(m *edgev1.BalancerListener) (*BalancerListener, error) {
 		if err != nil {
 			return nil, err
 		}
-		entrance := &Entrance{Socket: e.GetSocket(), Interface: e.GetInterfaceId(), clients: e.GetClients(), ranges: ranges}
+		entrance := &Entrance{
+			Socket:      e.GetSocket(),
+			Interface:   e.GetInterfaceId(),
+			vpc:         b.GetVpcId(),
+			port:        int32(m.GetPort()),
+			public:      optionalAddr(e.GetPublicAddress()),
+			privateLink: optionalAddr(e.GetPrivateLink()),
+			clients:     e.GetClients(),
+			ranges:      ranges,
+		}
+		for _, node := range b.GetInterfaces() {
+			if node.GetId() == e.GetInterfaceId() {
+				entrance.address = optionalAddr(node.GetAddress())
+			}
+		}
 		l.Entrances = append(l.Entrances, entrance)
 	}
 	for _, c := range m.GetCertificates() {
@@ -117,6 +137,11 @@ func (t *Table) Balancers() iter.Seq[*Balancer] {
 			}
 		}
 	}
+}
+
+// SameBalancers reports whether two tables share their load balancers.
+func (t *Table) SameBalancers(other *Table) bool {
+	return t != nil && other != nil && t.balancers == other.balancers
 }
 
 // balancerNames returns the names in the listeners' certificates that the cluster's CA must certify.

@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"github.com/posternhq/postern/internal/delivery"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
 // Compile applies an update to prev, which may be nil, and returns the resulting Table. It also returns
@@ -35,6 +36,7 @@ type next struct {
 	apis       *edit[*API]
 	endpoints  *edit[*Endpoint]
 	vpcs       *edit[*VPC]
+	gateways   *edit[*edgev1.TransitGateway]
 	groups     *edit[*group]
 	namedBy    *edit[[]string]
 	callers    *edit[*Caller]
@@ -56,7 +58,7 @@ type next struct {
 	// unresolved marks the VPC endpoints whose set of admitted client addresses must be recomputed.
 	unresolved map[string]bool
 	relisten   bool
-	// revpc is true if the update has changed a VPC.
+	// revpc is true if the update has changed a VPC or a transit gateway.
 	revpc bool
 	// redomain is true if the update has changed a custom domain name or a load balancer, either of which
 	// can change the names to certify.
@@ -78,9 +80,9 @@ func newNext(prev *Table, full bool) *next {
 		callers: base.callers.edit(), principals: base.principals.edit(),
 		plans: base.plans.edit(), links: base.links.edit(), planKeys: base.planKeys.edit(), keysByHash: base.keysByHash.edit(),
 		domains: base.domains.edit(), domainsByKey: base.domainsByKey.edit(),
-		balancers: base.balancers.edit(),
-		rejected:  maps.Clone(base.rejected),
-		ownAPI:    map[string]bool{}, unresolved: map[string]bool{}, relisten: full, revpc: full, redomain: full,
+		balancers: base.balancers.edit(), gateways: base.gateways.edit(),
+		rejected: maps.Clone(base.rejected),
+		ownAPI:   map[string]bool{}, unresolved: map[string]bool{}, relisten: full, revpc: full, redomain: full,
 	}
 }
 
@@ -128,7 +130,7 @@ func (n *next) finish(index uint64) *Table {
 		callers: n.callers.shards, principals: n.principals.shards,
 		plans: n.plans.shards, links: n.links.shards, planKeys: n.planKeys.shards, keysByHash: n.keysByHash.shards,
 		domains: n.domains.shards, domainsByKey: n.domainsByKey.shards, certified: n.prev.certified,
-		balancers: n.balancers.shards,
+		balancers: n.balancers.shards, gateways: n.gateways.shards, network: n.prev.network,
 		listeners: n.prev.listeners, servers: n.prev.servers, rejected: n.rejected,
 	}
 	if n.redomain {
@@ -137,7 +139,8 @@ func (n *next) finish(index uint64) *Table {
 	if n.relisten {
 		t.listeners = listenersOf(&t.endpoints)
 	}
-	if n.revpc {
+	if n.revpc || t.Strict() != n.prev.Strict() {
+		t.network = newNetwork(t.vpcs, t.gateways, t.Strict())
 		t.servers = serversOf(&t.vpcs)
 	}
 	return t

@@ -77,6 +77,10 @@ var kinds = map[string]kind{
 		func(n *next) *edit[*VPC] { return n.vpcs },
 		func(t *Table) *shards[*VPC] { return &t.vpcs },
 		func(n *next, _ string) { n.revpc = true })),
+	"gateway": plain(func(m *edgev1.TransitGateway) (*edgev1.TransitGateway, error) { return m, nil }, ownShards(
+		func(n *next) *edit[*edgev1.TransitGateway] { return n.gateways },
+		func(t *Table) *shards[*edgev1.TransitGateway] { return &t.gateways },
+		func(n *next, _ string) { n.revpc = true })),
 	"sg": plain(compileGroup, ownShards(
 		func(n *next) *edit[*group] { return n.groups },
 		func(t *Table) *shards[*group] { return &t.groups },

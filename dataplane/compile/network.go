@@ -6,14 +6,14 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unique"
 
 	"github.com/gaissmai/bart"
 
-	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
-
 	"github.com/posternhq/postern/dataplane/policy"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
 // Endpoint is a VPC endpoint.
@@ -34,12 +34,15 @@ type Endpoint struct {
 	settled bool
 	place   unique.Handle[endpointPlace]
 
-	// filters holds the network ACL rules for each of the endpoint's network interfaces.
-	filters []packetFilters
+	// network is set only in the copy that a Table returns. latest holds the most recent such copy.
+	network *network
+	latest  *atomic.Pointer[Endpoint]
 
-	cidrs  []netip.Prefix
-	groups []string
-	admit  *bart.Lite
+	// The remaining fields list the admitted clients, for a VPC without facts. filters has an entry for each interface.
+	filters []packetFilters
+	cidrs   []netip.Prefix
+	groups  []string
+	admit   *bart.Lite
 }
 
 // Eni is a network interface of a VPC endpoint. It has an address in the VPC and a corresponding address on
@@ -54,7 +57,7 @@ type Eni struct {
 	AcceptsAt int64
 }
 
-// packetFilters holds the network ACL rules that apply to the clients of one interface.
+// packetFilters holds the filters that apply to the clients of one interface.
 type packetFilters [][]packetRule
 
 // packetRule allows or denies the clients in an address range.
@@ -79,10 +82,8 @@ func (f packetFilters) passes(source netip.Addr) bool {
 	return true
 }
 
-// Admits reports whether the endpoint's security groups and the network ACLs allow connections from source
-// to the interface with the address to. Both are VPC addresses. If to is invalid, only the security groups
-// are checked.
-func (e *Endpoint) Admits(source, to netip.Addr) bool {
+// lists reports whether the endpoint's resource lists source as a client of the interface with the address to.
+func (e *Endpoint) lists(source, to netip.Addr) bool {
 	source = source.Unmap()
 	if !e.admit.Contains(source) {
 		return false
@@ -113,6 +114,7 @@ func compileEndpoint(m *edgev1.VpcEndpoint) (*Endpoint, error) {
 		return nil, err
 	}
 	e.bind()
+	e.latest = &atomic.Pointer[Endpoint]{}
 	for _, n := range m.GetEnis() {
 		eni := Eni{ID: n.GetId(), AZ: n.GetAz(), AcceptsAt: n.GetAcceptsAt()}
 		if eni.Address, err = netip.ParseAddr(n.GetAddress()); err != nil {
@@ -146,6 +148,7 @@ func compileEndpoint(m *edgev1.VpcEndpoint) (*Endpoint, error) {
 // unknown group admits no one.
 func (e *Endpoint) admitting(groups *edit[*group]) *Endpoint {
 	resolved := *e
+	resolved.latest = &atomic.Pointer[Endpoint]{}
 	resolved.admit = &bart.Lite{}
 	for _, p := range e.cidrs {
 		resolved.admit.Insert(p)
@@ -186,7 +189,8 @@ type VPC struct {
 	// simulated on one machine. It is 0 if the VPC's addresses are used as they are.
 	LoopbackOctet uint8
 
-	arn unique.Handle[string]
+	arn   unique.Handle[string]
+	facts *edgev1.VpcNetwork
 	// routed holds the clients outside the VPC that have a route into it, keyed by their address on this
 	// machine.
 	routed  map[netip.Addr]routedClient
@@ -206,6 +210,7 @@ func compileVPC(m *edgev1.Vpc) (*VPC, error) {
 	}
 	v := &VPC{ID: m.GetId(), Account: m.GetAccount(), Region: m.GetRegion(), LoopbackOctet: uint8(m.GetLoopbackOctet())}
 	v.ARN = "arn:" + policy.PartitionOf(v.Region) + ":ec2:" + v.Region + ":" + v.Account + ":vpc/" + v.ID
+	v.facts = m.GetNetwork()
 	v.arn = unique.Make(v.ARN)
 	var err error
 	if v.CIDRs, err = prefixes(m.GetCidrs()); err != nil {

@@ -31,6 +31,8 @@ type Table struct {
 	apis      shards[*API]
 	endpoints shards[*Endpoint]
 	vpcs      shards[*VPC]
+	gateways  shards[*edgev1.TransitGateway]
+	network   *network
 	groups    shards[*group]
 	// namedBy maps a security group to the endpoints whose rules refer to it.
 	namedBy    shards[[]string]
@@ -232,7 +234,7 @@ func (t *Table) Endpoint(id string) *Endpoint {
 		return nil
 	}
 	e, _ := t.endpoints.get(id)
-	return e
+	return e.in(t.network)
 }
 
 // VPC returns a VPC by its id, nil if there is none.

@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -87,6 +86,8 @@ func toLink(out *http.Request, c *Call) (*http.Request, error) {
 	for _, p := range l.paths {
 		key = fmt.Appendf(key, " %s %s %s", p.GetTo().GetAddress(), p.GetFrom(), p.GetFailure())
 		key = strconv.AppendUint(key, uint64(p.GetTo().GetPort()), 10)
+		// One lucky connection must not hide that others fail.
+		out.Close = out.Close || p.GetFailure() != ""
 	}
 	if len(l.hops) == 0 && len(l.paths) == 0 {
 		return out, refused
@@ -115,15 +116,12 @@ func (l *link) dial(ctx context.Context, in netx.Network, network string) (conn 
 	return conn, nil
 }
 
-// dialPaths tries the open paths to a simulated load balancer in turn, starting at a random one. If no path is
-// open, it fails as the first path does.
+// dialPaths connects to a simulated load balancer along a random path. It tries another path if the connection is
+// refused. A path that drops the connection uses up the time, so a blocked subnet fails its share of the requests.
 func (l *link) dialPaths(ctx context.Context, in netx.Network) (conn net.Conn, err error) {
-	open := slices.DeleteFunc(slices.Clone(l.paths), func(p *edgev1.Path) bool { return p.GetTo() == nil })
-	if len(open) == 0 {
-		open = l.paths[:1]
-	}
-	for _, i := range rand.Perm(len(open)) {
-		if conn, err = simpath.Dial(ctx, in, open[i], l.edgePort); err == nil {
+	for _, i := range rand.Perm(len(l.paths)) {
+		conn, err = simpath.Dial(ctx, in, l.paths[i], l.edgePort)
+		if err == nil || ctx.Err() != nil {
 			break
 		}
 	}

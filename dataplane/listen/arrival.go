@@ -45,23 +45,25 @@ type endpoint struct {
 	now      func() time.Time
 }
 
-func (e *endpoint) Source(remote netip.Addr) (netip.Addr, bool) {
+func (e *endpoint) Admit(remote netip.AddrPort) (netip.Addr, bool) {
 	if e.vpc == nil {
 		return netip.Addr{}, false
 	}
-	return e.vpc.Source(remote, e.address)
+	return e.endpoint.Admit(e.vpc, remote, e.address)
 }
-func (e *endpoint) Admits(source netip.Addr) bool { return e.endpoint.Admits(source, e.address) }
-func (e *endpoint) Accepts() bool                 { return e.endpoint.Accepts(e.address, e.now()) }
-func (e *endpoint) VPC() string                   { return e.endpoint.VPC }
-func (e *endpoint) Interface() netip.Addr         { return e.address }
+func (e *endpoint) Admits(source netip.AddrPort) bool {
+	return e.endpoint.AdmitsPort(source, e.address)
+}
+func (e *endpoint) Accepts() bool         { return e.endpoint.Accepts(e.address, e.now()) }
+func (e *endpoint) VPC() string           { return e.endpoint.VPC }
+func (e *endpoint) Interface() netip.Addr { return e.address }
 
 // arriving returns the configuration for admitting a listener's connections.
 func (s *Server) arriving(public bool) vpce.Config {
 	return vpce.Config{
 		Directory: directory{s},
 		Public:    public,
-		Offline:   func(client netip.Addr) bool { return s.cfg.Table().Settings().Offline[client] },
+		Offline:   func(client netip.AddrPort) bool { return s.cfg.Table().Offline(client) },
 		Trusted:   s.cfg.Trusted,
 		Silence:   &s.silence,
 		Late:      s.serveLate,
@@ -73,7 +75,7 @@ func (s *Server) arriving(public bool) vpce.Config {
 // the public listener. ServeFrom returns false, and writes no response, if such a connection would not be
 // admitted.
 func (s *Server) ServeFrom(from, to netip.Addr, w http.ResponseWriter, r *http.Request) (admitted bool) {
-	arrival, admitted := vpce.Listen(nil, s.arriving(!to.IsValid())).Arrival(from, to)
+	arrival, admitted := vpce.Listen(nil, s.arriving(!to.IsValid())).Arrival(netip.AddrPortFrom(from, 0), to)
 	if admitted {
 		s.cfg.Handler.ServeHTTP(w, r.WithContext(WithArrival(r.Context(), func() *vpce.Arrival { return arrival })))
 	}

@@ -133,7 +133,7 @@ func New(cfg Config) (*Receiver, error) {
 	var err error
 	config := syncclient.Config{
 		Domain:  syncv1.Domain_DOMAIN_EDGE,
-		Kinds:   []string{"usageplan", "vpclink", "domain", "balancer"},
+		Kinds:   []string{"usageplan", "vpclink", "domain", "balancer", "gateway"},
 		Carrier: cfg.ID,
 		VPCs:    cfg.VPCs,
 		Dir:     cfg.Dir,

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"strconv"
@@ -23,8 +24,21 @@ func Address(s *edgev1.Socket, edgePort uint16) string {
 // Drops reports whether the network drops the packets on a path, so that a connection times out.
 func Drops(path *edgev1.Path) bool { return path.GetTo() == nil && !path.GetRefused() }
 
+// Draw returns the path that one new connection takes. On a path that loses a share of its connections, the result
+// either passes or drops.
+func Draw(path *edgev1.Path) *edgev1.Path {
+	switch {
+	case path.GetLoss() == 0:
+		return path
+	case rand.Float64() < path.GetLoss():
+		return &edgev1.Path{Failure: path.GetFailure()}
+	}
+	return &edgev1.Path{From: path.GetFrom(), To: path.GetTo()}
+}
+
 // Dial opens a connection along a path. If the path drops packets, Dial fails only when ctx ends.
 func Dial(ctx context.Context, network netx.Network, path *edgev1.Path, edgePort uint16) (net.Conn, error) {
+	path = Draw(path)
 	if Drops(path) {
 		<-ctx.Done()
 		return nil, fmt.Errorf("%s: %w", path.GetFailure(), ctx.Err())

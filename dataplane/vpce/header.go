@@ -77,7 +77,7 @@ func readHeader(r *bufio.Reader) (proxied, error) {
 	if err != nil {
 		return proxied{}, fmt.Errorf("read PROXY header: %w", err)
 	}
-	p := proxied{source: source.Unmap(), called: addrOf(h.DestinationAddr)}
+	p := proxied{source: source.Unmap(), called: addrOf(h.DestinationAddr).Addr()}
 	for _, tlv := range tlvs {
 		if !tlvparse.IsAWSVPCEndpointID(tlv) {
 			continue

@@ -12,12 +12,10 @@ import (
 
 // Endpoint is what a Listener needs to know of a VPC endpoint to admit clients.
 type Endpoint interface {
-	// Source maps the client's address on this machine to its address in the
-	// endpoint's VPC; false if the client has no route into the VPC.
-	Source(remote netip.Addr) (netip.Addr, bool)
-	// Admits reports whether a security group allows source, an address in the
-	// VPC, to reach port 443 of the endpoint.
-	Admits(source netip.Addr) bool
+	// Admit decides a connection from an address of this machine, and returns the client's address in its own network.
+	Admit(remote netip.AddrPort) (source netip.Addr, ok bool)
+	// Admits decides a connection that a proxy has forwarded. source is the client's address in its own network.
+	Admits(source netip.AddrPort) bool
 	// Accepts reports whether the endpoint's network interface is ready to accept connections. It refers to
 	// the interface that Directory.ByAddress looked up.
 	Accepts() bool
@@ -59,8 +57,8 @@ type Config struct {
 	// Public is true for the public listener, and false for a listener on a VPC endpoint's network
 	// interface.
 	Public bool
-	// Offline reports whether a client's egress rules keep it from the public listener. It may be nil.
-	Offline func(client netip.Addr) bool
+	// Offline reports whether a client's own VPC keeps it from the public listener. It may be nil.
+	Offline func(client netip.AddrPort) bool
 	// Trusted lists the peers from which PROXY protocol headers are accepted. These peers must send one.
 	Trusted []netip.Prefix
 	// Silence holds rejected connections open without responding, which imitates dropped packets.
@@ -88,12 +86,12 @@ func (l *Listener) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		remote := addrOf(raw.RemoteAddr())
-		if l.trusts(remote) {
+		if l.trusts(remote.Addr()) {
 			// The peer is a trusted proxy. Its PROXY header is not read until the connection's first Read,
 			// so that a slow peer does not block the accepting goroutine.
 			return &Conn{Conn: raw, listener: l, in: bufio.NewReaderSize(raw, headerSize)}, nil
 		}
-		a, ok := l.Arrival(remote, addrOf(raw.LocalAddr()))
+		a, ok := l.Arrival(remote, addrOf(raw.LocalAddr()).Addr())
 		if !ok {
 			l.cfg.Silence.hold(raw, func() func() { return l.admitLate(raw) })
 			continue
@@ -105,7 +103,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 // admitLate checks a rejected connection again. It returns a function that serves the connection, or nil if
 // the client is still not admitted.
 func (l *Listener) admitLate(raw net.Conn) (serve func()) {
-	a, ok := l.Arrival(addrOf(raw.RemoteAddr()), addrOf(raw.LocalAddr()))
+	a, ok := l.Arrival(addrOf(raw.RemoteAddr()), addrOf(raw.LocalAddr()).Addr())
 	if !ok || l.cfg.Late == nil {
 		return nil
 	}
@@ -117,19 +115,19 @@ func (l *Listener) trusts(remote netip.Addr) bool {
 }
 
 // Arrival returns the origin of a direct (not proxied) connection, and whether the connection is admitted.
-func (l *Listener) Arrival(remote, local netip.Addr) (*Arrival, bool) {
+func (l *Listener) Arrival(remote netip.AddrPort, local netip.Addr) (*Arrival, bool) {
 	if l.cfg.Public {
 		if l.cfg.Offline != nil && l.cfg.Offline(remote) {
 			return nil, false
 		}
-		return &Arrival{Source: remote}, true
+		return &Arrival{Source: remote.Addr()}, true
 	}
 	id, e := l.cfg.Directory.ByAddress(local)
 	if e == nil {
 		return nil, false
 	}
-	source, ok := e.Source(remote)
-	if !ok || !e.Admits(source) || !e.Accepts() {
+	source, ok := e.Admit(remote)
+	if !ok || !e.Accepts() {
 		return nil, false
 	}
 	return &Arrival{Endpoint: id, VPC: e.VPC(), Source: source, Interface: e.Interface()}, true
@@ -138,15 +136,15 @@ func (l *Listener) Arrival(remote, local netip.Addr) (*Arrival, bool) {
 // proxiedArrival returns the origin of a connection that a trusted proxy forwarded, and whether the
 // connection is admitted. If the PROXY header has no VPC endpoint ID, the endpoint is looked up by the
 // header's destination address. For a connection through an endpoint, the header's source address is
-// already a VPC address and needs no translation.
-func (l *Listener) proxiedArrival(p proxied) (*Arrival, bool) {
+// already a VPC address and needs no translation. port is the source port of the proxy's connection.
+func (l *Listener) proxiedArrival(p proxied, port uint16) (*Arrival, bool) {
 	id, e := p.endpoint, Endpoint(nil)
 	if id != "" {
 		e = l.cfg.Directory.ByID(id)
 	} else if id, e = l.cfg.Directory.ByAddress(p.called); e == nil {
 		return &Arrival{Source: p.source}, l.cfg.Public
 	}
-	if e == nil || !e.Admits(p.source) {
+	if e == nil || !e.Admits(netip.AddrPortFrom(p.source, port)) {
 		return nil, false
 	}
 	return &Arrival{Endpoint: id, VPC: e.VPC(), Source: p.source}, true
@@ -195,9 +193,9 @@ func (c *Conn) readHeader() {
 	var a *Arrival
 	var ok bool
 	if p.own {
-		a, ok = c.listener.Arrival(addrOf(c.RemoteAddr()), addrOf(c.LocalAddr()))
+		a, ok = c.listener.Arrival(addrOf(c.RemoteAddr()), addrOf(c.LocalAddr()).Addr())
 	} else {
-		a, ok = c.listener.proxiedArrival(p)
+		a, ok = c.listener.proxiedArrival(p, addrOf(c.RemoteAddr()).Port())
 	}
 	if !ok {
 		c.err = ErrNotAdmitted
@@ -225,14 +223,13 @@ func (c *Conn) Close() error {
 	return c.Conn.Close()
 }
 
-func addrOf(a net.Addr) netip.Addr {
+func addrOf(a net.Addr) netip.AddrPort {
 	if t, ok := a.(*net.TCPAddr); ok {
-		addr, _ := netip.AddrFromSlice(t.IP)
-		return addr.Unmap()
+		return netip.AddrPortFrom(t.AddrPort().Addr().WithZone("").Unmap(), uint16(t.Port))
 	}
 	ap, err := netip.ParseAddrPort(a.String())
 	if err != nil {
-		return netip.Addr{}
+		return netip.AddrPort{}
 	}
-	return ap.Addr().Unmap()
+	return netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port())
 }

@@ -42,13 +42,14 @@ func (f *fake) ByID(id string) Endpoint {
 	return f
 }
 
-func (f *fake) Source(remote netip.Addr) (netip.Addr, bool) {
-	return netip.MustParseAddr("10.0.0.9"), remote == netip.MustParseAddr("127.0.0.1")
+func (f *fake) Admit(remote netip.AddrPort) (netip.Addr, bool) {
+	source := netip.MustParseAddr("10.0.0.9")
+	return source, remote.Addr() == netip.MustParseAddr("127.0.0.1") && f.admits(source)
 }
-func (f *fake) Admits(a netip.Addr) bool { return f.admits(a) }
-func (f *fake) Accepts() bool            { return !f.late }
-func (f *fake) VPC() string              { return "vpc-1" }
-func (f *fake) Interface() netip.Addr    { return netip.MustParseAddr("10.0.0.1") }
+func (f *fake) Admits(a netip.AddrPort) bool { return f.admits(a.Addr()) }
+func (f *fake) Accepts() bool                { return !f.late }
+func (f *fake) VPC() string                  { return "vpc-1" }
+func (f *fake) Interface() netip.Addr        { return netip.MustParseAddr("10.0.0.1") }
 
 func listen(t *testing.T, change func(*Config)) (*Listener, *Silence) {
 	t.Helper()
@@ -101,11 +102,11 @@ func TestArrivalOfADirectConnection(t *testing.T) {
 func TestLateInterfaceIsSilent(t *testing.T) {
 	f := &fake{at: netip.MustParseAddr("127.0.0.1"), id: "vpce-1", admits: func(netip.Addr) bool { return true }, late: true}
 	l, _ := listen(t, func(c *Config) { c.Directory = f })
-	if _, ok := l.Arrival(netip.MustParseAddr("127.0.0.1"), f.at); ok {
+	if _, ok := l.Arrival(netip.MustParseAddrPort("127.0.0.1:40000"), f.at); ok {
 		t.Error("a late interface takes a connection")
 	}
 	f.late = false
-	if _, ok := l.Arrival(netip.MustParseAddr("127.0.0.1"), f.at); !ok {
+	if _, ok := l.Arrival(netip.MustParseAddrPort("127.0.0.1:40000"), f.at); !ok {
 		t.Error("once it is not late any more, it takes none")
 	}
 }

@@ -1,6 +1,7 @@
 package vpc
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -18,7 +19,7 @@ type listCmd struct {
 
 // Help is shown by `postern vpc list --help`.
 func (listCmd) Help() string {
-	return `A server is a program that was started with postern vpc exec --name.
+	return `A server is a program that was started with postern vpc exec --name, or that listens at an instance.
 
 Examples:
   postern vpc list
@@ -46,7 +47,7 @@ func (c *listCmd) Run(ctx context.Context, g *cli.Globals) error {
 			ports, text = append(ports, p.GetPort()), append(text, strconv.Itoa(int(p.GetPort())))
 		}
 		list = append(list, shown{s.GetName(), s.GetVpcId(), s.GetAddress(), ports, s.GetNetworkInterfaceId()})
-		rows = append(rows, []string{s.GetName(), s.GetVpcId(), s.GetAddress(), strings.Join(text, " ")})
+		rows = append(rows, []string{cmp.Or(s.GetName(), s.GetInstanceId()), s.GetVpcId(), s.GetAddress(), strings.Join(text, " ")})
 	}
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, map[string]any{"servers": list})

@@ -1,6 +1,7 @@
 package vpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,29 +23,31 @@ const serverHelp = `--name makes the program a server in the VPC: other clients 
 it as NAME.internal, at an address in the subnet. A name with dots is used as it is. The record is in a private hosted zone, which
 is created if necessary. Several programs with one name are a service with several instances. The program listens on this machine
 as usual. Security groups apply to its TCP connections; the command prints which it dropped. APIs call from the VPC's first
-address + 1. Name and address disappear when the program ends.`
+address + 1. Name and address disappear when the program ends.
 
-// serve registers the program as a server in the VPC if --name is set, until the returned function is
+A program at an EC2 instance needs no --name: clients and load balancers reach its ports at the instance's address.`
+
+// serve registers the program as a server in the VPC if --name is set or it runs at an instance, until the returned function is
 // called. While it is registered, the program's outgoing connections come from the server's address.
 func (c *serverFlags) serve(
 	ctx context.Context, g *cli.Globals, placer *vpcclient.Placer, where vpcclient.Where, place vpcclient.Placement,
 ) (stop func(), err error) {
+	// At an instance, every program that listens is a server, where the system allows that.
+	onDemand := c.Name == "" && len(c.Port) == 0
 	switch {
-	case c.Name == "" && len(c.Port) > 0:
+	case c.Name == "" && len(c.Port) > 0 && place.Instance == "":
 		return nil, cli.Usagef("vpc exec: --port needs --name, the name of the server")
-	case c.Name == "":
+	case onDemand && (place.Instance == "" || place.Via != nil || !place.LocalAddr.IsLoopback()):
 		return func() {}, nil
 	case where.VPC == "onprem" || where.VPC == "internet":
 		return nil, cli.Usagef("vpc exec: --name needs a VPC, because only a VPC has private names, not %s", where.VPC)
-	case place.Instance != "":
-		return nil, cli.Usagef(
-			"vpc exec: --name needs a VPC, because a server gets an address of its own: use %s instead of the instance", place.VPC)
 	case place.Via != nil:
 		return nil, errors.New("vpc exec: --name needs a cluster on this host: the one at --api can't connect to programs here")
 	}
 	cfg := vpcserver.Config{
-		Admin: placer.Admin, Network: netx.Host(), VPC: where.VPC, Subnet: where.Subnet, SecurityGroups: where.SecurityGroups, Name: c.Name,
-		Tell: func(text string) { cli.Fprintln(g.Stderr, "postern:", text) },
+		Admin: placer.Admin, Network: netx.Host(), VPC: cmp.Or(place.VPC, where.VPC), Subnet: where.Subnet, SecurityGroups: where.SecurityGroups, Name: c.Name,
+		Instance: place.Instance,
+		Tell:     func(text string) { cli.Fprintln(g.Stderr, "postern:", text) },
 	}
 	for _, text := range c.Port {
 		p, err := vpcserver.ParsePort(text)
@@ -54,23 +57,35 @@ func (c *serverFlags) serve(
 		cfg.Ports = append(cfg.Ports, p)
 	}
 	if len(cfg.Ports) == 0 {
-		if cfg.Programs, err = vpcserver.Descendants(); err != nil {
+		cfg.Programs, err = vpcserver.Descendants()
+		if err != nil && onDemand {
+			return func() {}, nil
+		}
+		if err != nil {
 			return nil, fmt.Errorf("vpc exec --name: %w", err)
 		}
 	}
 	server := vpcserver.New(cfg)
+	if onDemand {
+		return inBackground(ctx, server.RunOnDemand), nil
+	}
 	if placer.Local, err = server.Start(ctx); err != nil {
 		return nil, err
 	}
 	placer.LocalVPC = where.VPC
+	return inBackground(ctx, server.Run), nil
+}
+
+// inBackground calls run in a goroutine. The returned function cancels run and waits for it.
+func inBackground(ctx context.Context, run func(context.Context)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		server.Run(ctx)
+		run(ctx)
 	}()
 	return func() {
 		cancel()
 		<-ended
-	}, nil
+	}
 }

@@ -110,6 +110,9 @@ func GroupAttributes(g *statev1.TargetGroup) Attributes {
 	if loadbalancer.IsHTTP(g.GetGroup().GetProtocol()) {
 		return merged(everyGroup, applicationGroup, g.GetAttributes())
 	}
+	if kind := g.GetGroup().GetTargetType(); kind == TargetInstance || kind == TargetALB {
+		return merged(everyGroup, networkGroup, Attributes{PreserveClientIP: "true"}, g.GetAttributes())
+	}
 	return merged(everyGroup, networkGroup, g.GetAttributes())
 }
 

@@ -129,9 +129,10 @@ func Certificates(l *statev1.Listener) []string {
 
 // UserOf returns the load balancer that forwards to a target group, or nil. A group has at most one.
 func UserOf(v *state.View, group *statev1.Record) *statev1.Record {
-	k := group.GetKey()
+	k, g := group.GetKey(), group.GetTargetGroup().GetGroup()
 	for r := range v.List(statev1.Type_TYPE_LOAD_BALANCER, k.GetAccount(), k.GetRegion(), "") {
-		if slices.Contains(Groups(r.GetLoadBalancer()), group.GetTargetGroup().GetGroup().GetTargetGroupArn()) {
+		b := r.GetLoadBalancer()
+		if b.GetBalancer().GetVpcId() == g.GetVpcId() && slices.Contains(Groups(b), g.GetTargetGroupArn()) {
 			return r
 		}
 	}
@@ -147,15 +148,6 @@ func CheckPort(g *elbv2v1.TargetGroup, target *elbv2v1.TargetDescription) int32 
 		return int32(port)
 	}
 	return target.GetPort()
-}
-
-// IsInUse reports whether a load balancer sends traffic to a target. It does not if the target is in an
-// availability zone where the balancer has no subnet.
-func IsInUse(b *statev1.LoadBalancer, target *elbv2v1.TargetDescription) bool {
-	zone := target.GetAvailabilityZone()
-	return zone == AllZones || slices.ContainsFunc(b.GetInterfaces(), func(i *statev1.BalancerInterface) bool {
-		return i.GetZone() == zone
-	})
 }
 
 // AllZones is the availability zone of a target outside the load balancer's VPC.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
@@ -25,8 +26,10 @@ func IndexOf(g *statev1.TargetGroup, target *elbv2v1.TargetDescription) int {
 // Every edge checks the target for itself. The target is unhealthy if any edge reports that, because that
 // edge's requests to it would fail.
 func Health(
-	user *statev1.LoadBalancer, g *statev1.TargetGroup, target *elbv2v1.TargetDescription, reports []*edgev1.HealthReport,
+	v *state.View, user *statev1.LoadBalancer, group *statev1.Record, target *elbv2v1.TargetDescription,
+	reports []*edgev1.HealthReport,
 ) *elbv2v1.TargetHealthDescription {
+	g := group.GetTargetGroup()
 	described := func(state, reason, text string) *elbv2v1.TargetHealthDescription {
 		return &elbv2v1.TargetHealthDescription{
 			Target:          target,
@@ -39,20 +42,34 @@ func Health(
 		return described(loadbalancer.Unused, "Target.NotRegistered", "Target is not registered to the target group")
 	}
 	target = g.GetTargets()[i]
+	resolved := Resolve(v, group, target)
+	members := inEnabledZones(user, slices.Clone(resolved))
 	switch {
 	case user == nil:
 		return described(loadbalancer.Unused, "Target.NotInUse", "Target group is not configured to receive traffic from the load balancer")
-	case !IsInUse(user, target):
+	case len(resolved) == 0:
+		name := cmp.Or(instanceOf(v, group, target).GetState().GetName(), "terminated")
+		return described(loadbalancer.Unused, "Target.InvalidState", "Target is in the "+name+" state")
+	case len(members) == 0:
 		return described(loadbalancer.Unused, "Target.NotInUse", "Target is in an Availability Zone that is not enabled for the load balancer")
 	}
 	out := described(loadbalancer.Initial, "Elb.InitialHealthChecking", "Initial health checks in progress")
 	for _, report := range reports {
-		for _, t := range report.GetTargets() {
-			same := t.GetTarget().GetId() == target.GetId() && t.GetTarget().GetPort() == target.GetPort()
-			if same && out.GetTargetHealth().GetState() != loadbalancer.Unhealthy {
-				out.TargetHealth = t.GetTargetHealth()
+		for _, m := range members {
+			if health := m.HealthIn(report); health != nil && out.GetTargetHealth().GetState() != loadbalancer.Unhealthy {
+				out.TargetHealth = health
 			}
 		}
 	}
 	return out
+}
+
+// HealthIn returns the health of a member according to one edge, or nil if the edge has no result yet.
+func (m Member) HealthIn(report *edgev1.HealthReport) *elbv2v1.TargetHealth {
+	for _, t := range report.GetTargets() {
+		if t.GetTarget().GetId() == m.Address && t.GetTarget().GetPort() == m.Target.GetPort() {
+			return t.GetTargetHealth()
+		}
+	}
+	return nil
 }

@@ -1,4 +1,4 @@
-// Package reach determines whether a client in a VPC can reach an address, and if not, which hop blocks it.
-// It considers the routes of both sides, the peering connection or transit gateway between them, security
-// groups and network ACLs. It is pure: the result depends only on a View.
+// Package reach determines whether a client can reach an address, and if not, which hop blocks it. It derives the facts
+// about VPCs and transit gateways from a View, lets package topology decide, and follows load balancers and VPC links to
+// their sockets. It is pure: the result depends only on the View.
 package reach

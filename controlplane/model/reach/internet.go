@@ -2,7 +2,6 @@ package reach
 
 import (
 	"net/netip"
-	"strings"
 
 	"github.com/posternhq/postern/controlplane/state"
 )
@@ -21,21 +20,5 @@ func ToInternet(v *state.View, from Interface) []Hop {
 		way.Ignored = true
 		way.Detail = "the table of " + from.subnet + " has no route to the internet, which stops the connection on AWS; Postern needs none"
 	}
-	rules := Hop{Kind: KindEgress, Subject: strings.Join(from.groups, ","), Passes: true, Detail: "allow TCP 443 to 0.0.0.0/0"}
-	if !from.ReachesInternet(v) {
-		rules.Detail = "no rule allows TCP 443 to 0.0.0.0/0"
-		rules = Lenient(v, rules)
-	}
-	return []Hop{way, rules}
-}
-
-// FromOutside returns the hops that follow the route from a client outside all VPCs, such as one behind Direct Connect,
-// to a port of an interface.
-func FromOutside(v *state.View, source netip.Addr, to Interface, port int32) []Hop {
-	acl := aclOf(NetworkACLs(v, to.vpc), to.subnet)
-	if !passes(rules(acl, false, port, port), source) || !passes(rules(acl, true, firstClientPort, lastClientPort), source) {
-		return []Hop{{Kind: KindACL, Subject: acl.GetNetworkAclId(), Detail: "does not allow the request from " + source.String() + ", or its answer"}}
-	}
-	allowed := Hop{Kind: KindACL, Passes: true, Detail: "allow the request and the answer"}
-	return []Hop{allowed, ingress(v, Interface{address: source}, to, port)}
+	return append([]Hop{way}, Outbound(v, from, netip.Addr{}, httpsPort)...)
 }

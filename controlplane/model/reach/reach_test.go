@@ -9,6 +9,7 @@ import (
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/ec2"
+	"github.com/posternhq/postern/internal/vpc/topology"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 	"github.com/posternhq/postern/test/servicetest"
@@ -59,6 +60,9 @@ func (l *lab) path() string {
 		if h.Ignored {
 			sign = "?"
 		}
+		if h.Partial {
+			sign = "~"
+		}
 		hops = append(hops, h.Kind+sign)
 		l.detail = h.Detail
 	}
@@ -71,8 +75,9 @@ func (l *lab) want(step, path string, clients int) {
 		l.Errorf("%s: %s, want %s", step, got, path)
 	}
 	v := l.View()
-	if got := reach.PeeredClients(v, v.Find(statev1.Type_TYPE_VPC, "", l.apis)); len(got) != clients {
-		l.Errorf("%s: %d clients of the peered VPC reach the endpoint, want %d", step, len(got), clients)
+	to, _ := reach.At(v, v.Find(statev1.Type_TYPE_VPC, "", l.apis).GetKey(), l.endpoint)
+	if got := reach.Topology(v).RemoteClients(to.End(v)); len(got) != clients {
+		l.Errorf("%s: %d clients of the peered VPC have routes to the endpoint, want %d", step, len(got), clients)
 	}
 }
 
@@ -106,7 +111,7 @@ func TestPathThroughPeering(t *testing.T) {
 	acl := servicetest.Must(t, acls, err).GetNetworkAcls()[0].NetworkAclId
 	_, err = l.DeleteNetworkAclEntry(l.Ctx(), &ec2v1.DeleteNetworkAclEntryRequest{NetworkAclId: acl, RuleNumber: new(int32(100)), Egress: new(true)})
 	servicetest.Must(t, 0, err)
-	l.want("no outgoing packets", "route+ peering+ return route+ network ACLs-", 0)
+	l.want("no outgoing packets", "route+ peering+ return route+ network ACLs-", 1)
 	_, err = l.DeleteVpcPeeringConnection(l.Ctx(), &ec2v1.DeleteVpcPeeringConnectionRequest{VpcPeeringConnectionId: &l.connection})
 	servicetest.Must(t, 0, err)
 	l.want("deleted", "route-", 0)
@@ -157,22 +162,19 @@ func TestNetworkACLs(t *testing.T) {
 		}
 	}
 	const passes, stops = "route+ network ACLs+ egress rules+ ingress rules+", "route+ network ACLs-"
-	// want compares the hops with what edges are told about the client.
+	// want compares the hops with the ranges that servers and old edges get.
 	want := func(step, path string) {
 		t.Helper()
 		if got := l.path(); got != path {
 			t.Errorf("%s: %s, want %s", step, got, path)
 		}
 		v := l.View()
-		pass := true
 		source := netip.MustParseAddr(l.client.GetPrivateIpAddress())
-		for _, rules := range reach.Filters(v, v.Find(statev1.Type_TYPE_VPC, "", l.apis), l.endpoint.GetSubnetId(), netip.MustParseAddr(l.endpoint.GetPrivateIpAddress()), 443) {
-			if i := slices.IndexFunc(rules, func(r reach.Rule) bool { return r.Range.Contains(source) }); i >= 0 && !rules[i].Allow {
-				pass = false
-			}
-		}
-		if pass != (path != stops) {
-			t.Errorf("%s: edges let the client pass: %t", step, pass)
+		to := topology.Host(reach.VPCFacts(v, l.apis), netip.MustParseAddr(l.endpoint.GetPrivateIpAddress()))
+		ranges := reach.Topology(v).AdmittedRanges(topology.LocalClients(to.VPC), to, 443)
+		pass := slices.ContainsFunc(ranges, func(cidr string) bool { return netip.MustParsePrefix(cidr).Contains(source) })
+		if pass == strings.ContainsAny(path, "-~") {
+			t.Errorf("%s: the ranges contain the client: %t", step, pass)
 		}
 	}
 	client(far)
@@ -188,7 +190,7 @@ func TestNetworkACLs(t *testing.T) {
 	undo()
 	want("undone", passes)
 	undo = deny(10, 50000, 50000, true, "10.2.2.0/24")
-	want("a port of the answers", stops)
+	want("a port of the answers", "route+ network ACLs~ egress rules+ ingress rules+")
 	undo()
 	undo = deny(10, 80, 80, false, "0.0.0.0/0")
 	want("another port", passes)

@@ -125,7 +125,7 @@ func usable(v *state.View, vpc state.Key, r *ec2v1.Route) bool {
 	case r.GetVpcPeeringConnectionId() != "":
 		return Peering(v, r.GetVpcPeeringConnectionId()).GetStatus().GetCode() == active
 	case r.GetTransitGatewayId() != "":
-		return FindGateway(v, vpc.Region, r.GetTransitGatewayId()).AttachmentOf(vpc.ID).GetState() == AttachmentAvailable
+		return slices.Contains(gatewaysOf(v, vpc.ID), r.GetTransitGatewayId())
 	}
 	return false
 }

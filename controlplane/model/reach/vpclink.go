@@ -7,6 +7,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/vpc/topology"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -29,11 +30,9 @@ func Link(v *state.View, r *statev1.Record) *edgev1.VpcLink {
 	m := &edgev1.VpcLink{Id: k.ID, Account: k.Account, Region: k.Region}
 	m.TargetArns = r.GetVpcLink().GetTargetArns()
 	m.V2 = r.GetVpcLinkV2() != nil
-	for record := range v.List(statev1.Type_TYPE_LOAD_BALANCER, k.Account, k.Region, "") {
+	m.VpcId = r.GetVpcLinkV2().GetVpcId()
+	for _, record := range linkedBalancers(v, r) {
 		arn := record.GetLoadBalancer().GetBalancer().GetLoadBalancerArn()
-		if !m.V2 && !slices.Contains(m.TargetArns, arn) {
-			continue
-		}
 		b := BalancerOf(v, record)
 		if b == nil {
 			continue
@@ -50,6 +49,18 @@ func Link(v *state.View, r *statev1.Record) *edgev1.VpcLink {
 		}
 	}
 	return m
+}
+
+// linkedBalancers returns the records of the load balancers that a link can lead to. A missing balancer has a nil record.
+func linkedBalancers(v *state.View, link *statev1.Record) []*statev1.Record {
+	if v2 := link.GetVpcLinkV2(); v2 != nil {
+		return balancersIn(v, v2.GetVpcId())
+	}
+	var all []*statev1.Record
+	for _, arn := range link.GetVpcLink().GetTargetArns() {
+		all = append(all, balancing.Beside(v, link, arn))
+	}
+	return all
 }
 
 // FromLink traces the connections that a VPC link can open to a port of the balancer. There is at least one.
@@ -71,7 +82,10 @@ func (b *Balancer) FromLink(link *statev1.Record, port int32) []Leg {
 		return []Leg{{Hops: []Hop{first}, Refused: true}}
 	}
 	var legs []Leg
-	for _, node := range b.Nodes {
+	for i, node := range b.Nodes {
+		if b.GetInterfaces()[i].GetWithdrawn() {
+			continue
+		}
 		if v2 == nil {
 			legs = append(legs, b.FromPrivateLink(node, port))
 		}
@@ -100,10 +114,11 @@ func (b *Balancer) FromPrivateLink(node Interface, port int32) Leg {
 		leg.From = node.bind(cidr.Addr().Next())
 	}
 	m := b.GetBalancer()
-	if m.GetEnforceSecurityGroupInboundRulesOnPrivateLinkTraffic() != "off" && !slices.Contains(b.IngressRanges(port), everywhere) {
+	admitted := Topology(b.view).Ingress(topology.End{}, node.End(b.view), port).Passes
+	if m.GetEnforceSecurityGroupInboundRulesOnPrivateLinkTraffic() != "off" && !admitted {
 		leg.Hops = []Hop{{Kind: KindIngress, Subject: b.Name(), Detail: fmt.Sprintf(
-			"the link connects from addresses outside the VPC: allow TCP %d from %s, or set %s to off",
-			port, everywhere, "EnforceSecurityGroupInboundRulesOnPrivateLinkTraffic")}}
+			"the link connects from addresses outside the VPC: allow TCP %d from 0.0.0.0/0, or set %s to off",
+			port, "EnforceSecurityGroupInboundRulesOnPrivateLinkTraffic")}}
 	}
 	return b.listen(leg, node.address.String(), port)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/vpc/topology"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -202,7 +203,12 @@ func (t translator) admission(hops []Hop) []Hop {
 // enterTranslator follows a connection to a NAT device in the sender's VPC.
 func (w *Way) enterTranslator(from Interface, route *ec2v1.Route, port int32) (translator, bool) {
 	nat, ok := w.translatorOf(from, route)
-	return nat, ok && w.addAt(nat.Interface, nat.admission(FromOutside(w.view, from.address, nat.Interface, port))...)
+	if !ok {
+		return nat, false
+	}
+	// The sender's own subnet has been checked against the public address, so only the device's rules remain.
+	hops := Topology(w.view).Connect(topology.End{Address: from.address, Kind: from.kind}, nat.End(w.view), port)
+	return nat, w.addAt(nat.Interface, nat.admission(hops)...)
 }
 
 // crossGateway follows a connection through a transit gateway to a NAT device in another VPC.
@@ -220,7 +226,8 @@ func (w *Way) crossGateway(from Interface, id string, to netip.Addr, port int32)
 	}
 	exit := g.Attachment(exits[0].GetTransitGatewayAttachmentId())
 	// The gateway keeps a connection in its availability zone if it can.
-	landing := Interface{vpc: g.vpcOf(exit), subnet: cmp.Or(g.subnetIn(exit, from.zone), cmp.Or(exit.GetSubnetIds()...))}
+	inZone := topology.AttachmentSubnet(GatewayFacts(w.view, id), VPCFacts(w.view, exit.GetVpcId()), from.zone)
+	landing := Interface{vpc: g.vpcOf(exit), subnet: cmp.Or(inZone, cmp.Or(exit.GetSubnetIds()...))}
 	landing.table = tableOf(RouteTables(w.view, landing.vpc), landing.subnet)
 	route, ok := w.route(landing, to)
 	if !ok {

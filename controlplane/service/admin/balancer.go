@@ -10,8 +10,8 @@ import (
 )
 
 // balancerSockets returns the listeners that a caller's clients can dial: those at public addresses, and those
-// in the VPCs that the caller may use. The addresses in VPCs are translated to loopback.
-func (a *server) balancerSockets(v *state.View, c service.Caller) []*statev1.BalancerSocket {
+// in the VPCs that the caller may use or that are connected. The addresses in VPCs are translated to loopback.
+func (a *server) balancerSockets(v *state.View, c service.Caller, connected map[string]bool) []*statev1.BalancerSocket {
 	var all []*statev1.BalancerSocket
 	for r := range v.All(statev1.Type_TYPE_LOAD_BALANCER) {
 		b := r.GetLoadBalancer()
@@ -26,7 +26,7 @@ func (a *server) balancerSockets(v *state.View, c service.Caller) []*statev1.Bal
 			case err != nil || s.GetBindAddress() == "":
 			case public[s.GetAddress()]:
 				all = append(all, s)
-			case a.mayUse(c, vpc):
+			case a.mayUse(c, vpc) || connected[vpc.GetKey().GetId()]:
 				address = netx.ToLoopback(octet(v, vpc.GetVpc()), address)
 				all = append(all, &statev1.BalancerSocket{Address: address.String(), Port: s.GetPort(), BindAddress: s.GetBindAddress()})
 			}

@@ -282,7 +282,7 @@ func (a *server) withNetwork(ctx context.Context, v *state.View, answer *adminv1
 			answer.Servers = append(answer.Servers, r.GetServer())
 		}
 	}
-	answer.BalancerSockets = a.balancerSockets(v, c)
+	answer.BalancerSockets = a.balancerSockets(v, c, connected)
 	answer.AssignedAddresses = state.AssignedAddresses(v)
 	places := a.cfg.Places.Places(v)
 	for _, p := range places {

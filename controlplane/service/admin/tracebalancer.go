@@ -5,17 +5,14 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
-	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
-	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
 // maxBalancers limits the load balancers on one path, because balancers and VPC links can form a loop.
@@ -43,6 +40,12 @@ func (t *trace) enterBalancer(p *adminv1.ConnectionPath, b *reach.Balancer, node
 	var hops []reach.Hop
 	switch {
 	case public:
+		if address, ok := parseAddress(p.GetAddress()); ok && t.client.inVPC {
+			addHops(p, reach.Outbound(t.view, t.client.at, address, port)...)
+			if !p.GetReached() {
+				return nil
+			}
+		}
 		source = netip.MustParseAddr(publicHost)
 		hops = b.FromOutside(source, node, port, true).Hops
 	case t.client.inVPC:
@@ -78,46 +81,7 @@ func (t *trace) followListener(p *adminv1.ConnectionPath, b *reach.Balancer, nod
 	if err != nil || action.GetType() != loadbalancer.Forward {
 		return err
 	}
-	choice, err := t.chooseTarget(b, node, action)
-	if err != nil {
-		return err
-	}
-	addHops(p, choice.health)
-	if !p.GetReached() {
-		return nil
-	}
-	addHops(p, t.withheld(choice.leg.To, choice.leg.Hops)...)
-	if !p.GetReached() || !choice.leg.To.Address().IsValid() {
-		return nil
-	}
-	next := t.behind(l.GetListener().GetProtocol(), choice)
-	to, from := choice.leg.To, choice.from.Address()
-	if other := reach.BalancerAt(t.view, to); other != nil {
-		return next.followListener(p, other, to, from)
-	}
-	if endpoint := endpointOf(t.view, to); endpoint != nil {
-		return next.followRequest(p, arrival{endpoint: endpoint.GetVpcEndpointId(), address: to.Address(), source: from})
-	}
-	return nil
-}
-
-// behind returns the trace of the connection that a listener opens to a target.
-func (t *trace) behind(protocol string, choice targetChoice) *trace {
-	next := *t
-	next.balancers++
-	next.target.port = choice.port
-	if protocol == loadbalancer.TCP || t.target.url == nil {
-		// The client's own handshake reaches the target.
-		return &next
-	}
-	u := *t.target.url
-	u.Scheme = "http"
-	if loadbalancer.IsEncrypted(choice.protocol) {
-		u.Scheme = "https"
-	}
-	next.target.url = &u
-	next.unverified = true
-	return &next
+	return forwarding{t, b, node, source, l.GetListener().GetProtocol()}.followAction(p, action)
 }
 
 // addListenerTLS checks that the client and the listener agree on TLS, and that a certificate covers the name.
@@ -176,88 +140,14 @@ func (t *trace) chooseRule(p *adminv1.ConnectionPath, l *statev1.Listener, sourc
 	case loadbalancer.Forward:
 		hop.Detail = "forwards the request"
 	case loadbalancer.Redirect:
+		p.Status = uint32(loadbalancer.Status(action))
 		hop.Detail = "answers with a redirect, and calls no target"
 	default:
+		p.Status = uint32(loadbalancer.Status(action))
 		status := action.GetFixedResponseConfig().GetStatusCode()
 		hop.Passes = strings.HasPrefix(status, "2")
 		hop.Detail = "answers with the fixed status " + status + ", and calls no target"
 	}
 	addHops(p, hop)
 	return action, nil
-}
-
-// targetChoice is a target that can receive a connection, with the way there.
-type targetChoice struct {
-	// health describes the target's group. It does not pass if the group has no targets.
-	health   reach.Hop
-	protocol string
-	port     int32
-	from     reach.Interface
-	leg      reach.Leg
-}
-
-// chooseTarget returns one of the targets among which a forward action distributes traffic. It prefers a target
-// that cannot be reached, because some of the client's requests would fail there.
-func (t *trace) chooseTarget(b *reach.Balancer, node reach.Interface, action *elbv2v1.Action) (targetChoice, error) {
-	choice := targetChoice{health: reach.Hop{Kind: reach.KindHealth, Detail: "all target groups have the weight 0"}}
-	for _, weighted := range action.GetForwardConfig().GetTargetGroups() {
-		if weighted.GetWeight() == 0 {
-			continue
-		}
-		g := balancing.Beside(t.view, b.Record, weighted.GetTargetGroupArn()).GetTargetGroup()
-		targets, health, err := t.candidates(b, g)
-		if err != nil || len(targets) == 0 {
-			return targetChoice{health: health}, err
-		}
-		crossZone := loadbalancer.CrossesZones(balancing.BalancerAttributes(b.LoadBalancer), balancing.GroupAttributes(g))
-		for _, target := range targets {
-			choice = targetChoice{health: health, protocol: g.GetGroup().GetProtocol(), port: target.GetPort(), from: node}
-			inZone := func(n reach.Interface) bool { return n.Zone() == target.GetAvailabilityZone() }
-			if i := slices.IndexFunc(b.Nodes, inZone); i >= 0 && !crossZone {
-				choice.from = b.Nodes[i]
-			}
-			if choice.leg = b.Forward(choice.from, g, target.GetId(), target.GetPort()); !choice.leg.Passes() {
-				return choice, nil
-			}
-		}
-	}
-	return choice, nil
-}
-
-// candidates returns the targets of a group that get traffic, and the hop that describes their health.
-func (t *trace) candidates(b *reach.Balancer, g *statev1.TargetGroup) ([]*elbv2v1.TargetDescription, reach.Hop, error) {
-	hop := reach.Hop{Kind: reach.KindHealth, Subject: g.GetGroup().GetTargetGroupName(), Passes: true}
-	query := &edgev1.HealthQuery{TargetGroupArn: g.GetGroup().GetTargetGroupArn(), Index: t.view.Index()}
-	asked, err := t.admin.cfg.Questions.Ask(t.ctx, syncv1.Domain_DOMAIN_EDGE, &syncv1.Query{Question: &syncv1.Query_Health{Health: query}})
-	if err != nil {
-		return nil, hop, err
-	}
-	var reports []*edgev1.HealthReport
-	for _, r := range asked.Replies {
-		reports = append(reports, r.GetAnswer().GetHealth())
-	}
-	var healthy, used []*elbv2v1.TargetDescription
-	reason := "no targets are registered"
-	for _, target := range g.GetTargets() {
-		health := balancing.Health(b.LoadBalancer, g, target, reports).GetTargetHealth()
-		if health.GetState() != loadbalancer.Unused {
-			used = append(used, target)
-		}
-		if health.GetState() == loadbalancer.Healthy {
-			healthy = append(healthy, target)
-		} else {
-			reason = fmt.Sprintf("%s is %s (%s)", target.GetId(), health.GetState(), health.GetDescription())
-		}
-	}
-	switch {
-	case len(healthy) > 0:
-		hop.Detail = fmt.Sprintf("%d of %d targets are healthy", len(healthy), len(g.GetTargets()))
-		return healthy, hop, nil
-	case len(used) > 0:
-		hop.Detail = "no target is healthy, so all targets get traffic: " + reason
-	default:
-		hop.Passes = false
-		hop.Detail = "the group has no usable target: " + reason
-	}
-	return used, hop, nil
 }

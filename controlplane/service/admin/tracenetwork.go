@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strconv"
 
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
@@ -15,6 +16,9 @@ import (
 
 // hopPort is the kind of the hop that stops a connection to a port on which the target does not listen.
 const hopPort = "port"
+
+// hopServer is the kind of the hop at which a program receives the request.
+const hopServer = "server"
 
 // followAddress adds to p the hops from the client to an address, and those of the request that follows. resolved is
 // the hop that resolved the target's name, or nil if the target is an address.
@@ -57,10 +61,35 @@ func (t *trace) followInterface(p *adminv1.ConnectionPath, to reach.Interface) e
 		return nil
 	}
 	addHops(p, t.network(to, t.target.port)...)
-	if endpoint == nil || !p.GetReached() {
+	if !p.GetReached() {
+		return nil
+	}
+	if endpoint == nil {
+		t.followServer(p, to)
 		return nil
 	}
 	return t.followRequest(p, arrival{endpoint: endpoint.GetVpcEndpointId(), address: to.Address(), source: t.client.address})
+}
+
+// followServer adds to p whether a program receives the request at a network interface. Without a URL, the trace ends
+// where the network ends.
+func (t *trace) followServer(p *adminv1.ConnectionPath, to reach.Interface) {
+	if t.target.url == nil {
+		return
+	}
+	socket, description := reach.Listening(t.view, to, t.target.port)
+	hop := reach.Hop{Kind: hopPort, Subject: strconv.Itoa(int(t.target.port)), Passes: socket != nil, Detail: description}
+	addHops(p, t.withheld(to, []reach.Hop{hop})...)
+	if hop.Passes {
+		t.addServerResponse(p)
+	}
+}
+
+// addServerResponse reports that the trace cannot know what a program does with a request.
+func (t *trace) addServerResponse(p *adminv1.ConnectionPath) {
+	if t.target.url != nil {
+		addUnchecked(p, hopServer, "", "the program's handshake and response are known only when a request is sent")
+	}
 }
 
 // network returns the hops from the client to a port of an interface.
@@ -69,7 +98,7 @@ func (t *trace) network(to reach.Interface, port int32) []reach.Hop {
 }
 
 // destinationKinds lists the kinds of hops that the destination's account controls.
-var destinationKinds = []string{reach.KindBack, reach.KindGatewayBack, reach.KindACL, reach.KindIngress, reach.KindTarget}
+var destinationKinds = []string{reach.KindBack, reach.KindGatewayBack, reach.KindACL, reach.KindIngress, reach.KindTarget, hopPort}
 
 // withheld removes the details of another account's rules from the hops that lead to an interface.
 func (t *trace) withheld(to reach.Interface, hops []reach.Hop) []reach.Hop {
@@ -82,7 +111,7 @@ func (t *trace) withheld(to reach.Interface, hops []reach.Hop) []reach.Hop {
 			owner = to.VPC().GetAccount()
 		}
 		if owner != "" && owner != t.caller.Account {
-			hops[i] = reach.Hop{Kind: h.Kind, Passes: h.Passes, Detail: "account " + owner + " can see the details"}
+			hops[i] = reach.Hop{Kind: h.Kind, Passes: h.Passes, Partial: h.Partial, Detail: "account " + owner + " can see the details"}
 		}
 	}
 	return hops

@@ -73,7 +73,9 @@ func (l *Ledger) OfBalancer(v *state.View, before, after *statev1.LoadBalancer, 
 func balancerAddresses(b *statev1.LoadBalancer) []string {
 	var all []string
 	for _, i := range b.GetInterfaces() {
-		all = append(all, cmp.Or(i.GetPublicAddress(), i.GetAddress()))
+		if !i.GetWithdrawn() {
+			all = append(all, cmp.Or(i.GetPublicAddress(), i.GetAddress()))
+		}
 	}
 	slices.Sort(all)
 	return all

@@ -97,7 +97,8 @@ func (w *write) useGroup(b *statev1.LoadBalancer, l *elbv2v1.Listener, arn strin
 	user := balancing.UserOf(w.view, r).GetLoadBalancer().GetBalancer()
 	switch {
 	case loadbalancer.IsHTTP(l.GetProtocol()) != loadbalancer.IsHTTP(g.GetProtocol()),
-		l.GetProtocol() == loadbalancer.TCP && g.GetProtocol() == loadbalancer.TLS:
+		l.GetProtocol() == loadbalancer.TCP && g.GetProtocol() == loadbalancer.TLS,
+		l.GetProtocol() != loadbalancer.TCP && g.GetTargetType() == balancing.TargetALB:
 		return refuse("IncompatibleProtocols",
 			"The listener (%s) and the target group '%s' (%s) have incompatible protocols", l.GetProtocol(), arn, g.GetProtocol())
 	case g.GetVpcId() != b.GetBalancer().GetVpcId():

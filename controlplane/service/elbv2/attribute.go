@@ -1,6 +1,7 @@
 package elbv2
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -71,8 +72,6 @@ func checkAttribute(key, value, current string) error {
 	switch {
 	case len(value) > maxAttributeLength:
 		return invalid("The value of '%s' must have at most %d characters", key, maxAttributeLength)
-	case key == balancing.PreserveClientIP && value == "true":
-		return apierr.Unsupported("Postern does not implement %s. AWS does not support it for the addresses of VPC endpoints either", key)
 	case key == loadbalancer.IdleTimeout:
 		return between(1, 4000)
 	case key == loadbalancer.TCPIdleTimeout:
@@ -139,8 +138,19 @@ func (s *server) ModifyTargetGroupAttributes(
 		w *write, g *statev1.TargetGroup,
 	) (*elbv2v1.ModifyTargetGroupAttributesResponse, error) {
 		err := setAttributes(w, &g.Attributes, balancing.GroupAttributes(g), req.GetAttributes())
-		return &elbv2v1.ModifyTargetGroupAttributesResponse{Attributes: groupAttributes(g)}, err
+		return &elbv2v1.ModifyTargetGroupAttributesResponse{Attributes: groupAttributes(g)}, cmp.Or(err, checkPreservation(g))
 	})
+}
+
+func checkPreservation(g *statev1.TargetGroup) error {
+	switch kind := g.GetGroup().GetTargetType(); {
+	case kind == balancing.TargetIP && balancing.PreservesClients(g):
+		return apierr.Unsupported("Postern does not implement %s for the target type ip. "+
+			"AWS does not support it for the addresses of VPC endpoints either", balancing.PreserveClientIP)
+	case kind == balancing.TargetALB && !balancing.PreservesClients(g):
+		return misconfigured("%s cannot be turned off for the target type alb", balancing.PreserveClientIP)
+	}
+	return nil
 }
 
 func listenerAttributes(l *statev1.Listener) []*elbv2v1.ListenerAttribute {

@@ -204,6 +204,9 @@ func (s *server) DeleteLoadBalancer(
 					arn, m.GetId())
 			}
 		}
+		if err := w.checkNotTarget(b.GetListeners()...); err != nil {
+			return nil, err
+		}
 		w.include(service.Removed(r))
 		w.releaseSlot(b)
 		w.publishName(b, nil)

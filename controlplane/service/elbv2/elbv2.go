@@ -1,4 +1,4 @@
-// Package elbv2 implements Elastic Load Balancing for application and network load balancers with IP targets.
+// Package elbv2 implements Elastic Load Balancing for application and network load balancers.
 //
 // A load balancer's record contains its listeners and their rules, so every write to them is atomic. A
 // write that refers to a target group or a certificate also rewrites that record, and therefore conflicts
@@ -82,6 +82,9 @@ func change[A proto.Message](ctx context.Context, s *server, req proto.Message, 
 	return service.Change(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller) (*service.Decision[A], error) {
 		w := &write{scope: scope{v, c}, server: s, txn: &statev1.Txn{}}
 		answer, err := decide(w)
+		if err == nil {
+			w.updateNames()
+		}
 		if len(w.txn.Guards) == 0 {
 			w.txn = nil
 		}

@@ -3,6 +3,7 @@ package elbv2_test
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -112,7 +113,7 @@ func TestRefusals(t *testing.T) {
 		{"one zone", code(l.createBalancer("b", "internal", l.subnets[:1])), "ValidationError"},
 		{"no internet gateway", code(l.createBalancer("b", "internet-facing", l.subnets)), "InvalidSubnet"},
 		{"unknown subnet", code(l.createBalancer("b", "internal", []string{"subnet-1"})), "SubnetNotFound"},
-		{"instances", code(l.createGroup("g", "HTTP", "instance")), "unsupported"},
+		{"functions", code(l.createGroup("g", "HTTP", "lambda")), "unsupported"},
 		{"another group of the name", code(l.createGroup("web", "HTTPS", "ip")), "DuplicateTargetGroupName"},
 		{"port in use", code(l.createListener(80, "HTTP", other)), "DuplicateListener"},
 		{"TCP group", code(l.createListener(81, "HTTP", tcp)), "IncompatibleProtocols"},
@@ -175,7 +176,7 @@ func TestEndpointRejectsTheProxyProtocol(t *testing.T) {
 			Group:      &elbv2v1.TargetGroup{Protocol: new("TCP")},
 			Attributes: map[string]string{"proxy_protocol_v2.enabled": enabled},
 		}
-		leg := b.Forward(b.Nodes[0], g, address, 443)
+		leg := b.Forward(netip.Addr{}, b.Nodes[0], g, address, 443)
 		if leg.Passes() != passes || !passes && !strings.Contains(leg.Path().GetFailure(), "PROXY protocol") {
 			t.Errorf("proxy protocol %s: %v", enabled, leg.Hops)
 		}

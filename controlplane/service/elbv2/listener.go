@@ -188,6 +188,11 @@ func (s *server) ModifyListener(ctx context.Context, req *elbv2v1.ModifyListener
 		if other := balancing.ListenerOn(b, req.GetPort()); other != nil && other != l {
 			return nil, duplicateListener()
 		}
+		if req.Port != nil && req.GetPort() != l.GetListener().GetPort() {
+			if err := w.checkNotTarget(l); err != nil {
+				return nil, err
+			}
+		}
 		if err := w.setListener(b, l, req); err != nil {
 			return nil, err
 		}
@@ -197,8 +202,11 @@ func (s *server) ModifyListener(ctx context.Context, req *elbv2v1.ModifyListener
 
 func (s *server) DeleteListener(ctx context.Context, req *elbv2v1.DeleteListenerRequest) (*elbv2v1.DeleteListenerResponse, error) {
 	return editListener(ctx, s, req, req.GetListenerArn(), func(
-		_ *write, b *statev1.LoadBalancer, l *statev1.Listener,
+		w *write, b *statev1.LoadBalancer, l *statev1.Listener,
 	) (*elbv2v1.DeleteListenerResponse, error) {
+		if err := w.checkNotTarget(l); err != nil {
+			return nil, err
+		}
 		b.Listeners = slices.DeleteFunc(b.Listeners, func(other *statev1.Listener) bool { return other == l })
 		return &elbv2v1.DeleteListenerResponse{}, assignSockets(b)
 	})

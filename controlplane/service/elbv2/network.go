@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/service"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
@@ -215,7 +213,6 @@ func (s *server) SetSecurityGroups(ctx context.Context, req *elbv2v1.SetSecurity
 
 func (s *server) SetSubnets(ctx context.Context, req *elbv2v1.SetSubnetsRequest) (*elbv2v1.SetSubnetsResponse, error) {
 	return editBalancer(ctx, s, req, req.GetLoadBalancerArn(), func(w *write, b *statev1.LoadBalancer) (*elbv2v1.SetSubnetsResponse, error) {
-		before := proto.CloneOf(b)
 		subnets, err := w.subnets(b, req.GetSubnets(), req.GetSubnetMappings())
 		if err := cmp.Or(err, checkIPv4(req.GetIpAddressType())); err != nil {
 			return nil, err
@@ -223,7 +220,6 @@ func (s *server) SetSubnets(ctx context.Context, req *elbv2v1.SetSubnetsRequest)
 		if err := w.place(b, subnets); err != nil {
 			return nil, err
 		}
-		w.publishName(before, b)
 		return &elbv2v1.SetSubnetsResponse{AvailabilityZones: b.GetBalancer().GetAvailabilityZones(), IpAddressType: new(ipv4)}, nil
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
@@ -28,6 +29,9 @@ func (s *server) RegisterTargets(ctx context.Context, req *elbv2v1.RegisterTarge
 				g.Targets = append(g.Targets, target)
 			}
 		}
+		if g.GetGroup().GetTargetType() == balancing.TargetALB && len(g.Targets) > 1 {
+			return nil, refuse("TooManyTargets", "A target group with the target type 'alb' can have only one target")
+		}
 		if len(g.Targets) > maxTargets {
 			return nil, refuse("TooManyTargets", "A target group can have at most %d targets", maxTargets)
 		}
@@ -35,8 +39,66 @@ func (s *server) RegisterTargets(ctx context.Context, req *elbv2v1.RegisterTarge
 	})
 }
 
-// newTarget validates a target, and returns it with its port and its availability zone.
-func (s scope) newTarget(g *elbv2v1.TargetGroup, given *elbv2v1.TargetDescription) (*elbv2v1.TargetDescription, error) {
+// newTarget validates a target, and returns it with its port.
+func (w *write) newTarget(g *elbv2v1.TargetGroup, given *elbv2v1.TargetDescription) (*elbv2v1.TargetDescription, error) {
+	target := &elbv2v1.TargetDescription{Id: given.Id, Port: cmp.Or(given.Port, g.Port)}
+	switch kind := g.GetTargetType(); {
+	case kind == balancing.TargetIP:
+		return w.newAddressTarget(g, given)
+	case given.GetAvailabilityZone() != "":
+		return nil, invalid("An Availability Zone cannot be specified for the target type '%s'", kind)
+	case kind == balancing.TargetALB:
+		return target, w.useBalancerTarget(g, target)
+	}
+	return target, w.checkInstanceTarget(g, target.GetId())
+}
+
+func (s scope) checkInstanceTarget(g *elbv2v1.TargetGroup, id string) error {
+	instance := s.view.Get(s.caller.Key(statev1.Type_TYPE_INSTANCE, id)).GetInstance().GetInstance()
+	switch {
+	case !strings.HasPrefix(id, "i-"):
+		return invalid("Instance ID '%s' is not valid: to register addresses, create the group with the target type 'ip'", id)
+	case instance == nil:
+		return refuse("InvalidTarget", "The following targets are not valid instances: '%s'", id)
+	case instance.GetState().GetName() != "running":
+		return refuse("InvalidTarget", "The following targets are not in a running state and cannot be registered: '%s'", id)
+	case instance.GetVpcId() != g.GetVpcId():
+		return refuse("InvalidTarget", "The following targets are not in the target group VPC '%s': '%s'", g.GetVpcId(), id)
+	}
+	return nil
+}
+
+// useBalancerTarget checks an application load balancer as a target, and requires it to be unchanged when the write commits.
+func (w *write) useBalancerTarget(g *elbv2v1.TargetGroup, target *elbv2v1.TargetDescription) error {
+	r := w.find(target.GetId())
+	switch b := r.GetLoadBalancer(); {
+	case b.GetBalancer().GetType() != balancing.Application:
+		return refuse("InvalidTarget", "The target '%s' is not the ARN of an application load balancer in this account", target.GetId())
+	case b.GetBalancer().GetVpcId() != g.GetVpcId():
+		return refuse("InvalidTarget", "The following targets are not in the target group VPC '%s': '%s'", g.GetVpcId(), target.GetId())
+	case balancing.ListenerOn(b, target.GetPort()) == nil:
+		return invalid("The target '%s' must have a listener on the target's port %d: create the listener first", target.GetId(), target.GetPort())
+	}
+	w.open(r)
+	return nil
+}
+
+// checkNotTarget refuses to remove listeners from their ports while a target group sends traffic there.
+func (s scope) checkNotTarget(listeners ...*statev1.Listener) error {
+	for _, r := range s.list(statev1.Type_TYPE_TARGET_GROUP) {
+		for _, l := range listeners {
+			target := &elbv2v1.TargetDescription{Id: l.GetListener().LoadBalancerArn, Port: l.GetListener().Port}
+			if balancing.IndexOf(r.GetTargetGroup(), target) >= 0 {
+				return refuse("ResourceInUse", "Listener port '%d' is in use by registered target '%s' and cannot be removed: "+
+					"deregister it from the target group %s first", target.GetPort(), target.GetId(), recordID(r))
+			}
+		}
+	}
+	return nil
+}
+
+// newAddressTarget validates a target of the type ip, and returns it with its port and its availability zone.
+func (s scope) newAddressTarget(g *elbv2v1.TargetGroup, given *elbv2v1.TargetDescription) (*elbv2v1.TargetDescription, error) {
 	address, err := netip.ParseAddr(given.GetId())
 	if err != nil || !address.Is4() {
 		return nil, invalid("The IP address '%s' is not a valid IPv4 address", given.GetId())
@@ -101,7 +163,7 @@ func (s *server) DescribeTargetHealth(
 	}
 	answer := &elbv2v1.DescribeTargetHealthResponse{}
 	for _, target := range targets {
-		answer.TargetHealthDescriptions = append(answer.TargetHealthDescriptions, balancing.Health(user, g, target, reports))
+		answer.TargetHealthDescriptions = append(answer.TargetHealthDescriptions, balancing.Health(in.view, user, r, target, reports))
 	}
 	return answer, nil
 }

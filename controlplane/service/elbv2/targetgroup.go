@@ -82,14 +82,17 @@ func (s *server) CreateTargetGroup(ctx context.Context, req *elbv2v1.CreateTarge
 }
 
 func (w *write) newGroup(req *elbv2v1.CreateTargetGroupRequest) (*elbv2v1.TargetGroup, error) {
-	if kind := cmp.Or(req.GetTargetType(), "instance"); kind != "ip" {
-		return nil, apierr.Unsupported("Postern does not implement the target type %s: use ip", kind)
+	kind := cmp.Or(req.GetTargetType(), balancing.TargetInstance)
+	if kind != balancing.TargetInstance && kind != balancing.TargetIP && kind != balancing.TargetALB {
+		return nil, apierr.Unsupported("Postern does not implement the target type %s: use instance, ip or alb", kind)
 	}
 	protocol := req.GetProtocol()
 	if err := cmp.Or(checkName("target group", req.GetName()), checkIPv4(req.GetIpAddressType()), checkProtocol(protocol)); err != nil {
 		return nil, err
 	}
 	switch version := req.GetProtocolVersion(); {
+	case kind == balancing.TargetALB && protocol != loadbalancer.TCP:
+		return nil, invalid("A target group with the target type 'alb' must have the protocol TCP")
 	case req.Port == nil:
 		return nil, invalid("A port must be specified")
 	case req.GetVpcId() == "":
@@ -105,7 +108,7 @@ func (w *write) newGroup(req *elbv2v1.CreateTargetGroupRequest) (*elbv2v1.Target
 		Protocol:                   req.Protocol,
 		Port:                       req.Port,
 		VpcId:                      req.VpcId,
-		TargetType:                 req.TargetType,
+		TargetType:                 &kind,
 		IpAddressType:              new(ipv4),
 		HealthCheckEnabled:         new(true),
 		HealthCheckProtocol:        new(loadbalancer.TCP),
@@ -116,6 +119,8 @@ func (w *write) newGroup(req *elbv2v1.CreateTargetGroupRequest) (*elbv2v1.Target
 	}
 	if loadbalancer.IsHTTP(protocol) {
 		g.ProtocolVersion = new("HTTP1")
+	}
+	if loadbalancer.IsHTTP(protocol) || kind == balancing.TargetALB {
 		g.HealthCheckProtocol = new(loadbalancer.HTTP)
 	}
 	return g, setHealthCheck(g, &elbv2v1.ModifyTargetGroupRequest{
@@ -166,7 +171,9 @@ func setHealthCheck(g *elbv2v1.TargetGroup, req *elbv2v1.ModifyTargetGroupReques
 	port, portErr := strconv.ParseUint(g.GetHealthCheckPort(), 10, 16)
 	switch interval := g.GetHealthCheckIntervalSeconds(); {
 	case req.HealthCheckEnabled != nil && !req.GetHealthCheckEnabled():
-		return invalid("Health check enabled must be true for target groups with target type 'ip'")
+		return invalid("Health check enabled must be true for target groups with target type '%s'", g.GetTargetType())
+	case g.GetTargetType() == balancing.TargetALB && !loadbalancer.IsHTTP(protocol):
+		return invalid("The health check protocol must be HTTP or HTTPS for target groups with target type 'alb'")
 	case g.GetHealthCheckPort() != balancing.TrafficPort && (portErr != nil || port == 0):
 		return invalid("Health check port '%s' must be 'traffic-port' or a number between 1 and 65535", g.GetHealthCheckPort())
 	case g.GetHealthCheckTimeoutSeconds() > interval, application && g.GetHealthCheckTimeoutSeconds() == interval:

@@ -36,6 +36,9 @@ func (b *Balancers) Resolve(id string, link *edgev1.VpcLink, target string) (Des
 		return Destination{Routes: routes}, nil
 	}
 	addresses, err := b.Of(id, arns)
+	if err != nil && link.GetVpcId() != "" {
+		err = fmt.Errorf("the link is in %s, and the load balancer is not: %w", link.GetVpcId(), err)
+	}
 	return Destination{Addresses: addresses}, err
 }
 

@@ -112,10 +112,10 @@ func (n *Network) attachmentChecks(from, to End) []aclCheck {
 		return nil
 	}
 	g := n.Gateway(r.GetTransitGatewayId())
-	entry := attachmentSubnet(g, from.VPC, from.zone())
+	entry := AttachmentSubnet(g, from.VPC, from.zone())
 	checks := []aclCheck{{aclOf(from.VPC, entry), false, from, "enter the attachment's subnet " + entry}}
 	exits := g.GetAttachments()[to.VPC.GetId()].GetSubnets()
-	if subnet := attachmentSubnet(g, to.VPC, from.zone()); subnet != "" {
+	if subnet := AttachmentSubnet(g, to.VPC, from.zone()); subnet != "" {
 		exits = []string{subnet}
 	}
 	for _, exit := range exits {

@@ -29,23 +29,22 @@ func interfaces(vpc *edgev1.VpcNetwork) []End {
 	return all
 }
 
-// Neighbours returns the sorted IDs of the VPCs that are peered with a VPC or attached to one of its transit gateways.
+// Neighbours returns the IDs of the VPCs that are peered with a VPC, followed by those on its transit gateways.
 func (n *Network) Neighbours(vpc *edgev1.VpcNetwork) []string {
-	var ids []string
+	peers, attached := map[string]bool{}, map[string]bool{}
 	for _, p := range vpc.GetPeerings() {
 		if p.GetStatus() == active {
-			ids = append(ids, p.GetVpc())
+			peers[p.GetVpc()] = true
 		}
 	}
 	for _, gateway := range vpc.GetGateways() {
 		for id, a := range n.Gateway(gateway).GetAttachments() {
-			if a.GetAvailable() && id != vpc.GetId() {
-				ids = append(ids, id)
+			if a.GetAvailable() && id != vpc.GetId() && !peers[id] {
+				attached[id] = true
 			}
 		}
 	}
-	slices.Sort(ids)
-	return slices.Compact(ids)
+	return append(slices.Sorted(maps.Keys(peers)), slices.Sorted(maps.Keys(attached))...)
 }
 
 // RemoteClients returns the clients in other VPCs from which routes lead to a network interface and back. It reads all

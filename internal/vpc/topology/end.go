@@ -33,8 +33,6 @@ type End struct {
 	// Groups holds the IDs of the security groups, and Rules holds at least their rules.
 	Groups []string
 	Rules  map[string]*edgev1.GroupRules
-	// PrefixList is the ID of an AWS-managed prefix list that contains the host, or "".
-	PrefixList string
 }
 
 // Interface returns the network interface with an address, or false if the VPC has none.

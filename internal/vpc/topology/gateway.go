@@ -11,7 +11,7 @@ import (
 func gatewayHop(g *edgev1.TransitGateway, kind string, from, to End) Hop {
 	entry := g.GetAttachments()[from.VPC.GetId()]
 	hop := Hop{Kind: kind, Subject: entry.GetId()}
-	if attachmentSubnet(g, from.VPC, from.zone()) == "" {
+	if AttachmentSubnet(g, from.VPC, from.zone()) == "" {
 		hop.Detail = fmt.Sprintf("the attachment of %s has no subnet in %s, the availability zone of %s",
 			from.VPC.GetId(), from.zone(), from.Address)
 		return hop
@@ -62,8 +62,8 @@ func whyNoRoute(g *edgev1.TransitGateway, vpc string) string {
 	return fmt.Sprintf("the attachment %s of %s does not propagate to it", a.GetId(), vpc)
 }
 
-// attachmentSubnet returns the subnet that a VPC's attachment has in an availability zone, or "".
-func attachmentSubnet(g *edgev1.TransitGateway, vpc *edgev1.VpcNetwork, zone string) string {
+// AttachmentSubnet returns the subnet that a VPC's attachment has in an availability zone, or "".
+func AttachmentSubnet(g *edgev1.TransitGateway, vpc *edgev1.VpcNetwork, zone string) string {
 	for _, id := range g.GetAttachments()[vpc.GetId()].GetSubnets() {
 		if vpc.GetSubnets()[id].GetZone() == zone {
 			return id

@@ -46,9 +46,7 @@ func (n *Network) allowingRule(at, other End, port int32, egress bool) *ec2v1.Se
 				continue
 			}
 			member := slices.Contains(other.Groups, rule.GetReferencedGroupInfo().GetGroupId())
-			if slices.ContainsFunc(ruleRanges(group, rule), other.within) ||
-				other.PrefixList != "" && other.PrefixList == rule.GetPrefixListId() ||
-				member && n.seesGroups(at.VPC, other.VPC, egress) {
+			if slices.ContainsFunc(ruleRanges(group, rule), other.within) || member && n.seesGroups(at.VPC, other.VPC, egress) {
 				return rule
 			}
 		}

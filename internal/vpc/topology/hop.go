@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
 // These are the kinds of checks (hops) that a connection passes, in the order in which they apply.
@@ -55,6 +57,18 @@ func Obstacle(hops []Hop) Hop {
 
 // Reason returns the hop as one line.
 func (h Hop) Reason() string { return strings.TrimSpace(h.Kind+" "+h.Subject) + ": " + h.Detail }
+
+// Path returns the outcome of hops in the form in which edges dial it. from and to are addresses on this host.
+func Path(hops []Hop, from string, to *edgev1.Socket) *edgev1.Path {
+	switch obstacle := Obstacle(hops); obstacle.Loss {
+	case 0:
+		return &edgev1.Path{From: from, To: to}
+	case 1:
+		return &edgev1.Path{Failure: obstacle.Reason()}
+	default:
+		return &edgev1.Path{From: from, To: to, Failure: obstacle.Reason(), Loss: obstacle.Loss}
+	}
+}
 
 // Drops reports whether the connection from a port of this host belongs to the lost share of connections. The host
 // chooses ports from its own range, so the port only serves as a draw that stays the same for one connection. Port 0

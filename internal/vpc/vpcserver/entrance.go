@@ -13,6 +13,7 @@ import (
 
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/vpc/relay"
+	"github.com/posternhq/postern/internal/vpc/topology"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -52,7 +53,7 @@ func (r *entrance) run(ctx context.Context) {
 
 func (r *entrance) serve(ctx context.Context, client net.Conn) {
 	source, err := netip.ParseAddrPort(client.RemoteAddr().String())
-	if err != nil || !r.server.admits(ctx, source.Addr().Unmap(), r.port) {
+	if err != nil || !r.server.admits(ctx, source, r.port) {
 		r.server.ignore(ctx)
 		return
 	}
@@ -107,27 +108,32 @@ func (s *Server) ignore(ctx context.Context) {
 	}
 }
 
-// admits reports whether a security group allows a connection from an address of this
-// host.
-func (s *Server) admits(ctx context.Context, source netip.Addr, port uint16) bool {
+// admits reports whether the network lets a connection from an address of this host through.
+func (s *Server) admits(ctx context.Context, peer netip.AddrPort, port uint16) bool {
+	source := peer.Addr().Unmap()
 	// Fetch the rules for every connection, so that no copy of them outlives the barrier.
 	known, err := s.keep(ctx, time.Now())
 	if err != nil {
 		return false
 	}
 	client, ok := clientOf(known, source, port)
+	decision := decisionFor(known, source, port)
 	switch {
 	case !ok:
 		s.tellOnce(fmt.Sprint(source), fmt.Sprintf(
 			"a connection to port %d was dropped: its source %s is not in %s, and no route leads from there",
 			port, source, known.GetServer().GetVpcId()))
 		return false
-	case allowed(known, client, port):
+	case decision == nil && allowed(known, client, port), decision != nil && !topology.Drops(decision.GetLoss(), peer.Port()):
 		return true
+	case decision.GetReason() != "":
+		text := fmt.Sprintf("a connection from %s to port %d was dropped: %s", client, port, decision.GetReason())
+		s.tellOnce(text, text)
+		return false
 	}
 	groups := known.GetSecurityGroups()
 	if len(groups) == 0 {
-		// The server has just been removed, for example by a reset. Run registers a new one.
+		// The server's instance is stopped, or the server has just been removed and Run registers a new one.
 		return false
 	}
 	s.tellOnce(fmt.Sprint(client, port), fmt.Sprintf("a connection from %s to port %d was dropped: no security group of the server (%s) allows it. "+
@@ -161,6 +167,17 @@ func clientOf(known *adminv1.KeepServerResponse, source netip.Addr, port uint16)
 	return netip.Addr{}, false
 }
 
+// decisionFor returns the control plane's decision for a source, or nil if the admitted ranges decide.
+func decisionFor(known *adminv1.KeepServerResponse, source netip.Addr, port uint16) *adminv1.ClientDecision {
+	for _, d := range known.GetDecisions() {
+		if d.GetPort() == uint32(port) && d.GetBindAddress() == source.String() {
+			return d
+		}
+	}
+	return nil
+}
+
+// allowed reports whether a client is in the ranges that the control plane has admitted to a port.
 func allowed(known *adminv1.KeepServerResponse, client netip.Addr, port uint16) bool {
 	for _, rule := range known.GetIngress() {
 		if uint32(port) < rule.GetFromPort() || uint32(port) > rule.GetToPort() {

@@ -28,7 +28,9 @@ type Config struct {
 	// those of a client.
 	VPC, Subnet    string
 	SecurityGroups []string
-	// Name is the private name, such as orders.
+	// Instance is the ID of the EC2 instance whose network interface the server uses, or "".
+	Instance string
+	// Name is the private name, such as orders. It is optional at an instance.
 	Name string
 	// Ports are the server's ports. If there are none, the server uses the ports that Programs reports.
 	Ports    []Port
@@ -104,6 +106,25 @@ func (s *Server) Start(ctx context.Context) (netip.Addr, error) {
 		return netip.Addr{}, err
 	}
 	return netip.ParseAddr(known.GetBindAddress())
+}
+
+// RunOnDemand replaces Start and Run for a program that may never listen. It registers the server only when the program
+// has opened a port.
+func (s *Server) RunOnDemand(ctx context.Context) {
+	for pause := lookEvery; sched.Sleep(ctx, pause); {
+		if want, err := s.wanted(); err != nil || len(want) == 0 {
+			continue
+		}
+		_, err := s.Start(ctx)
+		if err == nil {
+			s.Run(ctx)
+			return
+		}
+		if ctx.Err() == nil {
+			s.tellOnce("start", "the program's ports are not reachable in the VPC: "+err.Error())
+		}
+		pause = retryAfter
+	}
 }
 
 // Run serves until ctx is done. It survives errors of the control plane: the program keeps running, and its
@@ -275,7 +296,7 @@ func (s *Server) keep(ctx context.Context, since time.Time) (*adminv1.KeepServer
 	began := time.Now()
 	answer, err := s.cfg.Admin.KeepServer(ctx, &adminv1.KeepServerRequest{
 		Vpc: s.cfg.VPC, Subnet: s.cfg.Subnet, SecurityGroups: s.cfg.SecurityGroups, Name: s.cfg.Name,
-		NetworkInterfaceId: known.GetServer().GetNetworkInterfaceId(), Ports: ports,
+		NetworkInterfaceId: leaseID(known), Ports: ports, InstanceId: s.cfg.Instance,
 	})
 	if err != nil {
 		return nil, err
@@ -284,6 +305,10 @@ func (s *Server) keep(ctx context.Context, since time.Time) (*adminv1.KeepServer
 	defer s.mu.Unlock()
 	s.known, s.at = answer, began
 	return answer, nil
+}
+
+func leaseID(known *adminv1.KeepServerResponse) string {
+	return cmp.Or(known.GetServer().GetLeaseId(), known.GetServer().GetNetworkInterfaceId())
 }
 
 // announce tells the user where the program can be reached, as soon as it is reachable.
@@ -298,7 +323,7 @@ func (s *Server) announce(ctx context.Context, known *adminv1.KeepServerResponse
 		return
 	}
 	for _, p := range known.GetServer().GetPorts() {
-		at := net.JoinHostPort(known.GetServer().GetName(), strconv.Itoa(int(p.GetPort())))
+		at := net.JoinHostPort(cmp.Or(known.GetServer().GetName(), s.cfg.Instance), strconv.Itoa(int(p.GetPort())))
 		s.tellOnce(at, fmt.Sprintf("%s is ready for clients in %s, with the address %s",
 			at, known.GetServer().GetVpcId(), known.GetServer().GetAddress()))
 	}
@@ -342,7 +367,7 @@ func (s *Server) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTime)
 	defer cancel()
 	s.mu.Lock()
-	id := s.known.GetServer().GetNetworkInterfaceId()
+	id := leaseID(s.known)
 	s.mu.Unlock()
 	request := &adminv1.RemoveServerRequest{Vpc: s.cfg.VPC, NetworkInterfaceId: id}
 	if _, err := s.cfg.Admin.RemoveServer(ctx, request); err != nil && !errors.Is(err, context.Canceled) {

@@ -70,7 +70,7 @@ func TestPortsAfterFailure(t *testing.T) {
 // like any other disallowed connection.
 func TestNoGroups(t *testing.T) {
 	s := newServer(t, &controlPlane{})
-	if s.admits(t.Context(), netip.MustParseAddr("127.7.1.9"), 80) {
+	if s.admits(t.Context(), netip.MustParseAddrPort("127.7.1.9:40000"), 80) {
 		t.Error("a server without security groups admits a client")
 	}
 }

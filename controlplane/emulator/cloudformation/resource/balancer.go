@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -102,10 +103,14 @@ var healthCheckDefaults = values{
 }
 
 func updateTargetGroup(s *Step) {
+	kind := cmp.Or(s.text("TargetType"), balancing.TargetInstance)
 	if s.hasChanged(tree.Keys(healthCheckDefaults)...) {
 		defaults := healthCheckDefaults
 		if !loadbalancer.IsHTTP(s.text("Protocol")) {
 			defaults = tree.Merged(defaults, values{"HealthCheckProtocol": "TCP", "Matcher": values{"HttpCode": "200-399"}})
+		}
+		if kind == balancing.TargetALB {
+			defaults = tree.Merged(defaults, values{"HealthCheckProtocol": "HTTP"})
 		}
 		removed := tree.Only(defaults, slices.DeleteFunc(tree.Keys(s.old), func(name string) bool { return s.values[name] != nil })...)
 		if tree.Or(s.values["HealthCheckProtocol"], defaults["HealthCheckProtocol"]) == "TCP" {
@@ -114,7 +119,7 @@ func updateTargetGroup(s *Step) {
 		}
 		s.do("ModifyTargetGroup", removed)
 	}
-	g := &statev1.TargetGroup{Group: &elbv2v1.TargetGroup{Protocol: new(s.text("Protocol"))}}
+	g := &statev1.TargetGroup{Group: &elbv2v1.TargetGroup{Protocol: new(s.text("Protocol")), TargetType: &kind}}
 	s.setAttributes("TargetGroupAttributes", "ModifyTargetGroupAttributes", balancing.GroupAttributes(g))
 	before, now := tree.List(s.old["Targets"]), tree.List(s.values["Targets"])
 	if gone := tree.Lacking(now, before); len(gone) > 0 {

@@ -605,11 +605,9 @@ type Target struct {
 	// The paths for requests and for health checks, by the id of the balancer's interface.
 	Traffic map[string]*Path `protobuf:"bytes,4,rep,name=traffic,proto3" json:"traffic,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Checks  map[string]*Path `protobuf:"bytes,5,rep,name=checks,proto3" json:"checks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// The ID under which the target is registered: an address, the ID of an instance or the ARN of a load balancer.
-	Id string `protobuf:"bytes,6,opt,name=id,proto3" json:"id,omitempty"`
 	// Set if the target sees the addresses of clients. These paths then replace traffic. They ignore network ACLs and
 	// security groups, which edges evaluate for each client.
-	Unfiltered    map[string]*Path `protobuf:"bytes,7,rep,name=unfiltered,proto3" json:"unfiltered,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Unfiltered    map[string]*Path `protobuf:"bytes,6,rep,name=unfiltered,proto3" json:"unfiltered,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -677,13 +675,6 @@ func (x *Target) GetChecks() map[string]*Path {
 		return x.Checks
 	}
 	return nil
-}
-
-func (x *Target) GetId() string {
-	if x != nil {
-		return x.Id
-	}
-	return ""
 }
 
 func (x *Target) GetUnfiltered() map[string]*Path {
@@ -1017,16 +1008,15 @@ const file_postern_edge_v1_balancer_proto_rawDesc = "" +
 	"\ainstant\x18\x05 \x01(\bR\ainstant\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9b\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8b\x04\n" +
 	"\x06Target\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\x12\x12\n" +
 	"\x04zone\x18\x03 \x01(\tR\x04zone\x12>\n" +
 	"\atraffic\x18\x04 \x03(\v2$.postern.edge.v1.Target.TrafficEntryR\atraffic\x12;\n" +
-	"\x06checks\x18\x05 \x03(\v2#.postern.edge.v1.Target.ChecksEntryR\x06checks\x12\x0e\n" +
-	"\x02id\x18\x06 \x01(\tR\x02id\x12G\n" +
+	"\x06checks\x18\x05 \x03(\v2#.postern.edge.v1.Target.ChecksEntryR\x06checks\x12G\n" +
 	"\n" +
-	"unfiltered\x18\a \x03(\v2'.postern.edge.v1.Target.UnfilteredEntryR\n" +
+	"unfiltered\x18\x06 \x03(\v2'.postern.edge.v1.Target.UnfilteredEntryR\n" +
 	"unfiltered\x1aQ\n" +
 	"\fTrafficEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +

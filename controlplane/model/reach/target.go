@@ -1,0 +1,148 @@
+package reach
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/model/balancing"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/internal/vpc/topology"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// Target traces a connection from one of the balancer's Nodes to a target.
+func (b *Balancer) Target(node Interface, address string, port int32) Leg {
+	return b.toTarget(node, address, port, func(to Interface) []Hop { return Path(b.view, node, to, port) })
+}
+
+// Unfiltered is like Target, but leaves out the hops that depend on a client's preserved address.
+func (b *Balancer) Unfiltered(node Interface, address string, port int32) Leg {
+	return b.toTarget(node, address, port, func(to Interface) []Hop { return Network(b.view, node, to) })
+}
+
+// Forward traces a client's connection from one of the balancer's Nodes to a target of the group g. It also checks
+// that the target can read what the group sends. Edges do not need that check, because the target rejects the bytes.
+func (b *Balancer) Forward(client netip.Addr, node Interface, g *statev1.TargetGroup, address string, port int32) Leg {
+	leg := b.Target(node, address, port)
+	// A connection through PrivateLink already has the address of a node.
+	isNode := slices.ContainsFunc(b.Nodes, func(n Interface) bool { return n.address == client })
+	if balancing.PreservesClients(g) && !isNode {
+		leg = b.toTarget(node, address, port, func(to Interface) []Hop {
+			return Topology(b.view).Preserved(client, node.End(b.view), to.End(b.view), port)
+		})
+		leg.Source = client
+	}
+	if !leg.Passes() || !leg.To.address.IsValid() || balancing.GroupAttributes(g)[loadbalancer.ProxyProtocol] != "true" {
+		return leg
+	}
+	if apiEndpointOf(b.view, leg.To.id) != "" || leg.To.kind == topology.ApplicationBalancer {
+		leg.Refused = true
+		leg.Hops = append(leg.Hops, Hop{Kind: KindTarget, Subject: g.GetGroup().GetTargetGroupName(), Detail: fmt.Sprintf(
+			"the group sends a PROXY protocol header, which %s does not accept: set %s to false", address, loadbalancer.ProxyProtocol)})
+	}
+	return leg
+}
+
+// toTarget returns the leg to a target. network returns the hops up to the target's network interface.
+func (b *Balancer) toTarget(node Interface, address string, port int32, network func(to Interface) []Hop) Leg {
+	leg := Leg{Source: node.address, From: node.Bind()}
+	hop := Hop{Kind: KindTarget, Subject: address + ":" + strconv.Itoa(int(port))}
+	to, found := b.findTarget(node, address)
+	switch other := BalancerAt(b.view, to); {
+	case !found && isAsIs(b.view):
+		hop.Detail = realHost
+		leg.Socket = &edgev1.Socket{Address: address, Port: uint32(port)}
+	case !found:
+		hop.Detail = "no network interface in the balancer's VPC or in a connected VPC has this address"
+	case other != nil && other.GetBalancer().GetLoadBalancerArn() == b.GetBalancer().GetLoadBalancerArn():
+		hop.Detail = "the address belongs to the load balancer itself"
+	default:
+		leg.To = to
+		leg.Hops = network(to)
+		if !leg.Passes() {
+			return leg
+		}
+		if other != nil {
+			return other.listen(leg, address, port)
+		}
+		leg.Socket, hop.Detail = Listening(b.view, to, port)
+		// An endpoint drops the packets for other ports, whereas a host refuses them.
+		leg.Refused = leg.Socket == nil && apiEndpointOf(b.view, to.id) == ""
+	}
+	hop.Passes = leg.Socket != nil
+	leg.Hops = append(leg.Hops, hop)
+	return leg
+}
+
+// findTarget returns the network interface to which the node's routes lead for an address. Failing that, it returns an
+// interface with the address in a connected VPC, so that the trace can name the missing route.
+func (b *Balancer) findTarget(node Interface, address string) (Interface, bool) {
+	parsed, err := netip.ParseAddr(address)
+	if err != nil {
+		return Interface{}, false
+	}
+	n, from := Topology(b.view), node.End(b.view)
+	if vpc := n.Locate(from, parsed).VPC; vpc != nil {
+		owner := b.view.Find(statev1.Type_TYPE_VPC, "", vpc.GetId()).GetKey()
+		return interfaceByID(b.view, owner, vpc.GetId(), vpc.GetInterfaces()[address].GetId())
+	}
+	for _, r := range b.view.Where(statev1.Type_TYPE_NETWORK_INTERFACE, func(r *statev1.Record) bool {
+		return r.GetNetworkInterface().GetPrivateIpAddress() == address
+	}) {
+		if slices.Contains(n.Neighbours(from.VPC), r.GetNetworkInterface().GetVpcId()) {
+			return At(b.view, r.GetKey(), r.GetNetworkInterface())
+		}
+	}
+	return Interface{}, false
+}
+
+const realHost = "a host on the real network"
+
+// Listening returns the socket on this host that accepts the connections to a port of a network interface, and describes
+// its owner. If nothing listens there, the socket is nil and the description gives the reason.
+func Listening(v *state.View, at Interface, port int32) (socket *edgev1.Socket, description string) {
+	switch endpoint := apiEndpointOf(v, at.id); {
+	case endpoint != "" && port == httpsPort:
+		return &edgev1.Socket{Address: at.Bind().String()}, "the endpoint " + endpoint
+	case endpoint != "":
+		return nil, fmt.Sprintf("the endpoint %s answers only on port %d", endpoint, httpsPort)
+	case isAsIs(v):
+		return &edgev1.Socket{Address: at.address.String(), Port: uint32(port)}, realHost
+	}
+	description = at.id + " belongs neither to an endpoint for execute-api nor to a running server"
+	if at.instance != "" {
+		description = fmt.Sprintf("no program listens at the instance: start one with `postern vpc exec %s -- PROGRAM`", at.instance)
+	}
+	k := at.VPC()
+	for r := range v.List(statev1.Type_TYPE_SERVER, k.GetAccount(), k.GetRegion(), k.GetId()+"/"+at.id) {
+		description = "the server " + cmp.Or(r.GetServer().GetName(), r.GetServer().GetInstanceId())
+		for _, p := range r.GetServer().GetPorts() {
+			if bind, err := netip.ParseAddrPort(p.GetBind()); err == nil && p.GetPort() == uint32(port) {
+				return &edgev1.Socket{Address: bind.Addr().String(), Port: uint32(bind.Port())}, description
+			}
+		}
+		description += " does not listen on this port"
+	}
+	return nil, description
+}
+
+// apiEndpointOf returns the id of the endpoint for execute-api that owns a network interface, or "".
+func apiEndpointOf(v *state.View, eni string) string {
+	type key string
+	return state.Memo(v, key(eni), func(v *state.View) string {
+		owners := v.Where(statev1.Type_TYPE_VPC_ENDPOINT, func(r *statev1.Record) bool {
+			e := r.GetVpcEndpoint().GetEndpoint()
+			return slices.Contains(e.GetNetworkInterfaceIds(), eni) && strings.HasSuffix(e.GetServiceName(), ".execute-api")
+		})
+		if len(owners) == 0 {
+			return ""
+		}
+		return owners[0].GetKey().GetId()
+	})
+}

@@ -1,0 +1,41 @@
+package vpcserver
+
+import (
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/service/ec2"
+	"github.com/posternhq/postern/controlplane/state"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// newServer returns a server without name and ports, and the transaction that gives it a network interface.
+func (s *Servers) newServer(
+	v *state.View, c service.Caller, req *adminv1.KeepServerRequest, name string,
+) (*statev1.Server, *statev1.Txn, error) {
+	if req.GetInstanceId() != "" {
+		return s.atInstance(v, c, req)
+	}
+	eni, txn, err := ec2.ServerInterface(s.cfg, v, c, req.GetVpc(), req.GetSubnet(), req.GetSecurityGroups(), name)
+	server := &statev1.Server{VpcId: req.GetVpc(), NetworkInterfaceId: eni.GetNetworkInterfaceId(), Address: eni.GetPrivateIpAddress()}
+	return server, txn, err
+}
+
+// atInstance returns a server that uses the primary interface of an instance. Its lease ID begins with the ID of that
+// interface, so that the servers of an interface can be listed.
+func (s *Servers) atInstance(v *state.View, c service.Caller, req *adminv1.KeepServerRequest) (*statev1.Server, *statev1.Txn, error) {
+	r := v.Get(c.Key(statev1.Type_TYPE_INSTANCE, req.GetInstanceId()))
+	if i := r.GetInstance().GetInstance(); i.GetVpcId() != req.GetVpc() || i.GetState().GetName() != "running" {
+		return nil, nil, apierr.New(apierr.KindConflict, "IncorrectInstanceState",
+			"The instance %s is not running in %s", req.GetInstanceId(), req.GetVpc())
+	}
+	eni := ec2.InstanceInterfaces(v, r)[0]
+	server := &statev1.Server{
+		VpcId:              req.GetVpc(),
+		NetworkInterfaceId: eni.GetNetworkInterfaceId(),
+		Address:            eni.GetPrivateIpAddress(),
+		InstanceId:         req.GetInstanceId(),
+		LeaseId:            s.cfg.EC2ID(eni.GetNetworkInterfaceId()),
+	}
+	return server, &statev1.Txn{Guards: []*statev1.Guard{service.Guard(r)}}, nil
+}

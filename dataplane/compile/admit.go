@@ -1,0 +1,217 @@
+package compile
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/vpc/topology"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+)
+
+// httpsPort is the port on which clients reach APIs, whatever port the edge binds.
+const httpsPort = 443
+
+// network gives package topology the facts in a table. Tables share it until a VPC, a gateway or --strict changes.
+//
+// A VPC has no facts if its resource comes from an earlier release, through a node or a cache file. The edge then admits
+// the clients that those resources list.
+type network struct {
+	topology.Network
+	byOctet [256]*VPC
+}
+
+func newNetwork(vpcs shards[*VPC], gateways shards[*edgev1.TransitGateway], strict bool) *network {
+	n := &network{}
+	n.Strict = strict
+	n.VPC = func(id string) *edgev1.VpcNetwork {
+		if v, ok := vpcs.get(id); ok {
+			return v.facts
+		}
+		return nil
+	}
+	n.Gateway = func(id string) *edgev1.TransitGateway {
+		g, _ := gateways.get(id)
+		return g
+	}
+	hasFacts := false
+	for _, v := range vpcs.all() {
+		hasFacts = hasFacts || v.facts != nil
+		if v.LoopbackOctet != 0 {
+			n.byOctet[v.LoopbackOctet] = v
+		}
+	}
+	if !hasFacts {
+		return nil
+	}
+	return n
+}
+
+// end returns the network interface with an address in a VPC. It returns false if the VPC has no facts.
+func (n *network) end(vpc string, address netip.Addr) (topology.End, bool) {
+	if n == nil {
+		return topology.End{}, false
+	}
+	end, _ := topology.Interface(n.VPC(vpc), address)
+	return end, end.VPC != nil
+}
+
+// unbind returns the VPC and the address that an address of this host stands for. The VPC is nil if there is none.
+func (n *network) unbind(peer netip.Addr) (*edgev1.VpcNetwork, netip.Addr) {
+	if !peer.Is4() {
+		return nil, peer
+	}
+	if v := n.byOctet[peer.As4()[1]]; v != nil {
+		if address, ok := netx.FromLoopback(uint32(v.LoopbackOctet), v.CIDRs, peer); ok {
+			return v.facts, address
+		}
+	}
+	return nil, peer
+}
+
+// client returns the client that connects to a network interface from an address of this host. It returns false if the
+// address stands for no client with a way into the VPC.
+func (n *network) client(to topology.End, peer netip.Addr) (topology.End, bool) {
+	if to.VPC.GetLoopbackOctet() == 0 {
+		// The address is real, and the real network has delivered its packets.
+		return n.Locate(to, peer), true
+	}
+	vpc, address := n.unbind(peer)
+	if vpc == to.VPC {
+		return topology.Host(vpc, address), true
+	}
+	for _, text := range to.VPC.GetOnPremises() {
+		if a, err := netip.ParseAddr(text); err == nil && netx.ToLoopback(netx.OnPremOctet, a) == peer {
+			return topology.End{Address: a}, true
+		}
+	}
+	return topology.Interface(vpc, address)
+}
+
+// admit decides a connection from a peer on this host, and returns the client's address in its own network.
+func (n *network) admit(peer netip.AddrPort, to topology.End, port int32) (netip.Addr, bool) {
+	from, ok := n.client(to, peer.Addr())
+	return from.Address, ok && passes(from, n.Connect(from, to, port), peer.Port())
+}
+
+func passes(from topology.End, hops []topology.Hop, sourcePort uint16) bool {
+	return !topology.Drops(topology.LossAtDestination(from, hops), sourcePort)
+}
+
+// in returns the endpoint as part of a network. Tables share their endpoints, so the result is a copy, which is
+// reused until the network changes.
+func (e *Endpoint) in(n *network) *Endpoint {
+	if e == nil || n == nil {
+		return e
+	}
+	if latest := e.latest.Load(); latest != nil && latest.network == n {
+		return latest
+	}
+	copied := *e
+	copied.network = n
+	e.latest.Store(&copied)
+	return &copied
+}
+
+// Admit decides a connection from a peer on this host to the interface with the address to. It also returns the client's
+// address in its own network. vpc is the endpoint's VPC.
+func (e *Endpoint) Admit(vpc *VPC, peer netip.AddrPort, to netip.Addr) (source netip.Addr, ok bool) {
+	if end, ok := e.network.end(e.VPC, to); ok {
+		return e.network.admit(peer, end, httpsPort)
+	}
+	source, ok = vpc.Source(peer.Addr(), to)
+	return source, ok && e.lists(source, to)
+}
+
+// Admits reports whether the network lets any connections from source reach the interface with the address to. Both are
+// VPC addresses. If to is invalid, only the endpoint's security groups are checked.
+func (e *Endpoint) Admits(source, to netip.Addr) bool {
+	return e.AdmitsPort(netip.AddrPortFrom(source, 0), to)
+}
+
+// AdmitsPort is like Admits, for the connection from one port.
+func (e *Endpoint) AdmitsPort(source netip.AddrPort, to netip.Addr) bool {
+	address := to
+	if !to.IsValid() && len(e.ENIs) > 0 {
+		address = e.ENIs[0].Address
+	}
+	end, ok := e.network.end(e.VPC, address)
+	if !ok {
+		return e.lists(source.Addr(), to)
+	}
+	from := e.network.Locate(end, source.Addr().Unmap())
+	if !to.IsValid() {
+		return e.network.Ingress(from, end, httpsPort).Passes
+	}
+	return passes(from, e.network.Connect(from, end, httpsPort), source.Port())
+}
+
+// SameNetwork reports whether two tables share the facts from which they decide connections.
+func (t *Table) SameNetwork(other *Table) bool { return t.network == other.network }
+
+// Offline reports whether the rules of a peer's own VPC keep its connection from the public listener.
+func (t *Table) Offline(peer netip.AddrPort) bool {
+	return t.Strict() && (t.settings.Offline[peer.Addr()] || !t.leaves(peer, netip.Addr{}, httpsPort))
+}
+
+// leaves reports whether a connection to a public address can leave the peer's VPC, if the peer is in one.
+func (t *Table) leaves(peer netip.AddrPort, to netip.Addr, port int32) bool {
+	if t.network == nil {
+		return true
+	}
+	from, found := topology.Interface(t.network.unbind(peer.Addr()))
+	if !peer.Addr().IsLoopback() {
+		for v := range t.VPCs() {
+			if !found && v.LoopbackOctet == 0 {
+				from, found = topology.Interface(v.facts, peer.Addr())
+			}
+		}
+	}
+	// With real addresses, the address of an endpoint also belongs to the other programs on an edge's machine.
+	if !found || from.Kind == topology.Passive {
+		return true
+	}
+	return passes(from, t.network.Outbound(from, topology.End{Address: to}, port), peer.Port())
+}
+
+// Admit decides a connection from a peer on this host to a load balancer. It also returns the client's address as the
+// load balancer sees it.
+func (t *Table) Admit(e *Entrance, peer netip.AddrPort) (source netip.Addr, ok bool) {
+	node, ok := t.network.end(e.vpc, e.address)
+	switch {
+	case !ok:
+		return e.lists(peer.Addr())
+	case e.public.IsValid():
+		arrives := passes(topology.End{}, t.network.FromInternet(node, e.port), peer.Port())
+		return topology.InternetClient, arrives && t.leaves(peer, e.public, e.port)
+	case peer.Addr() == e.privateLink:
+		return e.address, true
+	}
+	return t.network.admit(peer, node, e.port)
+}
+
+// PathToTarget returns the path that a client's connection takes from a node of a network load balancer to a target.
+// preserved is true if the target sees the client's address.
+func (t *Table) PathToTarget(
+	b *Balancer, node *edgev1.BalancerInterface, target *edgev1.Target, client netip.Addr,
+) (path *edgev1.Path, preserved bool) {
+	open := target.GetUnfiltered()[node.GetId()]
+	// A connection through PrivateLink already has the address of a node.
+	isNode := func(i *edgev1.BalancerInterface) bool { return optionalAddr(i.GetAddress()) == client }
+	if t == nil || open.GetTo() == nil || slices.ContainsFunc(b.GetInterfaces(), isNode) {
+		return target.GetTraffic()[node.GetId()], false
+	}
+	from, ok := t.network.end(b.GetVpcId(), optionalAddr(node.GetAddress()))
+	if !ok {
+		return &edgev1.Path{Failure: "the edge does not know the load balancer's VPC"}, false
+	}
+	to, _ := topology.Interface(from.VPC, optionalAddr(target.GetAddress()))
+	hops := t.network.Preserved(client, from, to, int32(target.GetPort()))
+	return topology.Path(hops, open.GetFrom(), open.GetTo()), true
+}
+
+// optionalAddr parses an address that may be absent. The result is then invalid, and equals no peer's address.
+func optionalAddr(text string) netip.Addr {
+	address, _ := netip.ParseAddr(text)
+	return address
+}
