@@ -12,6 +12,7 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/servicehost"
 	"github.com/posternhq/postern/internal/clock"
+	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -20,18 +21,32 @@ const recordTimeout = 2 * time.Second
 
 // recordCall stores a call for `postern warnings` if the call would fail on AWS.
 func (s *Server) recordCall(call *statev1.ObservedCall) {
-	decide := func(v *state.View) (*statev1.Txn, error) { return leniency.RecordCall(v, call, clock.Now()) }
 	// Most calls need no write, which this node's own state shows.
-	if txn, _ := decide(s.node.StaleView()); txn == nil {
+	if txn, _ := leniency.RecordCall(s.node.StaleView(), call, clock.Now()); txn == nil {
 		return
 	}
 	// The write is the node's own, so it must not inherit the caller's identity.
 	ctx, cancel := context.WithTimeout(context.Background(), recordTimeout)
 	defer cancel()
-	if _, err := service.Commit(ctx, s.writes, decide); err != nil {
+	var err error
+	if conn, self := s.leaderConn(); self || conn == nil {
+		err = commitCall(ctx, s.writes, call)
+	} else {
+		_, err = clusterv1.NewPeerClient(conn).RecordCall(ctx, &clusterv1.RecordCallRequest{Call: call})
+	}
+	if err != nil {
 		s.cfg.Logger.Warn("a call would fail on AWS, and its warning could not be stored",
 			"function", call.GetFunction(), "action", call.GetAction(), "host", call.GetHost(), "error", err)
 	}
+}
+
+func (p peerServer) RecordCall(ctx context.Context, req *clusterv1.RecordCallRequest) (*clusterv1.RecordCallResponse, error) {
+	return &clusterv1.RecordCallResponse{}, commitCall(ctx, p.writes, req.GetCall())
+}
+
+func commitCall(ctx context.Context, cfg service.Config, call *statev1.ObservedCall) error {
+	_, err := service.Commit(ctx, cfg, func(v *state.View) (*statev1.Txn, error) { return leniency.RecordCall(v, call, clock.Now()) })
+	return err
 }
 
 // withOrigin moves the origin of a function's request from its header to the request's context.

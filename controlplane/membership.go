@@ -227,9 +227,8 @@ type peerServer struct {
 	group     membership
 	barrier   *publish.Barrier
 	publisher *publish.Publisher
-	// usage is the service configuration with which RecordUsage commits the API key request counts that
-	// edges report.
-	usage service.Config
+	// writes is the service configuration with which the leader commits what other nodes report.
+	writes service.Config
 	// sealingKeys lists the IDs of this node's sealing keys.
 	sealingKeys  []string
 	certificates func() []*syncv1.Certificate
@@ -282,7 +281,7 @@ func (p peerServer) RecordUsage(ctx context.Context, req *clusterv1.RecordUsageR
 	if !p.node.IsLeader() {
 		return nil, rpc.ErrNotLeader
 	}
-	return &clusterv1.RecordUsageResponse{}, apigateway.RecordUsage(ctx, p.usage, req.GetReports())
+	return &clusterv1.RecordUsageResponse{}, apigateway.RecordUsage(ctx, p.writes, req.GetReports())
 }
 
 func (p peerServer) Ask(ctx context.Context, req *clusterv1.AskRequest) (*clusterv1.AskResponse, error) {

@@ -226,7 +226,7 @@ func (s *Server) registerServices() {
 		group:        group,
 		barrier:      s.barrier,
 		publisher:    s.publisher,
-		usage:        s.writes,
+		writes:       s.writes,
 		sealingKeys:  s.sealingKeys,
 		certificates: s.cfg.Identity.Certificates,
 	})

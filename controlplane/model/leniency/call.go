@@ -27,7 +27,6 @@ import (
 const (
 	FunctionNetwork    Kind = "function-network"
 	FunctionPermission Kind = "function-permission"
-	FunctionResource   Kind = "function-resource"
 	BucketPolicy       Kind = "bucket-policy"
 )
 
@@ -77,6 +76,10 @@ func callKey(finding Finding, call *statev1.ObservedCall) state.Key {
 	service := servicehost.Parse(call.GetHost())
 	sum := sha256.Sum256(fmt.Appendln(nil, finding.Kind, finding.Subject, call.GetAction(), service, call.GetPort()))
 	return state.Key{Type: statev1.Type_TYPE_TOKEN, ID: fmt.Sprintf("%s%s/%x", callPrefix, finding.Subject.Account, sum[:12])}
+}
+
+func failingCalls(v *state.View, account string) []Finding {
+	return slices.DeleteFunc(observedCalls(v, account), func(f Finding) bool { return f.Kind == FunctionResource })
 }
 
 func observedCalls(v *state.View, account string) []Finding {

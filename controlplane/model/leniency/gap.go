@@ -74,7 +74,7 @@ var gapChecks = map[statev1.Type]func(*gapSearch){
 // Gaps returns the gaps on which an account's objects rely, or those of all objects if account is empty. The order is
 // stable.
 func Gaps(v *state.View, account string, sources GapSources) []Finding {
-	g := &gapSearch{GapSources: sources, view: v}
+	g := &gapSearch{GapSources: sources, view: v, found: undecidedCalls(v, account)}
 	for t, check := range gapChecks {
 		for r := range v.All(t) {
 			g.record = r
@@ -141,6 +141,7 @@ func (g *gapSearch) function() {
 			runtime, g.key.ID)
 	}
 	g.functionSettings(f)
+	g.functionRoutes()
 }
 
 func (g *gapSearch) resolverEndpoint() {

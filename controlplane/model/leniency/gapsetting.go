@@ -26,6 +26,7 @@ func onlyStored(consequence string) func(*gapSearch) {
 }
 
 func (g *gapSearch) bucket() {
+	g.bucketConditions()
 	names := slices.Sorted(maps.Keys(g.record.GetBucket().GetSettings()))
 	g.noEffect(slices.DeleteFunc(names, func(name string) bool { return name == "BucketPolicy" })...)
 }

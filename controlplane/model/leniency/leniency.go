@@ -39,8 +39,7 @@ func (f Finding) Concerns(id string) bool {
 var checks = []func(v *state.View, account string) []Finding{
 	integrations,
 	functions,
-	observedCalls,
-	bucketPolicies,
+	failingCalls,
 	egressRules,
 	securityPolicies,
 	domainNames,

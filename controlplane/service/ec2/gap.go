@@ -25,7 +25,7 @@ var gaps = service.NewGaps(service.GapRows{
 			return ""
 		}
 		return "serviceName: Postern serves endpoints for " + apiService + " only; nothing answers at one for " +
-			e.GetServiceName() + ", and its names do not resolve"
+			e.GetServiceName() + ", which affects only the calls of deployed functions"
 	}),
 	"postern.ec2.v1.VpcBlockPublicAccessOptions.internet_gateway_block_mode": service.GapIf(
 		func(o *ec2v1.VpcBlockPublicAccessOptions) bool {

@@ -10,6 +10,7 @@ package clusterv1
 
 import (
 	v11 "github.com/posternhq/postern/proto/postern/edge/v1"
+	v12 "github.com/posternhq/postern/proto/postern/state/v1"
 	v1 "github.com/posternhq/postern/proto/postern/sync/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -1965,11 +1966,91 @@ func (x *ProgressResponse) GetDivergence() string {
 	return ""
 }
 
+type RecordCallRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Call          *v12.ObservedCall      `protobuf:"bytes,1,opt,name=call,proto3" json:"call,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordCallRequest) Reset() {
+	*x = RecordCallRequest{}
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordCallRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordCallRequest) ProtoMessage() {}
+
+func (x *RecordCallRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordCallRequest.ProtoReflect.Descriptor instead.
+func (*RecordCallRequest) Descriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *RecordCallRequest) GetCall() *v12.ObservedCall {
+	if x != nil {
+		return x.Call
+	}
+	return nil
+}
+
+type RecordCallResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordCallResponse) Reset() {
+	*x = RecordCallResponse{}
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordCallResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordCallResponse) ProtoMessage() {}
+
+func (x *RecordCallResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordCallResponse.ProtoReflect.Descriptor instead.
+func (*RecordCallResponse) Descriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{37}
+}
+
 var File_postern_cluster_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\n" +
-	" postern/cluster/v1/cluster.proto\x12\x12postern.cluster.v1\x1a\x1bpostern/edge/v1/usage.proto\x1a\x1apostern/sync/v1/sync.proto\"D\n" +
+	" postern/cluster/v1/cluster.proto\x12\x12postern.cluster.v1\x1a\x1bpostern/edge/v1/usage.proto\x1a\x1bpostern/state/v1/call.proto\x1a\x1apostern/sync/v1/sync.proto\"D\n" +
 	"\x12HoldContentRequest\x12\x16\n" +
 	"\x06sha256\x18\x01 \x03(\fR\x06sha256\x12\x16\n" +
 	"\x06verify\x18\x02 \x01(\bR\x06verify\"K\n" +
@@ -2092,8 +2173,10 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x0fmissing_content\x18\x05 \x01(\rR\x0emissingContent\x12\x1e\n" +
 	"\n" +
 	"divergence\x18\x06 \x01(\tR\n" +
-	"divergence2\xbd\n" +
-	"\n" +
+	"divergence\"G\n" +
+	"\x11RecordCallRequest\x122\n" +
+	"\x04call\x18\x01 \x01(\v2\x1e.postern.state.v1.ObservedCallR\x04call\"\x14\n" +
+	"\x12RecordCallResponse2\x9a\v\n" +
 	"\x04Peer\x12U\n" +
 	"\bProgress\x12#.postern.cluster.v1.ProgressRequest\x1a$.postern.cluster.v1.ProgressResponse\x12X\n" +
 	"\tReadIndex\x12$.postern.cluster.v1.ReadIndexRequest\x1a%.postern.cluster.v1.ReadIndexResponse\x12e\n" +
@@ -2105,7 +2188,9 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\aWitness\x12\".postern.cluster.v1.WitnessRequest\x1a#.postern.cluster.v1.WitnessResponse\x12V\n" +
 	"\aForward\x12\".postern.cluster.v1.ForwardRequest\x1a#.postern.cluster.v1.ForwardResponse(\x010\x01\x12O\n" +
 	"\x06Settle\x12!.postern.cluster.v1.SettleRequest\x1a\".postern.cluster.v1.SettleResponse\x12^\n" +
-	"\vRecordUsage\x12&.postern.cluster.v1.RecordUsageRequest\x1a'.postern.cluster.v1.RecordUsageResponse\x12`\n" +
+	"\vRecordUsage\x12&.postern.cluster.v1.RecordUsageRequest\x1a'.postern.cluster.v1.RecordUsageResponse\x12[\n" +
+	"\n" +
+	"RecordCall\x12%.postern.cluster.v1.RecordCallRequest\x1a&.postern.cluster.v1.RecordCallResponse\x12`\n" +
 	"\vSaveContent\x12&.postern.cluster.v1.SaveContentRequest\x1a'.postern.cluster.v1.SaveContentResponse(\x01\x12`\n" +
 	"\vReadContent\x12&.postern.cluster.v1.ReadContentRequest\x1a'.postern.cluster.v1.ReadContentResponse0\x01\x12^\n" +
 	"\vHoldContent\x12&.postern.cluster.v1.HoldContentRequest\x1a'.postern.cluster.v1.HoldContentResponse\x12X\n" +
@@ -2123,7 +2208,7 @@ func file_postern_cluster_v1_cluster_proto_rawDescGZIP() []byte {
 	return file_postern_cluster_v1_cluster_proto_rawDescData
 }
 
-var file_postern_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_postern_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_postern_cluster_v1_cluster_proto_goTypes = []any{
 	(*HoldContentRequest)(nil),   // 0: postern.cluster.v1.HoldContentRequest
 	(*HoldContentResponse)(nil),  // 1: postern.cluster.v1.HoldContentResponse
@@ -2161,13 +2246,16 @@ var file_postern_cluster_v1_cluster_proto_goTypes = []any{
 	(*WitnessResponse)(nil),      // 33: postern.cluster.v1.WitnessResponse
 	(*ProgressRequest)(nil),      // 34: postern.cluster.v1.ProgressRequest
 	(*ProgressResponse)(nil),     // 35: postern.cluster.v1.ProgressResponse
-	(*v1.Rejection)(nil),         // 36: postern.sync.v1.Rejection
-	(*v1.Pending)(nil),           // 37: postern.sync.v1.Pending
-	(*v11.Usage)(nil),            // 38: postern.edge.v1.Usage
-	(v1.Domain)(0),               // 39: postern.sync.v1.Domain
-	(*v1.Query)(nil),             // 40: postern.sync.v1.Query
-	(*v1.Answer)(nil),            // 41: postern.sync.v1.Answer
-	(*v1.Certificate)(nil),       // 42: postern.sync.v1.Certificate
+	(*RecordCallRequest)(nil),    // 36: postern.cluster.v1.RecordCallRequest
+	(*RecordCallResponse)(nil),   // 37: postern.cluster.v1.RecordCallResponse
+	(*v1.Rejection)(nil),         // 38: postern.sync.v1.Rejection
+	(*v1.Pending)(nil),           // 39: postern.sync.v1.Pending
+	(*v11.Usage)(nil),            // 40: postern.edge.v1.Usage
+	(v1.Domain)(0),               // 41: postern.sync.v1.Domain
+	(*v1.Query)(nil),             // 42: postern.sync.v1.Query
+	(*v1.Answer)(nil),            // 43: postern.sync.v1.Answer
+	(*v1.Certificate)(nil),       // 44: postern.sync.v1.Certificate
+	(*v12.ObservedCall)(nil),     // 45: postern.state.v1.ObservedCall
 }
 var file_postern_cluster_v1_cluster_proto_depIdxs = []int32{
 	9,  // 0: postern.cluster.v1.ForwardRequest.calls:type_name -> postern.cluster.v1.ForwardedCall
@@ -2175,50 +2263,53 @@ var file_postern_cluster_v1_cluster_proto_depIdxs = []int32{
 	12, // 2: postern.cluster.v1.ForwardResponse.answers:type_name -> postern.cluster.v1.ForwardedAnswer
 	10, // 3: postern.cluster.v1.ForwardedAnswer.metadata:type_name -> postern.cluster.v1.Header
 	18, // 4: postern.cluster.v1.ReportPlacesRequest.reports:type_name -> postern.cluster.v1.PlaceReport
-	36, // 5: postern.cluster.v1.PlaceReport.rejections:type_name -> postern.sync.v1.Rejection
-	37, // 6: postern.cluster.v1.PlaceReport.pending:type_name -> postern.sync.v1.Pending
+	38, // 5: postern.cluster.v1.PlaceReport.rejections:type_name -> postern.sync.v1.Rejection
+	39, // 6: postern.cluster.v1.PlaceReport.pending:type_name -> postern.sync.v1.Pending
 	21, // 7: postern.cluster.v1.RecordUsageRequest.reports:type_name -> postern.cluster.v1.EdgeUsage
-	38, // 8: postern.cluster.v1.EdgeUsage.usage:type_name -> postern.edge.v1.Usage
-	39, // 9: postern.cluster.v1.AskRequest.domain:type_name -> postern.sync.v1.Domain
-	40, // 10: postern.cluster.v1.AskRequest.query:type_name -> postern.sync.v1.Query
+	40, // 8: postern.cluster.v1.EdgeUsage.usage:type_name -> postern.edge.v1.Usage
+	41, // 9: postern.cluster.v1.AskRequest.domain:type_name -> postern.sync.v1.Domain
+	42, // 10: postern.cluster.v1.AskRequest.query:type_name -> postern.sync.v1.Query
 	25, // 11: postern.cluster.v1.AskResponse.replies:type_name -> postern.cluster.v1.Reply
-	41, // 12: postern.cluster.v1.Reply.answer:type_name -> postern.sync.v1.Answer
-	42, // 13: postern.cluster.v1.ProgressResponse.certificates:type_name -> postern.sync.v1.Certificate
-	34, // 14: postern.cluster.v1.Peer.Progress:input_type -> postern.cluster.v1.ProgressRequest
-	15, // 15: postern.cluster.v1.Peer.ReadIndex:input_type -> postern.cluster.v1.ReadIndexRequest
-	17, // 16: postern.cluster.v1.Peer.ReportPlaces:input_type -> postern.cluster.v1.ReportPlacesRequest
-	23, // 17: postern.cluster.v1.Peer.Ask:input_type -> postern.cluster.v1.AskRequest
-	26, // 18: postern.cluster.v1.Peer.Join:input_type -> postern.cluster.v1.JoinRequest
-	28, // 19: postern.cluster.v1.Peer.Introduce:input_type -> postern.cluster.v1.IntroduceRequest
-	30, // 20: postern.cluster.v1.Peer.IsMember:input_type -> postern.cluster.v1.IsMemberRequest
-	32, // 21: postern.cluster.v1.Peer.Witness:input_type -> postern.cluster.v1.WitnessRequest
-	8,  // 22: postern.cluster.v1.Peer.Forward:input_type -> postern.cluster.v1.ForwardRequest
-	13, // 23: postern.cluster.v1.Peer.Settle:input_type -> postern.cluster.v1.SettleRequest
-	20, // 24: postern.cluster.v1.Peer.RecordUsage:input_type -> postern.cluster.v1.RecordUsageRequest
-	4,  // 25: postern.cluster.v1.Peer.SaveContent:input_type -> postern.cluster.v1.SaveContentRequest
-	6,  // 26: postern.cluster.v1.Peer.ReadContent:input_type -> postern.cluster.v1.ReadContentRequest
-	0,  // 27: postern.cluster.v1.Peer.HoldContent:input_type -> postern.cluster.v1.HoldContentRequest
-	2,  // 28: postern.cluster.v1.Peer.StateHash:input_type -> postern.cluster.v1.StateHashRequest
-	35, // 29: postern.cluster.v1.Peer.Progress:output_type -> postern.cluster.v1.ProgressResponse
-	16, // 30: postern.cluster.v1.Peer.ReadIndex:output_type -> postern.cluster.v1.ReadIndexResponse
-	19, // 31: postern.cluster.v1.Peer.ReportPlaces:output_type -> postern.cluster.v1.ReportPlacesResponse
-	24, // 32: postern.cluster.v1.Peer.Ask:output_type -> postern.cluster.v1.AskResponse
-	27, // 33: postern.cluster.v1.Peer.Join:output_type -> postern.cluster.v1.JoinResponse
-	29, // 34: postern.cluster.v1.Peer.Introduce:output_type -> postern.cluster.v1.IntroduceResponse
-	31, // 35: postern.cluster.v1.Peer.IsMember:output_type -> postern.cluster.v1.IsMemberResponse
-	33, // 36: postern.cluster.v1.Peer.Witness:output_type -> postern.cluster.v1.WitnessResponse
-	11, // 37: postern.cluster.v1.Peer.Forward:output_type -> postern.cluster.v1.ForwardResponse
-	14, // 38: postern.cluster.v1.Peer.Settle:output_type -> postern.cluster.v1.SettleResponse
-	22, // 39: postern.cluster.v1.Peer.RecordUsage:output_type -> postern.cluster.v1.RecordUsageResponse
-	5,  // 40: postern.cluster.v1.Peer.SaveContent:output_type -> postern.cluster.v1.SaveContentResponse
-	7,  // 41: postern.cluster.v1.Peer.ReadContent:output_type -> postern.cluster.v1.ReadContentResponse
-	1,  // 42: postern.cluster.v1.Peer.HoldContent:output_type -> postern.cluster.v1.HoldContentResponse
-	3,  // 43: postern.cluster.v1.Peer.StateHash:output_type -> postern.cluster.v1.StateHashResponse
-	29, // [29:44] is the sub-list for method output_type
-	14, // [14:29] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	43, // 12: postern.cluster.v1.Reply.answer:type_name -> postern.sync.v1.Answer
+	44, // 13: postern.cluster.v1.ProgressResponse.certificates:type_name -> postern.sync.v1.Certificate
+	45, // 14: postern.cluster.v1.RecordCallRequest.call:type_name -> postern.state.v1.ObservedCall
+	34, // 15: postern.cluster.v1.Peer.Progress:input_type -> postern.cluster.v1.ProgressRequest
+	15, // 16: postern.cluster.v1.Peer.ReadIndex:input_type -> postern.cluster.v1.ReadIndexRequest
+	17, // 17: postern.cluster.v1.Peer.ReportPlaces:input_type -> postern.cluster.v1.ReportPlacesRequest
+	23, // 18: postern.cluster.v1.Peer.Ask:input_type -> postern.cluster.v1.AskRequest
+	26, // 19: postern.cluster.v1.Peer.Join:input_type -> postern.cluster.v1.JoinRequest
+	28, // 20: postern.cluster.v1.Peer.Introduce:input_type -> postern.cluster.v1.IntroduceRequest
+	30, // 21: postern.cluster.v1.Peer.IsMember:input_type -> postern.cluster.v1.IsMemberRequest
+	32, // 22: postern.cluster.v1.Peer.Witness:input_type -> postern.cluster.v1.WitnessRequest
+	8,  // 23: postern.cluster.v1.Peer.Forward:input_type -> postern.cluster.v1.ForwardRequest
+	13, // 24: postern.cluster.v1.Peer.Settle:input_type -> postern.cluster.v1.SettleRequest
+	20, // 25: postern.cluster.v1.Peer.RecordUsage:input_type -> postern.cluster.v1.RecordUsageRequest
+	36, // 26: postern.cluster.v1.Peer.RecordCall:input_type -> postern.cluster.v1.RecordCallRequest
+	4,  // 27: postern.cluster.v1.Peer.SaveContent:input_type -> postern.cluster.v1.SaveContentRequest
+	6,  // 28: postern.cluster.v1.Peer.ReadContent:input_type -> postern.cluster.v1.ReadContentRequest
+	0,  // 29: postern.cluster.v1.Peer.HoldContent:input_type -> postern.cluster.v1.HoldContentRequest
+	2,  // 30: postern.cluster.v1.Peer.StateHash:input_type -> postern.cluster.v1.StateHashRequest
+	35, // 31: postern.cluster.v1.Peer.Progress:output_type -> postern.cluster.v1.ProgressResponse
+	16, // 32: postern.cluster.v1.Peer.ReadIndex:output_type -> postern.cluster.v1.ReadIndexResponse
+	19, // 33: postern.cluster.v1.Peer.ReportPlaces:output_type -> postern.cluster.v1.ReportPlacesResponse
+	24, // 34: postern.cluster.v1.Peer.Ask:output_type -> postern.cluster.v1.AskResponse
+	27, // 35: postern.cluster.v1.Peer.Join:output_type -> postern.cluster.v1.JoinResponse
+	29, // 36: postern.cluster.v1.Peer.Introduce:output_type -> postern.cluster.v1.IntroduceResponse
+	31, // 37: postern.cluster.v1.Peer.IsMember:output_type -> postern.cluster.v1.IsMemberResponse
+	33, // 38: postern.cluster.v1.Peer.Witness:output_type -> postern.cluster.v1.WitnessResponse
+	11, // 39: postern.cluster.v1.Peer.Forward:output_type -> postern.cluster.v1.ForwardResponse
+	14, // 40: postern.cluster.v1.Peer.Settle:output_type -> postern.cluster.v1.SettleResponse
+	22, // 41: postern.cluster.v1.Peer.RecordUsage:output_type -> postern.cluster.v1.RecordUsageResponse
+	37, // 42: postern.cluster.v1.Peer.RecordCall:output_type -> postern.cluster.v1.RecordCallResponse
+	5,  // 43: postern.cluster.v1.Peer.SaveContent:output_type -> postern.cluster.v1.SaveContentResponse
+	7,  // 44: postern.cluster.v1.Peer.ReadContent:output_type -> postern.cluster.v1.ReadContentResponse
+	1,  // 45: postern.cluster.v1.Peer.HoldContent:output_type -> postern.cluster.v1.HoldContentResponse
+	3,  // 46: postern.cluster.v1.Peer.StateHash:output_type -> postern.cluster.v1.StateHashResponse
+	31, // [31:47] is the sub-list for method output_type
+	15, // [15:31] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_postern_cluster_v1_cluster_proto_init() }
@@ -2232,7 +2323,7 @@ func file_postern_cluster_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_cluster_v1_cluster_proto_rawDesc), len(file_postern_cluster_v1_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   36,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -32,6 +32,7 @@ const (
 	Peer_Forward_FullMethodName      = "/postern.cluster.v1.Peer/Forward"
 	Peer_Settle_FullMethodName       = "/postern.cluster.v1.Peer/Settle"
 	Peer_RecordUsage_FullMethodName  = "/postern.cluster.v1.Peer/RecordUsage"
+	Peer_RecordCall_FullMethodName   = "/postern.cluster.v1.Peer/RecordCall"
 	Peer_SaveContent_FullMethodName  = "/postern.cluster.v1.Peer/SaveContent"
 	Peer_ReadContent_FullMethodName  = "/postern.cluster.v1.Peer/ReadContent"
 	Peer_HoldContent_FullMethodName  = "/postern.cluster.v1.Peer/HoldContent"
@@ -73,6 +74,8 @@ type PeerClient interface {
 	// RecordUsage commits the usage reports of edges, and ignores reports that are already committed.
 	// Leader only.
 	RecordUsage(ctx context.Context, in *RecordUsageRequest, opts ...grpc.CallOption) (*RecordUsageResponse, error)
+	// RecordCall stores a call that would fail on AWS, for the warnings. Leader only.
+	RecordCall(ctx context.Context, in *RecordCallRequest, opts ...grpc.CallOption) (*RecordCallResponse, error)
 	// SaveContent stores the content of an S3 object on this node's disk.
 	SaveContent(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[SaveContentRequest, SaveContentResponse], error)
 	// ReadContent returns content from this node's disk, or fails with NOT_FOUND.
@@ -208,6 +211,16 @@ func (c *peerClient) RecordUsage(ctx context.Context, in *RecordUsageRequest, op
 	return out, nil
 }
 
+func (c *peerClient) RecordCall(ctx context.Context, in *RecordCallRequest, opts ...grpc.CallOption) (*RecordCallResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RecordCallResponse)
+	err := c.cc.Invoke(ctx, Peer_RecordCall_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *peerClient) SaveContent(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[SaveContentRequest, SaveContentResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	stream, err := c.cc.NewStream(ctx, &Peer_ServiceDesc.Streams[2], Peer_SaveContent_FullMethodName, cOpts...)
@@ -295,6 +308,8 @@ type PeerServer interface {
 	// RecordUsage commits the usage reports of edges, and ignores reports that are already committed.
 	// Leader only.
 	RecordUsage(context.Context, *RecordUsageRequest) (*RecordUsageResponse, error)
+	// RecordCall stores a call that would fail on AWS, for the warnings. Leader only.
+	RecordCall(context.Context, *RecordCallRequest) (*RecordCallResponse, error)
 	// SaveContent stores the content of an S3 object on this node's disk.
 	SaveContent(grpc.ClientStreamingServer[SaveContentRequest, SaveContentResponse]) error
 	// ReadContent returns content from this node's disk, or fails with NOT_FOUND.
@@ -346,6 +361,9 @@ func (UnimplementedPeerServer) Settle(context.Context, *SettleRequest) (*SettleR
 }
 func (UnimplementedPeerServer) RecordUsage(context.Context, *RecordUsageRequest) (*RecordUsageResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RecordUsage not implemented")
+}
+func (UnimplementedPeerServer) RecordCall(context.Context, *RecordCallRequest) (*RecordCallResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RecordCall not implemented")
 }
 func (UnimplementedPeerServer) SaveContent(grpc.ClientStreamingServer[SaveContentRequest, SaveContentResponse]) error {
 	return status.Error(codes.Unimplemented, "method SaveContent not implemented")
@@ -556,6 +574,24 @@ func _Peer_RecordUsage_Handler(srv interface{}, ctx context.Context, dec func(in
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Peer_RecordCall_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RecordCallRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).RecordCall(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_RecordCall_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).RecordCall(ctx, req.(*RecordCallRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Peer_SaveContent_Handler(srv interface{}, stream grpc.ServerStream) error {
 	return srv.(PeerServer).SaveContent(&grpc.GenericServerStream[SaveContentRequest, SaveContentResponse]{ServerStream: stream})
 }
@@ -652,6 +688,10 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RecordUsage",
 			Handler:    _Peer_RecordUsage_Handler,
+		},
+		{
+			MethodName: "RecordCall",
+			Handler:    _Peer_RecordCall_Handler,
 		},
 		{
 			MethodName: "HoldContent",
