@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/health"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/api/auth"
 	"github.com/posternhq/postern/controlplane/api/constraint"
@@ -209,6 +210,7 @@ func (s *Server) registerServices() {
 	}
 	adminv1.RegisterAdminServer(s.rpc, admin.New(admin.Config{
 		Config:      cfg,
+		Ineffective: []func(proto.Message) []string{apigateway.Ineffective, ec2.Ineffective},
 		Membership:  group,
 		Places:      s.barrier,
 		Questions:   s.questions(),

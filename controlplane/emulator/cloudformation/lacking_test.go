@@ -7,6 +7,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/model/leniency"
 	"github.com/posternhq/postern/controlplane/state"
+	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -27,7 +28,9 @@ func TestLackingPropertyByMode(t *testing.T) {
 	} {
 		s.store.Put(t, state.NewRecord(state.SettingsKey(), c.settings))
 		s.deploy(name, c.template, c.status)
-		if got := s.reasons(name); !strings.Contains(got, c.event) {
+		events, err := s.DescribeStackEvents(t.Context(), &cfnv1.DescribeStackEventsRequest{StackName: &name})
+		s.must(nil, err)
+		if got := events.String(); !strings.Contains(got, c.event) {
 			t.Errorf("%s: the events say %q, want %q", name, got, c.event)
 		}
 	}

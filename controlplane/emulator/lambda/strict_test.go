@@ -133,8 +133,8 @@ func TestStrict(t *testing.T) {
 			_, err := l.UpdateFunctionConfiguration(ctx, update)
 			return err
 		}, invalid, "to call CreateNetworkInterface", "ec2:CreateNetworkInterface"},
-		{name: "largest environment", call: withVariable("A", strings.Repeat("<", 4096-len(`{"A":""}`)))},
-		{"environment", withVariable("A", strings.Repeat("<", 4097-len(`{"A":""}`))), invalid, "4KB limit", "4097 bytes"},
+		{name: "largest environment", call: withVariable("AB", strings.Repeat("<", 4096-len(`{"AB":""}`)))},
+		{"environment", withVariable("AB", strings.Repeat("<", 4097-len(`{"AB":""}`))), invalid, "4KB limit", "4097 bytes"},
 		{"reserved variable", withVariable("AWS_REGION", "x"), invalid, "used in this request: AWS_REGION", "AWS_REGION"},
 		{"memory", creating(func(_ *vpcLab, r *lambdav1.CreateFunctionRequest) { r.MemorySize = new(int32(10241)) }),
 			"ValidationException", "less than or equal to 10240", "MemorySize"},

@@ -59,6 +59,7 @@ var gapChecks = map[statev1.Type]func(*gapSearch){
 	statev1.Type_TYPE_RESOLVER_ENDPOINT:               (*gapSearch).resolverEndpoint,
 	statev1.Type_TYPE_RESOURCE:                        nil,
 	statev1.Type_TYPE_REST_API:                        (*gapSearch).api,
+	statev1.Type_TYPE_ROLE:                            (*gapSearch).role,
 	statev1.Type_TYPE_SAML_PROVIDER:                   onlyStored("nobody can sign in through it"),
 	statev1.Type_TYPE_STACK:                           (*gapSearch).stack,
 	statev1.Type_TYPE_STACK_RESOURCE:                  (*gapSearch).stackResource,
@@ -127,6 +128,7 @@ func (g *gapSearch) instance() {
 		g.add(UnknownImage, "Postern cannot check that the image %s of instance %s exists in %s.",
 			id, stored.GetInstance().GetInstanceId(), g.key.Region)
 	}
+	g.instanceCalls(stored.GetInstance())
 	if stored.GetUserData() != "" {
 		g.noEffect("userData")
 	}
@@ -165,7 +167,7 @@ func (g *gapSearch) stack() {
 }
 
 // foreignPolicy matches the resource types that attach a policy to a resource on the server of other services.
-var foreignPolicy = pattern.Lazy(`::(Queue|QueueInline|Topic|TopicInline|EventBus|Resource)Policy$`)
+var foreignPolicy = pattern.Lazy(`::(Queue|QueueInline|Topic|TopicInline|EventBus|Resource)Policy$|::KMS::Key$`)
 
 func (g *gapSearch) stackResource() {
 	r := g.record.GetStackResource()
@@ -178,7 +180,7 @@ func (g *gapSearch) stackResource() {
 	case attributes.LeftOut:
 		g.add(LeftOut, "A stack left out %s (%s), so nothing checks its properties.", r.GetLogicalId(), r.GetType())
 	case foreignPolicy().MatchString(r.GetType()):
-		g.add(ResourcePolicy, "Postern does not evaluate the policy %s (%s). It neither allows nor denies a request.",
+		g.add(ResourcePolicy, "Postern does not evaluate the policy in %s (%s). It neither allows nor denies a request.",
 			r.GetLogicalId(), r.GetType())
 	case hasIgnored:
 		g.add(NoEffect, "These properties of %s (%s) have no effect: %s", r.GetLogicalId(), r.GetType(), ignored)

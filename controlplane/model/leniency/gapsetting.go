@@ -28,7 +28,7 @@ func onlyStored(consequence string) func(*gapSearch) {
 func (g *gapSearch) bucket() {
 	g.bucketConditions()
 	names := slices.Sorted(maps.Keys(g.record.GetBucket().GetSettings()))
-	g.noEffect(slices.DeleteFunc(names, func(name string) bool { return name == "BucketPolicy" })...)
+	g.noEffect(slices.DeleteFunc(names, func(name string) bool { return name == "BucketPolicy" || name == "BucketVersioning" })...)
 }
 
 func (g *gapSearch) functionSettings(f *statev1.Function) {

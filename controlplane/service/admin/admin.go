@@ -70,6 +70,8 @@ type Config struct {
 	Questions  Questions
 	// Peer returns a connection to another node.
 	Peer func(address string) (grpc.ClientConnInterface, error)
+	// Ineffective holds the services' functions that describe a record's settings without effect.
+	Ineffective []func(proto.Message) []string
 	// AllowReset permits the Reset operation, which deletes all resources. It is set only with --auth=none.
 	AllowReset bool
 	Servers    Servers

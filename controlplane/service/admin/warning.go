@@ -3,12 +3,8 @@ package admin
 import (
 	"context"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/posternhq/postern/controlplane/model/leniency"
 	"github.com/posternhq/postern/controlplane/service"
-	"github.com/posternhq/postern/controlplane/service/apigateway"
-	"github.com/posternhq/postern/controlplane/service/ec2"
 	"github.com/posternhq/postern/controlplane/state"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -24,7 +20,7 @@ func (a *server) ListWarnings(ctx context.Context, req *adminv1.ListWarningsRequ
 	if req.GetWithGaps() {
 		answer.Gaps = warningsOf(leniency.Gaps(v, account, leniency.GapSources{
 			Authenticates: a.cfg.Guarded,
-			Ineffective:   []func(proto.Message) []string{apigateway.Ineffective, ec2.Ineffective},
+			Ineffective:   a.cfg.Ineffective,
 		}))
 	}
 	return answer, nil

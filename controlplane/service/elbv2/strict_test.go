@@ -3,6 +3,7 @@ package elbv2_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -28,7 +29,10 @@ func TestInvalidSettingByMode(t *testing.T) {
 		})
 		return err
 	}
-	servicetest.WantWarnings(t, l.ctx, func(ctx context.Context) error { return set(ctx, delay, "7200") }, "AWS would refuse")
+	ctx, headers := servicetest.WithHeaders(l.ctx)
+	if err := set(ctx, delay, "7200"); err != nil || !strings.Contains(fmt.Sprint(headers.MD.Get("x-postern-warning")), "between 0 and 3600") {
+		t.Errorf("got the error %v and the headers %v, want success and a warning", err, headers.MD)
+	}
 	if got := leniency.Find(l.cluster.StaleView(), ""); len(got) != 1 || !got[0].Concerns(*l.group) {
 		t.Errorf("got the findings %v, want one about the group", got)
 	}

@@ -1,0 +1,42 @@
+package leniency
+
+import (
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/model/identity"
+	"github.com/posternhq/postern/internal/pattern"
+	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
+)
+
+// These are the gaps in the checks of roles.
+const (
+	ConditionKey  Kind = "condition-key"
+	InstanceCalls Kind = "instance-calls"
+)
+
+// foreignKey matches a condition key of a service that runs on the server of other services. In a policy, only
+// condition keys have a colon in the name of a JSON member.
+var foreignKey = pattern.Lazy(`(?i)"((?:dynamodb|events|firehose|kinesis|kms|secretsmanager|ses|sns|sqs|states):[^"]+)"\s*:`)
+
+func (g *gapSearch) role() {
+	role := g.record.GetRole()
+	var documents []string
+	for _, p := range role.GetPermissions().GetInline() {
+		documents = append(documents, p.GetDocument())
+	}
+	for _, arn := range role.GetPermissions().GetAttached() {
+		if p := identity.ManagedPolicy(g.view, arn); p != nil {
+			documents = append(documents, identity.Document(p))
+		}
+	}
+	for _, match := range foreignKey().FindAllStringSubmatch(strings.Join(documents, "\n"), -1) {
+		g.add(ConditionKey, "A policy of the role %s tests %s, which Postern does not set.", role.GetName(), match[1])
+	}
+}
+
+func (g *gapSearch) instanceCalls(instance *ec2v1.Instance) {
+	if instance.GetIamInstanceProfile() != nil {
+		g.add(InstanceCalls, "Programs at the instance %s reach AWS's services without a NAT gateway or a VPC endpoint. "+
+			"The instance's role is checked only on a cluster with authentication.", instance.GetInstanceId())
+	}
+}
