@@ -40,7 +40,7 @@ func (t *trace) enterBalancer(p *adminv1.ConnectionPath, b *reach.Balancer, node
 	var hops []reach.Hop
 	switch {
 	case public:
-		if address, ok := parseAddress(p.GetAddress()); ok && t.client.inVPC {
+		if address, ok := parseAddress(p.GetAddress()); ok && t.client.inVPC && t.client.function == nil {
 			addHops(p, reach.Outbound(t.view, t.client.at, address, port)...)
 			if !p.GetReached() {
 				return nil

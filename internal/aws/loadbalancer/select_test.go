@@ -1,0 +1,30 @@
+package loadbalancer
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestSelect(t *testing.T) {
+	// A target is written as its zone, followed by + if it is healthy.
+	for _, c := range []struct {
+		node          Node
+		targets, want string
+	}{
+		{Node{Protocol: HTTP, CrossZone: true}, "a b+", "b+"},
+		{Node{Protocol: HTTP, CrossZone: true}, "a b", "a b"},
+		{Node{Protocol: HTTP}, "a+ b+ +", "a+ +"},
+		{Node{Protocol: HTTP}, "a b+", "a"},
+		{Node{Protocol: HTTP}, "b+", ""},
+		{Node{Protocol: TCP, Zonal: true}, "b+", ""},
+		{Node{Protocol: TCP, Zonal: true}, "a b+", "b+"},
+		{Node{Protocol: TCP, Zonal: true}, "a b", "a"},
+		{Node{Protocol: TCP}, "b", "b"},
+	} {
+		c.node.Zone = "a"
+		selected := Select(c.node, strings.Fields(c.targets), func(s string) (string, bool) { return strings.CutSuffix(s, "+") })
+		if got := strings.Join(selected, " "); got != c.want {
+			t.Errorf("%+v selects %q of %q, want %q", c.node, got, c.targets, c.want)
+		}
+	}
+}
