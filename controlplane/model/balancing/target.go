@@ -34,7 +34,14 @@ func Resolve(v *state.View, group *statev1.Record, target *elbv2v1.TargetDescrip
 		if i.GetState().GetName() != "running" {
 			return nil
 		}
-		return []Member{{target, i.GetPrivateIpAddress(), i.GetPlacement().GetAvailabilityZone()}}
+		k := group.GetKey()
+		for r := range v.List(statev1.Type_TYPE_NETWORK_INTERFACE, k.GetAccount(), k.GetRegion(), i.GetVpcId()+"/") {
+			eni := r.GetNetworkInterface()
+			if a := eni.GetAttachment(); a.GetInstanceId() == target.GetId() && a.GetDeviceIndex() == 0 {
+				return []Member{{target, eni.GetPrivateIpAddress(), eni.GetAvailabilityZone()}}
+			}
+		}
+		return nil
 	case TargetALB:
 		var all []Member
 		for _, i := range Beside(v, group, target.GetId()).GetLoadBalancer().GetInterfaces() {

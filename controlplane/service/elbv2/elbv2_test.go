@@ -182,3 +182,33 @@ func TestEndpointRejectsTheProxyProtocol(t *testing.T) {
 		}
 	}
 }
+
+func TestTargetTypes(t *testing.T) {
+	l := newLab(t)
+	instances := must(l.createGroup("instances", "HTTP", "instance")).GetTargetGroups()[0].TargetGroupArn
+	balancers := must(l.createGroup("balancers", "TCP", "alb")).GetTargetGroups()[0].TargetGroupArn
+	instance := must(l.ec2.RunInstances(l.ctx, &ec2v1.RunInstancesRequest{
+		ImageId: new("ami-0123456789abcdef0"), SubnetId: &l.subnets[0], MinCount: new(int32(1)), MaxCount: new(int32(1)),
+	})).GetInstances()[0].GetInstanceId()
+	register := func(group *string, id string, port int32) string {
+		targets := []*elbv2v1.TargetDescription{{Id: &id, Port: &port}}
+		return code(l.elb.RegisterTargets(l.ctx, &elbv2v1.RegisterTargetsRequest{TargetGroupArn: group, Targets: targets}))
+	}
+	must(l.createListener(81, "HTTP", instances))
+	for _, c := range []struct{ name, got, want string }{
+		{"a running instance", register(instances, instance, 80), ""},
+		{"an address as an instance", register(instances, "10.1.1.9", 80), "ValidationError"},
+		{"an unknown instance", register(instances, "i-0123456789abcdef0", 80), "InvalidTarget"},
+		{"stopping the instance", code(l.ec2.StopInstances(l.ctx, &ec2v1.StopInstancesRequest{InstanceIds: []string{instance}})), ""},
+		{"a stopped instance", register(instances, instance, 81), "InvalidTarget"},
+		{"HTTP to a balancer", code(l.createGroup("g", "HTTP", "alb")), "ValidationError"},
+		{"a port without a listener", register(balancers, *l.balancer, 82), "ValidationError"},
+		{"a balancer", register(balancers, *l.balancer, 80), ""},
+		{"a second balancer target", register(balancers, *l.balancer, 81), "TooManyTargets"},
+		{"deleting its listener", code(l.elb.DeleteListener(l.ctx, &elbv2v1.DeleteListenerRequest{ListenerArn: l.listener})), "ResourceInUse"},
+	} {
+		if c.got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, c.got, c.want)
+		}
+	}
+}
