@@ -20,6 +20,8 @@ type Cache struct {
 	view    *View
 	results map[any]*result
 	readers map[topic]map[*result]bool
+	// doubted holds the discarded results of Stable whose users remain until the new values are known.
+	doubted []*result
 }
 
 // topic groups the records of a type whose IDs have the same first segment. An empty segment stands for all IDs.
@@ -35,6 +37,8 @@ type result struct {
 	reads map[topic][]func(*statev1.Record) bool
 	// inputs holds the results from which the value was computed, and users those that were computed from it.
 	inputs, users map[*result]bool
+	// recompute is set for a result of Stable.
+	recompute func(*View) any
 }
 
 // Advance moves the cache to the version of v. It returns a View of that version on which Memo uses the cache, and the
@@ -58,7 +62,30 @@ func (c *Cache) Advance(v *View) (cached *View, discarded []any) {
 	c.view = v
 	copied := *v
 	copied.cache = c
-	return &copied, discarded
+	return &copied, c.confirm(&copied, discarded)
+}
+
+// confirm computes the doubted results again. It discards the users of those that differ, and appends their keys to keys.
+func (c *Cache) confirm(v *View, keys []any) []any {
+	for i := 0; i < len(c.doubted); i++ {
+		old := c.doubted[i]
+		same := len(old.users) > 0 && old.recompute(v) == old.value
+		for user := range old.users {
+			if same {
+				delete(user.inputs, old)
+				user.use(c.results[old.key])
+			} else {
+				keys = c.discard(user, keys)
+			}
+		}
+	}
+	c.doubted = nil
+	return keys
+}
+
+func (r *result) use(input *result) {
+	r.inputs[input] = true
+	input.users[r] = true
 }
 
 // affected returns the results that have read a changed record, or would read it now.
@@ -101,6 +128,10 @@ func (c *Cache) discard(r *result, keys []any) []any {
 	for input := range r.inputs {
 		delete(input.users, r)
 	}
+	if r.recompute != nil {
+		c.doubted = append(c.doubted, r)
+		return keys
+	}
 	for user := range r.users {
 		keys = c.discard(user, keys)
 	}
@@ -123,6 +154,16 @@ func Memo[K comparable, V any](v *View, key K, compute func(*View) V) V {
 	return value
 }
 
+// Stable is like Memo, for a small value that depends on many records but rarely changes. The results that use the value
+// stay in a Cache while the value stays the same. compute may be called on later Views, so it must not capture records.
+func Stable[K, V comparable](v *View, key K, compute func(*View) V) V {
+	value := Memo(v, key, compute)
+	if v.cache != nil {
+		v.cache.results[key].recompute = func(v *View) any { return Stable(v, key, compute) }
+	}
+	return value
+}
+
 func (v *View) cached(key any, compute func(*View) any) any {
 	r := v.cache.results[key]
 	if r == nil {
@@ -138,8 +179,7 @@ func (v *View) cached(key any, compute func(*View) any) any {
 		v.cache.results[key] = r
 	}
 	if v.reader != nil {
-		r.users[v.reader] = true
-		v.reader.inputs[r] = true
+		v.reader.use(r)
 	}
 	return r.value
 }

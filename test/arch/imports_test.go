@@ -143,6 +143,8 @@ var bans = []ban{
 	{in: "internal", banned: []string{"chaos", "controlplane", "dataplane", "deploy", "dnsprop", "cmd", "test"},
 		allowed: []string{"dataplane/policy/lookalike"}, // It imports only the standard library.
 		reason:  "internal packages are below the planes"},
+	{in: "internal/vpc/topology", banned: []string{"net", "os", "time", "math/rand", "math/rand/v2", "google.golang.org/grpc"},
+		reason: "edges and the control plane must reach the same decision from the same facts"},
 	{in: "deploy", banned: []string{"chaos"}, reason: "the chaos lab runs clusters, and clusters do not know the lab"},
 	{in: "deploy/processes", banned: []string{"controlplane", "dataplane", "dnsprop", "cmd", "test"},
 		reason: "it starts the binary as any user would, whatever is in it"},

@@ -92,14 +92,22 @@ func (b *Balancer) findTarget(node Interface, address string) (Interface, bool) 
 		owner := b.view.Find(statev1.Type_TYPE_VPC, "", vpc.GetId()).GetKey()
 		return interfaceByID(b.view, owner, vpc.GetId(), vpc.GetInterfaces()[address].GetId())
 	}
-	for _, r := range b.view.Where(statev1.Type_TYPE_NETWORK_INTERFACE, func(r *statev1.Record) bool {
-		return r.GetNetworkInterface().GetPrivateIpAddress() == address
-	}) {
+	for _, r := range interfacesWith(b.view, address) {
 		if slices.Contains(n.Neighbours(from.VPC), r.GetNetworkInterface().GetVpcId()) {
 			return At(b.view, r.GetKey(), r.GetNetworkInterface())
 		}
 	}
 	return Interface{}, false
+}
+
+// interfacesWith returns the network interfaces of all VPCs that have an address.
+func interfacesWith(v *state.View, address string) []*statev1.Record {
+	type key string
+	return state.Memo(v, key(address), func(v *state.View) []*statev1.Record {
+		return v.Where(statev1.Type_TYPE_NETWORK_INTERFACE, func(r *statev1.Record) bool {
+			return r.GetNetworkInterface().GetPrivateIpAddress() == address
+		})
+	})
 }
 
 const realHost = "a host on the real network"

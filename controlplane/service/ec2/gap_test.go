@@ -103,7 +103,7 @@ func TestEveryStoredFieldIsServedOrNamed(t *testing.T) {
 		VpcAttachment           state
 		CustomerGateway         certificate_arn device_name tags bgp_asn_extended customer_gateway_id state type ip_address bgp_asn
 		PeeringConnectionOptions allow_egress_from_local_classic_link_to_remote_vpc allow_egress_from_local_vpc_to_remote_classic_link`,
-		[]string{"controlplane/snapshot", "controlplane/model/reach", "controlplane/service/dnschange", "controlplane/dnsfeed", "dataplane"},
+		[]string{"controlplane/snapshot", "controlplane/model/reach", "internal/vpc/topology", "controlplane/service/dnschange", "controlplane/dnsfeed", "dataplane"},
 		&statev1.Vpc{}, &statev1.SecurityGroup{}, &statev1.VpcEndpoint{}, &ec2v1.Subnet{}, &ec2v1.DhcpOptions{}, &ec2v1.NetworkAcl{}, &statev1.PrefixList{},
 		&ec2v1.RouteTable{}, &ec2v1.InternetGateway{}, &ec2v1.Address{}, &ec2v1.NatGateway{}, &ec2v1.VpcPeeringConnection{},
 		&ec2v1.FlowLog{}, &ec2v1.VpcBlockPublicAccessOptions{}, &ec2v1.VpcBlockPublicAccessExclusion{}, &ec2v1.VpnGateway{}, &ec2v1.CustomerGateway{})

@@ -30,15 +30,29 @@ func openACL(cfg service.Config, v *state.View, c service.Caller, id string) (*v
 	if err := ec2kind.NetworkACL.Check(id); err != nil {
 		return nil, nil, err
 	}
-	vpc, acl := findACL(v, c, func(acl *ec2v1.NetworkAcl) bool { return acl.GetNetworkAclId() == id })
-	if acl == nil {
-		return nil, nil, ec2kind.NetworkACL.Missing(id)
+	vpc, err := vpcOfACL(v, c, id)
+	if err != nil {
+		return nil, nil, err
 	}
 	w, err := openVPC(cfg, v, c, vpc)
 	if err != nil {
 		return nil, nil, err
 	}
 	return w, w.networkACL(id), nil
+}
+
+// vpcOfACL returns the ID of the VPC that has a network ACL. A default ACL may not be stored yet.
+func vpcOfACL(v *state.View, c service.Caller, id string) (string, error) {
+	r, err := findChild(v, c, ec2kind.NetworkACL, id)
+	if err == nil {
+		return vpcOf(r), nil
+	}
+	for r := range v.List(statev1.Type_TYPE_VPC, c.Account, c.Region, "") {
+		if r.GetVpc().GetDefaultNetworkAclId() == id {
+			return r.GetKey().GetId(), nil
+		}
+	}
+	return "", err
 }
 
 // networkACL returns a modifiable copy of one of the VPC's network ACLs. The copy lists only the stored
