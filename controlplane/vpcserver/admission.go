@@ -30,7 +30,7 @@ func (s *Servers) addAdmission(response *adminv1.KeepServerResponse, server stat
 func admission(v *state.View, server *statev1.Server) *adminv1.KeepServerResponse {
 	m := &adminv1.KeepServerResponse{}
 	address, err := netip.ParseAddr(server.GetAddress())
-	if err != nil || !isUp(v, server) {
+	if err != nil || reach.IsStopped(v, server.GetInstanceId()) {
 		return m
 	}
 	n := reach.Topology(v)
@@ -65,12 +65,6 @@ func admission(v *state.View, server *statev1.Server) *adminv1.KeepServerRespons
 		m.RemoteClients = append(m.RemoteClients, client)
 	}
 	return m
-}
-
-// isUp reports whether a server can accept connections. A server at an instance cannot unless the instance runs.
-func isUp(v *state.View, server *statev1.Server) bool {
-	id := server.GetInstanceId()
-	return id == "" || v.Find(statev1.Type_TYPE_INSTANCE, "", id).GetInstance().GetInstance().GetState().GetName() == "running"
 }
 
 // decide returns the decision for a client, or nil if all its connections pass.

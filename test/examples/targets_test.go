@@ -60,7 +60,8 @@ func TestTargetTypes(t *testing.T) {
 	check("Outside", nlb+":81", failed, "no rule allows TCP 80 from 10.44.9.")
 	check("Outside", nlb, failed, "no rule allows TCP 80 from 10.44.9.")
 
-	_, err := ec2.NewFromConfig(a.config()).CreateNetworkAclEntry(t.Context(), &ec2.CreateNetworkAclEntryInput{
+	client := ec2.NewFromConfig(a.config())
+	_, err := client.CreateNetworkAclEntry(t.Context(), &ec2.CreateNetworkAclEntryInput{
 		NetworkAclId: new(out["Acl"]),
 		RuleNumber:   new(int32(1)),
 		Protocol:     new("6"),
@@ -81,6 +82,12 @@ func TestTargetTypes(t *testing.T) {
 			return strings.Contains(got, "[200]") && strings.Contains(got, failed)
 		})
 	}
+	if _, err := client.StopInstances(t.Context(), &ec2.StopInstancesInput{InstanceIds: []string{out["Host"]}}); err != nil {
+		t.Fatal(err)
+	}
+	a.postern("wait", "--latest")
+	check("Far", host, failed, "is not running")
+	check("Far", alb, "[503]", "in the stopped state")
 	stop()
 	a.remove("targets")
 }

@@ -72,8 +72,8 @@ func (b *Balancer) toTarget(node Interface, address string, port int32, network 
 			return other.listen(leg, address, port)
 		}
 		leg.Socket, hop.Detail = Listening(b.view, to, port)
-		// An endpoint drops the packets for other ports, whereas a host refuses them.
-		leg.Refused = leg.Socket == nil && apiEndpointOf(b.view, to.id) == ""
+		// Only a running host refuses the connections to its other ports.
+		leg.Refused = leg.Socket == nil && apiEndpointOf(b.view, to.id) == "" && !IsStopped(b.view, to.instance)
 	}
 	hop.Passes = leg.Socket != nil
 	leg.Hops = append(leg.Hops, hop)
@@ -120,6 +120,8 @@ func Listening(v *state.View, at Interface, port int32) (socket *edgev1.Socket, 
 		return &edgev1.Socket{Address: at.Bind().String()}, "the endpoint " + endpoint
 	case endpoint != "":
 		return nil, fmt.Sprintf("the endpoint %s answers only on port %d", endpoint, httpsPort)
+	case IsStopped(v, at.instance):
+		return nil, "the instance " + at.instance + " is not running"
 	case isAsIs(v):
 		return &edgev1.Socket{Address: at.address.String(), Port: uint32(port)}, realHost
 	}
@@ -138,6 +140,14 @@ func Listening(v *state.View, at Interface, port int32) (socket *edgev1.Socket, 
 		description += " does not listen on this port"
 	}
 	return nil, description
+}
+
+// IsStopped reports whether an instance is not running. It returns false for an empty ID.
+func IsStopped(v *state.View, instance string) bool {
+	if instance == "" {
+		return false
+	}
+	return v.Find(statev1.Type_TYPE_INSTANCE, "", instance).GetInstance().GetInstance().GetState().GetName() != "running"
 }
 
 // apiEndpointOf returns the id of the endpoint for execute-api that owns a network interface, or "".

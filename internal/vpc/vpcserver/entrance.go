@@ -119,6 +119,9 @@ func (s *Server) admits(ctx context.Context, peer netip.AddrPort, port uint16) b
 	client, ok := clientOf(known, source, port)
 	decision := decisionFor(known, source, port)
 	switch {
+	case known.GetServer().GetInstanceId() != "" && len(known.GetIngress()) == 0:
+		s.tellOnce("stopped", "a connection was dropped: the instance is not running")
+		return false
 	case !ok:
 		s.tellOnce(fmt.Sprint(source), fmt.Sprintf(
 			"a connection to port %d was dropped: its source %s is not in %s, and no route leads from there",
@@ -133,7 +136,7 @@ func (s *Server) admits(ctx context.Context, peer netip.AddrPort, port uint16) b
 	}
 	groups := known.GetSecurityGroups()
 	if len(groups) == 0 {
-		// The server's instance is stopped, or the server has just been removed and Run registers a new one.
+		// The server has just been removed, for example by a reset. Run registers a new one.
 		return false
 	}
 	s.tellOnce(fmt.Sprint(client, port), fmt.Sprintf("a connection from %s to port %d was dropped: no security group of the server (%s) allows it. "+
