@@ -55,7 +55,7 @@ func checkHello(domain syncv1.Domain, h *syncv1.Hello) error {
 // register records in the replicated state the places (an edge, or name servers and resolvers) that a
 // client lists in its Hello message. It does nothing if they are already registered.
 //
-// After a write, fresh is true and index is a version that contains the registration. The client has
+// After a new registration, fresh is true and index is a version that contains the registration. The client has
 // acknowledged no version that new, and its first snapshot must have at least that version.
 //
 // The caller must first wait until this node has reached the client's version. Only then does a missing
@@ -66,6 +66,7 @@ func (p *Publisher) register(ctx context.Context, domain syncv1.Domain, h *syncv
 	}
 	v := p.cfg.Store.View()
 	req := &adminv1.RegisterPlacesRequest{Exact: domain == syncv1.Domain_DOMAIN_DNS}
+	otherRelease := false
 	readsNetworks := slices.Contains(h.GetKinds(), snapshot.KindGateway)
 	for _, info := range h.GetPlaces() {
 		rec := placeRecord(v, info.GetId())
@@ -76,8 +77,10 @@ func (p *Publisher) register(ctx context.Context, domain syncv1.Domain, h *syncv
 			// Another process has taken over this ID. If the client has cached data, tell it that it was
 			// removed, so that it stops serving that data.
 			return false, 0, &refused{fmt.Sprintf("place %s is registered by another instance", info.GetId()), h.GetIndex() > 0}
-		case rec == nil || !sameRegistration(rec, h.GetCarrier(), info) || rec.GetReadsNetworks() != readsNetworks:
+		case rec == nil || !sameRegistration(rec, h.GetCarrier(), info):
 			fresh = true
+		case rec.GetReadsNetworks() != readsNetworks:
+			otherRelease = true
 		}
 		req.Places = append(req.Places, &adminv1.PlaceRegistration{
 			Id: info.GetId(), Kind: info.GetKind(), Az: info.GetAz(), Address: info.GetAddress(),
@@ -88,7 +91,7 @@ func (p *Publisher) register(ctx context.Context, domain syncv1.Domain, h *syncv
 	if req.GetExact() && !fresh {
 		fresh = carriesOthers(v, h)
 	}
-	if !fresh || len(req.GetPlaces()) == 0 {
+	if !fresh && !otherRelease || len(req.GetPlaces()) == 0 {
 		return fresh, 0, nil
 	}
 	if p.cutOff.Load() {
@@ -96,6 +99,10 @@ func (p *Publisher) register(ctx context.Context, domain syncv1.Domain, h *syncv
 	}
 	if index, err = p.enrol(ctx, req); err != nil {
 		return false, 0, fmt.Errorf("register places of %s: %w", h.GetCarrier(), err)
+	}
+	if !fresh {
+		// An edge that has only changed its release may have acknowledged versions that this node lacks.
+		return false, 0, nil
 	}
 	return true, index, nil
 }
