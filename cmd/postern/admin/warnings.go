@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -58,8 +57,8 @@ func warningList(all []*adminv1.Warning) []warning {
 	return list
 }
 
-func (w warning) String() string {
-	return fmt.Sprintf("%s (account %s, %s)\n  %s", w.Kind, w.Account, cmp.Or(w.Region, "global"), w.Message)
+func (w warning) print(g *cli.Globals) {
+	cli.Fprintf(g.Stdout, "%s (account %s, %s)\n  %s\n", w.Kind, w.Account, cmp.Or(w.Region, "global"), w.Message)
 }
 
 func printWarnings(g *cli.Globals, answer *adminv1.ListWarningsResponse) {
@@ -74,7 +73,8 @@ func printWarnings(g *cli.Globals, answer *adminv1.ListWarningsResponse) {
 		return
 	}
 	for _, w := range list {
-		cli.Fprintf(g.Stdout, "%v\n\n", w)
+		w.print(g)
+		cli.Fprintln(g.Stdout)
 	}
 	switch {
 	case len(list) == 0 && len(gaps) > 0:
@@ -85,9 +85,11 @@ func printWarnings(g *cli.Globals, answer *adminv1.ListWarningsResponse) {
 		cli.Fprintln(g.Stdout, "To make these things fail here as they do on AWS, start Postern with --strict.")
 	}
 	if len(gaps) > 0 {
-		cli.Fprintln(g.Stdout, "\nThe configuration relies on these gaps, which Postern does not check even with --strict:")
+		cli.Fprintln(g.Stdout)
+		cli.Fprintln(g.Stdout, "The configuration relies on these gaps, which Postern does not check even with --strict:")
 	}
 	for _, w := range gaps {
-		cli.Fprintf(g.Stdout, "\n%v\n", w)
+		cli.Fprintln(g.Stdout)
+		w.print(g)
 	}
 }
