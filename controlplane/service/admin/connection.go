@@ -11,6 +11,7 @@ import (
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/ec2"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/backendtls"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -35,6 +36,8 @@ type trace struct {
 	response *adminv1.ExplainConnectionResponse
 	// balancers counts the load balancers that the trace has passed.
 	balancers int
+	// verifier checks certificates if an integration sends the request. Otherwise it is nil.
+	verifier *backendtls.Verifier
 	// unverified is set if the sender of the request does not verify certificates, as a load balancer does not.
 	unverified bool
 }

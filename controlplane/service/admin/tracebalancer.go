@@ -100,6 +100,8 @@ func (t *trace) addListenerTLS(p *adminv1.ConnectionPath, b *reach.Balancer, l *
 		hop.Detail = fmt.Sprintf("the listener's protocol is %s, and the request uses %s", protocol, t.target.url.Scheme)
 	case !secure || t.unverified:
 		return
+	case t.verifier != nil:
+		hop.Passes, hop.Detail = t.judgeBackendCertificate(b, l)
 	case loadbalancer.Covering(names, t.target.host) == "":
 		hop.Detail = "the listener's certificates cover only " + strings.Join(names, ", ")
 	default:

@@ -70,7 +70,7 @@ func (t *trace) throughLink(in *apigatewayv1.Integration, variables map[string]s
 	}
 	next := *t
 	next.client.role = ""
-	next.unverified = in.GetTlsConfig().GetInsecureSkipVerification()
+	next.verifyAsIntegration(in.GetTlsConfig().GetInsecureSkipVerification())
 	next.target = target{host: strings.ToLower(u.Hostname()), port: httpsPort, url: u}
 	if port, err := strconv.ParseInt(u.Port(), 10, 32); err == nil {
 		next.target.port = int32(port)

@@ -41,9 +41,12 @@ type Verifier struct {
 	ClusterCAs *x509.CertPool
 }
 
+// AcceptsAll reports whether the Verifier checks nothing.
+func (v Verifier) AcceptsAll() bool { return v.Insecure && !v.Strict }
+
 // VerifyListener checks the certificate that a simulated load balancer chooses from a listener's certificates.
 func (v Verifier) VerifyListener(all []*edgev1.BalancerCertificate) error {
-	if v.Insecure && !v.Strict {
+	if v.AcceptsAll() {
 		return nil
 	}
 	c, name := loadbalancer.ChooseCertificate(all, v.Host)
@@ -74,7 +77,7 @@ func (v Verifier) VerifyIssuer(all []*edgev1.BalancerCertificate) error {
 
 // VerifyChain checks the certificates that a backend presents, leaf first. There must be at least one.
 func (v Verifier) VerifyChain(chain []*x509.Certificate) error {
-	if v.Insecure && !v.Strict {
+	if v.AcceptsAll() {
 		return nil
 	}
 	leaf := chain[0]
