@@ -116,7 +116,7 @@ func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
 	if place.Balancers, err = balancersOf(answer); err != nil {
 		return Placement{}, err
 	}
-	place.Servers, err = serversOf(answer)
+	place.Servers, err = serversOf(answer, place.Mappings)
 	return place, err
 }
 

@@ -3,6 +3,7 @@ package vpcclient
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -12,12 +13,17 @@ import (
 // has an entry for port 0.
 type Servers map[netip.AddrPort]netip.AddrPort
 
-func serversOf(answer *adminv1.EnsureClientResponse) (Servers, error) {
+func serversOf(answer *adminv1.EnsureClientResponse, mappings []Mapping) (Servers, error) {
 	servers := Servers{}
 	for _, s := range answer.GetServers() {
 		address, err := netip.ParseAddr(s.GetAddress())
 		if err != nil {
 			return nil, fmt.Errorf("address of server %s: %w", s.GetName(), err)
+		}
+		// Where the ranges of VPCs overlap, an address belongs to the first VPC that contains it.
+		first := slices.IndexFunc(mappings, func(m Mapping) bool { return m.Prefix.Contains(address) })
+		if first >= 0 && mappings[first].VPC != s.GetVpcId() {
+			continue
 		}
 		servers[netip.AddrPortFrom(address, 0)] = netip.AddrPort{}
 		for _, p := range s.GetPorts() {
