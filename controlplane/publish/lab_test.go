@@ -245,6 +245,7 @@ func (l *lab) register(_ context.Context, req *adminv1.RegisterPlacesRequest) er
 		}
 		puts = append(puts, &statev1.Record{Key: &statev1.Key{Type: statev1.Type_TYPE_PLACE, Id: p.GetId()}, Value: &statev1.Record_Place{Place: &statev1.Place{
 			Id: p.GetId(), Kind: p.GetKind(), Az: p.GetAz(), Address: p.GetAddress(), Instance: p.GetInstance(), MaxStalenessMs: p.GetMaxStalenessMs(), Carrier: p.GetCarrier(), VpcPort: p.GetVpcPort(),
+			ReadsNetworks: p.GetReadsNetworks(),
 		}}})
 	}
 	l.commit(puts)
