@@ -28,8 +28,8 @@ func authenticate(_ *Edge, q *request, r *http.Request) verdict {
 // identify determines who signed the request. The signature also covers the body, but identify does not
 // read the body until all checks on the request line and headers have passed.
 func (q *request) identify(r *http.Request) verdict {
-	if q.probe != nil {
-		return q.probe.identify(q)
+	if q.hasAssumedSigner() {
+		return q.assumeSigner()
 	}
 	q.verifier.Routed = true
 	claim, err := q.verifier.Parse(q.signed(r))
@@ -80,6 +80,20 @@ func (q *request) identify(r *http.Request) verdict {
 	return allowed
 }
 
+// hasAssumedSigner reports whether the request is a dry run that names its signer instead of carrying a signature.
+func (q *request) hasAssumedSigner() bool { return q.probe != nil && q.probe.signer != nil }
+
+// assumeSigner stands in for the verification of a signature.
+func (q *request) assumeSigner() verdict {
+	principal := q.in.PrincipalOf(q.probe.signer)
+	if principal == nil {
+		q.reason = "the snapshot does not have the caller's policies"
+		return unknownKey
+	}
+	q.signedBy(q.probe.signer, principal)
+	return allowed
+}
+
 // signedBy makes c the request's caller, and sets the condition keys that describe the caller.
 func (q *request) signedBy(c *compile.Caller, principal *compile.Principal) {
 	c = c.In(q.api.Region).AsMember(q.in.Settings().Organizations)
@@ -113,10 +127,10 @@ func (q *request) checkToken(s *compile.Session, token []byte) verdict {
 	return allowed
 }
 
-// astray chooses the error for a request whose path does not exist in the stage. Like AWS, it first checks
-// the Authorization header, and reports that header as malformed if it holds anything other than a
+// noRouteVerdict chooses the error for a request whose path does not exist in the stage. Like AWS, it first
+// checks the Authorization header, and reports that header as malformed if it holds anything other than a
 // signature.
-func (q *request) astray(r *http.Request) verdict {
+func (q *request) noRouteVerdict(r *http.Request) verdict {
 	if len(r.Header["Authorization"]) == 0 {
 		return noRoute
 	}
@@ -154,8 +168,9 @@ func hasSignature(r *http.Request) bool {
 
 // hideSignature removes a signature, so that mappings and backends don't see it (API
 // Gateway Developer Guide, "Amazon API Gateway important notes").
-func hideSignature(r *http.Request) {
+func hideSignature(_ *Edge, _ *request, r *http.Request) verdict {
 	if values := r.Header["Authorization"]; len(values) > 0 && strings.HasPrefix(values[0], sigv4.Algorithm) {
 		delete(r.Header, "Authorization")
 	}
+	return allowed
 }

@@ -457,7 +457,7 @@ func TestSignedChunks(t *testing.T) {
 func TestHideSignature(t *testing.T) {
 	for value, want := range map[string]string{"Bearer x": "Bearer x", "AWS4-HMAC-SHA256 Credential=x": ""} {
 		r := &http.Request{Header: http.Header{"Authorization": {value}}}
-		if hideSignature(r); r.Header.Get("Authorization") != want {
+		if hideSignature(nil, nil, r); r.Header.Get("Authorization") != want {
 			t.Errorf("%s: left %q", value, r.Header.Get("Authorization"))
 		}
 	}

@@ -7,9 +7,10 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// authorize evaluates the API's resource policy, then the VPC endpoint's policy, and then the caller's own
-// policies. See dataplane/policy/DESIGN.md, "Combining policies".
-func authorize(e *Edge, q *request, r *http.Request) verdict {
+// checkGatePolicies evaluates the policies that can refuse a request before the caller's own policies or an authorizer
+// are consulted: the API's resource policy, the VPC endpoint's policy, and the policy of a private domain name. See
+// dataplane/policy/DESIGN.md, "Combining policies".
+func checkGatePolicies(_ *Edge, q *request, r *http.Request) verdict {
 	signed := q.method.Auth == policy.AuthIAM
 	by := q.programs()
 	c := &q.policies
@@ -21,7 +22,7 @@ func authorize(e *Edge, q *request, r *http.Request) verdict {
 		// bearer token, leaves the caller anonymous (API Gateway Developer Guide, "Use VPC endpoint
 		// policies for private APIs in API Gateway"). The API's resource policy still treats all these
 		// callers as anonymous.
-		if !signed && (hasSignature(r) || q.probe != nil && q.probe.signer != nil) {
+		if !signed && (hasSignature(r) || q.hasAssumedSigner()) {
 			if v := q.identify(r); v != allowed {
 				q.evaluated = false
 				return v
@@ -30,44 +31,24 @@ func authorize(e *Edge, q *request, r *http.Request) verdict {
 		}
 		c.Endpoint = by.Endpoint.Verdict(&q.policy)
 	}
-	if _, open := c.Gate(); open {
-		if v := q.admitDomain(); v != allowed {
-			return v
-		}
+	if outcome, open := c.Gate(); !open {
+		q.outcome = outcome
+		return ofOutcome(outcome)
 	}
-	if _, open := c.Gate(); open && signed {
-		q.ask(c)
-	}
-	o, open := c.Gate()
-	if open && q.probe != nil && !signed && q.method.Auth != policy.AuthNone {
-		return q.probe.skipAuthorizer(q)
-	}
-	if open {
-		switch q.method.Auth {
-		case policy.AuthNone, policy.AuthIAM:
-		case policy.AuthCustom:
-			v := e.askAuthorizer(q, r, c)
-			if q.record != nil {
-				q.record.authorized(v)
-			}
-			if v != allowed {
-				return v
-			}
-		case policy.AuthCognito:
-			if v := e.verifyToken(q, r, c); v != allowed {
-				return v
-			}
-		default:
-			return authorizerBroken
-		}
-		o = c.Outcome()
-	}
-	q.outcome = o
-	return ofOutcome(o)
+	return q.admitDomain()
 }
 
-// ask evaluates the caller's own IAM policies and stores their decisions in c.
-func (q *request) ask(c *policy.Combination) {
+// authorize evaluates the caller's own policies, and combines the decisions of all policies.
+func authorize(_ *Edge, q *request, _ *http.Request) verdict {
+	if q.method.Auth == policy.AuthIAM {
+		q.evalIdentityPolicies(&q.policies)
+	}
+	q.outcome = q.policies.Outcome()
+	return ofOutcome(q.outcome)
+}
+
+// evalIdentityPolicies evaluates the caller's own IAM policies and stores their decisions in c.
+func (q *request) evalIdentityPolicies(c *policy.Combination) {
 	c.Auth = policy.AuthIAM
 	c.SameAccount, c.Root = q.caller.Principal.Account == q.api.Account, q.caller.Root
 	if c.Root {

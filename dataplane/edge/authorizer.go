@@ -15,6 +15,66 @@ import (
 	"github.com/posternhq/postern/internal/aws/lambda"
 )
 
+// callAuthorizer consults the method's authorizer, if it has one.
+func callAuthorizer(e *Edge, q *request, r *http.Request) verdict {
+	switch q.method.Auth {
+	case policy.AuthNone, policy.AuthIAM:
+		return allowed
+	case policy.AuthCustom:
+		v := e.askAuthorizer(q, r, &q.policies)
+		if q.record != nil {
+			q.record.authorized(v)
+		}
+		return v
+	case policy.AuthCognito:
+		return e.verifyToken(q, r, &q.policies)
+	}
+	return authorizerBroken
+}
+
+// assumeAuthorizer stands in for callAuthorizer in a dry run. It makes the checks that precede the call, and then
+// assumes that the authorizer allows the request.
+func assumeAuthorizer(e *Edge, q *request, r *http.Request) verdict {
+	if q.method.Auth != policy.AuthCustom && q.method.Auth != policy.AuthCognito {
+		return callAuthorizer(e, q, r)
+	}
+	if q.method.Auth == policy.AuthCustom {
+		q.forwarded(r)
+	}
+	_, _, v := q.identified(r)
+	// The headers of an assumed signature are missing here, and may be the identity source.
+	if v != allowed && (v != unauthorized || !q.hasAssumedSigner()) {
+		return v
+	}
+	q.reason = ""
+	q.policies.Auth = q.method.Auth
+	if q.method.Auth == policy.AuthCustom {
+		function := q.authorizerFunction(r)
+		if _, err := function.Locate(q.method.Authorizer.Function); err != nil {
+			q.reason = err.Error()
+			return authorizerFailed
+		}
+		q.policies.Identity = policy.Verdict{Attached: true, Decision: policy.Decision{Effect: policy.Allow, Statement: -1}}
+	}
+	q.probe.authorizerSkipped = true
+	q.probe.unchecked = "the outcome depends on the method's authorizer, which was not consulted"
+	return allowed
+}
+
+// authorizerFunction returns the inputs for the call of the authorizer's function.
+func (q *request) authorizerFunction(r *http.Request) integration.Function {
+	return integration.Function{
+		Endpoints:  q.in.Settings().Functions,
+		SourceARN:  q.authorizerARN(q.method.Authorizer),
+		Permission: q.method.AuthorizerPermission,
+		RequestID:  q.requestID,
+		APIID:      q.stage.APIID,
+		TraceID:    traceID(r, q.time),
+		Time:       q.time,
+		Trace:      q.asking(),
+	}
+}
+
 // identified extracts the values of the authorizer's identity sources from the request.
 func (q *request) identified(r *http.Request) (in mapping.Input, identity []string, v verdict) {
 	plan := q.method.Authorizer
@@ -63,16 +123,8 @@ func (e *Edge) askAuthorizer(q *request, r *http.Request, c *policy.Combination)
 		// result, so the call must continue if this client disconnects.
 		client := context.WithoutCancel(r.Context())
 		asked := time.Now()
-		said, fault, err := e.cfg.Backends.Invoke(client, authorizer.Timeout, integration.Function{
-			Endpoints:  q.in.Settings().Functions,
-			SourceARN:  q.authorizerARN(plan),
-			Permission: q.method.AuthorizerPermission,
-			RequestID:  q.requestID,
-			APIID:      q.stage.APIID,
-			TraceID:    traceID(r, q.time),
-			Time:       q.time,
-			Trace:      q.asking(),
-		}, lambda.Call{ARN: plan.Function, Payload: event})
+		call := lambda.Call{ARN: plan.Function, Payload: event}
+		said, fault, err := e.cfg.Backends.Invoke(client, authorizer.Timeout, q.authorizerFunction(r), call)
 		q.askedFor = time.Since(asked)
 		if fault != integration.None {
 			return nil, err
@@ -128,6 +180,9 @@ func (e *Edge) verifyToken(q *request, r *http.Request, c *policy.Combination) v
 
 // Authorized returns the values of $context.authorizer, nil without an authorizer.
 func (q *request) Authorized() map[string]string {
+	if q.probe != nil && q.probe.authorizerSkipped {
+		q.probe.readAuthorizerContext = true
+	}
 	if q.authorization == nil {
 		return nil
 	}

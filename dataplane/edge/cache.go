@@ -47,6 +47,17 @@ func useCache(_ *Edge, q *request, r *http.Request) verdict {
 	return allowed
 }
 
+// peekCache decides as useCache does, unless the decision needs the policy of an authorizer that the dry run has skipped.
+func peekCache(e *Edge, q *request, r *http.Request) verdict {
+	v := useCache(e, q, r)
+	if v == noInvalidation && q.method.Auth == policy.AuthCustom {
+		q.cached.fresh = true
+		q.probe.unchecked = "the request gets 403 unless the authorizer's policy allows execute-api:InvalidateCache"
+		return allowed
+	}
+	return v
+}
+
 func wantsFresh(cacheControl []string) bool {
 	for _, v := range cacheControl {
 		for directive := range strings.SplitSeq(v, ",") {
@@ -106,13 +117,12 @@ func (e *Edge) serve(q *request) (integration.Fault, error) {
 		q.out.Header()["Warning"] = cacheIgnored
 	}
 	key := c.Key(&q.outgoing.Input)
+	r := e.cachedResponse(q, key)
 	if !q.cached.fresh {
-		r := e.caches.Get(q.stage.Cache, key, q.time)
-		hit := r != nil && r.Version >= q.minIndex
-		e.metrics.cache(hit)
-		if hit {
-			return give(&q.out, r)
-		}
+		e.metrics.cache(r != nil)
+	}
+	if r != nil {
+		return give(&q.out, r)
 	}
 	w := &keeper{ResponseWriter: &q.out}
 	fault, err := e.cfg.Backends.Serve(w, &q.outgoing)
@@ -122,6 +132,17 @@ func (e *Edge) serve(q *request) (integration.Fault, error) {
 		e.caches.Put(q.stage.Cache, key, &w.response)
 	}
 	return fault, err
+}
+
+// cachedResponse returns the response in the stage's cache that the request may get, or nil.
+func (e *Edge) cachedResponse(q *request, key string) *stagecache.Response {
+	if q.cached.fresh {
+		return nil
+	}
+	if r := e.caches.Get(q.stage.Cache, key, q.time); r != nil && r.Version >= q.minIndex {
+		return r
+	}
+	return nil
 }
 
 // give writes a cached response.

@@ -155,6 +155,10 @@ func (q *request) evidence() (list []evidence) {
 	switch q.policies.Auth {
 	case policy.AuthIAM:
 	case policy.AuthCustom:
+		if q.authorization == nil {
+			// A dry run has skipped the authorizer.
+			return list
+		}
 		return append(list, evidence{
 			source: policy.SourceAuthorizer, program: q.authorization.Policy, decision: q.policies.Identity.Decision,
 			decided: o.Source == policy.SourceAuthorizer,

@@ -1,9 +1,9 @@
 // Package edge serves requests to APIs. An Edge listens on the network interfaces of VPC endpoints and on
 // the public side, routes and authorizes each request, and lets package integration respond.
 //
-// pipeline.go lists the steps of a request: locate, authenticate, authorize, check the API key, throttle,
-// validate and answer. Each step has its own file. The table in verdict.go defines the response to a
-// request that a step refuses.
+// The table in pipeline.go lists the steps of a request: routing, authentication, authorization, the API key,
+// throttling, validation, the cache and the integration. The table in verdict.go defines the response to a
+// request that a step refuses. Probe takes the same steps without their side effects, to explain a request.
 //
 // Each request is decided by a single Table; Install replaces the Table without interrupting anything.
 // Package vpce determines where a connection came from before its first byte is read, so nothing in a

@@ -12,8 +12,7 @@ import (
 // policy.Request stores condition keys in lower case.
 const viaDomainARN = "execute-api:viadomainarn"
 
-// resolveDomain finds API, stage and method by the base path mappings of a custom domain
-// name.
+// resolveDomain finds the API and the name of the stage by the base path mappings of a custom domain name.
 func (q *request) resolveDomain(r *http.Request) verdict {
 	if (q.path == "/ping" || q.path == "/sping") && q.in.Strict() {
 		return reservedPath
@@ -23,14 +22,11 @@ func (q *request) resolveDomain(r *http.Request) verdict {
 		return unmapped
 	}
 	q.basePath = m.BasePath
-	if v := q.reach(m.API, q.domain.Region, r); v != allowed {
-		return v
+	q.stageName, q.rest = m.Stage, rest
+	if m.Stage == "" {
+		q.stageName, q.rest = route.SplitStage(rest)
 	}
-	stage := m.Stage
-	if stage == "" {
-		stage, rest = route.SplitStage(rest)
-	}
-	return q.enter(stage, rest, r)
+	return q.selectAPI(m.API, q.domain.Region, r)
 }
 
 // contextWith returns the extra condition keys, plus those for the organization of the API's account, plus

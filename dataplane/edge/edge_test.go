@@ -365,10 +365,12 @@ func (r *running) do(c call) (response, error) {
 
 func (r *running) must(c call) response {
 	r.t.Helper()
+	predicted := r.predict(c)
 	res, err := r.do(c)
 	if err != nil {
 		r.t.Fatalf("%s %s%s: %v", c.method, c.host, c.path, err)
 	}
+	r.checkPrediction(c, predicted, res)
 	return res
 }
 

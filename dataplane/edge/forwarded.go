@@ -59,11 +59,16 @@ func (q *request) forwarded(r *http.Request) {
 func (q *request) AddHeaders() { q.forwarded(q.head) }
 
 // WrittenNames returns the header names as the client spelled them, for use in events and templates.
-func (q *request) WrittenNames() map[string]string { return http1.WrittenNames(q.head) }
+func (q *request) WrittenNames() map[string]string {
+	if q.probe != nil {
+		return q.probe.writtenNames
+	}
+	return http1.WrittenNames(q.head)
+}
 
 // Known implements mapping.Spelling. It reports whether the client's own capitalization of header names is
 // known.
-func (q *request) Known() bool { return http1.NamesKnown(q.head) }
+func (q *request) Known() bool { return q.probe != nil || http1.NamesKnown(q.head) }
 
 // methodARN returns the source ARN that is checked against a Lambda function's permissions. It contains the
 // request's verb and the resource's configured path. A permission for the verb ANY therefore matches no request, as on

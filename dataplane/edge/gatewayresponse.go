@@ -7,18 +7,18 @@ import (
 	"github.com/posternhq/postern/dataplane/mapping"
 )
 
-// ownAnswer returns the custom gateway response that the API defines for the refusal a, or nil if the
+// findGatewayResponse returns the custom gateway response that the API defines for the refusal a, or nil if the
 // default response applies. The default always applies if the stage is not known yet. As on AWS, it also
 // always applies to requests that are too large.
-func (q *request) ownAnswer(a *refusal) *mapping.GatewayResponse {
+func (q *request) findGatewayResponse(a *refusal) *mapping.GatewayResponse {
 	if q.stage == nil || q.stage.GatewayResponses == nil || a.kind == "" || a.kind == "REQUEST_TOO_LARGE" {
 		return nil
 	}
 	return q.stage.GatewayResponses.Find(a.kind, a.status)
 }
 
-// giveOwn writes the API's custom gateway response for a refused request.
-func (q *request) giveOwn(own *mapping.GatewayResponse, r *http.Request, status int) {
+// writeGatewayResponse writes the API's custom gateway response for a refused request.
+func (q *request) writeGatewayResponse(own *mapping.GatewayResponse, r *http.Request, status int) {
 	q.forwarded(r)
 	in := integration.InputOf(r)
 	in.Path, in.Context = &q.params, q

@@ -1,6 +1,10 @@
 package edge
 
-import "net/http"
+import (
+	"net/http"
+
+	"github.com/posternhq/postern/dataplane/policy"
+)
 
 // checkKey enforces a method's API key requirement. The key must belong to a usage plan that includes the
 // stage.
@@ -26,4 +30,14 @@ func checkKey(_ *Edge, q *request, r *http.Request) verdict {
 	}
 	q.client, q.apiKey = client, value
 	return allowed
+}
+
+// peekKey decides as checkKey does, unless the key would come from an authorizer that the dry run has skipped.
+func peekKey(e *Edge, q *request, r *http.Request) verdict {
+	fromAuthorizer := q.stage.KeysFromAuthorizers && q.method.Auth == policy.AuthCustom
+	if q.method.NeedsKey && fromAuthorizer {
+		q.probe.unchecked = "the authorizer returns the key, so the key and the limits of its usage plan are not known"
+		return allowed
+	}
+	return checkKey(e, q, r)
 }

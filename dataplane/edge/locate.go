@@ -21,9 +21,9 @@ const (
 	maxARN           = 1600
 )
 
-// measure rejects requests that exceed API Gateway's length limits, which net/http enforces loosely or not
+// checkSize rejects requests that exceed API Gateway's length limits, which net/http enforces loosely or not
 // at all. Private APIs have lower limits than other APIs.
-func measure(_ *Edge, q *request, r *http.Request) verdict {
+func checkSize(_ *Edge, q *request, r *http.Request) verdict {
 	url, header := maxURL, maxHeader
 	if q.arrival != nil && q.arrival.Private() {
 		url, header = maxPrivateURL, maxPrivateHeader
@@ -47,25 +47,24 @@ func measure(_ *Edge, q *request, r *http.Request) verdict {
 	return allowed
 }
 
-// locate finds the request's API, stage and method, and fills in the policy.Request that the policies are
-// evaluated against.
-func locate(e *Edge, q *request, r *http.Request) verdict {
+// requireSnapshot refuses every request unless the edge has a configuration that is recent enough. It is the first
+// step of a decision, and prepares the request for the others.
+func requireSnapshot(e *Edge, q *request, _ *http.Request) verdict {
+	q.memory = &e.memory
+	q.outcome.Statement = -1
+	q.deciding.identity = -1
+	q.deciding.session = -1
 	switch {
 	case q.in == nil || q.in.Table == nil || q.arrival == nil:
 		return unready
 	case e.cfg.MaxStaleness > 0 && e.cfg.Freshness() > e.cfg.MaxStaleness:
 		return stale
 	}
-	v := q.resolve(r)
-	e.canaries.begin(q)
-	if v != allowed {
-		return v
-	}
-	return q.describe(r)
+	return allowed
 }
 
-// resolve finds API, stage and method.
-func (q *request) resolve(r *http.Request) verdict {
+// resolveAPI finds the API, and splits the path into the name of a stage and the rest.
+func resolveAPI(_ *Edge, q *request, r *http.Request) verdict {
 	// The path is never decoded, so that the router, the policies and the backend all see the same path.
 	q.path = route.OneSlash(r.URL.EscapedPath())
 	host := route.ParseHost(r.Host)
@@ -86,15 +85,12 @@ func (q *request) resolve(r *http.Request) verdict {
 	if !ok {
 		return unknownAPI
 	}
-	if v := q.reach(id, region, r); v != allowed {
-		return v
-	}
-	stage, rest := route.SplitStage(q.path)
-	return q.enter(stage, rest, r)
+	q.stageName, q.rest = route.SplitStage(q.path)
+	return q.selectAPI(id, region, r)
 }
 
-// reach finds the API and checks that it is served at the listener where the request arrived.
-func (q *request) reach(id, region string, r *http.Request) verdict {
+// selectAPI looks up the API and checks that it is served at the listener where the request arrived.
+func (q *request) selectAPI(id, region string, r *http.Request) verdict {
 	if q.api = q.in.API(id); q.api == nil {
 		return unknownAPI
 	}
@@ -126,10 +122,17 @@ func (q *request) reach(id, region string, r *http.Request) verdict {
 	return allowed
 }
 
-// enter looks up the stage by name, and then the method that matches the rest of the path.
-func (q *request) enter(stage, rest string, r *http.Request) verdict {
-	q.rest = route.OneSlash(rest)
-	if q.stage = q.api.Stage(stage); q.stage == nil {
+// enterStage finds the stage, and counts the request if the stage has a canary.
+func enterStage(e *Edge, q *request, r *http.Request) verdict {
+	v := resolveStage(e, q, r)
+	e.canaries.begin(q)
+	return v
+}
+
+// resolveStage looks up the stage by name, and chooses between the stage's own deployment and its canary.
+func resolveStage(_ *Edge, q *request, _ *http.Request) verdict {
+	q.rest = route.OneSlash(q.rest)
+	if q.stage = q.api.Stage(q.stageName); q.stage == nil {
 		return unknownStage
 	}
 	if c := q.stage.Canary; c != nil {
@@ -144,17 +147,22 @@ func (q *request) enter(stage, rest string, r *http.Request) verdict {
 	if q.stage.DefaultEndpointDisabled && q.domain == nil {
 		return endpointDisabled
 	}
-	method, ok := q.stage.Router.Match(q.rest, r.Method, &q.params)
-	if !ok || method == nil {
-		return q.astray(r)
-	}
-	q.method = method
 	return allowed
 }
 
-// describe fills in q.policy, the input for policy evaluation: the action, the request's ARN, and condition
-// keys such as aws:SourceVpc.
-func (q *request) describe(r *http.Request) verdict {
+// resolveMethod finds the method that matches the rest of the path, and describes the request for the policies.
+func resolveMethod(_ *Edge, q *request, r *http.Request) verdict {
+	method, ok := q.stage.Router.Match(q.rest, r.Method, &q.params)
+	if !ok || method == nil {
+		return q.noRouteVerdict(r)
+	}
+	q.method = method
+	return q.buildPolicyRequest(r)
+}
+
+// buildPolicyRequest fills in q.policy, the input for policy evaluation: the action, the request's ARN, and
+// condition keys such as aws:SourceVpc.
+func (q *request) buildPolicyRequest(r *http.Request) verdict {
 	b := append(q.scratch[:0], q.api.ARN...)
 	b = append(b, '/')
 	b = append(b, q.stage.Name...)

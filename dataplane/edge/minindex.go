@@ -66,8 +66,8 @@ func (in *installed) completeVersion() uint64 {
 	return in.complete
 }
 
-// requireVersion makes sure that q.in has the version that the request demands, if it demands one.
-func (e *Edge) requireVersion(q *request, r *http.Request) verdict {
+// checkVersion refuses a request that demands a newer version than the table in q.in has.
+func checkVersion(_ *Edge, q *request, _ *http.Request) verdict {
 	if len(q.demanded) == 0 {
 		return allowed
 	}
@@ -76,12 +76,22 @@ func (e *Edge) requireVersion(q *request, r *http.Request) verdict {
 		return badMinIndex
 	}
 	q.minIndex = version
-	if q.in.completeVersion() >= version {
-		return allowed
+	if q.in.completeVersion() < version {
+		q.reason = q.shortfall()
+		return behind
+	}
+	return allowed
+}
+
+// requireVersion is like checkVersion, but waits briefly for the version.
+func requireVersion(e *Edge, q *request, r *http.Request) verdict {
+	if v := checkVersion(e, q, r); v != behind {
+		return v
 	}
 	v := e.awaitVersion(r.Context(), q)
 	// Policies and signatures must be checked against the time after the wait.
 	q.time = e.cfg.Now()
+	q.reason = ""
 	if v != allowed {
 		q.reason = q.shortfall()
 		q.out.Header()["Retry-After"] = retryAfter

@@ -201,10 +201,10 @@ func BenchmarkRequireVersion(b *testing.B) {
 	for name, r := range map[string]*http.Request{"absent": demanding(), "present": demanding("1")} {
 		b.Run(name, func(b *testing.B) {
 			e, q, _ := decision(b, newWorld())
-			measure(e, q, r)
+			checkSize(e, q, r)
 			b.ReportAllocs()
 			for b.Loop() {
-				if v := e.requireVersion(q, r); v != allowed {
+				if v := requireVersion(e, q, r); v != allowed {
 					b.Fatal(refusals[v].reason)
 				}
 			}
@@ -215,7 +215,7 @@ func BenchmarkRequireVersion(b *testing.B) {
 func TestRequireVersionDoesNotAllocate(t *testing.T) {
 	e, q, _ := decision(t, newWorld())
 	for _, r := range []*http.Request{demanding(), demanding("1")} {
-		if n := testing.AllocsPerRun(100, func() { measure(e, q, r); e.requireVersion(q, r) }); n != 0 {
+		if n := testing.AllocsPerRun(100, func() { checkSize(e, q, r); requireVersion(e, q, r) }); n != 0 {
 			t.Errorf("%v: %v allocations", r.Header, n)
 		}
 	}

@@ -3,31 +3,86 @@ package edge
 import (
 	"net/http"
 	"time"
+
+	"github.com/posternhq/postern/internal/vpc/hopkind"
 )
 
-// step checks one aspect of a request and fills in the fields that later steps need. Each step has its own
-// file, and reads the method's configuration from compile.Method.
-type step func(e *Edge, q *request, r *http.Request) verdict
+// stepFunc checks one aspect of a request and fills in the fields that later steps need.
+type stepFunc func(e *Edge, q *request, r *http.Request) verdict
 
-// The steps of a request, in order. The first step that refuses the request determines the response. If
-// none does, answer calls the integration.
-var (
-	// admission lists the steps that route, authenticate and authorize a request. They read the body if the
-	// request is signed.
-	admission = [...]step{locate, authenticate, authorize}
-	// conditions lists the steps that run after the caller has been authorized. The SigV4 Authorization
-	// header has been removed by then.
-	conditions = [...]step{checkKey, throttle, validate, useCache}
+// step is one row of the table that serves real requests and explains them in dry runs.
+type step struct {
+	// kind names the step in a dry run's result.
+	kind string
+	run  stepFunc
+	// dryRun decides as run does, without side effects. If it is nil, the step is reported as unchecked.
+	dryRun stepFunc
+	// describe returns the subject of the step, and the detail that a dry run reports if the step passes. A step
+	// without a detail is reported only if it refuses the request or is unchecked. describe may be nil.
+	describe func(q *request) (subject, detail string)
+}
+
+// These are the indexes of the steps.
+const (
+	stepSize = iota
+	stepVersion
+	stepSnapshot
+	stepAPI
+	stepStage
+	stepMethod
+	stepAuthenticate
+	stepGate
+	stepAuthorizer
+	stepAuthorize
+	stepHideSignature
+	stepKey
+	stepThrottle
+	stepValidate
+	stepCache
+	stepIntegration
+
+	numSteps
 )
 
-// pass runs every check that precedes the call of the integration, such as routing, authorization and
-// throttling. It returns the first refusal, or allowed.
-func (e *Edge) pass(q *request, r *http.Request) verdict {
-	q.in = e.now.Load()
-	if v := measure(e, q, r); v != allowed {
-		return v
+// steps lists everything that happens to a request, in order. The first step that refuses the request determines
+// the response. The last step writes the backend's response.
+var steps = [numSteps]step{
+	stepSize:          {hopkind.Size, checkSize, checkSize, nil},
+	stepVersion:       {hopkind.Version, requireVersion, checkVersion, nil},
+	stepSnapshot:      {hopkind.Edge, requireSnapshot, requireSnapshot, nil},
+	stepAPI:           {hopkind.API, resolveAPI, resolveAPI, describeAPI},
+	stepStage:         {hopkind.Stage, enterStage, resolveStage, describeStage},
+	stepMethod:        {hopkind.Method, resolveMethod, resolveMethod, describeMethod},
+	stepAuthenticate:  {hopkind.Caller, authenticate, authenticate, describeCaller},
+	stepGate:          {hopkind.Policies, checkGatePolicies, checkGatePolicies, describeCaller},
+	stepAuthorizer:    {hopkind.Authorizer, callAuthorizer, assumeAuthorizer, describeAuthorizer},
+	stepAuthorize:     {hopkind.Policies, authorize, authorize, describePolicies},
+	stepHideSignature: {hopkind.Caller, hideSignature, hideSignature, nil},
+	stepKey:           {hopkind.APIKey, checkKey, peekKey, describeKey},
+	stepThrottle:      {hopkind.Throttle, consumeLimits, peekLimits, nil},
+	stepValidate:      {hopkind.Validator, validate, validateWithoutBody, nil},
+	stepCache:         {hopkind.Cache, useCache, peekCache, nil},
+	stepIntegration:   {hopkind.Integration, callIntegration, prepareIntegration, describeIntegration},
+}
+
+// runSteps runs the steps from first to last for a real request. It returns the first refusal, or allowed.
+func (e *Edge) runSteps(q *request, r *http.Request, first, last int) verdict {
+	for i := first; i <= last; i++ {
+		v := steps[i].run(e, q, r)
+		if q.record != nil {
+			q.record.endStep(i, v)
+		}
+		if v != allowed {
+			return v
+		}
 	}
-	if v := e.requireVersion(q, r); v != allowed {
+	return allowed
+}
+
+// admit runs every step that precedes the call of the integration. It returns the first refusal, or allowed.
+func (e *Edge) admit(q *request, r *http.Request) verdict {
+	q.in = e.now.Load()
+	if v := e.runSteps(q, r, 0, stepSnapshot-1); v != allowed {
 		return v
 	}
 	v := e.timedDecide(q, r)
@@ -35,36 +90,19 @@ func (e *Edge) pass(q *request, r *http.Request) verdict {
 		// Authenticate and authorize the request again now that its body has arrived. A client can send the
 		// body very slowly, and in the meantime its access key may have been revoked or the edge's
 		// configuration may have become stale.
-		q.again(in)
+		q.resetForSnapshot(in)
 		v = e.decide(q, r)
 	}
 	if v != allowed {
 		return v
 	}
-	hideSignature(r)
-	for _, step := range conditions {
-		if v := step(e, q, r); v != allowed {
-			return v
-		}
-	}
-	return allowed
+	return e.runSteps(q, r, stepAuthorize+1, stepIntegration-1)
 }
 
 // decide routes, authenticates and authorizes the request against the configuration table in q.in, and
 // stops at the first refusal. The fields of q that later steps would set stay zero.
 func (e *Edge) decide(q *request, r *http.Request) verdict {
-	q.memory, q.outcome.Statement = &e.memory, -1
-	q.deciding.identity, q.deciding.session = -1, -1
-	for i, step := range admission {
-		v := step(e, q, r)
-		if q.record != nil {
-			q.record.passed(i, v)
-		}
-		if v != allowed {
-			return v
-		}
-	}
-	return allowed
+	return e.runSteps(q, r, stepSnapshot, stepAuthorize)
 }
 
 func (e *Edge) timedDecide(q *request, r *http.Request) verdict {

@@ -4,54 +4,159 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"net/netip"
 	"net/url"
+	"slices"
 
 	"github.com/posternhq/postern/dataplane/compile"
-	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/route"
 	"github.com/posternhq/postern/dataplane/vpce"
+	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/aws/tlspolicy"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// probe marks a request as a dry run. A dry run passes the same checks as a real request, but it calls no authorizer
-// and no integration, and it appears in no log, metric or limit.
+// probe holds the state of a dry run. A dry run takes the same steps as a real request, but it calls no authorizer
+// and no backend, and it appears in no log, metric or limit.
 type probe struct {
 	// signer is the identity whose signature the request would carry, or nil.
 	signer *compile.Caller
+	// writtenNames holds the spelling of the header names, as http1.WrittenNames returns it.
+	writtenNames map[string]string
+	// bodyUnknown is set if the real request may have a body, which a dry run lacks.
+	bodyUnknown bool
+	// backendStatus is the status that the backend is assumed to return, or 0.
+	backendStatus int
+	// backendFailure is the verdict that the call of the backend is assumed to end with, or allowed.
+	backendFailure verdict
+
+	// unchecked is set by a step that cannot decide, and says why.
+	unchecked string
 	// authorizerSkipped is set if the outcome depends on an authorizer.
 	authorizerSkipped bool
+	// readAuthorizerContext is set if a mapping has read a value that the skipped authorizer would supply.
+	readAuthorizerContext bool
+	// backend is the request that the integration would send, or nil.
+	backend *edgev1.BackendRequest
+	// cached is set if the stage's cache has the response.
+	cached bool
 }
 
-// Probe reports how the edge would handle a request. It returns an error if the edge cannot tell, because it lacks
-// the configuration or the probe is malformed. Another edge may then be able to answer.
+// Probe reports how the edge would handle a request. It returns an error if the edge cannot tell, because it has no
+// configuration or the probe is malformed.
 func (e *Edge) Probe(m *edgev1.Probe) (*edgev1.ProbeResult, error) {
 	q, r, err := e.newProbe(m)
 	if err != nil {
 		return nil, err
 	}
 	result := handshakeOf(q.in.Table, m)
-	v, step := e.dryRun(q, r)
-	result.Decision = newDenial("", q, r, allowed).summary(e.cfg.ID)
-	if v != allowed {
+	if e.checkInterface(q, result); result.GetNotServed() || result.GetNoConnection() != "" {
+		result.Decision = &edgev1.Decision{Edge: e.cfg.ID, Version: q.in.Index()}
+		result.RefusedAt = edgev1.ProbeStep_PROBE_STEP_API
+		return result, nil
+	}
+	v := e.dryRun(q, r, result)
+	if v == allowed {
+		result.Decision = newDenial("", q, r, v).summary(e.cfg.ID)
+	} else {
 		result.Decision = newDenial("", q, r, v).explain(e.cfg.ID)
-		result.RefusedAt = step
-		result.Status = uint32(refusals[v].status)
+		q.refused = v
+		q.writeRefusal(r, v)
+	}
+	if q.out.wrote {
+		result.Status = uint32(q.out.status)
+	}
+	if q.stage != nil {
+		if canary := q.api.Stage(q.stage.Name).Canary; canary != nil {
+			result.CanaryPercent = canary.PercentTraffic
+		}
 	}
 	if q.method != nil {
 		result.Authorization = authorizationTypes[q.method.Auth]
 	}
 	result.AuthorizerSkipped = q.probe.authorizerSkipped
+	result.Backend = q.probe.backend
 	return result, nil
 }
 
-var authorizationTypes = map[policy.Auth]string{
-	policy.AuthNone:    "NONE",
-	policy.AuthIAM:     "AWS_IAM",
-	policy.AuthCustom:  "CUSTOM",
-	policy.AuthCognito: "COGNITO_USER_POOLS",
+// dryRun takes the steps of a request without their side effects, and adds their results to result. It returns the
+// first refusal, or allowed.
+func (e *Edge) dryRun(q *request, r *http.Request, result *edgev1.ProbeResult) verdict {
+	for i, s := range steps {
+		v := allowed
+		q.probe.unchecked = ""
+		if s.dryRun == nil {
+			q.probe.unchecked = "is decided only for real requests"
+		} else {
+			v = s.dryRun(e, q, r)
+		}
+		reported := &edgev1.StepResult{Name: s.kind, Outcome: edgev1.StepOutcome_STEP_OUTCOME_PASSES}
+		if s.describe != nil {
+			subject, detail := s.describe(q)
+			reported.Subject = text(subject)
+			reported.Detail = text(detail)
+		}
+		switch {
+		case v != allowed:
+			// The result's decision has the reason.
+			reported.Outcome = edgev1.StepOutcome_STEP_OUTCOME_STOPS
+			reported.Detail = ""
+			result.Steps = append(result.Steps, reported)
+			result.RefusedAt = groupOfStep(i)
+			return v
+		case q.probe.unchecked != "":
+			reported.Outcome = edgev1.StepOutcome_STEP_OUTCOME_UNCHECKED
+			reported.Detail = text(q.probe.unchecked)
+		}
+		if reported.GetDetail() != "" {
+			result.Steps = append(result.Steps, reported)
+		}
+	}
+	return allowed
+}
+
+// groupOfStep returns the name by which nodes of earlier releases know a step.
+func groupOfStep(i int) edgev1.ProbeStep {
+	switch {
+	case i <= stepAPI:
+		return edgev1.ProbeStep_PROBE_STEP_API
+	case i <= stepStage:
+		return edgev1.ProbeStep_PROBE_STEP_STAGE
+	case i <= stepMethod:
+		return edgev1.ProbeStep_PROBE_STEP_METHOD
+	case i <= stepAuthenticate:
+		return edgev1.ProbeStep_PROBE_STEP_CALLER
+	case i <= stepAuthorize:
+		return edgev1.ProbeStep_PROBE_STEP_POLICY
+	case i <= stepKey:
+		return edgev1.ProbeStep_PROBE_STEP_API_KEY
+	}
+	return edgev1.ProbeStep_PROBE_STEP_INTEGRATION
+}
+
+// checkInterface records in result whether the edge accepts connections at the endpoint's interface.
+func (e *Edge) checkInterface(q *request, result *edgev1.ProbeResult) {
+	if !q.arrival.Private() {
+		return
+	}
+	endpoint := q.in.Endpoint(q.arrival.Endpoint)
+	isServed := func(n compile.Eni) bool { return n.Address == q.arrival.Interface && partition.Covers(e.cfg.AZs, n.AZ) }
+	switch {
+	case endpoint == nil || !slices.ContainsFunc(endpoint.ENIs, isServed):
+		result.NotServed = true
+	case !endpoint.Accepts(q.arrival.Interface, q.time):
+		result.NoConnection = "the endpoint's interface accepts no connections yet: postern wait returns when it does"
+	}
+}
+
+// methodsWithBody lists the HTTP methods whose requests usually have a body.
+var methodsWithBody = []string{http.MethodPost, http.MethodPut, http.MethodPatch}
+
+var backendFailures = map[edgev1.BackendFailure]verdict{
+	edgev1.BackendFailure_BACKEND_FAILURE_CONFIGURATION: misconfigured,
+	edgev1.BackendFailure_BACKEND_FAILURE_NETWORK:       backendNetwork,
 }
 
 // newProbe builds the request that a probe describes.
@@ -60,21 +165,9 @@ func (e *Edge) newProbe(m *edgev1.Probe) (*request, *http.Request, error) {
 	if in == nil || in.Table == nil {
 		return nil, nil, errors.New("the edge has no snapshot")
 	}
-	source, err := netip.ParseAddr(m.GetSource())
+	arrival, err := arrivalOf(in.Table, m)
 	if err != nil {
 		return nil, nil, err
-	}
-	arrival := &vpce.Arrival{Source: source}
-	if id := m.GetEndpoint(); id != "" {
-		endpoint := in.Endpoint(id)
-		if endpoint == nil {
-			return nil, nil, fmt.Errorf("the edge does not serve %s", id)
-		}
-		arrival.Endpoint = id
-		arrival.VPC = endpoint.VPC
-		if arrival.Interface, err = netip.ParseAddr(m.GetAddress()); err != nil {
-			return nil, nil, err
-		}
 	}
 	target, err := url.ParseRequestURI(m.GetUri())
 	if err != nil {
@@ -89,88 +182,62 @@ func (e *Edge) newProbe(m *edgev1.Probe) (*request, *http.Request, error) {
 		Body:       http.NoBody,
 		TLS:        &tls.ConnectionState{ServerName: m.GetServerName()},
 	}
+	writtenNames := map[string]string{}
 	for name, value := range m.GetHeaders() {
 		r.Header.Set(name, value)
+		if canonical := http.CanonicalHeaderKey(name); canonical != name {
+			writtenNames[canonical] = name
+		}
 	}
-	q := &request{in: in, arrival: arrival, time: e.cfg.Now(), probe: &probe{}}
+	p := &probe{
+		writtenNames:   writtenNames,
+		bodyUnknown:    slices.Contains(methodsWithBody, r.Method),
+		backendStatus:  int(m.GetBackendStatus()),
+		backendFailure: backendFailures[m.GetBackendFailure()],
+	}
+	if length := r.Header.Get("Content-Length"); length != "" {
+		p.bodyUnknown = length != "0"
+	}
 	if m.GetCaller() != nil {
-		if q.probe.signer, err = compile.NewCaller(m.GetCaller()); err != nil {
+		if p.signer, err = compile.NewCaller(m.GetCaller()); err != nil {
 			return nil, nil, err
 		}
+	}
+	q := &request{in: in, arrival: arrival, time: e.cfg.Now(), probe: p}
+	q.out = recorder{ResponseWriter: discardedResponse{}}
+	// The highest draw selects the stage's own deployment, unless the canary takes all requests.
+	q.draw = math.Nextafter(100, 0)
+	if m.GetCanary() {
+		q.draw = math.SmallestNonzeroFloat64
 	}
 	q.head = q.overridden(r)
 	return q, q.head, nil
 }
 
-// dryRun runs the checks that have no side effects. It returns the first refusal, and the step that refused.
-func (e *Edge) dryRun(q *request, r *http.Request) (verdict, edgev1.ProbeStep) {
-	q.outcome.Statement = -1
-	q.deciding.identity = -1
-	q.deciding.session = -1
-	// Follow the stage's own deployment, unless its canary takes all requests.
-	q.draw = 99.999
-	v := measure(e, q, r)
-	if v == allowed {
-		v = q.resolve(r)
+func arrivalOf(t *compile.Table, m *edgev1.Probe) (*vpce.Arrival, error) {
+	source, err := netip.ParseAddr(m.GetSource())
+	if err != nil {
+		return nil, fmt.Errorf("source: %w", err)
 	}
-	if v == allowed {
-		v = q.describe(r)
+	arrival := &vpce.Arrival{Source: source, Endpoint: m.GetEndpoint()}
+	if arrival.Endpoint == "" {
+		return arrival, nil
 	}
-	switch {
-	case v == allowed:
-	case v == unknownStage || v == endpointDisabled:
-		return v, edgev1.ProbeStep_PROBE_STEP_STAGE
-	case q.stage == nil:
-		return v, edgev1.ProbeStep_PROBE_STEP_API
-	default:
-		return v, edgev1.ProbeStep_PROBE_STEP_METHOD
+	if endpoint := t.Endpoint(arrival.Endpoint); endpoint != nil {
+		arrival.VPC = endpoint.VPC
 	}
-	if v := authenticate(e, q, r); v != allowed {
-		return v, edgev1.ProbeStep_PROBE_STEP_CALLER
+	if arrival.Interface, err = netip.ParseAddr(m.GetAddress()); err != nil {
+		return nil, fmt.Errorf("address: %w", err)
 	}
-	if v := authorize(e, q, r); v != allowed {
-		return v, edgev1.ProbeStep_PROBE_STEP_POLICY
-	}
-	if !q.probe.authorizerSkipped || !q.stage.KeysFromAuthorizers {
-		if v := checkKey(e, q, r); v != allowed {
-			return v, edgev1.ProbeStep_PROBE_STEP_API_KEY
-		}
-	}
-	if arn, ok := q.method.Integration.FunctionARN(); ok {
-		if err := q.method.IntegrationPermission.Check(arn, q.methodARN(), q); err != nil {
-			q.reason = err.Error()
-			return misconfigured, edgev1.ProbeStep_PROBE_STEP_INTEGRATION
-		}
-	}
-	return allowed, edgev1.ProbeStep_PROBE_STEP_UNSPECIFIED
+	return arrival, nil
 }
 
-// identify stands in for the verification of a signature.
-func (p *probe) identify(q *request) verdict {
-	if p.signer == nil {
-		return missingToken
-	}
-	principal := q.in.PrincipalOf(p.signer)
-	if principal == nil {
-		q.reason = "the snapshot does not have the caller's policies"
-		return unknownKey
-	}
-	q.signedBy(p.signer, principal)
-	return allowed
-}
+// discardedResponse is the ResponseWriter of a dry run. It holds the response's headers.
+type discardedResponse http.Header
 
-// skipAuthorizer stands in for a method's authorizer. The dry run cannot know what the authorizer would decide, but
-// the request fails in any case if API Gateway may not invoke the authorizer's function.
-func (p *probe) skipAuthorizer(q *request) verdict {
-	if plan := q.method.Authorizer; plan != nil && q.method.Auth == policy.AuthCustom {
-		if err := q.method.AuthorizerPermission.Check(plan.Function, q.authorizerARN(plan), nil); err != nil {
-			q.reason = err.Error()
-			return authorizerBroken
-		}
-	}
-	p.authorizerSkipped = true
-	return allowed
-}
+func (d discardedResponse) Header() http.Header       { return http.Header(d) }
+func (discardedResponse) Write(p []byte) (int, error) { return len(p), nil }
+func (discardedResponse) WriteHeader(int)             {}
 
 // handshakeOf describes the TLS handshake of a probe.
 func handshakeOf(t *compile.Table, m *edgev1.Probe) *edgev1.ProbeResult {

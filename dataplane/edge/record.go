@@ -12,9 +12,8 @@ import (
 // logging.
 type record struct {
 	began time.Time
-	// steps holds the result and end time of each of the steps locate, authenticate and authorize that has
-	// run.
-	steps [authorizing + 1]struct {
+	// phases holds the result and end time of each phase that has run.
+	phases [numPhases]struct {
 		end time.Time
 		v   verdict
 	}
@@ -45,17 +44,28 @@ func (q *request) observe() {
 	}
 }
 
-// passed records, for the logs, the result and end time of one of the steps locate, authenticate and
-// authorize.
-func (r *record) passed(step int, v verdict) {
-	r.steps[step].end, r.steps[step].v = time.Now(), v
+// endStep records the result and end time of a step as those of its phase.
+func (r *record) endStep(step int, v verdict) {
+	var phase int
+	switch {
+	case step > stepAuthorize:
+		return
+	case step > stepAuthenticate:
+		phase = authorizing
+	case step == stepAuthenticate:
+		phase = authenticating
+	default:
+		phase = routing
+	}
+	r.phases[phase].end = time.Now()
+	r.phases[phase].v = v
 }
 
 // authorized notes that the method's authorizer has decided.
 func (r *record) authorized(v verdict) {
 	r.asked.done = true
 	r.asked.v = v
-	r.asked.took = time.Since(r.steps[authenticating].end)
+	r.asked.took = time.Since(r.phases[authenticating].end)
 }
 
 // asking returns the trace for the call of an authorizer's function, or nil if the call is not logged.
@@ -75,11 +85,13 @@ func (q *request) calling() *integration.Trace {
 	return &q.record.backend
 }
 
-// These are the indexes of the authenticate and authorize steps in the admission array. The log variables
-// $context.authenticate and $context.authorize report on those steps.
+// These are the phases of a decision. The log variables $context.authenticate and $context.authorize report on them.
 const (
-	authenticating = 1
-	authorizing    = 2
+	routing = iota
+	authenticating
+	authorizing
+
+	numPhases
 )
 
 // phaseValue returns a value of $context.authenticate (set only for AWS_IAM methods), a value of
@@ -108,10 +120,10 @@ func (r *record) phaseValue(q *request, phase, name string) string {
 				return ""
 			}
 		}
-		if r.steps[step].end.IsZero() {
+		if r.phases[step].end.IsZero() {
 			return ""
 		}
-		v, took = r.steps[step].v, r.steps[step].end.Sub(r.steps[step-1].end)
+		v, took = r.phases[step].v, r.phases[step].end.Sub(r.phases[step-1].end)
 	}
 	switch name {
 	case "latency":

@@ -11,35 +11,40 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// refuse writes the gateway's own error response for a request that was denied or that failed.
+// refuse reports a request that was denied or that failed, and writes the gateway's own error response.
 func (e *Edge) refuse(q *request, r *http.Request, v verdict) {
-	a, w := &refusals[v], &q.out
-	header := w.Header()
-	header["Content-Type"] = typeJSON
-	if a.errorType != "" {
-		header["x-amzn-ErrorType"] = []string{a.errorType}
-	}
 	e.tellFailure(q, v)
 	if v < firstFault {
 		q.decision = newDecisionID()
 		if e.cfg.Headers {
-			header["x-postern-decision"] = []string{q.decision}
+			q.out.Header()["x-postern-decision"] = []string{q.decision}
 		}
 		// Store the denial before the response is sent, because the client may look it up immediately.
 		e.denials.add(newDenial(q.decision, q, r, v))
 	}
-	if own := q.ownAnswer(a); own != nil {
-		q.giveOwn(own, r, a.status)
-	} else {
-		body := a.body
-		if body == "" {
-			body = q.message(v)
-		}
-		header["Content-Length"] = []string{strconv.Itoa(len(body))}
-		w.WriteHeader(a.status)
-		w.Write([]byte(body)) // an error means that the client is gone
-	}
+	q.writeRefusal(r, v)
 	e.logRefusal(r.Context(), q, r, v)
+}
+
+// writeRefusal writes the API's gateway response for a verdict, or else the default response.
+func (q *request) writeRefusal(r *http.Request, v verdict) {
+	a := &refusals[v]
+	header := q.out.Header()
+	header["Content-Type"] = typeJSON
+	if a.errorType != "" {
+		header["x-amzn-ErrorType"] = []string{a.errorType}
+	}
+	if custom := q.findGatewayResponse(a); custom != nil {
+		q.writeGatewayResponse(custom, r, a.status)
+		return
+	}
+	body := a.body
+	if body == "" {
+		body = q.message(v)
+	}
+	header["Content-Length"] = []string{strconv.Itoa(len(body))}
+	q.out.WriteHeader(a.status)
+	q.out.Write([]byte(body)) // an error means that the client is gone
 }
 
 // message builds the response body for a verdict whose message depends on the request.

@@ -26,7 +26,9 @@ type request struct {
 	// basePath is the base path of the domain's mapping that matched.
 	basePath string
 	api      *compile.API
-	stage    *compile.Stage
+	// stageName is the name of the stage that the path or the base path mapping gives.
+	stageName string
+	stage     *compile.Stage
 	// draw is the random number that chooses between a stage and its canary. It is 0 until it is drawn.
 	draw   float64
 	method *compile.Method
@@ -104,9 +106,9 @@ type request struct {
 	extendedID string
 }
 
-// again resets the request so that it can be authorized again, this time against the configuration table
-// passed as in. It keeps the data that was already received from the client.
-func (q *request) again(in *installed) {
+// resetForSnapshot resets the request so that it can be authorized again, against the configuration table in.
+// It keeps the data that was already received from the client.
+func (q *request) resetForSnapshot(in *installed) {
 	q.counted.cancel()
 	*q = request{
 		in: in, arrival: q.arrival, time: q.time, requestID: q.requestID, extendedID: q.extendedID,

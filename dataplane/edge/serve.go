@@ -56,7 +56,7 @@ func (e *Edge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		header["Connection"] = connectionKeep
 	}
 
-	v := e.pass(q, r)
+	v := e.admit(q, r)
 	if q.evaluated {
 		e.recent.note(q)
 	}
@@ -69,7 +69,7 @@ func (e *Edge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		header["x-postern-edge"] = e.id
 	}
 	if v == allowed {
-		v = e.answer(q, r)
+		v = e.runSteps(q, r, stepIntegration, numSteps-1)
 	}
 	if v != allowed {
 		q.refused = v

@@ -2,29 +2,60 @@ package edge
 
 import (
 	"net/http"
+	"time"
 
 	"github.com/posternhq/postern/dataplane/usage"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// throttle counts the request against the limits of the client's usage plan, then against the method's and
-// the account's limits, and finally against the client's quota.
-func throttle(e *Edge, q *request, _ *http.Request) verdict {
+// limiter is a usage.Meter, or its usage.Preview.
+type limiter interface {
+	Allow(key string, limit usage.Limit, now time.Time) bool
+	Take(client usage.Client, q *usage.Quota, use *edgev1.QuotaUse, now time.Time) bool
+}
+
+// consumeLimits counts the request against its rate limits and its quota.
+func consumeLimits(e *Edge, q *request, _ *http.Request) verdict {
+	return q.checkLimits(&e.usage, q.time)
+}
+
+// shortThrottling is the time within which a rate limit must recover for a dry run not to report it as a refusal.
+const shortThrottling = time.Second
+
+// peekLimits decides as consumeLimits does, without counting the request.
+func peekLimits(e *Edge, q *request, _ *http.Request) verdict {
+	preview := usage.Preview{Meter: &e.usage}
+	if q.checkLimits(preview, q.time) == allowed {
+		return allowed
+	}
+	v := q.checkLimits(preview, q.time.Add(shortThrottling))
+	if v == allowed {
+		q.reason = ""
+		q.probe.unchecked = "other requests have used up a rate limit for the moment, so this request may get 429"
+	}
+	return v
+}
+
+// checkLimits applies the limits of the client's usage plan, then the method's and the account's limits, and finally
+// the client's quota.
+func (q *request) checkLimits(limits limiter, now time.Time) verdict {
 	known := q.client.Plan != nil
 	if known {
-		if key, limit := q.client.Limit(q.stage, q.method); limit != nil && !e.usage.Allow(key, *limit, q.time) {
+		if key, limit := q.client.Limit(q.stage, q.method); limit != nil && !limits.Allow(key, *limit, now) {
 			q.reason = "the client's usage plan " + q.client.Plan.ID + " allows no more"
 			return throttled
 		}
 	}
 	m := q.method
-	if m.Limit != nil && !e.usage.Allow(m.Key, *m.Limit, q.time) {
+	if m.Limit != nil && !limits.Allow(m.Key, *m.Limit, now) {
+		q.reason = "the stage's rate and burst limits for the method allow no more"
 		return throttled
 	}
-	if limit := q.in.AccountLimit(); limit != nil && !e.usage.Allow(q.api.Owner, *limit, q.time) {
+	if limit := q.in.AccountLimit(); limit != nil && !limits.Allow(q.api.Owner, *limit, now) {
 		q.reason = "the account's APIs get too many calls"
 		return throttled
 	}
-	if known && !e.usage.Take(usage.Client{Plan: q.client.Plan.ID, Key: q.client.KeyID}, q.client.Plan.Quota, q.client.Use, q.time) {
+	if known && !limits.Take(usage.Client{Plan: q.client.Plan.ID, Key: q.client.KeyID}, q.client.Plan.Quota, q.client.Use, now) {
 		q.reason = "the client's quota of the usage plan " + q.client.Plan.ID + " is used up"
 		return quotaUsed
 	}

@@ -37,6 +37,18 @@ func validate(_ *Edge, q *request, r *http.Request) verdict {
 	return allowed
 }
 
+// validateWithoutBody decides as validate does, unless the verdict is about a body that the dry run lacks.
+func validateWithoutBody(e *Edge, q *request, r *http.Request) verdict {
+	v := validate(e, q, r)
+	hasModel := q.method.Bodies != nil && q.method.Bodies.For(r.Header.Get("Content-Type")) != nil
+	if q.probe.bodyUnknown && hasModel && (v == allowed || v == bodyInvalid) {
+		q.reason = ""
+		q.probe.unchecked = "the request gets 400 unless its body matches the method's model"
+		return allowed
+	}
+	return v
+}
+
 // checkBody checks the body against the model for its type. It reads the whole body, which
 // the backend then gets from memory.
 func (q *request) checkBody(r *http.Request) verdict {

@@ -77,6 +77,8 @@ type Call struct {
 	Answered http.Header
 
 	upload *upload
+	// unsent is set in a dry run.
+	unsent *unsentRequest
 }
 
 // InputOf converts an HTTP request to the input for mappings. It does not set the path parameters or the
@@ -115,3 +117,13 @@ func faultOf(err error) Fault {
 	}
 	return Misconfigured
 }
+
+// IsMappingFault reports whether a template or a parameter mapping has failed for the particular values of a request.
+func IsMappingFault(fault Fault, err error) bool {
+	return fault == BadPayload || fault == Misconfigured && errors.As(err, new(mappingError))
+}
+
+// mappingError is an error of a template or a parameter mapping.
+type mappingError struct{ error }
+
+func (e mappingError) Unwrap() error { return e.error }

@@ -39,10 +39,17 @@ func (p *Pool) serveFunction(w http.ResponseWriter, c *Call) (Fault, error) {
 	c.Input.Body = body
 	call, err := c.Integration.Invocation(&c.Input)
 	if err != nil {
-		return faultOf(err), err
+		return faultOf(err), mappingError{err}
 	}
 	if len(call.Payload) > lambda.MaxPayload {
 		return RequestTooLarge, nil
+	}
+	if c.unsent != nil {
+		if _, err := c.Function.Locate(call.ARN); err != nil {
+			return Misconfigured, err
+		}
+		c.unsent.storeFunction(call.ARN)
+		return None, nil
 	}
 	invocation := lambda.Call{ARN: call.ARN, Payload: call.Payload, Header: call.Header}
 	answer, fault, err := p.Invoke(c.Request.Context(), c.Integration.Timeout, c.Function, invocation)
@@ -74,17 +81,25 @@ func (f *Function) introduce(header map[string][]string) {
 	}
 }
 
+// Locate returns the server of a function. It returns an error if there is none, or the function may not be invoked.
+func (f *Function) Locate(arn string) (*lambda.Endpoint, error) {
+	if err := f.Permission.Check(arn, f.SourceARN, f.Caller); err != nil {
+		return nil, err
+	}
+	at, ok := f.Endpoints.Find(arn)
+	if !ok {
+		return nil, fmt.Errorf("no server is configured for %s: start it with postern function serve, "+
+			"or name its server with postern function set", arn)
+	}
+	return at, nil
+}
+
 // Invoke calls a function on behalf of a client. The context client is canceled when the client
 // disconnects.
 func (p *Pool) Invoke(client context.Context, timeout time.Duration, f Function, call lambda.Call) (lambda.Answer, Fault, error) {
-	if err := f.Permission.Check(call.ARN, f.SourceARN, f.Caller); err != nil {
+	at, err := f.Locate(call.ARN)
+	if err != nil {
 		return lambda.Answer{}, Misconfigured, err
-	}
-	at, ok := f.Endpoints.Find(call.ARN)
-	if !ok {
-		return lambda.Answer{}, Misconfigured,
-			fmt.Errorf("no server is configured for %s: start it with postern function serve, or name its server with postern function set",
-				call.ARN)
 	}
 	ctx := limit(client, timeout)
 	defer ctx.end()

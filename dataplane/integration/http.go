@@ -51,6 +51,10 @@ func (p *Pool) exchange(w http.ResponseWriter, c *Call) (Fault, error) {
 	if err != nil {
 		return Misconfigured, err
 	}
+	if c.unsent != nil {
+		c.unsent.storeHTTP(c, out, nil)
+		return None, nil
+	}
 	span := tracing.Call(out)
 	c.Trace.send(out)
 	res, err := way.RoundTrip(out)
@@ -106,7 +110,7 @@ func outgoing(ctx *limited, c *Call) (*http.Request, Fault, error) {
 	}
 	to, err := c.Integration.Request(&c.Input)
 	if err != nil {
-		return nil, faultOf(err), err
+		return nil, faultOf(err), mappingError{err}
 	}
 	if to.Replaced {
 		body, length = to.Body, int64(len(to.Body))

@@ -12,7 +12,7 @@ func serveMock(w http.ResponseWriter, c *Call) (Fault, error) {
 	}
 	reply, err := c.Integration.Mock(&c.Input, w.Header())
 	if err != nil {
-		return faultOf(err), err
+		return faultOf(err), mappingError{err}
 	}
 	return write(w, c, &reply, backendBody{})
 }

@@ -40,6 +40,12 @@ func (p *Pool) serveService(w http.ResponseWriter, c *Call) (Fault, error) {
 		return fault, err
 	}
 	ctx.sent()
+	if c.unsent != nil {
+		// The body of a dry run is in memory, so reading it cannot fail.
+		body, _ := io.ReadAll(out.Body)
+		c.unsent.storeHTTP(c, out, body)
+		return None, nil
+	}
 	span := tracing.Call(out)
 	c.Trace.send(out)
 	res, err := p.relay(ctx, c, out)

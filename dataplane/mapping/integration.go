@@ -161,9 +161,6 @@ func (i *Integration) Transforms() bool { return i.transforms }
 // Function reports whether the backend is a function.
 func (i *Integration) Function() bool { return i.function != "" }
 
-// FunctionARN returns the function that the integration invokes, or false if the backend is not a function.
-func (i *Integration) FunctionARN() (string, bool) { return i.function, i.function != "" }
-
 // Traced reports whether the response to the client includes the header X-Amzn-Trace-Id. On AWS it does for
 // every integration type except MOCK and HTTP_PROXY.
 func (i *Integration) Traced() bool { return i.Type != Mock && i.Type != HTTPProxy }

@@ -2,6 +2,7 @@ package mapping
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -108,6 +109,14 @@ func (i *Integration) Response(status int) (*Response, error) {
 		return r, nil
 	}
 	return nil, ErrNoResponse{status}
+}
+
+// CanRespond returns an error if no response of the backend can be mapped to a response for the client.
+func (i *Integration) CanRespond() error {
+	if i.Type != AWSProxy && len(i.responses) == 0 {
+		return errors.New("the integration has no integration response")
+	}
+	return nil
 }
 
 // choose returns the integration response whose pattern matches, else the default.

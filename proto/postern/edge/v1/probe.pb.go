@@ -23,6 +23,58 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// BackendFailure is a way in which a backend can fail to respond.
+type BackendFailure int32
+
+const (
+	BackendFailure_BACKEND_FAILURE_UNSPECIFIED BackendFailure = 0
+	// The backend cannot be called as configured. This includes a failed connection through a VPC link.
+	BackendFailure_BACKEND_FAILURE_CONFIGURATION BackendFailure = 1
+	// The connection to the backend breaks.
+	BackendFailure_BACKEND_FAILURE_NETWORK BackendFailure = 2
+)
+
+// Enum value maps for BackendFailure.
+var (
+	BackendFailure_name = map[int32]string{
+		0: "BACKEND_FAILURE_UNSPECIFIED",
+		1: "BACKEND_FAILURE_CONFIGURATION",
+		2: "BACKEND_FAILURE_NETWORK",
+	}
+	BackendFailure_value = map[string]int32{
+		"BACKEND_FAILURE_UNSPECIFIED":   0,
+		"BACKEND_FAILURE_CONFIGURATION": 1,
+		"BACKEND_FAILURE_NETWORK":       2,
+	}
+)
+
+func (x BackendFailure) Enum() *BackendFailure {
+	p := new(BackendFailure)
+	*p = x
+	return p
+}
+
+func (x BackendFailure) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (BackendFailure) Descriptor() protoreflect.EnumDescriptor {
+	return file_postern_edge_v1_probe_proto_enumTypes[0].Descriptor()
+}
+
+func (BackendFailure) Type() protoreflect.EnumType {
+	return &file_postern_edge_v1_probe_proto_enumTypes[0]
+}
+
+func (x BackendFailure) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use BackendFailure.Descriptor instead.
+func (BackendFailure) EnumDescriptor() ([]byte, []int) {
+	return file_postern_edge_v1_probe_proto_rawDescGZIP(), []int{0}
+}
+
 type StepOutcome int32
 
 const (
@@ -59,11 +111,11 @@ func (x StepOutcome) String() string {
 }
 
 func (StepOutcome) Descriptor() protoreflect.EnumDescriptor {
-	return file_postern_edge_v1_probe_proto_enumTypes[0].Descriptor()
+	return file_postern_edge_v1_probe_proto_enumTypes[1].Descriptor()
 }
 
 func (StepOutcome) Type() protoreflect.EnumType {
-	return &file_postern_edge_v1_probe_proto_enumTypes[0]
+	return &file_postern_edge_v1_probe_proto_enumTypes[1]
 }
 
 func (x StepOutcome) Number() protoreflect.EnumNumber {
@@ -72,7 +124,7 @@ func (x StepOutcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StepOutcome.Descriptor instead.
 func (StepOutcome) EnumDescriptor() ([]byte, []int) {
-	return file_postern_edge_v1_probe_proto_rawDescGZIP(), []int{0}
+	return file_postern_edge_v1_probe_proto_rawDescGZIP(), []int{1}
 }
 
 // ProbeStep is a group of the checks that a request passes at an edge, in order.
@@ -124,11 +176,11 @@ func (x ProbeStep) String() string {
 }
 
 func (ProbeStep) Descriptor() protoreflect.EnumDescriptor {
-	return file_postern_edge_v1_probe_proto_enumTypes[1].Descriptor()
+	return file_postern_edge_v1_probe_proto_enumTypes[2].Descriptor()
 }
 
 func (ProbeStep) Type() protoreflect.EnumType {
-	return &file_postern_edge_v1_probe_proto_enumTypes[1]
+	return &file_postern_edge_v1_probe_proto_enumTypes[2]
 }
 
 func (x ProbeStep) Number() protoreflect.EnumNumber {
@@ -137,7 +189,7 @@ func (x ProbeStep) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ProbeStep.Descriptor instead.
 func (ProbeStep) EnumDescriptor() ([]byte, []int) {
-	return file_postern_edge_v1_probe_proto_rawDescGZIP(), []int{1}
+	return file_postern_edge_v1_probe_proto_rawDescGZIP(), []int{2}
 }
 
 // Probe asks how an edge would handle a request. The edge calls no authorizer and no integration, and
@@ -162,8 +214,10 @@ type Probe struct {
 	Canary bool `protobuf:"varint,10,opt,name=canary,proto3" json:"canary,omitempty"`
 	// If set, the dry run continues as if the backend had responded with this HTTP status.
 	BackendStatus uint32 `protobuf:"varint,11,opt,name=backend_status,json=backendStatus,proto3" json:"backend_status,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// If set, the dry run continues as if the call of the backend had failed in this way.
+	BackendFailure BackendFailure `protobuf:"varint,12,opt,name=backend_failure,json=backendFailure,proto3,enum=postern.edge.v1.BackendFailure" json:"backend_failure,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Probe) Reset() {
@@ -271,6 +325,13 @@ func (x *Probe) GetBackendStatus() uint32 {
 		return x.BackendStatus
 	}
 	return 0
+}
+
+func (x *Probe) GetBackendFailure() BackendFailure {
+	if x != nil {
+		return x.BackendFailure
+	}
+	return BackendFailure_BACKEND_FAILURE_UNSPECIFIED
 }
 
 // ProbeResult is the answer to a Probe.
@@ -658,7 +719,7 @@ var File_postern_edge_v1_probe_proto protoreflect.FileDescriptor
 
 const file_postern_edge_v1_probe_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpostern/edge/v1/probe.proto\x12\x0fpostern.edge.v1\x1a\x1epostern/edge/v1/decision.proto\x1a\x1apostern/edge/v1/edge.proto\"\xa2\x03\n" +
+	"\x1bpostern/edge/v1/probe.proto\x12\x0fpostern.edge.v1\x1a\x1epostern/edge/v1/decision.proto\x1a\x1apostern/edge/v1/edge.proto\"\xec\x03\n" +
 	"\x05Probe\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x16\n" +
@@ -672,7 +733,8 @@ const file_postern_edge_v1_probe_proto_rawDesc = "" +
 	"\x06caller\x18\t \x01(\v2\x1a.postern.edge.v1.AccessKeyR\x06caller\x12\x16\n" +
 	"\x06canary\x18\n" +
 	" \x01(\bR\x06canary\x12%\n" +
-	"\x0ebackend_status\x18\v \x01(\rR\rbackendStatus\x1a:\n" +
+	"\x0ebackend_status\x18\v \x01(\rR\rbackendStatus\x12H\n" +
+	"\x0fbackend_failure\x18\f \x01(\x0e2\x1f.postern.edge.v1.BackendFailureR\x0ebackendFailure\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x86\x05\n" +
@@ -719,7 +781,11 @@ const file_postern_edge_v1_probe_proto_rawDesc = "" +
 	"incomplete\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*x\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*q\n" +
+	"\x0eBackendFailure\x12\x1f\n" +
+	"\x1bBACKEND_FAILURE_UNSPECIFIED\x10\x00\x12!\n" +
+	"\x1dBACKEND_FAILURE_CONFIGURATION\x10\x01\x12\x1b\n" +
+	"\x17BACKEND_FAILURE_NETWORK\x10\x02*x\n" +
 	"\vStepOutcome\x12\x1c\n" +
 	"\x18STEP_OUTCOME_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13STEP_OUTCOME_PASSES\x10\x01\x12\x16\n" +
@@ -747,34 +813,36 @@ func file_postern_edge_v1_probe_proto_rawDescGZIP() []byte {
 	return file_postern_edge_v1_probe_proto_rawDescData
 }
 
-var file_postern_edge_v1_probe_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_postern_edge_v1_probe_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
 var file_postern_edge_v1_probe_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_postern_edge_v1_probe_proto_goTypes = []any{
-	(StepOutcome)(0),       // 0: postern.edge.v1.StepOutcome
-	(ProbeStep)(0),         // 1: postern.edge.v1.ProbeStep
-	(*Probe)(nil),          // 2: postern.edge.v1.Probe
-	(*ProbeResult)(nil),    // 3: postern.edge.v1.ProbeResult
-	(*StepResult)(nil),     // 4: postern.edge.v1.StepResult
-	(*BackendRequest)(nil), // 5: postern.edge.v1.BackendRequest
-	nil,                    // 6: postern.edge.v1.Probe.HeadersEntry
-	nil,                    // 7: postern.edge.v1.BackendRequest.HeadersEntry
-	(*AccessKey)(nil),      // 8: postern.edge.v1.AccessKey
-	(*Decision)(nil),       // 9: postern.edge.v1.Decision
+	(BackendFailure)(0),    // 0: postern.edge.v1.BackendFailure
+	(StepOutcome)(0),       // 1: postern.edge.v1.StepOutcome
+	(ProbeStep)(0),         // 2: postern.edge.v1.ProbeStep
+	(*Probe)(nil),          // 3: postern.edge.v1.Probe
+	(*ProbeResult)(nil),    // 4: postern.edge.v1.ProbeResult
+	(*StepResult)(nil),     // 5: postern.edge.v1.StepResult
+	(*BackendRequest)(nil), // 6: postern.edge.v1.BackendRequest
+	nil,                    // 7: postern.edge.v1.Probe.HeadersEntry
+	nil,                    // 8: postern.edge.v1.BackendRequest.HeadersEntry
+	(*AccessKey)(nil),      // 9: postern.edge.v1.AccessKey
+	(*Decision)(nil),       // 10: postern.edge.v1.Decision
 }
 var file_postern_edge_v1_probe_proto_depIdxs = []int32{
-	6, // 0: postern.edge.v1.Probe.headers:type_name -> postern.edge.v1.Probe.HeadersEntry
-	8, // 1: postern.edge.v1.Probe.caller:type_name -> postern.edge.v1.AccessKey
-	9, // 2: postern.edge.v1.ProbeResult.decision:type_name -> postern.edge.v1.Decision
-	1, // 3: postern.edge.v1.ProbeResult.refused_at:type_name -> postern.edge.v1.ProbeStep
-	4, // 4: postern.edge.v1.ProbeResult.steps:type_name -> postern.edge.v1.StepResult
-	5, // 5: postern.edge.v1.ProbeResult.backend:type_name -> postern.edge.v1.BackendRequest
-	0, // 6: postern.edge.v1.StepResult.outcome:type_name -> postern.edge.v1.StepOutcome
-	7, // 7: postern.edge.v1.BackendRequest.headers:type_name -> postern.edge.v1.BackendRequest.HeadersEntry
-	8, // [8:8] is the sub-list for method output_type
-	8, // [8:8] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	7,  // 0: postern.edge.v1.Probe.headers:type_name -> postern.edge.v1.Probe.HeadersEntry
+	9,  // 1: postern.edge.v1.Probe.caller:type_name -> postern.edge.v1.AccessKey
+	0,  // 2: postern.edge.v1.Probe.backend_failure:type_name -> postern.edge.v1.BackendFailure
+	10, // 3: postern.edge.v1.ProbeResult.decision:type_name -> postern.edge.v1.Decision
+	2,  // 4: postern.edge.v1.ProbeResult.refused_at:type_name -> postern.edge.v1.ProbeStep
+	5,  // 5: postern.edge.v1.ProbeResult.steps:type_name -> postern.edge.v1.StepResult
+	6,  // 6: postern.edge.v1.ProbeResult.backend:type_name -> postern.edge.v1.BackendRequest
+	1,  // 7: postern.edge.v1.StepResult.outcome:type_name -> postern.edge.v1.StepOutcome
+	8,  // 8: postern.edge.v1.BackendRequest.headers:type_name -> postern.edge.v1.BackendRequest.HeadersEntry
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_postern_edge_v1_probe_proto_init() }
@@ -789,7 +857,7 @@ func file_postern_edge_v1_probe_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_edge_v1_probe_proto_rawDesc), len(file_postern_edge_v1_probe_proto_rawDesc)),
-			NumEnums:      2,
+			NumEnums:      3,
 			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -9,9 +9,83 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// answer calls the method's integration, which writes the response. If the call fails before a response is
+// callIntegration calls the method's integration, which writes the response. If the call fails before a response is
 // written, the returned verdict says why.
-func (e *Edge) answer(q *request, r *http.Request) verdict {
+func callIntegration(e *Edge, q *request, r *http.Request) verdict {
+	if v := e.buildCall(q, r); v != allowed {
+		return v
+	}
+	fault, err := e.call(q)
+	if q.outgoing.Input.Damaged {
+		e.tellDamage(q)
+	}
+	if fault == integration.None {
+		return allowed
+	}
+	if err != nil {
+		q.reason = err.Error()
+	}
+	if fault == integration.Aborted || q.out.wrote {
+		if fault != integration.Aborted {
+			e.tellFailure(q, verdictOf(fault))
+		}
+		e.log.LogAttrs(r.Context(), slog.LevelDebug, "response aborted", slog.String("api_id", q.api.ID),
+			slog.String("stage", q.stage.Name), slog.String("request_id", q.requestID), slog.String("reason", q.reason))
+		// The response has already begun. Abort the connection, so that the client does not mistake the
+		// truncated body for a complete one.
+		panic(http.ErrAbortHandler)
+	}
+	delete(q.out.Header(), "X-Amzn-Trace-Id")
+	return verdictOf(fault)
+}
+
+// prepareIntegration decides as callIntegration does, up to the point where a request would be sent. It stores that
+// request in the probe.
+func prepareIntegration(e *Edge, q *request, r *http.Request) verdict {
+	if v := e.buildCall(q, r); v != allowed {
+		return v
+	}
+	p := q.probe
+	if c := q.cached.plan; c != nil {
+		if response := e.cachedResponse(q, c.Key(&q.outgoing.Input)); response != nil {
+			p.cached = true
+			q.out.WriteHeader(response.Status)
+			return allowed
+		}
+	}
+	backend, fault, err := e.cfg.Backends.DryRun(&q.out, &q.outgoing, p.backendStatus)
+	p.backend = backend
+	missing := q.missingInput(r)
+	if backend != nil {
+		backend.Incomplete = missing != ""
+	}
+	switch {
+	case missing != "" && (integration.IsMappingFault(fault, err) || fault == integration.None && backend == nil):
+		p.unchecked = "the result of the integration's mappings depends on " + missing
+		// Discard the status that the mappings have produced without that input.
+		q.out.wrote = false
+	case fault != integration.None:
+		if err != nil {
+			q.reason = err.Error()
+		}
+		return verdictOf(fault)
+	}
+	return p.backendFailure
+}
+
+// missingInput names an input of the integration's mappings that a dry run lacks. It returns "" if there is none.
+func (q *request) missingInput(r *http.Request) string {
+	switch {
+	case q.probe.bodyUnknown && q.method.Integration.ReadsBody(r.Header.Get("Content-Type")):
+		return "the request's body"
+	case q.probe.readAuthorizerContext:
+		return "the authorizer's context"
+	}
+	return ""
+}
+
+// buildCall fills in q.outgoing.
+func (e *Edge) buildCall(q *request, r *http.Request) verdict {
 	q.outgoing = integration.Call{
 		Request:     r,
 		Integration: q.method.Integration,
@@ -74,28 +148,7 @@ func (e *Edge) answer(q *request, r *http.Request) verdict {
 			return misconfigured
 		}
 	}
-	fault, err := e.call(q)
-	if q.outgoing.Input.Damaged {
-		e.tellDamage(q)
-	}
-	if fault == integration.None {
-		return allowed
-	}
-	if err != nil {
-		q.reason = err.Error()
-	}
-	if fault == integration.Aborted || q.out.wrote {
-		if fault != integration.Aborted {
-			e.tellFailure(q, verdictOf(fault))
-		}
-		e.log.LogAttrs(r.Context(), slog.LevelDebug, "response aborted", slog.String("api_id", q.api.ID),
-			slog.String("stage", q.stage.Name), slog.String("request_id", q.requestID), slog.String("reason", q.reason))
-		// The response has already begun. Abort the connection, so that the client does not mistake the
-		// truncated body for a complete one.
-		panic(http.ErrAbortHandler)
-	}
-	delete(header, "X-Amzn-Trace-Id")
-	return verdictOf(fault)
+	return allowed
 }
 
 // origin describes the request to the node that calls an AWS service for it.
