@@ -49,6 +49,9 @@ func (s *Server) Explain(q *dnsv1.Question) *dnsv1.Explanation {
 	s.mu.Unlock()
 	set := s.zones.Load()
 	inquiry := inquiry{query: query, set: set, at: set.At(s.cfg.Now()), forward: s.cfg.Forward}
+	if q.GetFollowRules() {
+		inquiry.inbound = s.inboundPlace(all)
+	}
 	e := &dnsv1.Explanation{Now: inquiry.at, Speed: set.Clock.Speed, Name: query.Key, Type: dns.Type(query.Type).String()}
 	asked := slices.DeleteFunc(slices.Clone(all), func(p place) bool { return q.GetPlace() != "" && !p.is(q.GetPlace()) })
 	if len(asked) == 0 {
@@ -115,6 +118,10 @@ type inquiry struct {
 	set     *zone.Set
 	at      int64
 	forward string
+	// inbound returns the place that answers for a Resolver rule's target. It is nil if rules are not followed.
+	inbound func(message.Target) *place
+	// hops counts the rules that the question has followed.
+	hops int
 	// upcoming holds the future times at which each authority's answers can change. The field any holds
 	// those times for all authorities together.
 	upcoming [propagation.Authorities][]int64
@@ -171,7 +178,7 @@ func (i *inquiry) explain(p place) *dnsv1.PlaceAnswer {
 				last.Forwarded = cmp.Or(last.Forwarded, i.forward)
 			}
 			outcomes[key] = outcome
-			out.Outcomes = append(out.Outcomes, outcome)
+			out.Outcomes = append(out.Outcomes, i.followRule(outcome, r.Reply)...)
 		}
 		at, then, looked := i.change(&p, first, r, key)
 		if at < changesAt {
@@ -241,10 +248,7 @@ func (i *inquiry) result(r message.Reply, forwards bool) *dnsv1.Result {
 	if r = r.Here(); r.Silent {
 		return &dnsv1.Result{}
 	}
-	out := &dnsv1.Result{Rcode: dns.RcodeToString[r.Rcode]}
-	for _, rr := range r.Answer {
-		out.Records = append(out.Records, strings.ReplaceAll(rr.String(), "\t", " "))
-	}
+	out := &dnsv1.Result{Rcode: dns.RcodeToString[r.Rcode], Records: zoneFileLines(r.Answer)}
 	for _, rr := range r.Authority {
 		switch rr := rr.(type) {
 		case *dns.SOA:
@@ -254,6 +258,14 @@ func (i *inquiry) result(r message.Reply, forwards bool) *dnsv1.Result {
 		}
 	}
 	return out
+}
+
+func zoneFileLines(records []dns.RR) []string {
+	var lines []string
+	for _, rr := range records {
+		lines = append(lines, strings.ReplaceAll(rr.String(), "\t", " "))
+	}
+	return lines
 }
 
 // same returns a comparison key for a reply from p. Replies with the same content get the same key, even if

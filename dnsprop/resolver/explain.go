@@ -1,6 +1,8 @@
 package resolver
 
 import (
+	"net/netip"
+
 	"github.com/miekg/dns"
 
 	"github.com/posternhq/postern/dnsprop/message"
@@ -11,6 +13,9 @@ import (
 // AvailabilityZones returns the availability zones that have caches, sorted. Outside
 // VPCs there is one with an empty name.
 func (r *Resolver) AvailabilityZones() []string { return r.rules.Load().zones }
+
+// ZoneOf returns the availability zone whose caches answer a client.
+func (r *Resolver) ZoneOf(source netip.Addr) string { return r.rules.Load().zoneOf(source) }
 
 // Inquiry describes a read-only query for Explain: it asks the caches of one availability zone, with a
 // given Set and DNS time, and does not modify them.

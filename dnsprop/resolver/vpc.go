@@ -128,16 +128,18 @@ func (s *rules) in(az string) caches {
 	return caches{}
 }
 
-// cachesFor returns the caches of the client's availability zone. A client from
-// outside the VPC uses the first.
-func (s *rules) cachesFor(source netip.Addr) caches {
+// cachesFor returns the caches of the client's availability zone.
+func (s *rules) cachesFor(source netip.Addr) caches { return s.in(s.zoneOf(source)) }
+
+// zoneOf returns the availability zone of a client. A client from outside the VPC uses the first zone.
+func (s *rules) zoneOf(source netip.Addr) string {
 	source = source.Unmap()
 	for _, subnet := range s.vpc.Subnets {
 		if subnet.Sources.Contains(source) {
-			return s.in(subnet.AZ)
+			return subnet.AZ
 		}
 	}
-	return s.caches[0]
+	return s.zones[0]
 }
 
 // private returns the most specific private zone that contains a name. There is

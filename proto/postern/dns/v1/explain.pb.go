@@ -155,7 +155,9 @@ type Question struct {
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Type  string                 `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"` // A by default
 	// Id of a place, with or without the prefix of its process; empty means all places.
-	Place         string `protobuf:"bytes,3,opt,name=place,proto3" json:"place,omitempty"`
+	Place string `protobuf:"bytes,3,opt,name=place,proto3" json:"place,omitempty"`
+	// Whether to follow a Resolver rule to the resolver of another VPC, and report the outcomes there.
+	FollowRules   bool `protobuf:"varint,4,opt,name=follow_rules,json=followRules,proto3" json:"follow_rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -209,6 +211,13 @@ func (x *Question) GetPlace() string {
 		return x.Place
 	}
 	return ""
+}
+
+func (x *Question) GetFollowRules() bool {
+	if x != nil {
+		return x.FollowRules
+	}
+	return false
 }
 
 // Explanation holds the answers of one process's places at one instant.
@@ -1204,11 +1213,12 @@ var File_postern_dns_v1_explain_proto protoreflect.FileDescriptor
 
 const file_postern_dns_v1_explain_proto_rawDesc = "" +
 	"\n" +
-	"\x1cpostern/dns/v1/explain.proto\x12\x0epostern.dns.v1\"H\n" +
+	"\x1cpostern/dns/v1/explain.proto\x12\x0epostern.dns.v1\"k\n" +
 	"\bQuestion\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x14\n" +
-	"\x05place\x18\x03 \x01(\tR\x05place\"\xdc\x01\n" +
+	"\x05place\x18\x03 \x01(\tR\x05place\x12!\n" +
+	"\ffollow_rules\x18\x04 \x01(\bR\vfollowRules\"\xdc\x01\n" +
 	"\vExplanation\x12\x10\n" +
 	"\x03now\x18\x01 \x01(\x03R\x03now\x12\x14\n" +
 	"\x05speed\x18\x02 \x01(\x01R\x05speed\x12\x12\n" +

@@ -1,0 +1,64 @@
+package dnsprop
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/miekg/dns"
+
+	"github.com/posternhq/postern/dnsprop/message"
+	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
+)
+
+// inboundPlace returns a function that finds, among places, the resolver behind a VPC's inbound endpoint.
+func (s *Server) inboundPlace(places []place) func(message.Target) *place {
+	return func(t message.Target) *place {
+		// An invalid address selects the VPC's first zone.
+		at, _ := netip.ParseAddrPort(t.Address)
+		for i, p := range places {
+			if p.resolver != nil && p.is(s.vpcID(t.VPC)) && p.az == p.resolver.ZoneOf(at.Addr()) {
+				return &places[i]
+			}
+		}
+		return nil
+	}
+}
+
+// followRule returns the outcomes of a question after a Resolver rule has forwarded it. Like forwardTo, it uses the
+// first target that answers. It returns the outcome itself if that target lies outside the simulation.
+func (i *inquiry) followRule(outcome *dnsv1.Outcome, r message.Reply) []*dnsv1.Outcome {
+	if i.inbound == nil || outcome.GetResult() != nil || r.Targets == nil {
+		return []*dnsv1.Outcome{outcome}
+	}
+	for _, target := range r.Targets {
+		if target.VPC == "" && !target.Assigned {
+			return []*dnsv1.Outcome{outcome}
+		}
+		if target.VPC == "" || i.hops == maxHops {
+			continue
+		}
+		if p := i.inbound(target); p != nil {
+			return i.explainForwarded(outcome, r, p)
+		}
+	}
+	outcome.Result = &dnsv1.Result{Rcode: dns.RcodeToString[dns.RcodeServerFailure]}
+	return []*dnsv1.Outcome{outcome}
+}
+
+// explainForwarded continues an outcome at the resolver of another VPC.
+func (i *inquiry) explainForwarded(outcome *dnsv1.Outcome, r message.Reply, p *place) []*dnsv1.Outcome {
+	next := *i
+	next.hops++
+	if r.Next != "" {
+		next.query.Name = r.Next
+		next.query.Key = dns.CanonicalName(r.Next)
+	}
+	outcomes := next.explain(*p).GetOutcomes()
+	for _, o := range outcomes {
+		o.Links = slices.Concat(outcome.GetLinks(), o.GetLinks())
+		if o.GetResult() != nil {
+			o.Result.Records = slices.Concat(zoneFileLines(r.Answer), o.GetResult().GetRecords())
+		}
+	}
+	return outcomes
+}
