@@ -220,6 +220,8 @@ func (s *Server) registerServices() {
 		Save:        s.saveBackup,
 		RecordCall:  s.recordCall,
 		EditedSince: apigateway.EditedSince,
+
+		AuthorizeServiceCall: s.relay.Authorize,
 	}))
 	clusterv1.RegisterPeerServer(s.rpc, peerServer{
 		PeerServer:   s.node.PeerServer(),

@@ -102,47 +102,67 @@ func (r *Relay) CallService(ctx context.Context, in *syncv1.CallServiceRequest) 
 
 // Call implements integration.Relay. It trusts the credentials in the request.
 func (r *Relay) Call(ctx context.Context, in *syncv1.CallServiceRequest) (*syncv1.CallServiceResponse, error) {
-	if err := r.Check(in.GetService()); err != nil {
-		return nil, misconfigured("%v", err)
-	}
 	v := r.cfg.View()
-	caller, err := r.identityOf(v, in)
+	caller, err := r.assumeCredentials(v, in)
 	if err != nil {
 		return nil, err
 	}
-	q, err := parseRequest(in, caller.Account)
-	if err != nil {
-		return nil, err
-	}
-	answer, err := r.answer(ctx, v, caller, q)
-	if err != nil {
-		return nil, err
-	}
-	answer.header.Del("Content-Length")
-	return &syncv1.CallServiceResponse{
-		Status:  int32(answer.status),
-		Headers: integration.HeaderLines(answer.header),
-		Body:    answer.body.Bytes(),
-	}, nil
-}
-
-// answer returns the response that the service would send on AWS.
-func (r *Relay) answer(ctx context.Context, v *state.View, caller *identity.Holder, q *request) (*response, error) {
-	if q.operation == "" {
-		return q.unknownOperation(), nil
-	}
-	denial, err := r.authorize(v, caller, q)
-	if err != nil {
-		return nil, err
-	}
-	if denial != "" {
-		return q.accessDenied(denial), nil
+	q, refusal, err := r.decide(v, caller, in)
+	if err != nil || refusal != nil {
+		return refusal, err
 	}
 	answer, err := r.send(ctx, caller, q)
 	if err != nil {
 		return nil, err
 	}
-	return q.translate(answer), nil
+	return q.translate(answer).proto(), nil
+}
+
+// Authorize does what Call does, but sends nothing. It returns the response with which the service would refuse the
+// request, or nil. If the request is not complete, Authorize checks only the service and the credentials.
+func (r *Relay) Authorize(in *syncv1.CallServiceRequest, complete bool) (*syncv1.CallServiceResponse, error) {
+	v := r.cfg.View()
+	caller, err := r.assumeCredentials(v, in)
+	if err != nil || !complete {
+		return nil, err
+	}
+	_, refusal, err := r.decide(v, caller, in)
+	return refusal, err
+}
+
+// assumeCredentials returns the identity with which an integration calls its service.
+func (r *Relay) assumeCredentials(v *state.View, in *syncv1.CallServiceRequest) (*identity.Holder, error) {
+	if err := r.Check(in.GetService()); err != nil {
+		return nil, misconfigured("%v", err)
+	}
+	return r.identityOf(v, in)
+}
+
+// decide parses and authorizes a request. refusal is the response that the service would send on AWS without
+// performing the operation, or nil.
+func (r *Relay) decide(
+	v *state.View, caller *identity.Holder, in *syncv1.CallServiceRequest,
+) (q *request, refusal *syncv1.CallServiceResponse, err error) {
+	if q, err = parseRequest(in, caller.Account); err != nil {
+		return nil, nil, err
+	}
+	if q.operation == "" {
+		return q, q.unknownOperation().proto(), nil
+	}
+	denial, err := r.authorize(v, caller, q)
+	if err != nil || denial == "" {
+		return q, nil, err
+	}
+	return q, q.accessDenied(denial).proto(), nil
+}
+
+func (r *response) proto() *syncv1.CallServiceResponse {
+	r.header.Del("Content-Length")
+	return &syncv1.CallServiceResponse{
+		Status:  int32(r.status),
+		Headers: integration.HeaderLines(r.header),
+		Body:    r.body.Bytes(),
+	}
 }
 
 // send signs a request and sends it to its service.

@@ -12,6 +12,8 @@ const (
 	ExitDid      ExitCode = 0
 	ExitCouldNot ExitCode = 1
 	ExitUsage    ExitCode = 2
+	// ExitUnknown means that a check lacks the evidence for a verdict.
+	ExitUnknown ExitCode = 2
 )
 
 func (c ExitCode) Error() string { return fmt.Sprintf("exit code %d", int(c)) }

@@ -2,8 +2,6 @@ package vpc
 
 import (
 	"context"
-	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
@@ -26,11 +24,14 @@ type whyCmd struct {
 // Help is shown by `postern vpc why --help`.
 func (whyCmd) Help() string {
 	return `Follows a request hop by hop, and names the first thing that stops it. For a URL, the hops are the name, the routes,
-network ACLs and security groups, any load balancer, the TLS handshake, the API, stage and method, and the policies.
-For any other target, the command follows only the network path.
+network ACLs and security groups, any load balancer, the TLS handshake, each step that an edge takes, and the way to
+the backend. Every edge, canary and target is followed. For any other target, the command follows only the network path.
 
 No request is sent, and no authorizer or backend is called. The client is the one that postern vpc exec would start,
-and need not exist yet. The exit code is 1 if the request is stopped on its way to every address of the target.
+and need not exist yet. The last line gives the verdict, and names everything that was not checked.
+
+The exit code is 0 if nothing stops the request, 1 if some or all requests are stopped, and 2 if an edge could not be
+asked.
 
 Examples:
   postern vpc why offices https://a1b2c3d4e5.execute-api.us-west-2.amazonaws.com/prod/pets
@@ -75,83 +76,16 @@ func (c *whyCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
-	reached := printAnswer(g, answer)
-	if !reached {
+	if g.Output == "json" {
+		cli.JSON(g.Stdout, explanationOf(answer))
+	} else {
+		printExplanation(g, answer)
+	}
+	switch verdictOf(answer) {
+	case adminv1.Verdict_VERDICT_REACHED, adminv1.Verdict_VERDICT_UNCHECKED:
+		return nil
+	case adminv1.Verdict_VERDICT_STOPPED, adminv1.Verdict_VERDICT_PARTIAL:
 		return cli.ExitCouldNot
 	}
-	return nil
-}
-
-func printAnswer(g *cli.Globals, answer *adminv1.ExplainConnectionResponse) (reached bool) {
-	type hop struct {
-		Kind      string `json:"kind"`
-		Subject   string `json:"subject"`
-		Passes    bool   `json:"passes"`
-		Ignored   bool   `json:"ignored"`
-		Detail    string `json:"detail"`
-		Unchecked bool   `json:"unchecked,omitempty"`
-	}
-	type path struct {
-		Source  string `json:"source"`
-		Address string `json:"address"`
-		Reached bool   `json:"reached"`
-		Hops    []hop  `json:"hops"`
-	}
-	list := []path{}
-	for _, p := range answer.GetPaths() {
-		reached = reached || p.GetReached()
-		shown := path{p.GetSource(), p.GetAddress(), p.GetReached(), nil}
-		for _, h := range p.GetHops() {
-			shown.Hops = append(shown.Hops, hop{h.GetKind(), h.GetSubject(), h.GetPasses(), h.GetIgnored(), h.GetDetail(), h.GetUnchecked()})
-		}
-		list = append(list, shown)
-	}
-	if g.Output == "json" {
-		cli.JSON(g.Stdout, struct {
-			Paths        []path   `json:"paths"`
-			CapturedAPIs []string `json:"captured_apis,omitempty"`
-		}{list, answer.GetCapturedApis()})
-		return reached
-	}
-	for _, p := range list {
-		result := "reached"
-		if !p.Reached {
-			result = "not reached"
-		} else if slices.ContainsFunc(p.Hops, func(h hop) bool { return h.Unchecked }) {
-			result = "reached, as far as it was checked"
-		}
-		cli.Fprintln(g.Stdout, fmt.Sprintf("%s → %s: %s", p.Source, p.Address, result))
-		rows := [][]string{}
-		for _, h := range p.Hops {
-			verdict := "passes"
-			switch {
-			case !h.Passes:
-				verdict = "STOPS"
-			case h.Ignored:
-				verdict = "ignored"
-			case h.Unchecked:
-				verdict = "unchecked"
-			}
-			rows = append(rows, []string{"  " + verdict, h.Kind, h.Subject, h.Detail})
-		}
-		cli.Table(g.Stdout, rows)
-	}
-	printRefusal(g, answer)
-	if captured := answer.GetCapturedApis(); len(captured) > 0 {
-		cli.Fprintln(g.Stdout,
-			"The private DNS of the endpoint keeps clients in its VPC from calling these public APIs by their usual names: "+strings.Join(captured, ", "))
-	}
-	return reached
-}
-
-// printRefusal prints how the deciding policy of the first refused request came to its result.
-func printRefusal(g *cli.Globals, answer *adminv1.ExplainConnectionResponse) {
-	for _, path := range answer.GetPaths() {
-		for _, p := range path.GetRefusal().GetPolicies() {
-			if p.GetDecided() && p.GetEffect() != "allow" && p.GetText() != "" {
-				cli.Fprintf(g.Stdout, "\nThe %s policy:\n%s", p.GetKind(), cli.Lines(p.GetText()))
-				return
-			}
-		}
-	}
+	return cli.ExitUnknown
 }

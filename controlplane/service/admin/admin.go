@@ -31,6 +31,7 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
 // Membership is the part of the consensus group's interface that the admin service uses.
@@ -77,6 +78,8 @@ type Config struct {
 	Servers    Servers
 	// RecordCall stores a warning if a call would fail on AWS.
 	RecordCall func(*statev1.ObservedCall)
+	// AuthorizeServiceCall decides the call of an AWS service integration without making it; see relay.Relay.Authorize.
+	AuthorizeServiceCall func(call *syncv1.CallServiceRequest, complete bool) (*syncv1.CallServiceResponse, error)
 	// Save writes a backup of the state v to w.
 	Save func(ctx context.Context, w io.Writer, v *state.View, at time.Time) error
 	// EditedSince reports whether an API has been edited since one of its deployments was created. If it is

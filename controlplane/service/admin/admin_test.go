@@ -82,9 +82,12 @@ type lab struct {
 	places *registered
 }
 
+// noAnswers stands for a cluster without connected edges and DNS servers.
+var noAnswers = answering(func(syncv1.Domain, *syncv1.Query) *Asked { return &Asked{} })
+
 func newLab(t *testing.T) *lab {
 	l := &lab{Lab: servicetest.NewLab(t, ec2.New), node: &oneNode{leads: true}, places: &registered{}}
-	l.AdminServer = New(Config{Config: l.Config, Membership: l.node, Places: l.places, AllowReset: true})
+	l.AdminServer = New(Config{Config: l.Config, Membership: l.node, Places: l.places, Questions: noAnswers, AllowReset: true})
 	return l
 }
 
@@ -338,7 +341,7 @@ func TestOtherAccounts(t *testing.T) {
 	l := newLab(t)
 	cfg := l.Config
 	cfg.Guarded, cfg.Keyring = true, servicetest.Keyring(t)
-	guarded := New(Config{Config: cfg, Membership: l.node, Places: l.places})
+	guarded := New(Config{Config: cfg, Membership: l.node, Places: l.places, Questions: noAnswers})
 	as := func(account string) context.Context {
 		md, _ := metadata.FromIncomingContext(servicetest.As(l.Context(), account, servicetest.Region))
 		return metadata.NewIncomingContext(l.Context(), metadata.Join(md, metadata.Pairs(envelope.Principal, "arn:aws:iam::"+account+":root")))

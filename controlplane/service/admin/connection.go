@@ -12,16 +12,14 @@ import (
 	"github.com/posternhq/postern/controlplane/service/ec2"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/backendtls"
+	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-const (
-	// maxPaths limits the work of one trace, because the choices at successive hops multiply.
-	maxPaths = 256
-	// hopPaths is the kind of the hop that reports this limit.
-	hopPaths = "other paths"
-)
+// maxPaths limits the work of one trace, because the choices at successive hops multiply.
+const maxPaths = 256
 
 // trace is one explanation in progress. The files trace*.go follow the target's name, the network and the request.
 type trace struct {
@@ -34,6 +32,7 @@ type trace struct {
 	target target
 	// response collects the paths. The traces behind load balancers and VPC links share it.
 	response *adminv1.ExplainConnectionResponse
+	edges    *edgeSurvey
 	// balancers counts the load balancers that the trace has passed.
 	balancers int
 	// verifier checks certificates if an integration sends the request. Otherwise it is nil.
@@ -61,12 +60,16 @@ func (a *server) ExplainConnection(ctx context.Context, req *adminv1.ExplainConn
 		return nil, apierr.BadRequest("A method, headers and a signer apply only to a request: give a URL as the target")
 	}
 	t.response = &adminv1.ExplainConnectionResponse{}
+	t.edges = &edgeSurvey{results: map[string][]*edgev1.ProbeResult{}}
 	if named {
 		err = t.followName()
 	} else {
 		err = t.followInterfaces()
 	}
 	if err != nil {
+		return nil, err
+	}
+	if err := t.surveyEdges(); err != nil {
 		return nil, err
 	}
 	conclude(t.response)
@@ -113,7 +116,7 @@ func (t *trace) branch(p *adminv1.ConnectionPath, choices []string, follow func(
 		}
 		p.Choices = append(p.Choices, choice)
 		if len(t.response.GetPaths()) > maxPaths {
-			addUnchecked(p, hopPaths, "", "the request has too many possible paths, so the remaining paths were not followed")
+			addUnchecked(p, hopkind.OtherPaths, "", "the request has too many possible paths, so the remaining paths were not followed")
 			return nil
 		}
 		if err := follow(i, p); err != nil {

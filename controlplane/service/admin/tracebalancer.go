@@ -10,6 +10,7 @@ import (
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -36,6 +37,7 @@ func (t *trace) publicBalancer(address netip.Addr) (*reach.Balancer, reach.Inter
 // enterBalancer adds to p the hops from the client to an interface of a load balancer, and those behind it. public
 // is set if the client connects to the interface's public address.
 func (t *trace) enterBalancer(p *adminv1.ConnectionPath, b *reach.Balancer, node reach.Interface, public bool) error {
+	t.edges.needed = true
 	port, source := t.target.port, t.client.address
 	var hops []reach.Hop
 	switch {
@@ -43,6 +45,7 @@ func (t *trace) enterBalancer(p *adminv1.ConnectionPath, b *reach.Balancer, node
 		if address, ok := parseAddress(p.GetAddress()); ok && t.client.inVPC && t.client.function == nil {
 			addHops(p, reach.Outbound(t.view, t.client.at, address, port)...)
 			if !p.GetReached() {
+				p.ConnectionFails = true
 				return nil
 			}
 		}
@@ -56,6 +59,7 @@ func (t *trace) enterBalancer(p *adminv1.ConnectionPath, b *reach.Balancer, node
 		hops = t.client.path(t.view, node, port)
 	}
 	addHops(p, t.withheld(node, hops)...)
+	p.ConnectionFails = !p.GetReached()
 	return t.followListener(p, b, node, source)
 }
 
@@ -90,7 +94,7 @@ func (t *trace) addListenerTLS(p *adminv1.ConnectionPath, b *reach.Balancer, l *
 	if t.target.url == nil || protocol == loadbalancer.TCP {
 		return
 	}
-	hop := reach.Hop{Kind: hopTLS, Subject: t.target.host}
+	hop := reach.Hop{Kind: hopkind.TLS, Subject: t.target.host}
 	var names []string
 	for _, arn := range balancing.Certificates(l) {
 		names = append(names, balancing.Beside(t.view, b.Record, arn).GetAcmCertificate().GetDetail().GetSubjectAlternativeNames()...)

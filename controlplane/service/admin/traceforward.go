@@ -3,7 +3,10 @@ package admin
 import (
 	"fmt"
 	"net/netip"
+	"net/textproto"
 	"slices"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/model/reach"
@@ -200,7 +203,20 @@ func (f forwarding) behind(g *statev1.TargetGroup, m balancing.Member) *trace {
 	}
 	next.target.url = &u
 	next.unverified = true
+	if loadbalancer.IsHTTP(f.protocol) {
+		next.req = proto.CloneOf(f.req)
+		next.req.Headers = canonicalHeaders(f.req.GetHeaders())
+	}
 	return &next
+}
+
+// canonicalHeaders returns the headers with their names in canonical form, as an application load balancer sends them.
+func canonicalHeaders(headers map[string]string) map[string]string {
+	canonical := map[string]string{}
+	for name, value := range headers {
+		canonical[textproto.CanonicalMIMEHeaderKey(name)] = value
+	}
+	return canonical
 }
 
 // followReceiver adds to p the hops inside the load balancer, endpoint or server at which a leg ends.

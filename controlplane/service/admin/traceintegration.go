@@ -1,81 +1,140 @@
 package admin
 
 import (
+	"fmt"
 	"strings"
 
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/posternhq/postern/controlplane/model/execution"
-	"github.com/posternhq/postern/controlplane/model/functionaccess"
-	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/state"
-	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/dataplane/permission"
 	"github.com/posternhq/postern/internal/aws/lambda"
+	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// followIntegration adds to p the hops behind an API. d is the decision that has let the request pass. The backend is
+// firstErrorStatus is the lowest HTTP status that reports an error.
+const firstErrorStatus = 400
+
+// followBackend adds to p the hops behind an API, for the request that the edge's dry run would send. The backend is
 // never called, so a hop is unchecked unless the configuration decides it.
-func (t *trace) followIntegration(p *adminv1.ConnectionPath, d *edgev1.Decision) error {
-	api := t.view.Find(statev1.Type_TYPE_REST_API, "", d.GetApiId())
-	if api == nil || d.GetResourcePath() == "" {
-		return nil
-	}
-	if !t.admin.mayUse(t.caller, api) {
-		addUnchecked(p, hopIntegration, "", "only the API's account can follow the request further")
-		return nil
-	}
-	k := api.GetKey()
-	if t.addMethodSettings(p, k, d); !p.GetReached() {
-		return nil
-	}
-	in, variables := t.deployedIntegration(k, d)
-	stage := functionaccess.Stage{Variables: variables}
-	function, isFunction := stage.Function(in.GetUri())
+func (t *trace) followBackend(p *adminv1.ConnectionPath, run *dryRun) error {
+	backend := run.result.GetBackend()
+	api := t.view.Find(statev1.Type_TYPE_REST_API, "", run.result.GetDecision().GetApiId())
 	switch {
-	case in.GetConnectionType() == "VPC_LINK":
-		return t.followLink(p, d)
-	case in.GetType() == mapping.Mock && len(in.GetRequestTemplates().GetEntries()) == 0:
-		addUnchecked(p, hopIntegration, mapping.Mock,
-			"has no request template, so it returns 500 unless the request's body gives a statusCode")
-	case in.GetType() == mapping.Mock:
-		addHops(p, reach.Hop{Kind: hopIntegration, Subject: mapping.Mock, Passes: true, Detail: "responds without a backend"})
-	case in.GetType() == mapping.HTTP || in.GetType() == mapping.HTTPProxy:
-		addUnchecked(p, hopIntegration, in.GetType(), "calls "+in.GetUri()+", which was not contacted")
-	case isFunction:
-		t.addFunction(p, k, function)
-	case !permission.UsesCaller(in.GetCredentials()) && !t.gatewayMayAssume(k, in.GetCredentials()):
-		addHops(p, reach.Hop{
-			Kind:    hopIntegration,
-			Subject: in.GetCredentials(),
-			Detail:  "500: the role must exist and trust apigateway.amazonaws.com, without a condition on aws:SourceAccount or aws:SourceArn",
-		})
+	case backend == nil:
+		if p.GetStatus() >= firstErrorStatus {
+			addHops(p, reach.Hop{Kind: hopkind.Response, Detail: fmt.Sprintf("%d: the API responds with an error status", p.GetStatus())})
+		}
+		return nil
+	case api == nil || !t.admin.mayUse(t.caller, api):
+		addUnchecked(p, hopkind.Server, "", "only the API's account can follow the request further")
+		return nil
+	case backend.GetFunctionArn() != "":
+		t.addFunction(p, api.GetKey(), backend.GetFunctionArn())
+	case backend.GetService() != "":
+		t.addServiceCall(p, api.GetKey(), backend)
+	case backend.GetLinkId() != "":
+		return t.followLink(p, api, run)
 	default:
-		addUnchecked(p, hopIntegration, in.GetCredentials(), "whether the policies allow the call to the service depends on the mapped request")
+		addUnchecked(p, hopkind.Server, backend.GetHeaders()["Host"], "was not contacted")
+	}
+	return t.mapStatus(p, run, edgev1.BackendFailure_BACKEND_FAILURE_CONFIGURATION)
+}
+
+// mapStatus replaces the backend's status in p with the status that the API returns for it. If p has stopped without
+// a response from the backend, failure says how the edge sees that.
+func (t *trace) mapStatus(p *adminv1.ConnectionPath, run *dryRun, failure edgev1.BackendFailure) error {
+	fromBackend := p.GetStatus()
+	probe := proto.CloneOf(run.probe)
+	switch {
+	case fromBackend != 0:
+		probe.BackendStatus = fromBackend
+	case p.GetReached():
+		return nil
+	default:
+		probe.BackendFailure = failure
+	}
+	results, err := t.askEdges(probe)
+	if err != nil {
+		return err
+	}
+	var result *edgev1.ProbeResult
+	for _, r := range results {
+		if r.GetDecision().GetEdge() == run.edges[0] {
+			result = r
+		}
+	}
+	p.Status = result.GetStatus()
+	mapped := fmt.Sprintf("the integration turns the backend's status %d into %d", fromBackend, p.GetStatus())
+	switch {
+	case !p.GetReached():
+		if last := p.GetHops()[len(p.GetHops())-1]; fromBackend != 0 && p.GetStatus() != 0 && p.GetStatus() != fromBackend {
+			last.Detail += " (" + mapped + ")"
+		}
+	case p.GetStatus() == 0:
+		addUnchecked(p, hopkind.Response, "", "the integration's response depends on the backend's body")
+	case result.GetRefusedAt() != edgev1.ProbeStep_PROBE_STEP_UNSPECIFIED:
+		addHops(p, reach.Hop{Kind: hopkind.Response, Detail: refusalDetail(result)})
+	case p.GetStatus() != fromBackend:
+		addHops(p, reach.Hop{Kind: hopkind.Response, Passes: p.GetStatus() < firstErrorStatus, Detail: mapped})
 	}
 	return nil
 }
 
-// gatewayMayAssume reports whether API Gateway can assume a role for an API.
-func (t *trace) gatewayMayAssume(api *statev1.Key, arn string) bool {
-	role := identity.ServiceRole{
-		Service:     "apigateway.amazonaws.com",
-		Session:     "BackplaneAssumeRoleSession",
-		Account:     api.GetAccount(),
-		Region:      api.GetRegion(),
-		ARN:         arn,
-		OmitsSource: true,
+// addServiceCall adds the hops of a call to another AWS service. The code that makes such calls decides them.
+func (t *trace) addServiceCall(p *adminv1.ConnectionPath, api *statev1.Key, backend *edgev1.BackendRequest) {
+	hop := reach.Hop{Kind: hopkind.Permission, Subject: backend.GetCredentials()}
+	if permission.UsesCaller(backend.GetCredentials()) || t.admin.cfg.AuthorizeServiceCall == nil {
+		addUnchecked(p, hop.Kind, hop.Subject, "the service checks the credentials when it is called")
+		return
 	}
-	return role.Assume(t.view, t.admin.cfg.Now()) != nil
+	call := &syncv1.CallServiceRequest{
+		Account:     api.GetAccount(),
+		ApiRegion:   api.GetRegion(),
+		ApiId:       api.GetId(),
+		Credentials: backend.GetCredentials(),
+		Region:      backend.GetRegion(),
+		Service:     backend.GetService(),
+		Method:      backend.GetMethod(),
+		Target:      requestURI(backend.GetUrl()),
+		Body:        backend.GetBody(),
+	}
+	for name, value := range backend.GetHeaders() {
+		if name != "Host" {
+			call.Headers = append(call.Headers, &syncv1.Header{Name: name, Value: []byte(value)})
+		}
+	}
+	refusal, err := t.admin.cfg.AuthorizeServiceCall(call, !backend.GetIncomplete())
+	switch {
+	case err != nil:
+		hop.Detail = status.Convert(err).Message()
+		addHops(p, hop)
+	case backend.GetIncomplete():
+		addUnchecked(p, hop.Kind, hop.Subject, "whether the policies allow the call depends on data that a dry run lacks, such as the body")
+	case refusal != nil:
+		hop.Detail = fmt.Sprintf("%s responds with %d: %s", backend.GetService(), refusal.GetStatus(), strings.TrimSpace(string(refusal.GetBody())))
+		addHops(p, hop)
+		p.Status = uint32(refusal.GetStatus())
+	default:
+		hop.Passes = true
+		hop.Detail = "may make the call"
+		addHops(p, hop)
+		addUnchecked(p, hopkind.Server, backend.GetService(), "was not contacted")
+	}
 }
 
-// addFunction adds the hop of a Lambda function that API Gateway may invoke.
+// addFunction adds the hops of a Lambda function that API Gateway may invoke.
 func (t *trace) addFunction(p *adminv1.ConnectionPath, api *statev1.Key, arn string) {
 	name, qualifier := lambda.Split(arn)
 	if _, registered := lambda.CompileEndpoints(t.view.Settings().GetFunctions()).Find(arn); registered {
-		addUnchecked(p, hopIntegration, name, "runs on a server that was registered for it, which was not contacted")
+		addUnchecked(p, hopkind.Server, name, "runs on a server that was registered for it, which was not contacted")
 		return
 	}
 	key := state.Key{Type: statev1.Type_TYPE_FUNCTION, Account: api.GetAccount(), Region: api.GetRegion(), ID: name}
@@ -85,10 +144,10 @@ func (t *trace) addFunction(p *adminv1.ConnectionPath, api *statev1.Key, arn str
 	}
 	root := t.view.Get(key)
 	if key.Account != api.GetAccount() && (root == nil || !t.admin.mayUse(t.caller, root)) {
-		addUnchecked(p, hopIntegration, name, "is a function of account "+key.Account)
+		addUnchecked(p, hopkind.Server, name, "is a function of account "+key.Account)
 		return
 	}
-	hop := reach.Hop{Kind: hopIntegration, Subject: name}
+	hop := reach.Hop{Kind: hopkind.Integration, Subject: name}
 	version := execution.Version(t.view, root, qualifier)
 	reserved := root.GetFunction().GetReservedConcurrency()
 	_, roleErr := execution.Role(t.view, key.Account, key.Region, version.GetFunction().GetConfiguration().GetRole())
@@ -104,5 +163,7 @@ func (t *trace) addFunction(p *adminv1.ConnectionPath, api *statev1.Key, arn str
 		hop.Passes = true
 		hop.Detail = "is deployed, and API Gateway can invoke it"
 	}
-	addHops(p, hop)
+	if addHops(p, hop); p.GetReached() {
+		addUnchecked(p, hopkind.Server, name, "the function's result is known only when it is invoked")
+	}
 }

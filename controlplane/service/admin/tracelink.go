@@ -1,92 +1,100 @@
 package admin
 
 import (
-	"cmp"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/model/reach"
-	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
-	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// followLink adds to p the hops behind an API whose method calls its backend through a VPC link. d is the decision
-// that has let the request pass. Only the API's owner gets these hops.
-func (t *trace) followLink(p *adminv1.ConnectionPath, d *edgev1.Decision) error {
-	api := t.view.Find(statev1.Type_TYPE_REST_API, "", d.GetApiId())
-	if api == nil || !t.admin.mayUse(t.caller, api) {
-		return nil
-	}
-	in, variables := t.deployedIntegration(api.GetKey(), d)
-	if in.GetConnectionType() != "VPC_LINK" {
-		return nil
-	}
-	id, idErr := mapping.FillVariables(in.GetConnectionId(), variables)
-	arn, arnErr := mapping.FillVariables(in.GetIntegrationTarget(), variables)
+// followLink adds to p the hops of a request that an API's integration sends through a VPC link.
+func (t *trace) followLink(p *adminv1.ConnectionPath, api *statev1.Record, run *dryRun) error {
+	backend := run.result.GetBackend()
+	id := backend.GetLinkId()
 	link := reach.FindLink(t.view, api.GetKey().GetAccount(), api.GetKey().GetRegion(), id)
-	to, err := loadbalancer.Compile(t.view.Settings().GetLoadBalancers()).Resolve(id, reach.Link(t.view, link), arn)
-	if err := cmp.Or(idErr, arnErr, err); err != nil {
-		addHops(p, reach.Hop{Kind: reach.KindLink, Subject: id, Detail: err.Error()})
+	b := reach.BalancerOf(t.view, balancing.Beside(t.view, api, backend.GetBalancerArn()))
+	next, err := t.traceOfIntegration(backend)
+	switch {
+	case backend.GetBalancerArn() == "":
+		addUnchecked(p, reach.KindLink, id, "leads to an address from the settings, which was not contacted")
 		return nil
-	}
-	next, known := t.throughLink(in, variables)
-	if len(to.Routes) == 0 || !known {
-		addUnchecked(p, reach.KindLink, id, "the load balancer's address comes from a setting, or its port from the request")
+	case link == nil || b == nil || err != nil:
+		addUnchecked(p, reach.KindLink, id, "the edge has a link or a load balancer that no longer exists")
 		return nil
+	case backend.GetIncomplete():
+		addUnchecked(p, hopkind.Integration, "", "the request to the backend depends on data that a dry run lacks, such as the body")
 	}
-	b := reach.BalancerOf(t.view, balancing.Beside(t.view, api, to.Routes[0].GetBalancerArn()))
+	// An edge picks a random leg, and tries another leg only if the connection is refused.
 	legs := b.FromLink(link, next.target.port)
-	// Edges use an open path if there is one.
-	leg := legs[max(0, slices.IndexFunc(legs, reach.Leg.Passes))]
-	addHops(p, leg.Hops...)
-	return next.followListener(p, b, leg.To, leg.Source)
-}
-
-// deployedIntegration returns the integration of the method in a decision, and the variables of its stage.
-func (t *trace) deployedIntegration(api *statev1.Key, d *edgev1.Decision) (*apigatewayv1.Integration, map[string]string) {
-	m, stage := t.deployedMethod(api, d)
-	return m.GetMethodIntegration(), stage.GetVariables().GetEntries()
-}
-
-// throughLink returns the trace of the request that an integration sends. It returns false if the host or port of
-// the URI depends on the request. If only the path does, the trace ends where the network ends.
-func (t *trace) throughLink(in *apigatewayv1.Integration, variables map[string]string) (*trace, bool) {
-	uri, err := mapping.FillVariables(in.GetUri(), variables)
-	if err != nil {
-		return nil, false
+	isRefused := func(leg reach.Leg) bool { return leg.Refused }
+	if accepted := slices.DeleteFunc(slices.Clone(legs), isRefused); len(accepted) > 0 {
+		legs = accepted
+	} else {
+		legs = legs[:1]
 	}
-	u, err := url.Parse(uri)
+	var choices []string
+	for _, leg := range legs {
+		choices = append(choices, "through the link to "+leg.To.Address().String())
+	}
+	return t.branch(p, choices, func(i int, p *adminv1.ConnectionPath) error {
+		known := len(t.response.GetPaths())
+		addHops(p, legs[i].Hops...)
+		if err := next.followListener(p, b, legs[i].To, legs[i].Source); err != nil {
+			return err
+		}
+		for _, branch := range append([]*adminv1.ConnectionPath{p}, t.response.GetPaths()[known:]...) {
+			if err := t.mapStatus(branch, run, next.linkFailure(branch, b, legs[i])); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// linkFailure returns how an edge sees a path through a VPC link that stops without a response. Everything up to the end
+// of the TLS handshake counts as connecting through the link. Behind a TCP listener, the target takes part in the handshake.
+func (t *trace) linkFailure(p *adminv1.ConnectionPath, b *reach.Balancer, leg reach.Leg) edgev1.BackendFailure {
+	protocol := balancing.ListenerOn(b.LoadBalancer, t.target.port).GetListener().GetProtocol()
+	last := p.GetHops()[len(p.GetHops())-1]
+	inHandshake := t.target.url.Scheme == "https" && (protocol == loadbalancer.TCP || last.GetKind() == hopkind.TLS)
+	if !leg.Passes() || inHandshake {
+		return edgev1.BackendFailure_BACKEND_FAILURE_CONFIGURATION
+	}
+	return edgev1.BackendFailure_BACKEND_FAILURE_NETWORK
+}
+
+// traceOfIntegration returns the trace of the request that an integration sends.
+func (t *trace) traceOfIntegration(backend *edgev1.BackendRequest) (*trace, error) {
+	u, err := url.Parse(backend.GetUrl())
 	if err != nil {
-		return nil, false
+		return nil, err
 	}
 	next := *t
 	next.client.role = ""
-	next.verifyAsIntegration(in.GetTlsConfig().GetInsecureSkipVerification())
+	next.verifyAsIntegration(backend.GetInsecure())
 	next.target = target{host: strings.ToLower(u.Hostname()), port: httpsPort, url: u}
 	if port, err := strconv.ParseInt(u.Port(), 10, 32); err == nil {
 		next.target.port = int32(port)
 	} else if u.Scheme == "http" {
 		next.target.port = httpPort
 	}
-	if strings.Contains(uri, "{") || len(in.GetRequestParameters().GetEntries()) > 0 {
-		next.target.url = nil
+	next.req = &adminv1.ExplainConnectionRequest{Method: backend.GetMethod(), Headers: backend.GetHeaders()}
+	return &next, nil
+}
+
+// requestURI returns the path and query of a URL that an edge has built.
+func requestURI(rawURL string) string {
+	u, err := url.Parse(rawURL)
+	if err != nil {
+		return rawURL
 	}
-	next.req = proto.CloneOf(t.req)
-	next.req.Signer = ""
-	if method := in.GetHttpMethod(); method != "ANY" {
-		next.req.Method = method
-	}
-	if in.GetType() != "HTTP_PROXY" {
-		next.req.Headers = nil
-	}
-	return &next, true
+	return u.RequestURI()
 }

@@ -5,14 +5,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/aws/servicehost"
+	"github.com/posternhq/postern/internal/vpc/hopkind"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 )
-
-// hopName is the kind of the hop that resolves the target's name.
-const hopName = "name"
 
 // followName resolves the target's name as the client would, and follows each resulting address.
 func (t *trace) followName() error {
@@ -23,18 +21,46 @@ func (t *trace) followName() error {
 	if t.client.function != nil && servicehost.IsService(host) {
 		return t.followHost()
 	}
-	explained, err := t.admin.explainName(t.ctx, &dnsv1.Question{Name: host, Type: "A", Place: t.client.resolver()})
+	question := &dnsv1.Question{Name: host, Type: "A", Place: t.client.resolver(), FollowRules: true}
+	explained, err := t.admin.explainName(t.ctx, question)
 	if err != nil {
 		return err
 	}
+	var outcomes []*dnsv1.Outcome
+	for _, server := range explained.GetServers() {
+		outcomes = append(outcomes, server.GetExplanation().GetPlaces()[0].GetOutcomes()...)
+	}
+	if err := t.followOutcomes(outcomes); err != nil {
+		return err
+	}
+	if unreached := explained.GetUnreached(); len(unreached) > 0 {
+		t.addDoubtAboutName("these DNS servers could not be asked, and may give another answer: " + listed(unreached))
+	}
+	return nil
+}
+
+// addDoubtAboutName begins every path with an unchecked hop.
+func (t *trace) addDoubtAboutName(detail string) {
+	for _, p := range t.response.GetPaths() {
+		doubt := &adminv1.Hop{Kind: hopkind.Name, Subject: t.target.host, Passes: true, Unchecked: true, Detail: detail}
+		p.Hops = slices.Insert(p.Hops, 0, doubt)
+	}
+}
+
+// followOutcomes follows each answer that the client's resolver can give. There are several while a DNS change is
+// propagating, because the name servers then disagree.
+func (t *trace) followOutcomes(outcomes []*dnsv1.Outcome) error {
+	host := t.target.host
 	followed := map[string]bool{}
-	// While a DNS change is propagating, name servers disagree, so the resolver has several possible
-	// answers. Follow each of them.
-	for _, o := range explained.GetServers()[0].GetExplanation().GetPlaces()[0].GetOutcomes() {
+	for _, o := range outcomes {
 		if o.GetResult() == nil {
-			return apierr.New(apierr.KindInvalid, "InvalidParameterValue",
-				"The resolver %s forwards %s to another server: use the address that this server returns as the target",
-				t.client.resolver(), host)
+			server := ""
+			if links := o.GetLinks(); len(links) > 0 {
+				server = links[len(links)-1].GetForwarded()
+			}
+			addUnchecked(t.newPath(host), hopkind.Name, host, "is forwarded to the DNS server "+server+
+				" outside the simulation: to follow the request, give the address that this server returns as the target")
+			continue
 		}
 		if t.client.function != nil && o.GetResult().GetRcode() == "REFUSED" && !servicehost.IsAWS(host) {
 			return t.followHost()
@@ -43,7 +69,7 @@ func (t *trace) followName() error {
 		if len(addresses) == 0 && !followed[host] {
 			followed[host] = true
 			p := t.newPath(host)
-			addHops(p, reach.Hop{Kind: hopName, Subject: host, Detail: t.unresolved(o.GetResult())})
+			addHops(p, reach.Hop{Kind: hopkind.Name, Subject: host, Detail: t.unresolved(o.GetResult())})
 		}
 		for _, address := range addresses {
 			if followed[address.String()] {
@@ -51,7 +77,7 @@ func (t *trace) followName() error {
 			}
 			followed[address.String()] = true
 			p := t.newPath(address.String())
-			resolved := &reach.Hop{Kind: hopName, Subject: host, Passes: true, Detail: "resolves to " + address.String()}
+			resolved := &reach.Hop{Kind: hopkind.Name, Subject: host, Passes: true, Detail: "resolves to " + address.String()}
 			if err := t.followAddress(p, address, resolved); err != nil {
 				return err
 			}

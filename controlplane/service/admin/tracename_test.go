@@ -41,8 +41,8 @@ func TestExplainWayToAPI(t *testing.T) {
 	}{
 		{"captured", public, public + domain, []*dnsv1.Result{a("10.1.0.4")}, []string{"false API " + public + " is public, and " + endpoint + " serves private APIs only: it answers 403. " +
 			"Call the API by a custom domain name with an alias record, or disable the private DNS of " + endpoint}},
-		{"captured private one", "https://" + private + domain + ":443/prod/pets?a=b", private + domain, []*dnsv1.Result{a("10.1.0.4")}, []string{"true API  no edge has answered"}},
-		{"public name", "https://" + strings.ToUpper(public) + domain, public + domain, []*dnsv1.Result{a("127.0.0.1")}, []string{"true API  no edge has answered"}},
+		{"captured private one", "https://" + private + domain + ":443/prod/pets?a=b", private + domain, []*dnsv1.Result{a("10.1.0.4")}, []string{"false edge  no edge serves this address"}},
+		{"public name", "https://" + strings.ToUpper(public) + domain, public + domain, []*dnsv1.Result{a("127.0.0.1")}, []string{"false edge  no edge serves this address"}},
 		{"private DNS under way", private, private + domain, []*dnsv1.Result{missing}, []string{"false name " + private + domain + " does not resolve (NXDOMAIN). postern dns explain "}},
 		{"name servers that disagree", private + "-" + endpoint + domain, private + "-" + endpoint + domain, []*dnsv1.Result{a("10.1.0.4"), missing},
 			[]string{"true ingress rules", "false name " + private + "-" + endpoint + domain + " does not resolve (NXDOMAIN). The endpoint " + endpoint + " is not associated"}},
@@ -83,7 +83,8 @@ func TestExplainWayToAPI(t *testing.T) {
 		explanation := &dnsv1.Explanation{Places: []*dnsv1.PlaceAnswer{{Outcomes: []*dnsv1.Outcome{{}}}}}
 		return &Asked{Replies: []*clusterv1.Reply{{Carrier: "dns1", Answer: &syncv1.Answer{Message: &syncv1.Answer_Explanation{Explanation: explanation}}}}}
 	})
-	if _, err := forwards.ExplainConnection(l.Ctx(), &adminv1.ExplainConnectionRequest{Client: vpc, Target: private}); err == nil || !strings.Contains(err.Error(), "forwards "+private+domain) {
-		t.Errorf("with a Resolver rule: %v", err)
+	answer = ok(forwards.ExplainConnection(l.Ctx(), &adminv1.ExplainConnectionRequest{Client: vpc, Target: private}))
+	if answer.GetVerdict() != adminv1.Verdict_VERDICT_UNCHECKED || !strings.Contains(answer.GetSummary(), "unchecked: name") {
+		t.Errorf("a name that is forwarded out of the simulation: got %q, want the name to be unchecked", answer.GetSummary())
 	}
 }

@@ -9,16 +9,11 @@ import (
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
-
-// hopPort is the kind of the hop that stops a connection to a port on which the target does not listen.
-const hopPort = "port"
-
-// hopServer is the kind of the hop at which a program receives the request.
-const hopServer = "server"
 
 // followAddress adds to p the hops from the client to an address, and those of the request that follows. resolved is
 // the hop that resolved the target's name, or nil if the target is an address.
@@ -52,16 +47,20 @@ func (t *trace) followInterface(p *adminv1.ConnectionPath, to reach.Interface) e
 		return t.enterBalancer(p, b, to, false)
 	}
 	endpoint := endpointOf(t.view, to)
-	if api := t.target.api; endpoint != nil && api != nil && !isPrivate(api) {
+	t.edges.needed = t.edges.needed || endpoint != nil
+	// For a URL, the edge finds out which API the request names.
+	if api := t.target.api; endpoint != nil && api != nil && !isPrivate(api) && t.target.url == nil {
 		addHops(p, captured(api, endpoint))
 		return nil
 	}
 	if endpoint != nil && t.target.port != httpsPort {
-		addHops(p, reach.Hop{Kind: hopPort, Subject: endpoint.GetVpcEndpointId(), Detail: "accepts only HTTPS on port 443"})
+		addHops(p, reach.Hop{Kind: hopkind.Port, Subject: endpoint.GetVpcEndpointId(), Detail: "accepts only HTTPS on port 443"})
+		p.ConnectionFails = true
 		return nil
 	}
 	addHops(p, t.network(to, t.target.port)...)
 	if !p.GetReached() {
+		p.ConnectionFails = true
 		return nil
 	}
 	if endpoint == nil {
@@ -78,8 +77,9 @@ func (t *trace) followServer(p *adminv1.ConnectionPath, to reach.Interface) {
 		return
 	}
 	socket, description := reach.Listening(t.view, to, t.target.port)
-	hop := reach.Hop{Kind: hopPort, Subject: strconv.Itoa(int(t.target.port)), Passes: socket != nil, Detail: description}
+	hop := reach.Hop{Kind: hopkind.Port, Subject: strconv.Itoa(int(t.target.port)), Passes: socket != nil, Detail: description}
 	addHops(p, t.withheld(to, []reach.Hop{hop})...)
+	p.ConnectionFails = !hop.Passes
 	if hop.Passes {
 		t.addServerResponse(p)
 	}
@@ -88,7 +88,7 @@ func (t *trace) followServer(p *adminv1.ConnectionPath, to reach.Interface) {
 // addServerResponse reports that the trace cannot know what a program does with a request.
 func (t *trace) addServerResponse(p *adminv1.ConnectionPath) {
 	if t.target.url != nil {
-		addUnchecked(p, hopServer, "", "the program's handshake and response are known only when a request is sent")
+		addUnchecked(p, hopkind.Server, "", "the program's handshake and response are known only when a request is sent")
 	}
 }
 
@@ -98,7 +98,7 @@ func (t *trace) network(to reach.Interface, port int32) []reach.Hop {
 }
 
 // destinationKinds lists the kinds of hops that the destination's account controls.
-var destinationKinds = []string{reach.KindBack, reach.KindGatewayBack, reach.KindACL, reach.KindIngress, reach.KindTarget, hopPort}
+var destinationKinds = []string{reach.KindBack, reach.KindGatewayBack, reach.KindACL, reach.KindIngress, reach.KindTarget, hopkind.Port}
 
 // withheld removes the details of another account's rules from the hops that lead to an interface.
 func (t *trace) withheld(to reach.Interface, hops []reach.Hop) []reach.Hop {
@@ -140,7 +140,7 @@ func (t *trace) interfaceAt(address netip.Addr) (best reach.Interface, found boo
 // captured returns the hop that stops a request for a public API at an endpoint.
 func captured(api *statev1.Record, endpoint *ec2v1.VpcEndpoint) reach.Hop {
 	id := endpoint.GetVpcEndpointId()
-	hop := reach.Hop{Kind: hopAPI, Subject: api.GetKey().GetId()}
+	hop := reach.Hop{Kind: hopkind.API, Subject: api.GetKey().GetId()}
 	hop.Detail = fmt.Sprintf("is public, and %s serves private APIs only: it answers 403. "+
 		"Call the API by a custom domain name with an alias record", id)
 	if endpoint.GetPrivateDnsEnabled() {

@@ -5,16 +5,15 @@ import (
 
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/aws/servicehost"
+	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
-
-// hopPermission is the kind of the hop at which an AWS service authorizes a function's call.
-const hopPermission = "permission"
 
 // followOutside follows a connection to an address that no network interface has.
 func (t *trace) followOutside(p *adminv1.ConnectionPath, address netip.Addr) error {
 	if address.IsPrivate() && t.view.Settings().GetAddresses() != "as-is" {
 		addHops(p, reach.Hop{Kind: reach.KindRoute, Detail: "no network interface has the address " + address.String()})
+		p.ConnectionFails = true
 		return nil
 	}
 	if t.client.function != nil && address.IsLoopback() && t.target.port != httpsPort && t.target.api == nil {
@@ -31,6 +30,7 @@ func (t *trace) arriveOutside(p *adminv1.ConnectionPath, address netip.Addr) err
 	}
 	switch {
 	case len(p.GetHops()) > 0 && !p.GetReached():
+		p.ConnectionFails = true
 		return nil
 	case address.IsLoopback() || t.target.api != nil:
 		return t.followRequest(p, arrival{source: t.client.address})
@@ -45,12 +45,12 @@ func (t *trace) followHost() error {
 	host := t.target.host
 	p := t.newPath(host)
 	if servicehost.IsService(host) && t.target.port != httpPort && t.target.port != httpsPort {
-		addHops(p, reach.Hop{Kind: hopPort, Subject: host, Detail: "Postern serves AWS's host names only on ports 80 and 443"})
+		addHops(p, reach.Hop{Kind: hopkind.Port, Subject: host, Detail: "Postern serves AWS's host names only on ports 80 and 443"})
 		return nil
 	}
 	return t.leaveVPC(p, host, func(p *adminv1.ConnectionPath) error {
 		if servicehost.IsService(host) {
-			addUnchecked(p, hopPermission, t.client.role, "depends on the operation: the role and the policies of the endpoint "+
+			addUnchecked(p, hopkind.Permission, t.client.role, "depends on the operation: the role and the policies of the endpoint "+
 				"and the resource decide, and postern warnings lists the calls that they have denied")
 		} else {
 			addUnchecked(p, reach.KindRoute, host, "is outside the simulated network")
@@ -78,6 +78,7 @@ func (t *trace) leaveVPC(p *adminv1.ConnectionPath, host string, next func(*admi
 		p.Source = sources[i].Address().String()
 		addHops(p, t.withheld(sources[i], way.Hops)...)
 		if way.Stopped() {
+			p.ConnectionFails = true
 			return nil
 		}
 		if way.Unchecked != "" {

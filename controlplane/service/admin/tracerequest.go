@@ -4,28 +4,17 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"net/textproto"
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/dataplane/route"
+	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
-	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
-)
-
-// These are the kinds of the hops that a request passes at an edge.
-const (
-	hopTLS         = "TLS"
-	hopAPI         = "API"
-	hopStage       = "stage"
-	hopMethod      = "method"
-	hopCaller      = "caller"
-	hopPolicy      = "policies"
-	hopAuthorizer  = "authorizer"
-	hopAPIKey      = "API key"
-	hopIntegration = "integration"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // arrival says where a request reaches an edge.
@@ -36,35 +25,89 @@ type arrival struct {
 	source   netip.Addr
 }
 
-// followRequest adds to p the hops of the request at an edge. It asks an edge for a dry run, so that the explanation
+// followRequest adds to p the hops of the request at the edges. It asks each edge for a dry run, so that the explanation
 // comes from the code that would decide the request.
 func (t *trace) followRequest(p *adminv1.ConnectionPath, at arrival) error {
+	t.edges.needed = true
 	if t.target.url == nil {
 		p.Reached = true
 		return nil
 	}
 	if t.target.url.Scheme != "https" {
-		addHops(p, reach.Hop{Kind: hopTLS, Subject: t.target.host, Detail: "API Gateway accepts only HTTPS"})
+		addHops(p, reach.Hop{Kind: hopkind.TLS, Subject: t.target.host, Detail: "API Gateway accepts only HTTPS"})
 		return nil
 	}
-	probe := t.newProbe(at)
-	result, err := t.probeAsClient(probe)
-	if err != nil {
+	runs, err := t.dryRuns(t.newProbe(at))
+	switch {
+	case err != nil:
 		return err
+	case len(runs) == 0 && len(t.response.GetUnaskedEdges()) > 0:
+		addUnchecked(p, hopkind.Edge, "", "no edge has answered, so the request was not followed beyond the network")
+		return nil
+	case len(runs) == 0:
+		addHops(p, reach.Hop{Kind: hopkind.Edge, Detail: "no edge serves this address: postern status lists the edges and their zones"})
+		return nil
 	}
-	if result == nil {
-		addUnchecked(p, hopAPI, "", "no edge has answered, so the request was not followed beyond the network")
+	var choices []string
+	for _, run := range runs {
+		choices = append(choices, run.choice())
+	}
+	return t.branch(p, choices, func(i int, p *adminv1.ConnectionPath) error { return t.followDryRun(p, runs[i]) })
+}
+
+// followDryRun adds to p the hops of one outcome at the edges, and the hops behind the API.
+func (t *trace) followDryRun(p *adminv1.ConnectionPath, run *dryRun) error {
+	if reason := run.result.GetNoConnection(); reason != "" {
+		addHops(p, reach.Hop{Kind: hopkind.Edge, Subject: run.probe.GetEndpoint(), Detail: reason})
+		p.ConnectionFails = t.balancers == 0 && t.verifier == nil
 		return nil
 	}
 	if !t.unverified {
-		if addHops(p, t.handshake(probe, result)); !p.GetReached() {
+		if addHops(p, t.handshake(run.probe, run.result)); !p.GetReached() {
 			return nil
 		}
 	}
-	if t.addSteps(p, probe, result); !p.GetReached() {
+	if len(run.result.GetSteps()) == 0 {
+		t.addStepsOfOlderEdge(p, run)
 		return nil
 	}
-	return t.followIntegration(p, result.GetDecision())
+	p.Status = run.result.GetStatus()
+	for _, step := range run.result.GetSteps() {
+		hop := reach.Hop{Kind: step.GetName(), Subject: step.GetSubject(), Detail: step.GetDetail()}
+		if hop.Kind == hopkind.Integration && !t.maySeeBackend(run) {
+			hop = reach.Hop{Kind: hop.Kind, Detail: "the API's account can see the details"}
+		}
+		switch step.GetOutcome() {
+		case edgev1.StepOutcome_STEP_OUTCOME_PASSES:
+			hop.Passes = true
+			addHops(p, hop)
+		case edgev1.StepOutcome_STEP_OUTCOME_STOPS:
+			t.addRefusal(p, hop, run)
+			return nil
+		default:
+			addUnchecked(p, hop.Kind, hop.Subject, hop.Detail)
+		}
+	}
+	return t.followBackend(p, run)
+}
+
+// addStepsOfOlderEdge adds the result of an edge of an earlier release, whose dry run leaves out several steps.
+func (t *trace) addStepsOfOlderEdge(p *adminv1.ConnectionPath, run *dryRun) {
+	hop := reach.Hop{Kind: hopkind.API, Subject: run.result.GetDecision().GetApiId()}
+	switch run.result.GetRefusedAt() {
+	case edgev1.ProbeStep_PROBE_STEP_UNSPECIFIED:
+		addUnchecked(p, hop.Kind, hop.Subject, "the edge runs an earlier release, which checks only some steps of a request")
+		return
+	case edgev1.ProbeStep_PROBE_STEP_INTEGRATION:
+		hop = reach.Hop{Kind: hopkind.Integration}
+	}
+	t.addRefusal(p, hop, run)
+}
+
+// maySeeBackend reports whether the caller may see what lies behind the API of a dry run.
+func (t *trace) maySeeBackend(run *dryRun) bool {
+	api := t.view.Find(statev1.Type_TYPE_REST_API, "", run.result.GetDecision().GetApiId())
+	return !t.admin.cfg.Guarded || api != nil && t.admin.mayUse(t.caller, api)
 }
 
 func (t *trace) newProbe(at arrival) *edgev1.Probe {
@@ -81,7 +124,7 @@ func (t *trace) newProbe(at arrival) *edgev1.Probe {
 		probe.Address = at.address.String()
 	}
 	for name, value := range t.req.GetHeaders() {
-		if name = textproto.CanonicalMIMEHeaderKey(name); name == "Host" {
+		if strings.EqualFold(name, "Host") {
 			probe.Host = value
 		} else {
 			probe.Headers[name] = value
@@ -90,42 +133,9 @@ func (t *trace) newProbe(at arrival) *edgev1.Probe {
 	return probe
 }
 
-// probeAsClient asks for a dry run. The request is signed by the identity that the user chose. Otherwise, a function or
-// an instance signs with its role if the method requires a signature.
-func (t *trace) probeAsClient(probe *edgev1.Probe) (*edgev1.ProbeResult, error) {
-	signer := t.req.GetSigner()
-	if signer == "" {
-		result, err := t.ask(probe)
-		if err != nil || t.client.role == "" || result.GetAuthorization() != "AWS_IAM" {
-			return result, err
-		}
-		signer = t.client.role
-	}
-	var err error
-	if probe.Caller, err = t.signer(signer); err != nil {
-		return nil, err
-	}
-	return t.ask(probe)
-}
-
-// ask returns the answer of the edge with the newest configuration, or nil if no edge answers.
-func (t *trace) ask(probe *edgev1.Probe) (*edgev1.ProbeResult, error) {
-	asked, err := t.admin.cfg.Questions.Ask(t.ctx, syncv1.Domain_DOMAIN_EDGE, &syncv1.Query{Question: &syncv1.Query_Probe{Probe: probe}})
-	if err != nil {
-		return nil, err
-	}
-	var newest *edgev1.ProbeResult
-	for _, r := range asked.Replies {
-		if one := r.GetAnswer().GetProbe(); one.GetDecision().GetVersion() > newest.GetDecision().GetVersion() {
-			newest = one
-		}
-	}
-	return newest, nil
-}
-
 // handshake returns the hop of the TLS handshake.
 func (t *trace) handshake(probe *edgev1.Probe, result *edgev1.ProbeResult) reach.Hop {
-	hop := reach.Hop{Kind: hopTLS, Subject: probe.GetServerName(), Passes: result.GetCertificateMatches()}
+	hop := reach.Hop{Kind: hopkind.TLS, Subject: probe.GetServerName(), Passes: result.GetCertificateMatches()}
 	versions := strings.Join(slices.Compact([]string{result.GetTlsMin(), result.GetTlsMax()}), " or ")
 	switch {
 	case result.GetCertificateLenient():
@@ -145,71 +155,59 @@ func (t *trace) handshake(probe *edgev1.Probe, result *edgev1.ProbeResult) reach
 	return hop
 }
 
-// addSteps adds a hop for each step of the dry run, up to the step that refuses the request.
-func (t *trace) addSteps(p *adminv1.ConnectionPath, probe *edgev1.Probe, result *edgev1.ProbeResult) {
-	d := result.GetDecision()
-	caller := "anonymous"
-	if probe.GetCaller() != nil {
-		caller = cmp.Or(probe.GetCaller().GetRoleArn(), probe.GetCaller().GetArn())
-	}
-	steps := []struct {
-		step edgev1.ProbeStep
-		// hop is the step's hop if it passes. A hop without a detail is shown only if it refuses.
-		hop reach.Hop
-	}{
-		{edgev1.ProbeStep_PROBE_STEP_API, reach.Hop{Kind: hopAPI, Subject: d.GetApiId(), Detail: "is served here"}},
-		{edgev1.ProbeStep_PROBE_STEP_STAGE, reach.Hop{Kind: hopStage, Subject: d.GetStage(), Detail: "has deployment " + d.GetDeploymentId()}},
-		{edgev1.ProbeStep_PROBE_STEP_METHOD, reach.Hop{
-			Kind:    hopMethod,
-			Subject: strings.TrimSpace(d.GetMethod() + " " + d.GetResourcePath()),
-			Detail:  "has the authorization " + result.GetAuthorization(),
-		}},
-		{edgev1.ProbeStep_PROBE_STEP_CALLER, reach.Hop{Kind: hopCaller, Subject: caller}},
-		{edgev1.ProbeStep_PROBE_STEP_POLICY, reach.Hop{Kind: hopPolicy, Subject: caller, Detail: "allow the request"}},
-		{edgev1.ProbeStep_PROBE_STEP_API_KEY, reach.Hop{Kind: hopAPIKey}},
-		{edgev1.ProbeStep_PROBE_STEP_INTEGRATION, reach.Hop{Kind: hopIntegration}},
-	}
-	for _, s := range steps {
-		switch {
-		case s.step == result.GetRefusedAt():
-			t.addRefusal(p, s.hop, probe, result)
-			return
-		case s.step == edgev1.ProbeStep_PROBE_STEP_POLICY && result.GetAuthorizerSkipped():
-			addUnchecked(p, hopAuthorizer, result.GetAuthorization(), "no policy denies the request, but the outcome depends on the method's authorizer")
-		case s.hop.Detail != "":
-			s.hop.Passes = true
-			addHops(p, s.hop)
-		}
-	}
-}
-
-// addRefusal adds the hop that refuses the request. A URL that names only an endpoint, an API or a stage is not a
-// complete request, so the step that it leaves open is reported as unchecked.
-func (t *trace) addRefusal(p *adminv1.ConnectionPath, hop reach.Hop, probe *edgev1.Probe, result *edgev1.ProbeResult) {
-	d := result.GetDecision()
-	stage, rest := route.SplitStage(t.target.url.Path)
-	plain := t.req.GetMethod() == ""
-	switch step := result.GetRefusedAt(); {
-	case step == edgev1.ProbeStep_PROBE_STEP_API && route.ParseHost(probe.GetHost()).Kind == route.HostEndpoint &&
-		probe.GetHeaders()["X-Apigw-Api-Id"] == "":
-		addUnchecked(p, hopAPI, "", "the endpoint's own name identifies no API: to follow the request, add -H 'x-apigw-api-id: ID'")
-		return
-	case step == edgev1.ProbeStep_PROBE_STEP_STAGE && stage == "" && d.GetStage() == "" && plain,
-		step == edgev1.ProbeStep_PROBE_STEP_METHOD && (stage == "" || rest == "/" && stage == d.GetStage()) && plain:
-		addUnchecked(p, hopMethod, "", "the URL names no method: to follow the request, add the stage and the path of a resource")
+// addRefusal adds the hop that refuses the request.
+func (t *trace) addRefusal(p *adminv1.ConnectionPath, hop reach.Hop, run *dryRun) {
+	if kind, advice := t.openStep(run); advice != "" {
+		addUnchecked(p, kind, "", advice)
 		return
 	}
-	hop.Detail = fmt.Sprintf("%d: %s.", result.GetStatus(), strings.TrimSuffix(d.GetReason(), "."))
+	if hop.Kind == hopkind.Integration && !t.maySeeBackend(run) {
+		hop.Detail = fmt.Sprintf("%d: the integration fails, and the API's account can see why", run.result.GetStatus())
+		addHops(p, hop)
+		return
+	}
+	// Other paths can share the result.
+	d := proto.CloneOf(run.result.GetDecision())
 	completeDecision(t.view, d, t.causes().Account)
+	p.Refusal = d
+	endpoint := t.view.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", run.probe.GetEndpoint()).GetVpcEndpoint().GetEndpoint()
+	if api := t.target.api; endpoint != nil && api != nil && api.GetKey().GetId() == d.GetApiId() && !isPrivate(api) {
+		addHops(p, captured(api, endpoint))
+		return
+	}
+	hop.Detail = refusalDetail(run.result)
 	advice := d.GetCauses()
 	switch {
-	case result.GetRefusedAt() == edgev1.ProbeStep_PROBE_STEP_CALLER:
+	case run.result.GetRefusedAt() == edgev1.ProbeStep_PROBE_STEP_CALLER:
 		advice = append(advice, "To follow a signed request, name the role or user that signs it (--as).")
 	case len(advice) == 0 && d.GetAdvice() != "":
 		advice = []string{d.GetAdvice()}
 	}
 	addHops(p, withSentences(hop, advice))
-	p.Refusal = d
+}
+
+func refusalDetail(result *edgev1.ProbeResult) string {
+	return fmt.Sprintf("%d: %s.", result.GetStatus(), strings.TrimSuffix(result.GetDecision().GetReason(), "."))
+}
+
+// openStep handles a URL that names only an endpoint, an API or a stage, and is therefore not a complete request. It
+// returns the step that the URL leaves open, and how to complete the URL. The advice is "" for any other request.
+func (t *trace) openStep(run *dryRun) (kind, advice string) {
+	if t.req.GetMethod() != "" {
+		return "", ""
+	}
+	d := run.result.GetDecision()
+	stage, rest := route.SplitStage(t.target.url.Path)
+	hasAPIHeader := canonicalHeaders(run.probe.GetHeaders())["X-Apigw-Api-Id"] != ""
+	namesNoAPI := route.ParseHost(run.probe.GetHost()).Kind == route.HostEndpoint && !hasAPIHeader
+	switch step := run.result.GetRefusedAt(); {
+	case step == edgev1.ProbeStep_PROBE_STEP_API && namesNoAPI && stage == "" && d.GetResult() == "forbidden":
+		return hopkind.API, "the endpoint's own name identifies no API: to follow the request, add -H 'x-apigw-api-id: ID'"
+	case step == edgev1.ProbeStep_PROBE_STEP_STAGE && stage == "" && d.GetStage() == "",
+		step == edgev1.ProbeStep_PROBE_STEP_METHOD && (stage == "" || rest == "/" && stage == d.GetStage()):
+		return hopkind.Method, "the URL names no method: to follow the request, add the stage and the path of a resource"
+	}
+	return "", ""
 }
 
 // withSentences appends sentences to a hop's detail.

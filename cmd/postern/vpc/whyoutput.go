@@ -1,0 +1,147 @@
+package vpc
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/cmd/postern/cli"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+// explanation is the JSON output of postern vpc why.
+type explanation struct {
+	Verdict      string            `json:"verdict"`
+	Summary      string            `json:"summary"`
+	UnaskedEdges map[string]string `json:"unasked_edges,omitempty"`
+	Paths        []explainedPath   `json:"paths"`
+	CapturedAPIs []string          `json:"captured_apis,omitempty"`
+}
+
+type explainedPath struct {
+	Source          string         `json:"source"`
+	Address         string         `json:"address"`
+	Choices         []string       `json:"choices,omitempty"`
+	Reached         bool           `json:"reached"`
+	Status          uint32         `json:"status,omitempty"`
+	ConnectionFails bool           `json:"connection_fails,omitempty"`
+	Hops            []explainedHop `json:"hops"`
+}
+
+type explainedHop struct {
+	Kind      string `json:"kind"`
+	Subject   string `json:"subject"`
+	Passes    bool   `json:"passes"`
+	Ignored   bool   `json:"ignored"`
+	Detail    string `json:"detail"`
+	Unchecked bool   `json:"unchecked,omitempty"`
+	Partial   bool   `json:"partial,omitempty"`
+}
+
+// verdictOf returns the node's verdict. A node of an earlier release gives none, and checks only some steps.
+func verdictOf(answer *adminv1.ExplainConnectionResponse) adminv1.Verdict {
+	switch {
+	case answer.GetVerdict() != adminv1.Verdict_VERDICT_UNSPECIFIED:
+		return answer.GetVerdict()
+	case slices.ContainsFunc(answer.GetPaths(), (*adminv1.ConnectionPath).GetReached):
+		return adminv1.Verdict_VERDICT_UNCHECKED
+	}
+	return adminv1.Verdict_VERDICT_STOPPED
+}
+
+func explanationOf(answer *adminv1.ExplainConnectionResponse) explanation {
+	out := explanation{
+		Verdict:      strings.ToLower(strings.TrimPrefix(verdictOf(answer).String(), "VERDICT_")),
+		Summary:      answer.GetSummary(),
+		UnaskedEdges: answer.GetUnaskedEdges(),
+		Paths:        []explainedPath{},
+		CapturedAPIs: answer.GetCapturedApis(),
+	}
+	for _, p := range answer.GetPaths() {
+		path := explainedPath{
+			Source:          p.GetSource(),
+			Address:         p.GetAddress(),
+			Choices:         p.GetChoices(),
+			Reached:         p.GetReached(),
+			Status:          p.GetStatus(),
+			ConnectionFails: p.GetConnectionFails(),
+		}
+		for _, h := range p.GetHops() {
+			path.Hops = append(path.Hops, explainedHop{
+				Kind:      h.GetKind(),
+				Subject:   h.GetSubject(),
+				Passes:    h.GetPasses(),
+				Ignored:   h.GetIgnored(),
+				Detail:    h.GetDetail(),
+				Unchecked: h.GetUnchecked(),
+				Partial:   h.GetPartial(),
+			})
+		}
+		out.Paths = append(out.Paths, path)
+	}
+	return out
+}
+
+func printExplanation(g *cli.Globals, answer *adminv1.ExplainConnectionResponse) {
+	for _, p := range answer.GetPaths() {
+		destination := strings.Join(append([]string{p.GetAddress()}, p.GetChoices()...), ", ")
+		cli.Fprintln(g.Stdout, fmt.Sprintf("%s → %s: %s", p.GetSource(), destination, resultOf(p)))
+		var rows [][]string
+		for _, h := range p.GetHops() {
+			rows = append(rows, []string{"  " + hopVerdict(h), h.GetKind(), h.GetSubject(), h.GetDetail()})
+		}
+		cli.Table(g.Stdout, rows)
+	}
+	printRefusal(g, answer)
+	if captured := answer.GetCapturedApis(); len(captured) > 0 {
+		cli.Fprintln(g.Stdout, "The private DNS of the endpoint keeps clients in its VPC from calling these public APIs "+
+			"by their usual names: "+strings.Join(captured, ", "))
+	}
+	if summary := answer.GetSummary(); summary != "" {
+		cli.Fprintln(g.Stdout, summary)
+	}
+}
+
+// resultOf describes how a path ends.
+func resultOf(p *adminv1.ConnectionPath) string {
+	result := "reached"
+	switch {
+	case !p.GetReached():
+		result = "not reached"
+	case slices.ContainsFunc(p.GetHops(), (*adminv1.Hop).GetPartial):
+		result = "reached by some connections"
+	case slices.ContainsFunc(p.GetHops(), (*adminv1.Hop).GetUnchecked):
+		// The status holds only if the unchecked hops pass.
+		return "reached, as far as it was checked"
+	}
+	if p.GetStatus() != 0 {
+		result += fmt.Sprintf(" (status %d)", p.GetStatus())
+	}
+	return result
+}
+
+func hopVerdict(h *adminv1.Hop) string {
+	switch {
+	case !h.GetPasses():
+		return "STOPS"
+	case h.GetPartial():
+		return "PARTLY"
+	case h.GetIgnored():
+		return "ignored"
+	case h.GetUnchecked():
+		return "unchecked"
+	}
+	return "passes"
+}
+
+// printRefusal prints how the deciding policy of the first refused request came to its result.
+func printRefusal(g *cli.Globals, answer *adminv1.ExplainConnectionResponse) {
+	for _, path := range answer.GetPaths() {
+		for _, p := range path.GetRefusal().GetPolicies() {
+			if p.GetDecided() && p.GetEffect() != "allow" && p.GetText() != "" {
+				cli.Fprintf(g.Stdout, "\nThe %s policy:\n%s", p.GetKind(), cli.Lines(p.GetText()))
+				return
+			}
+		}
+	}
+}
