@@ -201,7 +201,7 @@ func (t *trace) openStep(run *dryRun) (kind, advice string) {
 	hasAPIHeader := canonicalHeaders(run.probe.GetHeaders())["X-Apigw-Api-Id"] != ""
 	namesNoAPI := route.ParseHost(run.probe.GetHost()).Kind == route.HostEndpoint && !hasAPIHeader
 	switch step := run.result.GetRefusedAt(); {
-	case step == edgev1.ProbeStep_PROBE_STEP_API && namesNoAPI && stage == "" && d.GetResult() == "forbidden":
+	case step == edgev1.ProbeStep_PROBE_STEP_API && namesNoAPI && d.GetResult() == "forbidden":
 		return hopkind.API, "the endpoint's own name identifies no API: to follow the request, add -H 'x-apigw-api-id: ID'"
 	case step == edgev1.ProbeStep_PROBE_STEP_STAGE && stage == "" && d.GetStage() == "",
 		step == edgev1.ProbeStep_PROBE_STEP_METHOD && (stage == "" || rest == "/" && stage == d.GetStage()):
