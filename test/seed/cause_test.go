@@ -113,9 +113,9 @@ func TestCausesInIntegrations(t *testing.T) {
 			Type: types.IntegrationTypeAwsProxy,
 			Uri:  aws.String(prefix + ":lambda:path/2015-03-31/functions/arn:aws:lambda:" + region + ":" + ownAccount + ":function:gone/invocations"),
 		},
-		"must exist and trust": {
+		"its trust policy must allow": {
 			Type:        types.IntegrationTypeAws,
-			Uri:         aws.String(prefix + ":dynamodb:action/Scan"),
+			Uri:         aws.String(prefix + ":ssm:action/DescribeParameters"),
 			Credentials: aws.String("arn:aws:iam::" + ownAccount + ":role/gone"),
 		},
 	} {

@@ -76,6 +76,11 @@ func (c *whyCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
+	return printAnswer(g, answer)
+}
+
+// printAnswer prints an explanation, and returns its exit code as an error.
+func printAnswer(g *cli.Globals, answer *adminv1.ExplainConnectionResponse) error {
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, explanationOf(answer))
 	} else {

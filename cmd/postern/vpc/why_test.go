@@ -3,6 +3,7 @@ package vpc
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"strings"
 	"testing"
 
@@ -17,7 +18,7 @@ func TestPrintAnswer(t *testing.T) {
 		{Kind: "ingress rules", Subject: "sg-2", Detail: "no rule allows TCP 443 from 10.1.1.4"},
 	}}}}
 	var out bytes.Buffer
-	if printAnswer(&cli.Globals{Stdout: &out}, answer) {
+	if printAnswer(&cli.Globals{Stdout: &out}, answer) == nil {
 		t.Error("a stopped connection is reached")
 	}
 	for i, want := range [][]string{
@@ -32,7 +33,7 @@ func TestPrintAnswer(t *testing.T) {
 	}
 	out.Reset()
 	answer.Paths[0].Reached = true
-	if !printAnswer(&cli.Globals{Stdout: &out, Output: "json"}, answer) {
+	if printAnswer(&cli.Globals{Stdout: &out, Output: "json"}, answer) != nil {
 		t.Error("an open connection is not reached")
 	}
 	var shown struct {
@@ -44,5 +45,24 @@ func TestPrintAnswer(t *testing.T) {
 	}
 	if err := json.Unmarshal(out.Bytes(), &shown); err != nil || !shown.Paths[0].Reached || shown.Paths[0].Hops[2].Subject != "sg-2" || len(shown.Captured) != 2 {
 		t.Errorf("JSON %s: %v", out.String(), err)
+	}
+}
+
+func TestExitCodeFollowsTheVerdict(t *testing.T) {
+	for verdict, want := range map[adminv1.Verdict]error{
+		adminv1.Verdict_VERDICT_REACHED:   nil,
+		adminv1.Verdict_VERDICT_UNCHECKED: nil,
+		adminv1.Verdict_VERDICT_PARTIAL:   cli.ExitCouldNot,
+		adminv1.Verdict_VERDICT_STOPPED:   cli.ExitCouldNot,
+		adminv1.Verdict_VERDICT_UNKNOWN:   cli.ExitUnknown,
+	} {
+		var out bytes.Buffer
+		answer := &adminv1.ExplainConnectionResponse{Verdict: verdict, Summary: "The summary.", Paths: []*adminv1.ConnectionPath{{Reached: true}}}
+		if got := printAnswer(&cli.Globals{Stdout: &out}, answer); !errors.Is(got, want) {
+			t.Errorf("%v: got %v, want %v", verdict, got, want)
+		}
+		if !strings.HasSuffix(out.String(), "\nThe summary.\n") {
+			t.Errorf("%v: got %q, want the summary as the last line", verdict, out.String())
+		}
 	}
 }

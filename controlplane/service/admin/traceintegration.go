@@ -114,6 +114,7 @@ func (t *trace) addServiceCall(p *adminv1.ConnectionPath, api *statev1.Key, back
 	refusal, err := t.admin.cfg.AuthorizeServiceCall(call, !backend.GetIncomplete())
 	switch {
 	case err != nil:
+		hop.Kind = hopkind.Integration
 		hop.Detail = status.Convert(err).Message()
 		addHops(p, hop)
 	case backend.GetIncomplete():
