@@ -8,7 +8,6 @@ import (
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/aws/partition"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
-	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 )
 
 // functionField is the name of a hidden field. Its value is the name of another field, in which the user
@@ -68,12 +67,12 @@ func backendRef(in *apigatewayv1.Integration, as user) ref {
 // functionSuggestions returns names of functions for a text input. It returns none if the functions cannot
 // be listed, because the user can still type a name.
 func (v *visit) functionSuggestions() []option {
-	answer, err := lambdav1.NewLambdaClient(v).ListFunctions(v.ctx, &lambdav1.ListFunctionsRequest{})
+	functions, err := v.deployedFunctions()
 	if err != nil {
 		return nil
 	}
 	var names []string
-	for _, f := range answer.GetFunctions() {
+	for _, f := range functions {
 		names = append(names, f.GetFunctionName())
 	}
 	return options(names...)

@@ -171,3 +171,17 @@ func (v *visit) endpointList(endpoints []*ec2v1.VpcEndpoint, vpcNames map[string
 	columns := []string{"VPC endpoint", "VPC", "State", "Private DNS"}
 	return v.newList("endpoints", columns, sortByName(rows), "There is no VPC endpoint for private APIs yet.")
 }
+
+// otherEndpointList lists endpoints for services other than private APIs. These endpoints have no pages.
+func (v *visit) otherEndpointList(endpoints []*ec2v1.VpcEndpoint, vpcNames map[string]string) list {
+	var rows [][]cell
+	for _, e := range endpoints {
+		rows = append(rows, []cell{
+			{Ref: ref{Label: nameTag(e.GetTags()), ID: e.GetVpcEndpointId()}},
+			{Ref: vpcRef(e.GetVpcId(), vpcNames[e.GetVpcId()])},
+			stateCell(e.GetState()),
+			{Text: e.GetServiceName(), Class: "id"},
+		})
+	}
+	return v.newList("other-endpoints", []string{"VPC endpoint", "VPC", "State", "Service"}, sortByName(rows), "")
+}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	apigatewayv2v1 "github.com/posternhq/postern/proto/postern/apigatewayv2/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
@@ -107,8 +108,9 @@ type operation struct {
 var operations = sync.OnceValue(func() map[string]operation {
 	all := map[string]operation{}
 	for service, file := range map[string]protoreflect.FileDescriptor{
-		"apigateway": apigatewayv1.File_postern_apigateway_v1_apigateway_proto,
-		"ec2":        ec2v1.File_postern_ec2_v1_ec2_proto,
+		"apigateway":   apigatewayv1.File_postern_apigateway_v1_apigateway_proto,
+		"apigatewayv2": apigatewayv2v1.File_postern_apigatewayv2_v1_apigatewayv2_proto,
+		"ec2":          ec2v1.File_postern_ec2_v1_ec2_proto,
 	} {
 		methods := file.Services().Get(0).Methods()
 		for i := range methods.Len() {

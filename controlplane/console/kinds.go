@@ -23,6 +23,8 @@ type kind struct {
 	Reveal string
 	// list returns one row per resource. The first column is the resource's ID.
 	list func(v *visit, api string) ([][]string, error)
+	// isVersion2, if set, reports whether a row's resource must be deleted through the service apigatewayv2.
+	isVersion2 func(row []string) bool
 	// operation and remove name the operations that create and delete a resource. member is the field of
 	// the delete request that holds the resource's ID.
 	operation, remove, member string
@@ -212,17 +214,15 @@ var kinds = []kind{
 		},
 	},
 	{
-		Path: "vpc-links", Title: "VPC links", Live: "vpc-link", Columns: []string{"ID", "Name", "Status", "Target"},
-		list: func(v *visit, _ string) ([][]string, error) {
-			all, err := pages(func(position *string) ([]*apigatewayv1.VpcLink, string, error) {
-				answer, err := v.gateway.GetVpcLinks(v.ctx, &apigatewayv1.GetVpcLinksRequest{Limit: mostListed, Position: position})
-				return answer.GetItem(), answer.GetPosition(), err
-			})
-			return rows(all, func(l *apigatewayv1.VpcLink) []string {
-				return []string{l.GetId(), l.GetName(), l.GetStatus(), strings.Join(l.GetTargetArns(), ", ")}
-			}), err
-		},
-		operation: "create-vpc-link", remove: "delete-vpc-link", member: "vpc_link_id",
+		Path:       "vpc-links",
+		Title:      "VPC links",
+		Live:       "vpc-link vpc-link-v2",
+		Columns:    []string{"ID", "Name", "Version", "Status", "Load balancer or subnets"},
+		list:       vpcLinkRows,
+		isVersion2: isVersion2Link,
+		operation:  "create-vpc-link",
+		remove:     "delete-vpc-link",
+		member:     "vpc_link_id",
 		create: func(v *visit, _ string) []field {
 			balancer := partition.ARN("elasticloadbalancing", v.User.Region, v.User.Account, "loadbalancer/net/NAME/0123456789abcdef")
 			return []field{
@@ -279,10 +279,14 @@ func (k kind) show(v *visit) error {
 	if k.OfAPI {
 		here, of = Prefix+"apis/"+api+"/"+k.Path, []field{hidden("rest_api_id", api)}
 	}
-	var ids []option
+	var ids, version2IDs []option
 	for _, row := range found {
 		label := strings.Join(slices.Compact([]string{row[0], inSentence(row[1], "")}), " · ")
-		ids = append(ids, option{Value: row[0], Label: label})
+		if k.isVersion2 != nil && k.isVersion2(row) {
+			version2IDs = append(version2IDs, option{Value: row[0], Label: label})
+		} else {
+			ids = append(ids, option{Value: row[0], Label: label})
+		}
 	}
 	f := frame{Title: k.Title, Live: k.Live, Actions: []ref{{Label: "Create " + k.Noun(), URL: here + "?create"}}}
 	if k.OfAPI {
@@ -290,12 +294,26 @@ func (k kind) show(v *visit) error {
 		parent, _ := v.gateway.GetRestApi(v.ctx, &apigatewayv1.GetRestApiRequest{RestApiId: api})
 		f.Crumbs = []ref{{Label: "APIs", URL: Prefix + "apis"}, apiRef(api, parent.GetName())}
 	}
+	deletion := func(service string, choices []option) *form {
+		if len(choices) == 0 {
+			return nil
+		}
+		return &form{
+			As:         v.User,
+			Operations: []string{service + " " + k.remove},
+			Fields:     append(slices.Clone(of), field{Name: k.member, Label: k.Title, Kind: "choice", Options: choices}),
+			Submit:     "Delete",
+			Next:       here,
+			Danger:     true,
+		}
+	}
 	f.Data = struct {
 		kind
-		List           list
-		Creating       bool
-		Create, Delete form
-		Join           form
+		List                   list
+		Creating               bool
+		Create                 form
+		Delete, DeleteVersion2 *form
+		Join                   form
 	}{
 		k, k.table(v, found), len(found) == 0 || v.r.URL.Query().Has("create"),
 		form{
@@ -305,14 +323,8 @@ func (k kind) show(v *visit) error {
 			Submit:     "Create",
 			Next:       here,
 		},
-		form{
-			As:         v.User,
-			Operations: []string{"apigateway " + k.remove},
-			Fields:     append(slices.Clone(of), field{Name: k.member, Label: k.Title, Kind: "choice", Options: ids}),
-			Submit:     "Delete",
-			Next:       here,
-			Danger:     true,
-		},
+		deletion("apigateway", ids),
+		deletion("apigatewayv2", version2IDs),
 		form{As: v.User, Operations: []string{"apigateway " + k.join}, Fields: []field{
 			{Name: k.member, Label: k.Title, Kind: "choice", Options: ids}, k.joined, hidden("key_type", "API_KEY"),
 		}, Submit: "Add", Next: here},

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -21,12 +22,17 @@ const (
 	logStreams = 5
 )
 
-// lambdaFunctions lists the deployed functions of the account and region.
-func (v *visit) lambdaFunctions() error {
-	all, err := pages(func(marker *string) ([]*lambdav1.FunctionConfiguration, string, error) {
+func (v *visit) deployedFunctions() ([]*lambdav1.FunctionConfiguration, error) {
+	return pages(func(marker *string) ([]*lambdav1.FunctionConfiguration, string, error) {
 		answer, err := lambdav1.NewLambdaClient(v).ListFunctions(v.ctx, &lambdav1.ListFunctionsRequest{Marker: marker})
 		return answer.GetFunctions(), answer.GetNextMarker(), err
 	})
+}
+
+// lambdaFunctions lists the deployed functions of the account and region, and the functions that run on registered
+// servers.
+func (v *visit) lambdaFunctions() error {
+	all, err := v.deployedFunctions()
 	if err != nil {
 		return err
 	}
@@ -39,9 +45,20 @@ func (v *visit) lambdaFunctions() error {
 		}
 		rows = append(rows, []cell{{Ref: functionRef(f.GetFunctionName())}, {Text: f.GetRuntime()}, vpc, dateCell(f.GetLastModified())})
 	}
-	const empty = "There are no deployed functions yet. Create one with aws lambda create-function, or in a stack."
+	settings, err := v.admin.GetSettings(v.ctx, &adminv1.GetSettingsRequest{})
+	if err = v.without(err); err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(settings.GetSettings().GetFunctions())) {
+		registered := functionRef(name)
+		if strings.Contains(name, "*") {
+			registered = ref{Label: name}
+		}
+		rows = append(rows, []cell{{Ref: registered}, {Text: "Registered server"}, {}, {}})
+	}
+	const empty = "There are no functions yet. Create one with aws lambda create-function, or in a stack."
 	columns := []string{"Name", "Runtime", "VPC", "Last modified (UTC)"}
-	return v.show("list", frame{Title: "Functions", Live: "function", Data: v.newList("", columns, sortByName(rows), empty)})
+	return v.show("list", frame{Title: "Functions", Live: "function settings", Data: v.newList("", columns, sortByName(rows), empty)})
 }
 
 // lambdaPage is the data for the page of a function.

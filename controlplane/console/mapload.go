@@ -103,18 +103,9 @@ func (v *visit) readInventory() (*inventory, error) {
 			r, err := elb.DescribeTargetGroups(v.ctx, &elbv2v1.DescribeTargetGroupsRequest{Marker: position})
 			return r.GetTargetGroups(), r.GetNextMarker(), err
 		}),
-		listing(&in.functions, func(position *string) ([]*lambdav1.FunctionConfiguration, string, error) {
-			r, err := lambdav1.NewLambdaClient(v).ListFunctions(v.ctx, &lambdav1.ListFunctionsRequest{Marker: position})
-			return r.GetFunctions(), r.GetNextMarker(), err
-		}),
-		listing(&in.links, func(position *string) ([]*apigatewayv1.VpcLink, string, error) {
-			r, err := v.gateway.GetVpcLinks(v.ctx, &apigatewayv1.GetVpcLinksRequest{Limit: mostListed, Position: position})
-			return r.GetItem(), r.GetPosition(), err
-		}),
-		listing(&in.linksV2, func(position *string) ([]*apigatewayv2v1.VpcLink, string, error) {
-			r, err := apigatewayv2v1.NewApiGatewayV2Client(v).GetVpcLinks(v.ctx, &apigatewayv2v1.GetVpcLinksRequest{NextToken: position})
-			return r.GetItems(), r.GetNextToken(), err
-		}),
+		storing(&in.functions, v.deployedFunctions),
+		storing(&in.links, v.vpcLinksV1),
+		storing(&in.linksV2, v.vpcLinksV2),
 	)
 }
 

@@ -14,9 +14,10 @@ import (
 // vpc is a VPC together with the resources in it that matter for private APIs.
 type vpc struct {
 	*ec2v1.Vpc
-	Name      string
-	Subnets   []*ec2v1.Subnet
-	Endpoints []*ec2v1.VpcEndpoint
+	Name    string
+	Subnets []*ec2v1.Subnet
+	// Endpoints holds the endpoints for private APIs, and OtherEndpoints those for other services.
+	Endpoints, OtherEndpoints []*ec2v1.VpcEndpoint
 	// Create is the form that creates an endpoint for private APIs.
 	Create form
 	// Subnet is the form that creates a subnet.
@@ -57,7 +58,7 @@ func (v *visit) vpcs(next string) ([]vpc, error) {
 	if err != nil {
 		return nil, err
 	}
-	endpoints, err := v.endpoints()
+	endpoints, err := v.ec2.DescribeVpcEndpoints(v.ctx, &ec2v1.DescribeVpcEndpointsRequest{})
 	if err != nil {
 		return nil, err
 	}
@@ -69,9 +70,13 @@ func (v *visit) vpcs(next string) ([]vpc, error) {
 				one.Subnets = append(one.Subnets, s)
 			}
 		}
-		for _, e := range endpoints {
-			if e.GetVpcId() == found.GetVpcId() {
+		for _, e := range endpoints.GetVpcEndpoints() {
+			switch {
+			case e.GetVpcId() != found.GetVpcId():
+			case e.GetServiceName() == v.service():
 				one.Endpoints = append(one.Endpoints, e)
+			default:
+				one.OtherEndpoints = append(one.OtherEndpoints, e)
 			}
 		}
 		one.Create = v.createEndpoint(one, next)

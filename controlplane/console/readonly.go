@@ -2,6 +2,7 @@ package console
 
 import (
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/internal/pattern"
@@ -39,26 +40,41 @@ func (v *visit) zones() error {
 	return v.show("list", frame{Title: "Hosted zones", Live: "hosted-zone", Data: v.newList("", columns, sortByName(rows), empty)})
 }
 
-// domainNames lists the custom domain names of the account and region.
-func (v *visit) domainNames() error {
-	all, err := pages(func(position *string) ([]*apigatewayv1.DomainName, string, error) {
-		answer, err := v.gateway.GetDomainNames(v.ctx, &apigatewayv1.GetDomainNamesRequest{Limit: mostListed, Position: position})
+// domainsOf returns the custom domain names of an owner, which is SELF or OTHER_ACCOUNTS.
+func (v *visit) domainsOf(owner string) ([]*apigatewayv1.DomainName, error) {
+	return pages(func(position *string) ([]*apigatewayv1.DomainName, string, error) {
+		request := &apigatewayv1.GetDomainNamesRequest{Limit: mostListed, Position: position, ResourceOwner: &owner}
+		answer, err := v.gateway.GetDomainNames(v.ctx, request)
 		return answer.GetItem(), answer.GetPosition(), err
 	})
+}
+
+// domainNames lists the custom domain names of the account and region, and those that other accounts share with it.
+func (v *visit) domainNames() error {
+	own, err := v.domainsOf("SELF")
+	if err != nil {
+		return err
+	}
+	shared, err := v.domainsOf("OTHER_ACCOUNTS")
 	if err != nil {
 		return err
 	}
 	var rows [][]cell
-	for _, d := range all {
+	for i, d := range slices.Concat(own, shared) {
+		owner := "This account"
+		if i >= len(own) {
+			owner = "Another account"
+		}
 		rows = append(rows, []cell{
 			{Ref: ref{Label: d.GetDomainName(), ID: d.GetDomainNameId()}},
+			{Text: owner},
 			{Text: endpointTypeName(d.GetEndpointConfiguration())},
 			{Text: d.GetSecurityPolicy(), Class: "id"},
 			{Text: d.GetRegionalDomainName() + d.GetDistributionDomainName(), Class: "id"},
 		})
 	}
 	const empty = "There are no custom domain names yet. Create one with aws apigateway create-domain-name, or in a stack."
-	columns := []string{"Domain name", "Endpoint type", "Security policy", "API Gateway domain name"}
+	columns := []string{"Domain name", "Owner", "Endpoint type", "Security policy", "API Gateway domain name"}
 	return v.show("list", frame{Title: "Domain names", Live: "domain-name", Data: v.newList("", columns, sortByName(rows), empty)})
 }
 

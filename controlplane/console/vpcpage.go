@@ -18,28 +18,30 @@ func (v *visit) network() error {
 		return err
 	}
 	var (
-		rows      [][]cell
-		endpoints []*ec2v1.VpcEndpoint
+		rows              [][]cell
+		endpoints, others []*ec2v1.VpcEndpoint
 	)
 	names := map[string]string{}
 	for _, one := range all {
 		names[one.GetVpcId()] = vpcName(one.Vpc)
 		endpoints = append(endpoints, one.Endpoints...)
+		others = append(others, one.OtherEndpoints...)
 		rows = append(rows, []cell{
 			{Ref: vpcRef(one.GetVpcId(), vpcName(one.Vpc))},
 			{Text: one.GetCidrBlock(), Class: "id"},
 			numberCell(len(one.Subnets)),
-			numberCell(len(one.Endpoints)),
+			numberCell(len(one.Endpoints) + len(one.OtherEndpoints)),
 		})
 	}
 	data := struct {
-		VPCs, Endpoints list
-		Creating        bool
-		Create          form
+		VPCs, Endpoints, OtherEndpoints list
+		Creating                        bool
+		Create                          form
 	}{
-		VPCs:      v.newList("", []string{"VPC", "IPv4 CIDR", "Subnets", "Endpoints"}, rows, "There is no VPC in this account and region."),
-		Endpoints: v.endpointList(endpoints, names),
-		Creating:  v.r.URL.Query().Has("create"),
+		VPCs:           v.newList("", []string{"VPC", "IPv4 CIDR", "Subnets", "Endpoints"}, rows, "There is no VPC in this account and region."),
+		Endpoints:      v.endpointList(endpoints, names),
+		OtherEndpoints: v.otherEndpointList(others, names),
+		Creating:       v.r.URL.Query().Has("create"),
 		Create: form{
 			As:         v.User,
 			Operations: []string{"ec2 create-vpc"},
@@ -81,9 +83,9 @@ func (v *visit) vpcNames() map[string]string {
 // vpcPage is the data for the page of a VPC.
 type vpcPage struct {
 	vpc
-	Stack                    *ref
-	Warnings                 awsWarnings
-	EndpointList, SubnetList list
+	Stack                                       *ref
+	Warnings                                    awsWarnings
+	EndpointList, OtherEndpointList, SubnetList list
 	// Captured lists the public APIs that clients in this VPC cannot call. Private DNS resolves their host names to the
 	// VPC's endpoint, which refuses calls to public APIs.
 	Captured []ref
@@ -106,6 +108,7 @@ func (v *visit) oneVPC() error {
 	}
 	name := vpcName(page.Vpc)
 	page.EndpointList = v.endpointList(page.Endpoints, map[string]string{id: name})
+	page.OtherEndpointList = v.otherEndpointList(page.OtherEndpoints, map[string]string{id: name})
 	var rows [][]cell
 	for _, s := range page.Subnets {
 		rows = append(rows, []cell{

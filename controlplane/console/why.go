@@ -47,11 +47,11 @@ func (v *visit) why() error {
 		return nil
 	}
 	page := whyPage{Of: strings.TrimSpace(in.Get("of")), Names: v.directory()}
-	apis, err := v.gateway.GetRestApis(v.ctx, &apigatewayv1.GetRestApisRequest{Limit: new(int32(500))})
+	apis, err := v.allAPIs()
 	if err = v.without(err); err != nil {
 		return err
 	}
-	page.APIs = apis.GetItem()
+	page.APIs = apis
 	q := &edgev1.DecisionQuery{Limit: refusedRows}
 	q.ApiId, q.Stage, _ = strings.Cut(page.Of, "/")
 	at, id, paged := strings.Cut(in.Get("before"), ".")
