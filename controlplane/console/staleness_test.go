@@ -32,12 +32,17 @@ func TestStalenessChart(t *testing.T) {
 		{Label: "name server ns2", Note: "the change was lost", Old: 10 * time.Second},
 		{Label: "r1", Note: "waits for the name servers", Old: 30 * time.Second},
 		{Label: "r2", Note: "old for up to 1m0s", Old: time.Minute, New: time.Minute, Renewed: true},
+		{Label: "1 resolver cache, caught up", Note: "unknown: up to a TTL longer"},
 	}
 	if got := j.panels(committed.Add(10 * time.Second)); len(got) != 1 || !slices.Equal(got[0].Windows, want) {
 		t.Errorf("got %+v, want the windows %+v", got, want)
 	}
 	if svg := string(j.Chart()); strings.Contains(svg, "<style") || !strings.Contains(svg, "&lt;b&gt;.example.") {
 		t.Errorf("the chart has a style sheet, or does not escape the name: %s", svg)
+	}
+	j.DNS = &adminv1.DnsStatus{Speed: 20}
+	if got := j.panels(committed)[0].Windows[0].Old; got != 10*time.Minute {
+		t.Errorf("30 s at speed 20 are drawn as %v, want 10m0s on the DNS clock", got)
 	}
 	j.DNS = &adminv1.DnsStatus{Frozen: true}
 	if svg := j.Chart(); svg != "" {
