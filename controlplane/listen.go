@@ -99,15 +99,17 @@ func (s *Server) listen() error {
 
 func (s *Server) listenHTTP() error {
 	pages := console.Config{
-		Conn:         s.rpc.Conn(),
-		Done:         s.closing.ctx,
-		Proxy:        s.cfg.Proxy,
-		Supervisor:   s.cfg.Supervisor,
-		Undeployed:   s.undeployed,
-		PendingEdits: s.pendingEdits,
-		DryRun:       s.dryRun,
-		CA:           s.cfg.CA.PEM,
-		Logger:       s.cfg.Logger.With("node", s.cfg.ID),
+		Conn:             s.rpc.Conn(),
+		Done:             s.closing.ctx,
+		Proxy:            s.cfg.Proxy,
+		Supervisor:       s.cfg.Supervisor,
+		Undeployed:       s.undeployed,
+		PendingEdits:     s.pendingEdits,
+		Deployments:      s.deployments,
+		ScheduledEffects: s.scheduledEffects,
+		DryRun:           s.dryRun,
+		CA:               s.cfg.CA.PEM,
+		Logger:           s.cfg.Logger.With("node", s.cfg.ID),
 	}
 	cfg := awshttp.Config{
 		Conn:     s.rpc.Conn(),

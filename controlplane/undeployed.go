@@ -4,8 +4,11 @@ import (
 	"context"
 
 	"github.com/posternhq/postern/controlplane/console"
+	"github.com/posternhq/postern/controlplane/model/delay"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/apigateway"
+	"github.com/posternhq/postern/internal/clock"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 // undeployed lists the changes to an API that have not been deployed to a stage yet. It implements
@@ -29,4 +32,29 @@ func (s *Server) pendingEdits(ctx context.Context, account, region string) (edit
 		edits = append(edits, console.PendingEdit(d))
 	}
 	return edits, uncompared, err
+}
+
+// deployments returns a reader of the deployments that stages serve. It implements console.Config.Deployments.
+func (s *Server) deployments(ctx context.Context) (console.DeploymentReader, error) {
+	v, err := s.node.ReadView(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return func(account, region, api string) (served []console.ServedDeployment, exists bool) {
+		found, exists := apigateway.ServedDeployments(v, service.Caller{Account: account, Region: region}, api)
+		for _, d := range found {
+			served = append(served, console.ServedDeployment(d))
+		}
+		return served, exists
+	}, nil
+}
+
+// scheduledEffects lists the effects of writes that have not started yet. It implements console.Config.ScheduledEffects.
+func (s *Server) scheduledEffects(ctx context.Context) ([]*adminv1.PendingEffect, error) {
+	v, err := s.node.ReadView(ctx)
+	if err != nil {
+		return nil, err
+	}
+	pending := delay.Schedule{Now: clock.Now}.Watch(v, v.Index(), true, true)
+	return pending(v), nil
 }

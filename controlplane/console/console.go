@@ -13,11 +13,13 @@
 //     policy.go and call.go implement panels of that page.
 //   - method.go and stage.go show a method and a stage, with forms that edit.go builds. openapi.go
 //     imports and exports OpenAPI definitions.
-//   - map*.go draw the network map and the access table, with package layout.
+//   - map*.go draw the network map and the access table, with package layout. access*.go decide the
+//     table's cells.
 //   - vpcpage.go, endpoint.go, stack.go, lambda.go and readonly.go show the other objects. They use the
 //     lists of list.go and the links of ref.go.
 //   - kinds.go implements the resource types that share a generic list page.
-//   - propagation.go shows how far changes have propagated.
+//   - propagation.go shows how far changes have propagated, and changedeployment.go finds the changes
+//     that need a deployment.
 //   - cluster.go shows the cluster, clusterrun.go injects faults, and experiment.go shows a chaos
 //     experiment.
 //   - changes.go streams change notifications to browsers.
@@ -62,6 +64,12 @@ type Config struct {
 	// PendingEdits finds the APIs with undeployed changes, the latest first, and counts the stages that it did not
 	// compare with their APIs. Like Undeployed, it checks no permissions. It may be nil.
 	PendingEdits func(ctx context.Context, account, region string) (edits []PendingEdit, uncompared int, err error)
+	// Deployments returns a reader of the deployments that stages serve. Like Undeployed, it checks no permissions.
+	// It may be nil.
+	Deployments func(ctx context.Context) (DeploymentReader, error)
+	// ScheduledEffects lists the effects of writes that start at a later time. It checks no permissions, so the console
+	// shows an effect only beside an audit event about the same record. It may be nil.
+	ScheduledEffects func(ctx context.Context) ([]*adminv1.PendingEffect, error)
 	// CA returns the CA certificates that sign the APIs' serving certificates.
 	CA     func() []byte
 	Logger *slog.Logger

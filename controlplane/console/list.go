@@ -143,3 +143,13 @@ func sortByName(rows [][]cell) [][]cell {
 func numberCell[N int | int32 | int64](n N) cell {
 	return cell{Text: strconv.FormatInt(int64(n), 10), Class: "number"}
 }
+
+// appendDistinct appends the items that a slice does not contain yet.
+func appendDistinct[T comparable](list []T, items ...T) []T {
+	for _, item := range items {
+		if !slices.Contains(list, item) {
+			list = append(list, item)
+		}
+	}
+	return list
+}

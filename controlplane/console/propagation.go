@@ -95,6 +95,8 @@ func (v *visit) writes() error {
 	page.Refused.note(err)
 	dns, err := v.admin.ListDnsChanges(v.ctx, &adminv1.ListDnsChangesRequest{})
 	page.Refused.note(err)
+	effects, err := v.pendingEffects()
+	page.Refused.note(err)
 	pending := map[uint64]bool{}
 	var latest *adminv1.DnsChangeStatus
 	for _, change := range dns.GetChanges() {
@@ -106,6 +108,10 @@ func (v *visit) writes() error {
 		}
 	}
 	words := newNarrator(v.directory(), dns.GetChanges())
+	deployments, err := v.newDeploymentCheck(audit.GetEvents())
+	if err != nil {
+		return err
+	}
 	edges, servers := split(status.GetPlaces())
 	every := 0
 	var rows [][]cell
@@ -119,8 +125,15 @@ func (v *visit) writes() error {
 			page.LatestRef = link
 		}
 		state, live := stateOfWrite(e, edges, servers, pending[e.GetIndex()])
+		if state.Class == "tag good" && len(effects.of(e)) > 0 {
+			state = cell{Text: "Pending", Class: "tag warn"}
+			every = cmp.Or(every, seldom)
+		}
 		if !live {
 			every = renewal(status.GetPlaces(), e.GetIndex())
+		}
+		if missing := deployments.missing(e); missing != nil {
+			state = cell{Text: missing.Label, Class: "tag warn"}
 		}
 		rows = append(rows, []cell{
 			{Ref: link},
@@ -136,7 +149,13 @@ func (v *visit) writes() error {
 		defer cancel()
 		followed, err := v.admin.FollowDnsChanges(ctx, &adminv1.FollowDnsChangesRequest{Index: latest.GetIndex()})
 		page.Refused.note(err)
-		page.Latest = &journey{Version: latest.GetIndex(), DNS: status.GetDns(), Changes: followed.GetChanges(), Steps: progress.Steps(followed)}
+		page.Latest = &journey{
+			Version: latest.GetIndex(),
+			DNS:     status.GetDns(),
+			Changes: followed.GetChanges(),
+			Steps:   progress.Steps(followed),
+			Unasked: followed.GetUnreached(),
+		}
 	}
 	return v.show("changes", frame{Title: "Propagation", Live: anything, Every: every, Data: page})
 }
@@ -191,6 +210,10 @@ type journey struct {
 	// Unasked maps each DNS server that did not respond to the reason.
 	Unasked map[string]string
 	Refused refusals
+	// Undeployed explains why some of the writes have no effect yet.
+	Undeployed []string
+	// Pending describes the effects of the writes that have not started yet.
+	Pending []string
 }
 
 // maxWritesOfVersion limits the writes on the page of one version. Concurrent writes can share a version.
@@ -216,16 +239,30 @@ func (v *visit) change() error {
 	j.Edges, _ = split(status.GetPlaces())
 	audit, err := v.admin.ListAuditEvents(v.ctx, &adminv1.ListAuditEventsRequest{
 		After: fmt.Sprintf("%020d.000000", version),
-		Limit: maxWritesOfVersion,
+		// The later events tell whether a write has been superseded.
+		Limit: maxWrites,
 	})
 	j.Refused.note(err)
 	names, err := v.admin.FollowDnsChanges(v.ctx, &adminv1.FollowDnsChangesRequest{Index: version})
 	j.Refused.note(err)
+	effects, err := v.pendingEffects()
+	j.Refused.note(err)
 	words := newNarrator(v.directory(), names.GetChanges())
+	deployments, err := v.newDeploymentCheck(audit.GetEvents())
+	if err != nil {
+		return err
+	}
 	for _, e := range audit.GetEvents() {
-		if e.GetIndex() == version {
+		if e.GetIndex() != version {
+			continue
+		}
+		if len(j.Writes) < maxWritesOfVersion {
 			j.Writes = append(j.Writes, write{e, words.describe(e), words.objects(e)})
 		}
+		if missing := deployments.missing(e); missing != nil {
+			j.Undeployed = appendDistinct(j.Undeployed, missing.Sentence)
+		}
+		j.Pending = appendDistinct(j.Pending, effects.of(e)...)
 	}
 	j.Changes, j.Steps = names.GetChanges(), progress.Steps(names)
 	if len(j.Changes) > 0 {
@@ -235,7 +272,7 @@ func (v *visit) change() error {
 	page := frame{
 		Title:  fmt.Sprintf("Version %d", version),
 		Crumbs: []ref{{Label: "Propagation", URL: Prefix + "changes"}},
-		Live:   "place settings dns-fault",
+		Live:   "place settings dns-fault stage",
 		Every:  j.renewal(),
 		Data:   j,
 	}
@@ -268,6 +305,9 @@ func (j *journey) renewal() int {
 	every := 0
 	if progress.Shows(j.Edges, j.Version) < len(j.Edges) {
 		every = renewal(j.Edges, j.Version)
+	}
+	if len(j.Pending) > 0 {
+		every = often
 	}
 	for _, s := range j.Waiting() {
 		if left := time.Until(s.UntilWall); left < time.Minute && !s.UntilWall.IsZero() {
@@ -355,14 +395,20 @@ func lookAt(places []*adminv1.Place, version uint64) look {
 	return l
 }
 
-// Live reports whether every edge, name server and resolver is known to serve the version.
+// Live reports whether every edge, name server and resolver is known to serve the version, and the version
+// has taken effect.
 func (j *journey) Live() bool {
-	return progress.Shows(j.Edges, j.Version) == len(j.Edges) && len(j.Waiting())+len(j.Unasked)+len(j.Refused) == 0
+	obstacles := len(j.Waiting()) + len(j.Unasked) + len(j.Refused) + len(j.Undeployed) + len(j.Pending)
+	return progress.Shows(j.Edges, j.Version) == len(j.Edges) && obstacles == 0
 }
 
 // Sentence summarizes in one sentence how far the version has propagated and when it will be everywhere.
 func (j *journey) Sentence() string {
-	edges := "Live on " + ofAll(progress.Shows(j.Edges, j.Version), len(j.Edges), "edge")
+	state := "Live on "
+	if len(j.Undeployed)+len(j.Pending) > 0 {
+		state = "The version has arrived on "
+	}
+	edges := state + ofAll(progress.Shows(j.Edges, j.Version), len(j.Edges), "edge")
 	if n := progress.Unheard(j.Edges); n > 0 {
 		edges += fmt.Sprintf(" (%d have not reported since the leader was elected)", n)
 	}
