@@ -2,10 +2,12 @@ package console
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
 // mapRecords lists the record types whose changes can alter the map or a path on it.
@@ -19,6 +21,9 @@ type mapPage struct {
 	APIs, Stages, Methods, Names []option
 	// Signer is the role or user that signs the request, as the user typed it.
 	Signer string
+	// Subnet and Groups place the client within a VPC. Links from the access table set them.
+	Subnet string
+	Groups []string
 	// Unknown explains the query parameters that name no object.
 	Unknown []string
 	// MissingAPI is set if the query names an API that is not on the map.
@@ -34,6 +39,15 @@ type mapPage struct {
 // Command returns the command that explains the traced request.
 func (p *mapPage) Command() string {
 	command := "postern vpc why " + quoted(p.Caller.ID) + " " + quoted(p.Trace.URL) + " -X " + p.Trace.Verb
+	for _, name := range slices.Sorted(maps.Keys(p.Trace.Headers)) {
+		command += " -H " + quoted(name+": "+p.Trace.Headers[name])
+	}
+	if p.Subnet != "" {
+		command += " --subnet " + quoted(p.Subnet)
+	}
+	for _, group := range p.Groups {
+		command += " --security-group " + quoted(group)
+	}
 	if p.Signer != "" {
 		command += " --as " + quoted(p.Signer)
 	}
@@ -47,14 +61,19 @@ type callerGroup struct {
 }
 
 // networkMap draws the network. The query parameters from and api choose a request to trace, which stage, method,
-// name and as can refine. The parameter focus restricts the map to an object's neighborhood.
+// name, as, subnet and group can refine. The parameter focus restricts the map to an object's
+// neighborhood.
 func (v *visit) networkMap() error {
 	in, err := v.readInventory()
 	if err != nil {
 		return err
 	}
 	g := in.graph()
-	page := &mapPage{Signer: strings.TrimSpace(v.r.FormValue("as"))}
+	page := &mapPage{
+		Signer: strings.TrimSpace(v.r.FormValue("as")),
+		Subnet: v.r.FormValue("subnet"),
+		Groups: v.r.URL.Query()["group"],
+	}
 	var seeds []string
 	choose := func(parameter, what string, kinds ...mapKind) *mapObject {
 		name := v.r.FormValue(parameter)
@@ -74,7 +93,7 @@ func (v *visit) networkMap() error {
 
 	if page.API != nil {
 		i := slices.IndexFunc(in.apis, func(api *apigatewayv1.RestApi) bool { return api.GetId() == page.API.ID })
-		if err := v.without(v.traceOnMap(page, in.apis[i])); err != nil {
+		if err := v.without(v.traceOnMap(page, in.apis[i], in.endpoints)); err != nil {
 			return err
 		}
 	}
@@ -83,7 +102,10 @@ func (v *visit) networkMap() error {
 	}
 	var stops []string
 	if page.Trace != nil {
-		stops = page.Trace.locate(g, page.Caller)
+		stops = page.Trace.Path.locate(g, page.Caller)
+		for _, path := range page.Trace.OtherPaths() {
+			path.locate(g, page.Caller)
+		}
 	}
 	// Unrelated objects are drawn if nothing is chosen, or if the whole network is small.
 	fill := len(seeds) == 0 || page.Focus == nil && len(g.objects) <= maxMapObjects
@@ -119,7 +141,7 @@ func (p *mapPage) listChoices(g *mapGraph) {
 }
 
 // traceOnMap adds the API's stages, methods and names to the form, and traces the request if a caller is chosen.
-func (v *visit) traceOnMap(p *mapPage, api *apigatewayv1.RestApi) error {
+func (v *visit) traceOnMap(p *mapPage, api *apigatewayv1.RestApi, endpoints []*ec2v1.VpcEndpoint) error {
 	mappings, err := v.domainMappings()
 	if err != nil {
 		return err
@@ -140,16 +162,24 @@ func (v *visit) traceOnMap(p *mapPage, api *apigatewayv1.RestApi) error {
 		}
 		return list
 	}
+	for _, e := range endpoints {
+		if host := endpointHost(e); host != "" && r.stage != "" && isPrivate(api) && !isGone(e.GetState()) {
+			r.endpointNames = append(r.endpointNames, stageName{host: host}.withAPIHeader(api.GetId(), r.stage))
+		}
+	}
 	var hosts []string
-	for _, name := range r.names {
+	for _, name := range slices.Concat(r.names, r.endpointNames) {
 		hosts = append(hosts, name.host)
+	}
+	if asked := v.r.FormValue("name"); asked != "" && r.stage != "" && !slices.Contains(hosts, asked) {
+		p.Unknown = append(p.Unknown, fmt.Sprintf("The map cannot call the stage by the name %.120q, and chooses another name.", asked))
 	}
 	p.Stages = choices(r.stages, r.stage)
 	p.Methods = choices(r.methods, r.method)
 	p.Names = choices(slices.Compact(hosts), v.r.FormValue("name"))
 	if p.Caller != nil {
-		r.signer = p.Signer
-		p.Trace, err = v.traceRequest(r, p.Caller.ID, v.r.FormValue("name"))
+		client := traceClient{name: p.Caller.ID, subnet: p.Subnet, groups: p.Groups, signer: p.Signer}
+		p.Trace, err = v.traceRequest(r, client, v.r.FormValue("name"))
 	}
 	return err
 }
@@ -160,13 +190,13 @@ func (p *mapPage) states(chosen, stops []string) map[string]string {
 	for _, id := range chosen {
 		states[id] = "chosen"
 	}
-	if p.Trace == nil || len(p.Trace.Hops) == 0 {
+	if p.Trace == nil || len(p.Trace.Path.Hops) == 0 {
 		return states
 	}
 	for _, id := range stops {
 		states[id] = "good"
 	}
-	for _, hop := range p.Trace.Hops {
+	for _, hop := range p.Trace.Path.Hops {
 		// A blocking hop is the last one, so nothing overwrites it.
 		if hop.Class() != "good" {
 			states[hop.At.ID] = hop.Class()

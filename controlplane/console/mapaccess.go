@@ -12,7 +12,7 @@ import (
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
-// Every cell of the access table costs a dry run at the edges, so a page has few rows and columns.
+// Every cell of the access table costs dry runs at the edges, so a page has few rows and columns.
 const (
 	accessAPIs = 10
 	accessVPCs = 5
@@ -32,14 +32,15 @@ type accessPage struct {
 
 type accessRow struct {
 	API ref
-	// Request names the method and the stage that were tried.
-	Request string
-	Cells   []accessCell
+	// Coverage counts the methods and stages that the cells cover.
+	Coverage string
+	Cells    []accessCell
 }
 
 type accessCell struct {
-	URL   string
-	Trace *mapTrace
+	URL string
+	// Result is nil until the cell is checked.
+	Result *accessResult
 }
 
 // accessPager describes the rows or the columns on one page. First and Last count from 1.
@@ -113,34 +114,50 @@ func (v *visit) accessTable() error {
 	})
 }
 
-// checkAccess traces the request of each cell. apis contains the API of each row.
+// checkAccess fills in the cells. apis contains the API of each row.
 func (v *visit) checkAccess(page *accessPage, apis []*apigatewayv1.RestApi) error {
 	mappings, err := v.domainMappings()
 	if err != nil {
 		return err
 	}
+	survey, err := v.newAccessSurvey()
+	if err != nil {
+		return err
+	}
+	read, err := v.deploymentReader()
+	if err != nil {
+		return err
+	}
+	var callers []*accessCaller
+	for _, caller := range page.Callers {
+		callers = append(callers, v.accessCaller(survey.network, caller.ID))
+	}
 	var calls []func() error
-	for i, api := range apis {
-		row := &page.Rows[i]
-		calls = append(calls, func() error {
-			r, err := v.chooseRequest(api, "", "", mappings)
-			if err != nil {
-				return err
-			}
-			if r.stage != "" {
-				row.Request = r.method + " on " + r.stage
-			}
-			for n, caller := range page.Callers {
-				if row.Cells[n].Trace, err = v.traceRequest(r, caller.ID, ""); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
+	for i := range apis {
+		api, err := v.readAccessAPI(apis[i], mappings, read)
+		if err := v.without(err); err != nil {
+			return err
+		}
+		if api == nil {
+			continue
+		}
+		page.Rows[i].Coverage = api.coverage()
+		for n, caller := range callers {
+			calls = append(calls, func() error { return page.Rows[i].Cells[n].check(survey, api, caller) })
+		}
 	}
 	err = v.gather(calls...)
 	for _, row := range page.Rows {
-		page.Denied = page.Denied || slices.ContainsFunc(row.Cells, func(c accessCell) bool { return c.Trace == nil })
+		page.Denied = page.Denied || slices.ContainsFunc(row.Cells, func(c accessCell) bool { return c.Result == nil })
+	}
+	return err
+}
+
+// check fills in the cell, and links it to the request that explains the result.
+func (c *accessCell) check(survey *accessSurvey, api *accessAPI, caller *accessCaller) (err error) {
+	c.Result, err = survey.check(api, caller)
+	if err == nil && c.Result.example != nil {
+		c.URL += "&" + c.Result.example.query().Encode()
 	}
 	return err
 }

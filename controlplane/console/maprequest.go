@@ -3,23 +3,19 @@ package console
 import (
 	"cmp"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/pattern"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-const (
-	// maxMapDomains limits the custom domain names whose mappings are read, because each costs a call.
-	maxMapDomains = 25
-	// maxTriedNames limits the host names that are tried for one caller and one API.
-	maxTriedNames = 5
-)
+// maxTriedNames limits the host names that the map tries for one caller and one API.
+const maxTriedNames = 5
 
 // mapRequest is the request to an API that the map follows.
 type mapRequest struct {
@@ -28,14 +24,38 @@ type mapRequest struct {
 	stage, method string
 	// stages and methods list the choices.
 	stages, methods []string
-	// names lists the ways to address the stage, beginning with the API's default name.
+	// names lists the stage's names in DNS, beginning with the API's default name. The map tries them in order.
 	names []stageName
+	// endpointNames lists the endpoints' own names. The map uses such a name only if the user chooses it.
+	endpointNames []stageName
+}
+
+// stageName is a host name, with the path and the headers that lead to a stage under that name.
+type stageName struct {
+	host, base string
+	headers    map[string]string
+	plainHTTP  bool
+}
+
+// withAPIHeader returns the name of a stage at a host that serves any private API.
+func (n stageName) withAPIHeader(api, stage string) stageName {
+	n.base = "/" + stage
+	n.headers = map[string]string{"x-apigw-api-id": api}
+	return n
+}
+
+// traceClient is the sender of a traced request.
+type traceClient struct {
+	// name identifies a VPC, an instance, a function, a network interface or the internet.
+	name, subnet string
+	groups       []string
 	// signer is the name or ARN of the role or user that signs the request, or "".
 	signer string
 }
 
-// stageName is a host name, and the path that leads to a stage under that name.
-type stageName struct{ host, base string }
+func (c traceClient) request(target string) *adminv1.ExplainConnectionRequest {
+	return &adminv1.ExplainConnectionRequest{Client: c.name, Subnet: c.subnet, SecurityGroups: c.groups, Signer: c.signer, Target: target}
+}
 
 // domainMapping is a base path mapping of a custom domain name.
 type domainMapping struct {
@@ -43,22 +63,23 @@ type domainMapping struct {
 	*apigatewayv1.BasePathMapping
 }
 
-// domainMappings returns the mappings of the first custom domain names, other than wildcards.
+// domainMappings returns the mappings of the account's custom domain names. A wildcard is replaced by a label.
 func (v *visit) domainMappings() ([]domainMapping, error) {
-	answer, err := v.gateway.GetDomainNames(v.ctx, &apigatewayv1.GetDomainNamesRequest{Limit: new(int32(maxMapDomains))})
+	domains, err := v.domainsOf("SELF")
 	if err != nil {
 		return nil, v.without(err)
 	}
-	domains := slices.DeleteFunc(answer.GetItem(), func(d *apigatewayv1.DomainName) bool { return strings.HasPrefix(d.GetDomainName(), "*") })
-	found := make([]*apigatewayv1.GetBasePathMappingsResponse, len(domains))
+	found := make([][]*apigatewayv1.BasePathMapping, len(domains))
 	var calls []func() error
 	for i, d := range domains {
-		calls = append(calls, storing(&found[i], func() (*apigatewayv1.GetBasePathMappingsResponse, error) {
-			return v.gateway.GetBasePathMappings(v.ctx, &apigatewayv1.GetBasePathMappingsRequest{
+		calls = append(calls, listing(&found[i], func(position *string) ([]*apigatewayv1.BasePathMapping, string, error) {
+			answer, err := v.gateway.GetBasePathMappings(v.ctx, &apigatewayv1.GetBasePathMappingsRequest{
 				DomainName:   d.GetDomainName(),
 				DomainNameId: d.DomainNameId,
 				Limit:        mostListed,
+				Position:     position,
 			})
+			return answer.GetItem(), answer.GetPosition(), err
 		}))
 	}
 	if err := v.gather(calls...); err != nil {
@@ -66,11 +87,50 @@ func (v *visit) domainMappings() ([]domainMapping, error) {
 	}
 	var all []domainMapping
 	for i, d := range domains {
-		for _, m := range found[i].GetItem() {
-			all = append(all, domainMapping{d.GetDomainName(), m})
+		for _, m := range found[i] {
+			all = append(all, domainMapping{strings.Replace(d.GetDomainName(), "*", "any", 1), m})
 		}
 	}
 	return all, nil
+}
+
+// deployedMethod is a method of a deployment.
+type deployedMethod struct{ verb, path, authorization string }
+
+func (m deployedMethod) String() string { return m.verb + " " + m.path }
+
+// verbs returns the verbs of the requests that match the method.
+func (m deployedMethod) verbs() []string {
+	if m.verb == "ANY" {
+		return []string{"GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS"}
+	}
+	return []string{m.verb}
+}
+
+// deployedMethods returns the methods of a deployment, sorted by path.
+func (v *visit) deployedMethods(api, deployment string) (methods []deployedMethod, err error) {
+	answer, err := v.gateway.GetDeployment(v.ctx, &apigatewayv1.GetDeploymentRequest{
+		RestApiId:    api,
+		DeploymentId: deployment,
+		Embed:        []string{"apisummary"},
+	})
+	summary := answer.GetApiSummary()
+	for _, path := range slices.Sorted(maps.Keys(summary)) {
+		byVerb := summary[path].GetEntries()
+		for _, verb := range slices.Sorted(maps.Keys(byVerb)) {
+			methods = append(methods, deployedMethod{verb, path, byVerb[verb].GetAuthorizationType()})
+		}
+	}
+	return methods, err
+}
+
+// deploymentsOfStage returns the IDs of the deployments that get a stage's requests.
+func deploymentsOfStage(s *apigatewayv1.Stage) []string {
+	ids := []string{s.GetDeploymentId()}
+	if canary := s.GetCanarySettings(); canary.GetPercentTraffic() > 0 && canary.GetDeploymentId() != "" {
+		ids = appendDistinct(ids, canary.GetDeploymentId())
+	}
+	return ids
 }
 
 // chooseRequest returns a request to a deployed method of an API. If the given stage or method is not deployed, it
@@ -81,27 +141,26 @@ func (v *visit) chooseRequest(api *apigatewayv1.RestApi, stage, method string, m
 	if err != nil {
 		return nil, err
 	}
-	deployments := map[string]string{}
+	deployments := map[string][]string{}
 	for _, s := range answer.GetItem() {
-		deployments[s.GetStageName()] = s.GetDeploymentId()
+		deployments[s.GetStageName()] = deploymentsOfStage(s)
 	}
 	if len(deployments) == 0 {
 		return r, nil
 	}
 	r.stages = slices.Sorted(maps.Keys(deployments))
 	r.stage = r.stages[max(0, slices.Index(r.stages, stage))]
-	deployment, err := v.gateway.GetDeployment(v.ctx, &apigatewayv1.GetDeploymentRequest{
-		RestApiId:    api.GetId(),
-		DeploymentId: deployments[r.stage],
-		Embed:        []string{"apisummary"},
-	})
-	if err != nil {
-		return nil, err
-	}
-	summary := deployment.GetApiSummary()
-	for _, path := range slices.Sorted(maps.Keys(summary)) {
-		for _, verb := range slices.Sorted(maps.Keys(summary[path].GetEntries())) {
-			r.methods = append(r.methods, verb+" "+path)
+	listed := map[string]bool{}
+	for _, id := range deployments[r.stage] {
+		methods, err := v.deployedMethods(api.GetId(), id)
+		if err != nil {
+			return nil, err
+		}
+		for _, m := range methods {
+			if !listed[m.String()] {
+				listed[m.String()] = true
+				r.methods = append(r.methods, m.String())
+			}
 		}
 	}
 	r.method = "GET /"
@@ -112,16 +171,25 @@ func (v *visit) chooseRequest(api *apigatewayv1.RestApi, stage, method string, m
 		}
 		r.method = r.methods[max(0, i)]
 	}
-	r.addNames(partition.APIDomain(v.User.Region), mappings)
+	r.names = stageNames(api, r.stage, v.User.Region, mappings)
 	return r, nil
 }
 
-// addNames lists the API's default name, its custom domain names, and the aliases of its associated endpoints.
-func (r *mapRequest) addNames(domain string, mappings []domainMapping) {
-	id := r.api.GetId()
-	r.names = []stageName{{id + "." + domain, "/" + r.stage}}
+// stageNames lists a stage's default name, its custom domain names, and the aliases of the API's endpoints.
+func stageNames(api *apigatewayv1.RestApi, stage, region string, mappings []domainMapping) []stageName {
+	id := api.GetId()
+	domain := partition.APIDomain(region)
+	names := append([]stageName{{host: id + "." + domain, base: "/" + stage}}, domainNames(id, stage, mappings)...)
+	for _, endpoint := range api.GetEndpointConfiguration().GetVpcEndpointIds() {
+		names = append(names, stageName{host: id + "-" + endpoint + "." + domain, base: "/" + stage})
+	}
+	return names
+}
+
+// domainNames lists the custom domain names that are mapped to a stage.
+func domainNames(api, stage string, mappings []domainMapping) (names []stageName) {
 	for _, m := range mappings {
-		if m.GetRestApiId() != id || m.GetStage() != "" && m.GetStage() != r.stage {
+		if m.GetRestApiId() != api || m.GetStage() != "" && m.GetStage() != stage {
 			continue
 		}
 		name := stageName{host: m.host}
@@ -129,48 +197,39 @@ func (r *mapRequest) addNames(domain string, mappings []domainMapping) {
 			name.base = "/" + base
 		}
 		if m.GetStage() == "" {
-			name.base += "/" + r.stage
+			name.base += "/" + stage
 		}
-		r.names = append(r.names, name)
+		names = append(names, name)
 	}
-	for _, endpoint := range r.api.GetEndpointConfiguration().GetVpcEndpointIds() {
-		r.names = append(r.names, stageName{id + "-" + endpoint + "." + domain, "/" + r.stage})
-	}
+	return names
 }
 
 var pathParameter = pattern.Lazy(`\{[^}]*\}`)
 
-// traceRequest explains the request from a caller. If host is one of the request's names, only that name is used.
+// traceRequest explains the request from a client. If host is one of the request's names, only that name is used.
 // Otherwise the result is that of the first name that works, or of the name that gets furthest.
-func (v *visit) traceRequest(r *mapRequest, caller, host string) (*mapTrace, error) {
+func (v *visit) traceRequest(r *mapRequest, client traceClient, host string) (*mapTrace, error) {
 	if r.stage == "" {
-		return &mapTrace{Verdict: verdictUndeployed}, nil
+		if silent := v.silentEdges(); len(silent) > 0 {
+			return untraced(verdictUnknown, "The API has no stage, but "+progress.Names(silent, 3)+" may serve an older version."), nil
+		}
+		return untraced(verdictUndeployed, ""), nil
 	}
 	names := r.names[:min(len(r.names), maxTriedNames)]
-	if i := slices.IndexFunc(r.names, func(n stageName) bool { return n.host == host }); i >= 0 {
-		names = r.names[i : i+1]
+	all := slices.Concat(r.names, r.endpointNames)
+	if i := slices.IndexFunc(all, func(n stageName) bool { return n.host == host }); i >= 0 {
+		names = all[i : i+1]
 	}
 	verb, path, _ := strings.Cut(r.method, " ")
-	if verb == "ANY" {
-		verb = http.MethodGet
-	}
+	request := accessRequest{verb: deployedMethod{verb: verb}.verbs()[0], path: pathParameter().ReplaceAllString(path, "1")}
 	var best *mapTrace
 	var firstErr error
 	for _, name := range names {
-		target := "https://" + name.host + name.base + pathParameter().ReplaceAllString(path, "1")
-		answer, err := v.admin.ExplainConnection(v.ctx, &adminv1.ExplainConnectionRequest{
-			Client: caller,
-			Target: target,
-			Method: verb,
-			Signer: r.signer,
-		})
+		t, err := v.traceName(r.api.GetId(), client, name, request)
 		if err != nil {
 			firstErr = cmp.Or(firstErr, err)
 			continue
 		}
-		t := judgePaths(r.api.GetId(), answer.GetPaths())
-		t.Verb = verb
-		t.URL = target
 		if best == nil || t.betterThan(best) {
 			best = t
 		}
@@ -183,7 +242,29 @@ func (v *visit) traceRequest(r *mapRequest, caller, host string) (*mapTrace, err
 	}
 	// A caller that cannot be traced, such as a VPC without subnets, is a result and not a failure of the page.
 	if e := apierr.FromGRPC(firstErr); e.Kind != apierr.KindAccessDenied {
-		return &mapTrace{Verdict: verdictUnchecked, Problem: e.Message}, nil
+		return untraced(verdictUnchecked, e.Message), nil
 	}
 	return nil, firstErr
+}
+
+// traceName explains a request to an API under one name.
+func (v *visit) traceName(api string, client traceClient, name stageName, r accessRequest) (*mapTrace, error) {
+	scheme := "https://"
+	if name.plainHTTP {
+		scheme = "http://"
+	}
+	request := client.request(scheme + name.host + name.base + r.path)
+	request.Method = r.verb
+	request.Headers = map[string]string{}
+	maps.Copy(request.Headers, name.headers)
+	maps.Copy(request.Headers, r.headers)
+	answer, err := v.admin.ExplainConnection(v.ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	t := judge(api, answer)
+	t.Verb = r.verb
+	t.URL = request.GetTarget()
+	t.Headers = request.GetHeaders()
+	return t, nil
 }

@@ -33,6 +33,8 @@ type noAnswer struct {
 
 	// Target is the address that the name resolved to, if the connection was traced to that address.
 	Target      string
+	Verdict     adminv1.Verdict
+	Summary     string
 	Paths       []*adminv1.ConnectionPath
 	Captured    []string
 	PathProblem string
@@ -158,7 +160,27 @@ func (v *visit) connect(n *noAnswer, addresses []string) {
 		n.PathProblem = apierr.FromGRPC(err).Message
 		return
 	}
-	n.Paths, n.Captured = answer.GetPaths(), answer.GetCapturedApis()
+	n.Verdict = answer.GetVerdict()
+	n.Summary = answer.GetSummary()
+	n.Paths = answer.GetPaths()
+	n.Captured = answer.GetCapturedApis()
+}
+
+// Class returns the CSS class of the verdict.
+func (n noAnswer) Class() string {
+	switch n.Verdict {
+	case adminv1.Verdict_VERDICT_REACHED:
+		return "good"
+	case adminv1.Verdict_VERDICT_STOPPED:
+		return "bad"
+	default:
+		return "warn"
+	}
+}
+
+// Partial reports whether a path contains a hop that stops only some connections.
+func (noAnswer) Partial(path *adminv1.ConnectionPath) bool {
+	return slices.ContainsFunc(path.GetHops(), (*adminv1.Hop).GetPartial)
 }
 
 // Unchecked reports whether a path contains a hop whose result is unknown.

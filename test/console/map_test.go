@@ -95,10 +95,12 @@ func TestNetworkMap(t *testing.T) {
 	b.accessible("access table, dark")
 	b.as(1400, "light")
 	cells := look[[]string](b, `[...document.querySelectorAll(".map-access tbody tr:last-child .tag")].map(e => e.textContent)`)
-	if got, want := strings.Join(cells, " "), "Blocked Blocked Blocked Blocked Allowed Blocked"; got != want {
+	// A signer's own policy can open the method POST to every VPC that reaches the endpoint.
+	const want = "Needs credentials, Blocked, Needs credentials, Blocked, Partly allowed, Blocked"
+	if got := strings.Join(cells, ", "); got != want {
 		t.Errorf("payments from analytics, default, hub, legacy, shop and the internet: got %q, want %q", got, want)
 	}
-	b.click(".map-access a", "e.innerText === words", "Allowed")
+	b.click(".map-access a", "e.innerText === words", "Partly allowed")
 	b.until("The request is allowed")
 
 	// A neighborhood leaves out what is unrelated. A VPC of another account is a stub.

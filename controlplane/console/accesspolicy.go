@@ -1,0 +1,176 @@
+package console
+
+import (
+	"encoding/json"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/dataplane/policy/diff"
+)
+
+// Dry runs can try only a few of the requests that match a method. This file asks package diff about all others.
+
+// entrance describes the requests that arrive at an API in one way, such as through one endpoint.
+type entrance struct {
+	// context holds the condition keys whose values are known. An empty list means that the key is absent.
+	context map[string]policy.Values
+	// condition is the Condition element that all the requests satisfy.
+	condition map[string]map[string][]string
+	// endpointPolicy is "" if the requests pass no endpoint, or if its policy is unknown.
+	endpointPolicy string
+}
+
+// opening says which requests the policies may let through. The zero value means that they refuse every request.
+type opening struct {
+	anonymous, withCredentials bool
+	// examples holds requests that a policy allows or refuses, and that are therefore worth a dry run.
+	examples []accessRequest
+}
+
+func (o *opening) add(other opening) {
+	o.anonymous = o.anonymous || other.anonymous
+	o.withCredentials = o.withCredentials || other.withCredentials
+	o.examples = append(o.examples, other.examples...)
+}
+
+func (o *opening) closed() bool { return !o.anonymous && !o.withCredentials }
+
+// policySearch searches the requests to one stage that arrive at one entrance.
+type policySearch struct {
+	entrance
+	// stageARN ends with a slash.
+	stageARN string
+	examples []accessRequest
+}
+
+// openingOf returns what a deployment's policy and the entrance's policy let through.
+func openingOf(d *accessDeployment, stageARN string, e entrance) opening {
+	s := &policySearch{entrance: e, stageARN: stageARN}
+	var plain, guarded []deployedMethod
+	for _, m := range d.methods {
+		if m.authorization == "NONE" {
+			plain = append(plain, m)
+		} else {
+			guarded = append(guarded, m)
+		}
+	}
+	endpoint := openToAll()
+	if e.endpointPolicy != "" {
+		// A policy that cannot be read may allow anything.
+		if parsed, err := policy.Parse([]byte(e.endpointPolicy)); err == nil {
+			endpoint = parsed
+		}
+	}
+	var o opening
+	if allows, _ := s.search(d.policy, plain, true); allows {
+		o.anonymous, _ = s.search(endpoint, plain, true)
+		// An endpoint's policy sees a signer even if the method needs no signature.
+		o.withCredentials, _ = s.search(endpoint, plain, false)
+		s.searchRefused(d.policy, plain)
+		s.searchRefused(endpoint, plain)
+	}
+	// The caller's own policy or an authorizer can allow a request about which the resource policy is silent.
+	if allows, isSilent := s.search(d.policy, guarded, false); allows || isSilent {
+		passes, _ := s.search(endpoint, guarded, false)
+		o.withCredentials = o.withCredentials || passes
+	}
+	o.examples = s.examples
+	return o
+}
+
+// search reports whether a policy may allow any request to the methods, and whether it may be silent about any.
+func (s *policySearch) search(d *policy.Document, methods []deployedMethod, anonymous bool) (allows, isSilent bool) {
+	if len(methods) == 0 {
+		return false, false
+	}
+	resources := s.resources(methods)
+	for _, r := range resources {
+		// A path with a trailing slash matches the same method, but not the same statements.
+		resources = append(resources, strings.TrimSuffix(r, "/"), r+"/")
+	}
+	everything := map[string]any{"Effect": "Allow", "Principal": "*", "Action": "*", "Resource": "*"}
+	// The frame denies exactly the requests in question, so the differences in its favor are those that d permits.
+	result, ok := s.compare(documentOf(everything, s.statement("Deny", resources)), d, anonymous)
+	if !ok {
+		return true, true
+	}
+	if anonymous {
+		s.addExample(result.NewlyAllowed)
+	}
+	undecided := strings.Join(result.Undecided, " ")
+	allows = result.NewlyAllowed != nil || strings.Contains(undecided, "newly_allowed")
+	isSilent = result.NewlySilent != nil || strings.Contains(undecided, "newly_silent")
+	return allows, isSilent
+}
+
+// searchRefused adds an example of a request to the methods that a policy does not allow.
+func (s *policySearch) searchRefused(d *policy.Document, methods []deployedMethod) {
+	result, _ := s.compare(d, documentOf(s.statement("Allow", s.resources(methods))), true)
+	s.addExample(result.NewlyAllowed)
+}
+
+func (s *policySearch) compare(before, after *policy.Document, anonymous bool) (diff.Result, bool) {
+	if before == nil || after == nil {
+		return diff.Result{}, false
+	}
+	context := map[string]policy.Values{
+		policy.KeySecureTransport.String(): {"true"},
+		policy.KeyCurrentTime.String():     {time.Now().UTC().Format(time.RFC3339)},
+	}
+	maps.Copy(context, s.context)
+	result, err := diff.Compare(before, after, diff.Options{
+		Given:     &policy.Query{Action: policy.DefaultAction, Context: context},
+		Under:     s.stageARN,
+		Anonymous: anonymous,
+		Budget:    compareBudget,
+	})
+	return result, err == nil
+}
+
+// resources returns patterns that match the ARNs of all requests to the methods.
+func (s *policySearch) resources(methods []deployedMethod) (patterns []string) {
+	for _, m := range methods {
+		for _, verb := range m.verbs() {
+			patterns = append(patterns, s.stageARN+verb+pathParameter().ReplaceAllString(m.path, "?*"))
+		}
+	}
+	return patterns
+}
+
+func (s *policySearch) statement(effect string, resources []string) map[string]any {
+	statement := map[string]any{"Effect": effect, "Principal": "*", "Action": "*", "Resource": resources}
+	if len(s.condition) > 0 {
+		statement["Condition"] = s.condition
+	}
+	return statement
+}
+
+func (s *policySearch) addExample(w *diff.Witness) {
+	if w == nil {
+		return
+	}
+	verb, path, _ := strings.Cut(strings.TrimPrefix(w.Request.Resource, s.stageARN), "/")
+	r := accessRequest{verb: verb, path: "/" + path, headers: map[string]string{}}
+	for key, values := range w.Request.Context {
+		header := map[string]string{"aws:referer": "Referer", "aws:useragent": "User-Agent"}[strings.ToLower(key)]
+		if header != "" && len(values) > 0 {
+			r.headers[header] = values[0]
+		}
+	}
+	s.examples = append(s.examples, r)
+}
+
+// documentOf returns a policy with the statements, or nil if they are not valid.
+func documentOf(statements ...map[string]any) *policy.Document {
+	text, err := json.Marshal(map[string]any{"Statement": statements})
+	if err != nil {
+		return nil
+	}
+	d, err := policy.Parse(text)
+	if err != nil {
+		return nil
+	}
+	return d
+}
