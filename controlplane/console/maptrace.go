@@ -153,7 +153,7 @@ func (p *mapPath) locate(g *mapGraph, caller *mapObject) []string {
 			next = g.find(hop.GetSubject(), mapLink)
 			source = next
 			destination = g.find(strings.TrimPrefix(hop.GetDetail(), "leads to the load balancer "), mapBalancer)
-		case hopkind.Integration:
+		case hopkind.Integration, hopkind.Server:
 			next = g.find(hop.GetSubject(), mapFunction)
 		}
 		// A hop without an object of its own, such as a stage or a policy, belongs to the last object.

@@ -91,7 +91,7 @@ func judgePath(api string, path *adminv1.ConnectionPath) *mapPath {
 	p.enters = p.arrives && p.Hops[arrival].GetPasses()
 	// The API is known to accept the request only if every hop before its backend passes.
 	doubt := first(func(h mapHop) bool { return h.Class() != "good" })
-	accepted := p.arrives && backend >= 0 && doubt >= backend
+	accepted := p.arrives && backend > arrival && doubt >= backend
 	decide := func(verdict mapVerdict, hop int) {
 		p.Verdict = verdict
 		p.Reason = &p.Hops[hop]
@@ -122,7 +122,8 @@ func judgePath(api string, path *adminv1.ConnectionPath) *mapPath {
 }
 
 func (h mapHop) concernsBackend() bool {
-	return slices.Contains([]string{hopkind.Integration, hopkind.Response, reach.KindLink}, h.GetKind())
+	kinds := []string{hopkind.Integration, hopkind.Permission, hopkind.Server, hopkind.Response, reach.KindLink}
+	return slices.Contains(kinds, h.GetKind())
 }
 
 // asksForCredentials reports whether the hop stops a path for lack of a signature, a token or an API key.

@@ -57,7 +57,7 @@ func TestNetworkMap(t *testing.T) {
 
 	for _, c := range []struct{ from, api, verdict, reason, passed, stopped string }{
 		// Only the endpoint's alias resolves outside the hub, so the map has to find that name.
-		{"storefront", "payments", "is allowed", "-vpce-", "backbone charge-card payments private-apis storefront", ""},
+		{"storefront", "payments", "Its backend was not checked", "-vpce-", "backbone payments private-apis storefront", ""},
 		{"shop", "orders", "cannot reach its backend", "no listener", "backbone orders orders-link private-apis shop", "orders-service"},
 		{"legacy", "orders", "is blocked", "has no route", "", "legacy"},
 		{"internet", "orders", "is blocked", "the internet cannot reach", "", "Internet"},
@@ -80,14 +80,14 @@ func TestNetworkMap(t *testing.T) {
 	// The form traces the chosen request.
 	look[any](b, `[...document.querySelector("[name=from]").options].find(o => o.text.startsWith("shop")).selected = true`)
 	b.press("Trace request")
-	b.until("The request is allowed")
+	b.until("The API accepts the request. Its backend was not checked")
 
 	// A method with IAM authorization is followed further once the request has a signer.
 	b.goTo("/console/map?from=shop&api=payments&method=POST+/")
 	b.until("lacks credentials")
 	b.fill("Sign as", "worker")
 	b.press("Trace request")
-	b.until("The request is allowed")
+	b.until("The API accepts the request. Its backend was not checked")
 
 	// The table fills itself in, and each cell leads to its path.
 	b.goTo("/console/map/access")
@@ -101,7 +101,7 @@ func TestNetworkMap(t *testing.T) {
 		t.Errorf("payments from analytics, default, hub, legacy, shop and the internet: got %q, want %q", got, want)
 	}
 	b.click(".map-access a", "e.innerText === words", "Partly allowed")
-	b.until("The request is allowed")
+	b.until("The API accepts the request. Its backend was not checked")
 
 	// A neighborhood leaves out what is unrelated. A VPC of another account is a stub.
 	client := func(account string) *ec2.Client {
