@@ -107,7 +107,8 @@ func (s *accessSurvey) check(api *accessAPI, caller *accessCaller) (*accessResul
 
 // continues reports whether another dry run is useful and affordable.
 func (c *cellCheck) continues() bool {
-	if c.tally.isMixed() {
+	// A silent edge makes the result unknown, and each further dry run would wait for that edge.
+	if c.tally.isMixed() || len(c.tally.unasked) > 0 {
 		return false
 	}
 	if c.traces >= maxCellTraces || time.Now().After(c.deadline) {
@@ -191,7 +192,7 @@ func (a *stageAttempts) try(request accessRequest) (*accessAttempt, error) {
 	var best *accessAttempt
 	var promising []stageName
 	for i, name := range a.names {
-		if best != nil && best.trace.Verdict.admitted {
+		if best != nil && (best.trace.Verdict.admitted || len(a.tally.unasked) > 0) {
 			promising = append(promising, a.names[i:]...)
 			break
 		}

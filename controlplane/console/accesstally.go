@@ -119,11 +119,7 @@ func (t *accessTally) result() *accessResult {
 	if len(t.unasked) == 0 || r.Verdict == verdictPartial {
 		return r
 	}
-	hint := progress.Names(t.unasked, 3) + " may serve an older version"
-	if r.Verdict != verdictUnchecked {
-		hint += ". Otherwise: " + strings.ToLower(r.Verdict.Label)
-	}
-	return &accessResult{verdictUnknown, hint, r.example}
+	return &accessResult{verdictUnknown, progress.Names(t.unasked, 3) + " may serve an older version", r.example}
 }
 
 func (t *accessTally) resultOfAttempts() *accessResult {
