@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/btree"
-
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -39,18 +37,14 @@ func isKnownType(t statev1.Type) bool { return t > 0 && int(t) < len(isType) && 
 // View.Changed. Every write creates a token, so this saves a tenth of a write's CPU time.
 func isLookupOnlyType(t statev1.Type) bool { return t == statev1.Type_TYPE_TOKEN }
 
-// btreeDegree is the degree of a table's B-tree. It is small because a write copies the nodes on the path to its
-// record, at most once per log entry.
-const btreeDegree = 8
-
 // table holds the records of one type. Copying a table is cheap, because the copies share their nodes until
 // one of them is modified.
 type table struct {
 	// records is ordered by account, region and ID.
-	records *btree.Map[string, *record]
+	records sortedMap[*record]
 	// byID indexes the records' keys by ID, region and account, so that Find can search across accounts.
 	// It changes only when a record is created or deleted.
-	byID *btree.Map[string, string]
+	byID sortedMap[string]
 }
 
 // tables holds a table for each known record type, indexed by the type's number.
@@ -59,7 +53,7 @@ type tables []table
 func newTables() tables {
 	all := make(tables, len(isType))
 	for _, t := range recordTypes {
-		all[t] = table{btree.NewMap[string, *record](btreeDegree), btree.NewMap[string, string](btreeDegree)}
+		all[t] = table{records: newSortedMap[*record](), byID: newSortedMap[string]()}
 	}
 	return all
 }

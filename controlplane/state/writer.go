@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
-	"sync"
 
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -25,26 +24,18 @@ type writer struct {
 	keys       Keyring
 }
 
-// btreeCopyMu serializes the copying of B-trees. Copy writes to the original tree, and a dry run (View.Applying)
-// may copy a tree at the same time as the Store.
-var btreeCopyMu sync.Mutex
-
 // The methods mutableRecords and mutableIDIndex return a B-tree of a table that is safe to modify.
 
 func (w *writer) mutableRecords(t statev1.Type) *table {
 	if w.tables[t].records == w.before[t].records {
-		btreeCopyMu.Lock()
-		defer btreeCopyMu.Unlock()
-		w.tables[t].records = w.before[t].records.Copy()
+		w.tables[t].records = cloneSortedMap(w.before[t].records)
 	}
 	return &w.tables[t]
 }
 
 func (w *writer) mutableIDIndex(t statev1.Type) *table {
 	if w.tables[t].byID == w.before[t].byID {
-		btreeCopyMu.Lock()
-		defer btreeCopyMu.Unlock()
-		w.tables[t].byID = w.before[t].byID.Copy()
+		w.tables[t].byID = cloneSortedMap(w.before[t].byID)
 	}
 	return &w.tables[t]
 }

@@ -10,9 +10,8 @@ import (
 	"time"
 	"unique"
 
-	"github.com/gaissmai/bart"
-
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/dataplane/policy/prefixtrie"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
@@ -42,7 +41,7 @@ type Endpoint struct {
 	filters []packetFilters
 	cidrs   []netip.Prefix
 	groups  []string
-	admit   *bart.Lite
+	admit   prefixtrie.Set
 }
 
 // Eni is a network interface of a VPC endpoint. It has an address in the VPC and a corresponding address on
@@ -149,7 +148,7 @@ func compileEndpoint(m *edgev1.VpcEndpoint) (*Endpoint, error) {
 func (e *Endpoint) admitting(groups *edit[*group]) *Endpoint {
 	resolved := *e
 	resolved.latest = &atomic.Pointer[Endpoint]{}
-	resolved.admit = &bart.Lite{}
+	resolved.admit = prefixtrie.NewSet()
 	for _, p := range e.cidrs {
 		resolved.admit.Insert(p)
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gaissmai/bart"
+	"github.com/posternhq/postern/dataplane/policy/prefixtrie"
 )
 
 // condition is one compiled test from a statement's Condition element: an operator such as StringEquals, a
@@ -323,7 +323,7 @@ func lastByte(s string) byte {
 // networkSet is a set of prefixes: a slice for a few, a trie for more.
 type networkSet struct {
 	few  []netip.Prefix
-	many *bart.Lite
+	many prefixtrie.Set
 }
 
 const fewNetworks = 4
@@ -335,7 +335,7 @@ func (s *networkSet) add(p netip.Prefix) {
 	case len(s.few) < fewNetworks:
 		s.few = append(s.few, p)
 	default:
-		s.many = new(bart.Lite)
+		s.many = prefixtrie.NewSet()
 		for _, old := range s.few {
 			s.many.Insert(old)
 		}

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/gaissmai/bart"
+	"github.com/posternhq/postern/dataplane/policy/prefixtrie"
 )
 
 // networkMask evaluates the IpAddress and NotIpAddress conditions of up to 64 rules on one key with a
@@ -28,10 +28,10 @@ type networkMask struct {
 	ranges4 []ipv4Range
 	few     []prefixMask
 	// trie holds the prefixes if there are too many to test one by one.
-	trie *bart.Table[uint64]
+	trie prefixtrie.Masks
 	// sole replaces trie if all prefixes come from a single condition. It is that condition's own trie, so
 	// no copy is built.
-	sole  *bart.Lite
+	sole  prefixtrie.Set
 	lists []networkList
 }
 
@@ -151,9 +151,9 @@ func ipv4ToUint32(a netip.Addr) uint32 {
 	return binary.BigEndian.Uint32(b[:])
 }
 
-func newTrie(all []prefixMask) *bart.Table[uint64] {
+func newTrie(all []prefixMask) prefixtrie.Masks {
 	slices.SortFunc(all, func(x, y prefixMask) int { return cmp.Compare(x.prefix.Bits(), y.prefix.Bits()) })
-	trie := new(bart.Table[uint64])
+	trie := prefixtrie.NewMasks()
 	for _, p := range all {
 		// Inherit the rules of the longest stored prefix that contains or equals this prefix.
 		wider, _ := trie.LookupPrefix(p.prefix)

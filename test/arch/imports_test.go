@@ -264,6 +264,8 @@ var onlyIn = []struct {
 	{"github.com/hashicorp/raft", []string{"chaos/sim", "controlplane", "test"},
 		"only the control plane, its simulation and tests may use Raft"},
 	{"github.com/tidwall/btree", []string{"controlplane/state"}, "only package state may use the B-tree library"},
+	{"github.com/gaissmai/bart", []string{"dataplane/policy/prefixtrie"},
+		"the compiler repeats bart's generic code in every package that can reach its types, so use package prefixtrie"},
 	{"github.com/alecthomas/kong", []string{"cmd", "test/release"}, "only commands and the release tests may use the flag parser"},
 	{module + "/cmd", nil, "only packages under cmd may import a command"},
 	{module + "/test/servicetest", nil, "only test files may import servicetest"},
