@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,7 +21,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/apigateway"
-	"github.com/aws/aws-sdk-go-v2/service/iam"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	"github.com/aws/smithy-go"
 
@@ -131,15 +131,7 @@ func TestGuardedServer(t *testing.T) {
 	if err != nil || aws.ToString(who.Arn) != "arn:aws:iam::123456789012:root" {
 		t.Fatalf("root is %v, %v", who, err)
 	}
-	users := iam.NewFromConfig(byRoot)
-	if _, err := users.CreateUser(ctx, &iam.CreateUserInput{UserName: aws.String("dev")}); err != nil {
-		t.Fatal(err)
-	}
-	made, err := users.CreateAccessKey(ctx, &iam.CreateAccessKeyInput{UserName: aws.String("dev")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	id, secret := aws.ToString(made.AccessKey.AccessKeyId), aws.ToString(made.AccessKey.SecretAccessKey)
+	id, secret := createUserWithKey(t, byRoot, "dev")
 	apis := apigateway.NewFromConfig(s.config(id, secret, ""))
 	list := func(client *apigateway.Client) string {
 		_, err := client.GetRestApis(ctx, &apigateway.GetRestApisInput{})
@@ -174,21 +166,15 @@ func TestGuardedServer(t *testing.T) {
 	if exit, said := status(root.ID, root.Secret); exit != 0 {
 		t.Errorf("status, by root: %s", said)
 	}
-	if _, err := users.PutUserPolicy(ctx, &iam.PutUserPolicyInput{
-		UserName: aws.String("dev"), PolicyName: aws.String("p"),
-		PolicyDocument: aws.String(`{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":["apigateway:*","postern:Status"],"Resource":"*"}}`),
-	}); err != nil {
-		t.Fatal(err)
-	}
+	putUserPolicy(t, byRoot, "dev",
+		`{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":["apigateway:*","postern:Status"],"Resource":"*"}}`)
 	if got := list(apis); got != "" {
 		t.Errorf("with a policy: %q", got)
 	}
 	if exit, said := status(id, secret); exit != 0 {
 		t.Errorf("status, with a policy: %s", said)
 	}
-	if _, err := users.UpdateAccessKey(ctx, &iam.UpdateAccessKeyInput{UserName: aws.String("dev"), AccessKeyId: aws.String(id), Status: "Inactive"}); err != nil {
-		t.Fatal(err)
-	}
+	callIAM(t, byRoot, "UpdateAccessKey", url.Values{"UserName": {"dev"}, "AccessKeyId": {id}, "Status": {"Inactive"}})
 	if got := list(apis); got != "UnrecognizedClientException" {
 		t.Errorf("with an inactive key: %q", got)
 	}
@@ -242,27 +228,16 @@ func TestAPIOverTLS(t *testing.T) {
 	}
 
 	// Policy conditions see that the call came over TLS.
-	users := iam.NewFromConfig(config)
-	if _, err := users.CreateUser(t.Context(), &iam.CreateUserInput{UserName: aws.String("dev")}); err != nil {
-		t.Fatal(err)
-	}
-	made, err := users.CreateAccessKey(t.Context(), &iam.CreateAccessKeyInput{UserName: aws.String("dev")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := users.PutUserPolicy(t.Context(), &iam.PutUserPolicyInput{
-		UserName: aws.String("dev"), PolicyName: aws.String("p"), PolicyDocument: aws.String(`{"Version":"2012-10-17","Statement":{
-			"Effect":"Allow","Action":["apigateway:GET","postern:Status"],"Resource":"*","Condition":{"Bool":{"aws:SecureTransport":"true"}}}}`),
-	}); err != nil {
-		t.Fatal(err)
-	}
-	config.Credentials = credentials.NewStaticCredentialsProvider(aws.ToString(made.AccessKey.AccessKeyId), aws.ToString(made.AccessKey.SecretAccessKey), "")
+	id, secret := createUserWithKey(t, config, "dev")
+	putUserPolicy(t, config, "dev", `{"Version":"2012-10-17","Statement":{"Effect":"Allow",
+		"Action":["apigateway:GET","postern:Status"],"Resource":"*","Condition":{"Bool":{"aws:SecureTransport":"true"}}}}`)
+	config.Credentials = credentials.NewStaticCredentialsProvider(id, secret, "")
 	if _, err := apigateway.NewFromConfig(config).GetRestApis(t.Context(), &apigateway.GetRestApisInput{}); err != nil {
 		t.Errorf("what is allowed over TLS alone: %v", err)
 	}
 
-	t.Setenv("AWS_ACCESS_KEY_ID", aws.ToString(made.AccessKey.AccessKeyId))
-	t.Setenv("AWS_SECRET_ACCESS_KEY", aws.ToString(made.AccessKey.SecretAccessKey))
+	t.Setenv("AWS_ACCESS_KEY_ID", id)
+	t.Setenv("AWS_SECRET_ACCESS_KEY", secret)
 	t.Setenv("AWS_SESSION_TOKEN", "")
 	for _, c := range []struct {
 		args []string
