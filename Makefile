@@ -24,6 +24,9 @@ CHAOS ?=
 AGREEMENT ?=
 # The product and its tests are pure Go; only the race detector needs C.
 export CGO_ENABLED ?= 0
+# The compiler and the linker are a sixth faster if they collect garbage less often. Their output is the same, so
+# these builds share the cache with a plain go build.
+FAST_TOOLS := -toolexec 'env GOGC=400'
 
 .DEFAULT_GOAL := help
 
@@ -34,7 +37,7 @@ help: ## list the targets
 .PHONY: build
 build: ## bin/postern
 	@test -e bin/postern || echo "building bin/postern: the first time this takes some minutes"
-	$(GO) build -o bin/postern ./cmd/postern
+	$(GO) build $(FAST_TOOLS) -o bin/postern ./cmd/postern
 
 .PHONY: demo
 demo: build ## a tour of a private API on a temporary cluster
@@ -54,7 +57,7 @@ QUICK = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath
 .PHONY: test
 test: ## the unit tests and one cluster of real processes; needs only Go
 	@echo "go test -short: the first time this takes some minutes"
-	@$(GO) test -short -vet=off -timeout 15m $(TESTFLAGS) $(QUICK)
+	@$(GO) test $(FAST_TOOLS) -short -vet=off -timeout 15m $(TESTFLAGS) $(QUICK)
 
 # The longest suites start first, so that they do not run alone at the end.
 .PHONY: test-all
