@@ -2,8 +2,8 @@
 // load, injects the experiment's faults, checks every guarantee against the clients' observations, and
 // writes a one-page report.
 //
-// An experiment is always a file, even if it was generated from a seed (Random, Pairs), so every run can be
-// repeated, edited and minimized (Shrink). Subpackages do the work: experiment and runner implement the
+// An experiment is always a file, even if it was generated from a seed (RandomExperiment, FaultPairExperiments), so every run can be
+// repeated, edited and minimized (ShrinkExperiment). Subpackages do the work: experiment and runner implement the
 // format of Chaos Toolkit, load provides the clients, lab controls the cluster, and history, check and
 // report record and evaluate the results.
 package chaos
@@ -40,7 +40,7 @@ type Config struct {
 	Experiment *experiment.Experiment
 	Variables  map[string]any
 	// Cluster is the directory of the running cluster to test. To test a temporary cluster, start it with
-	// the function Throwaway.
+	// the function StartTemporaryCluster.
 	Cluster string
 	// Out is the results directory, which must not exist yet.
 	Out string
@@ -93,12 +93,12 @@ type Result struct {
 	Staleness staleness.Summary
 }
 
-// Judge computes the result of a finished run from its journal and the verdicts of the checkers.
-func Judge(e *experiment.Experiment, journal *runner.Journal, judges *check.Checkers, cfg verdict.Config) *Result {
+// JudgeRun computes the result of a finished run from its journal and the verdicts of the checkers.
+func JudgeRun(e *experiment.Experiment, journal *runner.Journal, judges *check.Checkers, cfg verdict.Config) *Result {
 	r := &Result{Journal: journal, Verdicts: judges.Verdicts()}
 	cfg.Warnings = judges.Warnings()
 	cfg.StaleEdges = judges.StaleEdges()
-	r.Outcome = verdict.Of(e, journal, r.Verdicts, cfg)
+	r.Outcome = verdict.ComputeOutcome(e, journal, r.Verdicts, cfg)
 	// Chaos Toolkit's tools ignore Outcome. They treat a run as successful if it completed and did not
 	// deviate, so the journal must reflect the failure.
 	if r.Outcome.Evidence.Status() != evidence.Observed && journal.Status == runner.Completed && !journal.Deviated {
@@ -110,9 +110,9 @@ func Judge(e *experiment.Experiment, journal *runner.Journal, judges *check.Chec
 // Failed reports whether the run found a failure of the system.
 func (r *Result) Failed() bool { return r.Outcome.Evidence.Status() == evidence.Failed }
 
-// system is the cluster under test. It implements runner.Cluster, through which the experiment's activities
+// clusterUnderTest is the cluster under test. It implements runner.Cluster, through which the experiment's activities
 // use it.
-type system struct {
+type clusterUnderTest struct {
 	*lab.Lab
 	checkers *check.Checkers
 	calls    *calls.Tally
@@ -120,25 +120,25 @@ type system struct {
 	users    *usertraffic.Watcher
 }
 
-// Calls implements runner.Cluster.
-func (s system) Calls(of string) calls.Stats {
+// CallStats implements runner.Cluster.
+func (s clusterUnderTest) CallStats(of string) calls.Stats {
 	if !strings.HasPrefix(of, calls.Own) {
-		return s.calls.Of(of, s.recorder.Waiting()...)
+		return s.calls.StatsOf(of, s.recorder.InFlight()...)
 	}
-	s.users.Sync(context.Background())
-	return s.calls.Of(of, s.users.InFlight()...)
+	s.users.RecordFinishedRequests(context.Background())
+	return s.calls.StatsOf(of, s.users.InFlight()...)
 }
 
-// watchTraffic starts to record the user's requests. If a probe measures them, watchTraffic then waits a moment, so
+// startRecordingUserTraffic starts to record the user's requests. If a probe measures them, startRecordingUserTraffic then waits a moment, so
 // that the first check includes a client that runs beside the experiment.
-func (s system) watchTraffic(ctx context.Context, e *experiment.Experiment) (stop func()) {
+func (s clusterUnderTest) startRecordingUserTraffic(ctx context.Context, e *experiment.Experiment) (stop func()) {
 	stop = s.users.Start(ctx)
 	activities := slices.Concat(e.Method, e.Rollbacks)
 	if e.Hypothesis != nil {
 		activities = append(activities, e.Hypothesis.Probes...)
 	}
 	measures := func(a *experiment.Activity) bool {
-		return a.Provider.Postern != nil && calls.IncludesUser(a.Provider.Postern.Calls)
+		return a.Provider.Postern != nil && calls.IncludesUserRequests(a.Provider.Postern.Calls)
 	}
 	if slices.ContainsFunc(activities, measures) {
 		select {
@@ -149,8 +149,8 @@ func (s system) watchTraffic(ctx context.Context, e *experiment.Experiment) (sto
 	return stop
 }
 
-// Holds implements runner.Cluster.
-func (s system) Holds(_ context.Context, guarantee int) (bool, any, error) {
+// GuaranteeHolds implements runner.Cluster.
+func (s clusterUnderTest) GuaranteeHolds(_ context.Context, guarantee int) (bool, any, error) {
 	v := s.checkers.Verdict(guarantee)
 	return v.Result != check.Violated, v, nil
 }
@@ -199,8 +199,8 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	defer ask(nil)
 	stop := shown.start(ctx, ask)
 	defer stop()
-	users := usertraffic.NewWatcher(record, cluster.Edges)
-	journal, err := runWithLoad(ctx, asked, cfg, system{cluster, judges, &shown.calls, record, users}, shown)
+	users := usertraffic.NewWatcher(record, cluster.EdgeAdminAddresses)
+	journal, err := runWithLoad(ctx, asked, cfg, clusterUnderTest{cluster, judges, &shown.calls, record, users}, shown)
 	if err := errors.Join(err, record.Close()); err != nil {
 		return nil, err
 	}
@@ -208,28 +208,28 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		cfg.Judging()
 	}
 	cfg.Judged.Traffic = traffic.Coverage(record.Epoch())
-	result := Judge(cfg.Experiment, journal, judges, cfg.Judged)
+	result := JudgeRun(cfg.Experiment, journal, judges, cfg.Judged)
 	result.Staleness = shown.staleness.Summary()
 	stop()
 	shown.sendFinalReport(ctx, result)
 	page := shown.reportInput()
-	page.Logs = cluster.Logs()
+	page.Logs = cluster.LogFiles()
 	return result, result.Write(cfg.Out, page)
 }
 
 // runWithLoad executes the experiment's steps and the final checks. It takes two contexts: ctx ends on an
 // interrupt, and asked also ends when a user asks the experiment to stop.
-func runWithLoad(ctx, asked context.Context, cfg Config, s system, shown *progressReporter) (*runner.Journal, error) {
+func runWithLoad(ctx, asked context.Context, cfg Config, s clusterUnderTest, shown *progressReporter) (*runner.Journal, error) {
 	began := time.Now()
 	following, stop := context.WithCancel(asked)
 	defer stop()
-	go s.Follow(following)
+	go s.RefreshMembersLoop(following)
 	var clients *load.Load
 	var tracker *staleness.Tracker
 	loaded := make(chan error, 1)
 	if cfg.Rate > 0 {
 		tracker = &shown.staleness
-		roots, err := s.Roots()
+		roots, err := s.RootCAs()
 		if err != nil {
 			return nil, err
 		}
@@ -266,10 +266,10 @@ func runWithLoad(ctx, asked context.Context, cfg Config, s system, shown *progre
 		Staleness:   tracker,
 		Watch:       cfg.Watch,
 		Changed:     shown.setJournal,
-		Inside:      s.Inside(cfg.Binary),
+		Inside:      s.VPCAccess(cfg.Binary),
 		Environment: s.Environment(cfg.Binary),
 
-		WatchTraffic:  func(ctx context.Context) func() { return s.watchTraffic(ctx, cfg.Experiment) },
+		WatchTraffic:  func(ctx context.Context) func() { return s.startRecordingUserTraffic(ctx, cfg.Experiment) },
 		AwaitRecovery: s.AwaitRecovery,
 	})
 	stop()
@@ -286,8 +286,8 @@ func runWithLoad(ctx, asked context.Context, cfg Config, s system, shown *progre
 	// Record the cluster's processes that crashed during the run. Skip this after an interrupt, because
 	// Ctrl-C in the terminal also stops those processes.
 	if journal != nil && ctx.Err() == nil {
-		journal.Programs = append(journal.Programs, s.Crashed(ctx, began)...)
-		s.Inspect(ctx)
+		journal.Programs = append(journal.Programs, s.CrashesSince(ctx, began)...)
+		s.RecordEdgeProblems(ctx)
 	}
 	// The request to stop may have arrived after the last step.
 	if journal != nil && asked.Err() != nil {
@@ -300,27 +300,27 @@ func runWithLoad(ctx, asked context.Context, cfg Config, s system, shown *progre
 // finalChecker makes the final queries of a run, such as reading back what was written, after the test clients
 // have stopped.
 type finalChecker interface {
-	Settle(ctx context.Context, atMost time.Duration, edgesOnly bool)
-	Compare(ctx context.Context)
-	List(ctx context.Context) error
+	AwaitConvergence(ctx context.Context, atMost time.Duration, edgesOnly bool)
+	RecordStateHashes(ctx context.Context)
+	RecordFinalState(ctx context.Context) error
 }
 
 // recordFinalState records the final state of the cluster for the checkers, after the client traffic has
 // stopped. It waits for changes to propagate, optionally restarts a node and compares the nodes' states,
 // and reads back what the clients wrote. If no node responds, it adds that to the journal as a failure.
 func recordFinalState(
-	ctx context.Context, cfg Config, s interface{ Replay(context.Context) error }, clients finalChecker, journal *runner.Journal,
+	ctx context.Context, cfg Config, s interface{ RestartFollower(context.Context) error }, clients finalChecker, journal *runner.Journal,
 ) {
-	clients.Settle(ctx, 2*Bounds.Converges, DelaysNames(cfg.Experiment))
+	clients.AwaitConvergence(ctx, 2*Bounds.Converges, DelaysDNSChanges(cfg.Experiment))
 	if cfg.Replay {
 		// If the node does not restart in time, the other results of the run remain valid.
-		if s.Replay(ctx) == nil {
-			clients.Compare(ctx)
+		if s.RestartFollower(ctx) == nil {
+			clients.RecordStateHashes(ctx)
 		}
 	}
-	if err := clients.List(ctx); err != nil && ctx.Err() == nil {
+	if err := clients.RecordFinalState(ctx); err != nil && ctx.Err() == nil {
 		why := "no node answered at the end: " + err.Error()
-		journal.Programs = append(journal.Programs, runner.Crashed("the control plane", time.Now(), why))
+		journal.Programs = append(journal.Programs, runner.NewCrashEntry("the control plane", time.Now(), why))
 	}
 }
 
@@ -353,16 +353,16 @@ func (r *Result) Write(out string, page report.Input) error {
 	page.Verdicts = r.Verdicts
 	page.Outcome = r.Outcome
 	page.Staleness = r.Staleness
-	page.Lines = func() iter.Seq2[history.Line, error] { return history.File(filepath.Join(out, historyFile)) }
+	page.Lines = func() iter.Seq2[history.Line, error] { return history.ReadFile(filepath.Join(out, historyFile)) }
 	return errors.Join(report.Write(file, page), file.Close())
 }
 
-// DelaysNames reports whether the experiment contains a fault that slows DNS propagation too much for the
+// DelaysDNSChanges reports whether the experiment contains a fault that slows DNS propagation too much for the
 // run to wait until the DNS servers catch up.
-func DelaysNames(e *experiment.Experiment) bool {
+func DelaysDNSChanges(e *experiment.Experiment) bool {
 	return slices.ContainsFunc(slices.Concat(e.Method, e.Rollbacks), func(a *experiment.Activity) bool {
 		p := a.Provider.Postern
-		return p != nil && check.DelaysNames(p.Fault, p.For)
+		return p != nil && check.DelaysDNSChanges(p.Fault, p.For)
 	})
 }
 
@@ -370,15 +370,15 @@ func DelaysNames(e *experiment.Experiment) bool {
 // plane, before it denies requests. The first edge has no such limit.
 const stalenessBound = 2 * time.Second
 
-// Throwaway starts a temporary cluster in a directory that end removes. The cluster also stops when this
+// StartTemporaryCluster starts a temporary cluster in a directory that end removes. The cluster also stops when this
 // process exits or is killed. The function progress receives its startup messages.
-func Throwaway(
+func StartTemporaryCluster(
 	ctx context.Context, binary, dir string, layout processes.Layout, progress func(processes.Progress),
 ) (end func() error, err error) {
 	layout.FreePorts = true
 	layout.MaxStaleness = []time.Duration{0, stalenessBound}
 	if layout.Settings == nil {
-		layout.Settings = load.Settings()
+		layout.Settings = load.TemporaryClusterSettings()
 	}
 	supervisor, err := processes.NewSupervisor(processes.SupervisorConfig{Binary: binary, Dir: dir, Layout: layout})
 	if err != nil {
@@ -411,8 +411,8 @@ func Throwaway(
 	}
 }
 
-// Copy writes the text of an experiment to its results directory, so that the run can be repeated from that
+// SaveExperiment writes the text of an experiment to its results directory, so that the run can be repeated from that
 // directory.
-func Copy(out string, text []byte) error {
+func SaveExperiment(out string, text []byte) error {
 	return os.WriteFile(filepath.Join(out, "experiment.yaml"), text, 0o600)
 }

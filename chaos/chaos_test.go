@@ -14,12 +14,12 @@ import (
 )
 
 func TestRandom(t *testing.T) {
-	same := Random(7, time.Minute)
-	if !bytes.Equal(same, Random(7, time.Minute)) || bytes.Equal(same, Random(8, time.Minute)) {
+	same := RandomExperiment(7, time.Minute)
+	if !bytes.Equal(same, RandomExperiment(7, time.Minute)) || bytes.Equal(same, RandomExperiment(8, time.Minute)) {
 		t.Error("a schedule does not follow from its seed")
 	}
 	for seed := range uint64(50) {
-		e, mistakes := experiment.Parse(Random(seed, time.Minute))
+		e, mistakes := experiment.Parse(RandomExperiment(seed, time.Minute))
 		if len(mistakes) > 0 {
 			t.Fatalf("seed %d: %v", seed, mistakes)
 		}
@@ -27,7 +27,7 @@ func TestRandom(t *testing.T) {
 			t.Errorf("seed %d has %d faults in a minute", seed, len(e.Method))
 		}
 		for _, lasts := range []time.Duration{time.Second, 15 * time.Second, time.Minute} {
-			short, _ := experiment.Parse(Random(seed, lasts))
+			short, _ := experiment.Parse(RandomExperiment(seed, lasts))
 			pauses := 0.0
 			for _, a := range short.Method {
 				before, _ := a.Before.(float64)
@@ -44,7 +44,7 @@ func TestRandom(t *testing.T) {
 // A killed process cannot be killed again until it is running again.
 func TestRandomKillsNobodyTwice(t *testing.T) {
 	for seed := range uint64(200) {
-		e, _ := experiment.Parse(Random(seed, time.Minute))
+		e, _ := experiment.Parse(RandomExperiment(seed, time.Minute))
 		now := time.Duration(0)
 		down := map[string]time.Duration{}
 		for _, a := range e.Method {
@@ -65,7 +65,7 @@ func TestRandomKillsNobodyTwice(t *testing.T) {
 // Each pair occurs once before any pair is repeated.
 func TestRandomPairs(t *testing.T) {
 	all := len(survivableFaults) * (len(survivableFaults) - 1) / 2
-	e, mistakes := experiment.Parse(RandomPairs(3, 40*time.Minute))
+	e, mistakes := experiment.Parse(RandomFaultPairExperiment(3, 40*time.Minute))
 	if len(mistakes) > 0 {
 		t.Fatal(mistakes)
 	}
@@ -84,14 +84,14 @@ func TestRandomPairs(t *testing.T) {
 			t.Errorf("%s: %d times", pair, times)
 		}
 	}
-	if lasts := RandomPairs(3, 10*time.Second); !bytes.Equal(lasts, RandomPairs(3, 10*time.Second)) || bytes.Equal(lasts, RandomPairs(4, 10*time.Second)) {
+	if lasts := RandomFaultPairExperiment(3, 10*time.Second); !bytes.Equal(lasts, RandomFaultPairExperiment(3, 10*time.Second)) || bytes.Equal(lasts, RandomFaultPairExperiment(4, 10*time.Second)) {
 		t.Error("the order does not follow from the seed")
 	}
 }
 
 func TestPairs(t *testing.T) {
 	pairs := 0
-	for _, text := range Pairs(20) {
+	for _, text := range FaultPairExperiments(20) {
 		e, mistakes := experiment.Parse(text)
 		if len(mistakes) > 0 {
 			t.Fatal(mistakes)
@@ -112,7 +112,7 @@ func TestShrink(t *testing.T) {
 			fmt.Fprintf(&b, "- {type: action, name: x, provider: {type: postern, fault: %s}}\n", f)
 		}
 		runs := 0
-		text, err := Shrink(t.Context(), []byte(b.String()), func(_ context.Context, text []byte, _ int) (bool, error) {
+		text, err := ShrinkExperiment(t.Context(), []byte(b.String()), func(_ context.Context, text []byte, _ int) (bool, error) {
 			runs++
 			for _, f := range needed {
 				if !strings.Contains(string(text), f) {
@@ -129,7 +129,7 @@ func TestShrink(t *testing.T) {
 			t.Errorf("%d steps after %d runs, want %d: %s", len(e.Method), runs, len(needed), text)
 		}
 	}
-	_, err := Shrink(t.Context(), Random(1, time.Minute), func(context.Context, []byte, int) (bool, error) { return false, nil })
+	_, err := ShrinkExperiment(t.Context(), RandomExperiment(1, time.Minute), func(context.Context, []byte, int) (bool, error) { return false, nil })
 	if err == nil {
 		t.Error("shrank an experiment that passes")
 	}
@@ -166,7 +166,7 @@ method:
 	}
 	want := times([]byte(method))
 	for kept := 1; kept < 1<<6; kept++ {
-		_, err := Shrink(t.Context(), []byte(method), func(_ context.Context, text []byte, _ int) (bool, error) {
+		_, err := ShrinkExperiment(t.Context(), []byte(method), func(_ context.Context, text []byte, _ int) (bool, error) {
 			got := times(text)
 			for name, begins := range got {
 				if begins != want[name] {
@@ -197,7 +197,7 @@ method:
 - {type: action, name: c, provider: {type: process, path: "true"}}
 - {type: action, name: d, provider: {type: process, path: "true"}}
 `
-	text, err := Shrink(t.Context(), []byte(method), func(_ context.Context, text []byte, _ int) (bool, error) {
+	text, err := ShrinkExperiment(t.Context(), []byte(method), func(_ context.Context, text []byte, _ int) (bool, error) {
 		return strings.Contains(string(text), `"name": "d"`), nil
 	})
 	if err != nil {

@@ -81,7 +81,7 @@ func TestFaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	cluster := filepath.Join(dir, "cluster")
-	end, err := Throwaway(t.Context(), binary, cluster, processes.Layout{}, nil)
+	end, err := StartTemporaryCluster(t.Context(), binary, cluster, processes.Layout{}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,7 +146,7 @@ func awaitsEdges(t *testing.T, cluster string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	roots, err := l.Roots()
+	roots, err := l.RootCAs()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +156,7 @@ func awaitsEdges(t *testing.T, cluster string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := l.Break(t.Context(), cut, lasts); err != nil {
+	if _, err := l.InjectFault(t.Context(), cut, lasts); err != nil {
 		t.Fatal(err)
 	}
 	poll.Until(t, "edge2 denies", func() bool { return time.Since(began) > stalenessBound })

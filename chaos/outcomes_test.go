@@ -129,7 +129,7 @@ func TestOutcomes(t *testing.T) {
 		t.Fatal(err)
 	}
 	cluster := filepath.Join(dir, "cluster")
-	end, err := Throwaway(t.Context(), binary, cluster, processes.Layout{}, nil)
+	end, err := StartTemporaryCluster(t.Context(), binary, cluster, processes.Layout{}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,17 +190,17 @@ func TestOutcomes(t *testing.T) {
 // silent is a cluster whose control plane is gone.
 type silent struct{}
 
-func (silent) Settle(context.Context, time.Duration, bool) {}
-func (silent) Compare(context.Context)                     {}
-func (silent) Replay(context.Context) error                { return errors.New("no node runs") }
-func (silent) List(context.Context) error                  { return errors.New("connection refused") }
+func (silent) AwaitConvergence(context.Context, time.Duration, bool) {}
+func (silent) RecordStateHashes(context.Context)                     {}
+func (silent) RestartFollower(context.Context) error                 { return errors.New("no node runs") }
+func (silent) RecordFinalState(context.Context) error                { return errors.New("connection refused") }
 
 // An experiment gets a verdict even if the control plane no longer responds at the end.
 func TestNobodyAnswersAtTheEnd(t *testing.T) {
 	var j runner.Journal
 	e := &experiment.Experiment{}
 	recordFinalState(t.Context(), Config{Experiment: e, Replay: true}, silent{}, silent{}, &j)
-	got := verdict.Of(e, &j, nil, verdict.Config{})
+	got := verdict.ComputeOutcome(e, &j, nil, verdict.Config{})
 	if want := `The program "the control plane" failed: no node answered at the end: connection refused.`; got.ExitCode != 1 || got.Sentence != want {
 		t.Errorf("%+v, want %s", got, want)
 	}

@@ -105,19 +105,19 @@ func (l *progressReporter) reportLoop(ctx context.Context, over <-chan struct{},
 				checked = began
 			}
 		}
-		outcome := verdict.Of(l.cfg.Experiment, &journal, nil, verdict.Config{Running: true, Drawn: l.cfg.Judged.Drawn})
+		outcome := verdict.ComputeOutcome(l.cfg.Experiment, &journal, nil, verdict.Config{Running: true, Drawn: l.cfg.Judged.Drawn})
 		left := l.totalPauses() - time.Since(checked)
 		if s := journal.SteadyStates; s.After != nil || s.Before != nil && !s.Before.Met || left < 0 {
 			// The method has finished.
 			left = 0
 		}
 		if l.cfg.Now != nil {
-			all := l.calls.Of(calls.All)
-			own := l.calls.Of(calls.Own)
+			all := l.calls.StatsOf(calls.All)
+			own := l.calls.StatsOf(calls.Own)
 			all.Calls += own.Calls
-			all.Failed += own.Errors()
+			all.Failed += own.ErrorCount()
 			old := &before[n%windowSeconds]
-			l.cfg.Now(Now{Left: left, Leader: leader, Calls: all.Calls - old.Calls, Failed: all.Errors() - old.Errors(), Outcome: outcome})
+			l.cfg.Now(Now{Left: left, Leader: leader, Calls: all.Calls - old.Calls, Failed: all.ErrorCount() - old.ErrorCount(), Outcome: outcome})
 			*old = all
 		}
 		news := processes.Experiment{Running: true}
@@ -155,13 +155,13 @@ func (l *progressReporter) renderRunningReport(j *runner.Journal, so verdict.Out
 func (l *progressReporter) reportInput() report.Input {
 	return report.Input{
 		Title: l.cfg.Experiment.Title, Description: l.cfg.Experiment.Description, Start: l.recorder.Epoch(), Command: l.cfg.Command,
-		Lines: func() iter.Seq2[history.Line, error] { return history.File(filepath.Join(l.cfg.Out, historyFile)) },
+		Lines: func() iter.Seq2[history.Line, error] { return history.ReadFile(filepath.Join(l.cfg.Out, historyFile)) },
 	}
 }
 
 func renderFragment(in report.Input) []byte {
 	var b bytes.Buffer
-	if err := report.Part(&b, in); err != nil {
+	if err := report.WriteFragment(&b, in); err != nil {
 		// Skip this update of the console. Writing the final report will return the error.
 		return nil
 	}

@@ -43,15 +43,17 @@ type faultStep struct {
 	duration time.Duration
 }
 
-// Random returns the text of an experiment with random faults, all of which end within lasts. The same seed
+// RandomExperiment returns the text of an experiment with random faults, all of which end within lasts. The same seed
 // and duration give the same text.
-func Random(seed uint64, lasts time.Duration) []byte { return RandomApart(seed, lasts, 0) }
+func RandomExperiment(seed uint64, lasts time.Duration) []byte {
+	return RandomExperimentWithPauses(seed, lasts, 0)
+}
 
-// faultsPerGroup is the number of consecutive faults between two quiet periods in RandomApart.
+// faultsPerGroup is the number of consecutive faults between two quiet periods in RandomExperimentWithPauses.
 const faultsPerGroup = 5
 
-// RandomApart is like Random, but inserts a quiet period of about apart between groups of faults.
-func RandomApart(seed uint64, lasts, apart time.Duration) []byte {
+// RandomExperimentWithPauses is like RandomExperiment, but inserts a quiet period of about apart between groups of faults.
+func RandomExperimentWithPauses(seed uint64, lasts, apart time.Duration) []byte {
 	random := rand.New(rand.NewPCG(seed, 0))
 	var steps []faultStep
 	// down contains the time at which each process fault ends.
@@ -86,9 +88,9 @@ func RandomApart(seed uint64, lasts, apart time.Duration) []byte {
 		"Random faults, which may overlap. No guarantee may be violated.", steps)
 }
 
-// Pairs returns experiments that together cover all pairs of survivableFaults. The two faults of a pair run
+// FaultPairExperiments returns experiments that together cover all pairs of survivableFaults. The two faults of a pair run
 // at the same time. Each experiment contains at most size pairs.
-func Pairs(size int) [][]byte {
+func FaultPairExperiments(size int) [][]byte {
 	var out [][]byte
 	for some := range slices.Chunk(faultPairs(), size) {
 		title := fmt.Sprintf("Pairs of faults, part %d", len(out)+1)
@@ -97,9 +99,9 @@ func Pairs(size int) [][]byte {
 	return out
 }
 
-// RandomPairs returns the text of an experiment that runs pairs of faults for about lasts. The seed
+// RandomFaultPairExperiment returns the text of an experiment that runs pairs of faults for about lasts. The seed
 // determines their order, and no pair repeats until every pair has run.
-func RandomPairs(seed uint64, lasts time.Duration) []byte {
+func RandomFaultPairExperiment(seed uint64, lasts time.Duration) []byte {
 	random := rand.New(rand.NewPCG(seed, 0))
 	var steps []faultStep
 	for at := time.Duration(0); ; {

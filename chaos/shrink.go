@@ -15,10 +15,10 @@ import (
 // errNotReproducible means that there is nothing to shrink.
 var errNotReproducible = errors.New("the experiment does not fail when it is repeated")
 
-// Shrink removes activities from the method of an experiment as long as it still fails, and returns the
+// ShrinkExperiment removes activities from the method of an experiment as long as it still fails, and returns the
 // text of the shortest failing experiment. The remaining activities keep their start times. The function
 // fails runs a candidate, and receives its number of steps.
-func Shrink(ctx context.Context, text []byte, fails func(ctx context.Context, text []byte, steps int) (bool, error)) ([]byte, error) {
+func ShrinkExperiment(ctx context.Context, text []byte, fails func(ctx context.Context, text []byte, steps int) (bool, error)) ([]byte, error) {
 	lenient := experiment.Options{SkipControls: true}
 	e, mistakes := lenient.Parse(text)
 	if len(mistakes) > 0 {
@@ -76,7 +76,7 @@ func Shrink(ctx context.Context, text []byte, fails func(ctx context.Context, te
 	return with(steps)
 }
 
-// timetable is the timetable of an experiment's steps, in seconds, computed from their pauses. Shrink uses it to
+// timetable is the timetable of an experiment's steps, in seconds, computed from their pauses. ShrinkExperiment uses it to
 // keep the remaining steps at their original times.
 type timetable struct {
 	// starts contains the start time of each step. nextStarts contains, for each step, the time at which the

@@ -15,8 +15,8 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// registerBalancerServices registers the services for load balancers, their certificates and VPC links of version 2.
-func (s *Server) registerBalancerServices() {
+// registerLoadBalancingServices registers the services for load balancers, their certificates and VPC links of version 2.
+func (s *Server) registerLoadBalancingServices() {
 	cfg := s.serviceConfig
 	elbv2v1.RegisterLoadBalancingServer(s.rpc, elbv2.New(elbv2.Config{
 		Config:     cfg,

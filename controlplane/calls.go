@@ -49,8 +49,8 @@ func commitObservedCall(ctx context.Context, cfg service.Config, call *statev1.O
 	return err
 }
 
-// withOrigin moves the origin of a function's request from its header to the request's context.
-func (s *Server) withOrigin(next http.Handler) http.Handler {
+// functionOriginMiddleware moves the origin of a function's request from its header to the request's context.
+func (s *Server) functionOriginMiddleware(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if token := r.Header.Get(servicehost.OriginHeader); token != "" {
 			origin := serviceaccess.OpenOrigin(s.serviceConfig.Keyring, token, clock.Now())

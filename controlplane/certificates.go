@@ -54,7 +54,7 @@ func (s *Server) authorizeSubscription(ctx context.Context, domain syncv1.Domain
 		return err
 	}
 	if err := s.guard.CheckRevoked(ctx); err != nil {
-		return publish.Removed(status.Convert(err).Message())
+		return publish.NewRemovedError(status.Convert(err).Message())
 	}
 	return nil
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/posternhq/postern/controlplane/model/identity"
 )
 
-// serveCodeLink serves the links to code that GetFunction returns. Like a presigned URL, a link needs no credentials: the
+// serveFunctionCodeDownload serves the links to code that GetFunction returns. Like a presigned URL, a link needs no credentials: the
 // token in it proves that a caller was allowed to read the function.
-func (s *Server) serveCodeLink(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveFunctionCodeDownload(w http.ResponseWriter, r *http.Request) {
 	sum, ok := identity.OpenCodeToken(s.serviceConfig.Keyring, strings.TrimPrefix(r.URL.Path, identity.CodePath), s.serviceConfig.Now())
 	if !ok || r.Method != http.MethodGet && r.Method != http.MethodHead {
 		http.Error(w, "Access Denied: the link is invalid or has expired; GetFunction returns a new one", http.StatusForbidden)

@@ -132,8 +132,8 @@ func (cfg Config) apiUsesTLS() bool { return cfg.APITLS || !cfg.Open && !isLoopb
 // DataDir returns the directory of a node within a data directory.
 func DataDir(data, id string) string { return filepath.Join(data, "nodes", id) }
 
-// NodesIn returns the IDs of the nodes that have been started with this data directory.
-func NodesIn(data string) ([]string, error) {
+// NodeIDsInDataDir returns the IDs of the nodes that have been started with this data directory.
+func NodeIDsInDataDir(data string) ([]string, error) {
 	folders, err := os.ReadDir(DataDir(data, ""))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("look for nodes in the data directory: %w", err)

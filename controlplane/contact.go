@@ -101,7 +101,7 @@ func (s *Server) monitorLeaderContact(ctx context.Context) error {
 			err = s.waitForCatchUp(ctx, index)
 		}
 		s.contact.setServing(services, err == nil)
-		s.publisher.SetCutOff(err != nil)
+		s.publisher.SetLeaderContactLost(err != nil)
 		pause := contactCheckInterval
 		if id, _ := s.node.Leader(); err != nil && id != "" {
 			pause = contactCheckInterval / 10

@@ -74,7 +74,7 @@ func (c *trio) carrying(t *testing.T) (found *Server) {
 	t.Helper()
 	poll.Until(t, "a node carries the place", func() bool {
 		for _, n := range c.nodes {
-			if n.publisher.Streams() > 0 {
+			if n.publisher.StreamCount() > 0 {
 				found = n
 				return true
 			}
@@ -152,7 +152,7 @@ func TestPlaceStaysWithoutALeader(t *testing.T) {
 		return true
 	})
 	before := p.streams.Load()
-	poll.Never(t, 2*time.Second, "the place opens another stream", func() bool { return p.streams.Load() > before || at.publisher.Streams() == 0 })
+	poll.Never(t, 2*time.Second, "the place opens another stream", func() bool { return p.streams.Load() > before || at.publisher.StreamCount() == 0 })
 	c.setCut(false, c.nodes...)
 	version := c.write(t, c.leader(t, c.nodes...))
 	poll.Until(t, "the place follows again", func() bool { return p.Index() >= version })

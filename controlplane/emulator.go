@@ -66,7 +66,7 @@ func (s *Server) registerEmulator() error {
 		Config: cfg,
 		Conn:   conn,
 		Object: s.objects.Read,
-		Other:  s.externalStackTransport,
+		Other:  s.externalCloudFormationTransport,
 		APIs:   apigateway.NewCheckpoints(cfg),
 		URL:    s.URL,
 	})
@@ -88,12 +88,12 @@ func (s *Server) addEmulatorRoutes(cfg *awshttp.Config) {
 	cfg.S3 = s.objects.Serve
 	cfg.Functions = s.urls
 	cfg.Extra[s3.LetterboxPath] = http.HandlerFunc(s.objects.ServeLetterbox)
-	cfg.Extra[identity.CodePath] = http.HandlerFunc(s.serveCodeLink)
+	cfg.Extra[identity.CodePath] = http.HandlerFunc(s.serveFunctionCodeDownload)
 }
 
-// externalStackTransport returns the CloudFormation API of the server that provides a service, or nil if Postern
+// externalCloudFormationTransport returns the CloudFormation API of the server that provides a service, or nil if Postern
 // serves that service itself or no server does.
-func (s *Server) externalStackTransport(signingName string) http.RoundTripper {
+func (s *Server) externalCloudFormationTransport(signingName string) http.RoundTripper {
 	if !s.gateway.Forwards(signingName) {
 		return nil
 	}
@@ -117,7 +117,7 @@ func ContentDir(nodeDir string) string { return objects.Dir(nodeDir) }
 // LoadBackup reads and checks a backup. It stores the content files in the directory into, unless into is empty.
 func LoadBackup(r io.Reader, into string) (*Backup, error) { return objects.Load(r, into) }
 
-// SaveStopped writes a backup of a stopped cluster. It takes each content file from one of contentDirs.
-func SaveStopped(w io.Writer, v *state.View, at time.Time, contentDirs []string) error {
+// BackUpStoppedCluster writes a backup of a stopped cluster. It takes each content file from one of contentDirs.
+func BackUpStoppedCluster(w io.Writer, v *state.View, at time.Time, contentDirs []string) error {
 	return objects.SaveStopped(w, v, at, contentDirs)
 }

@@ -105,9 +105,9 @@ func (s *Server) buildHTTPServer() error {
 		Proxy:            s.cfg.Proxy,
 		Supervisor:       s.cfg.Supervisor,
 		Undeployed:       s.listUndeployedChanges,
-		PendingEdits:     s.listPendingEdits,
+		PendingEdits:     s.listAPIsWithUndeployedChanges,
 		Deployments:      s.newDeploymentReader,
-		ScheduledEffects: s.listScheduledEffects,
+		ScheduledEffects: s.listPendingEffects,
 		DryRun:           s.newDryRunConn,
 		CA:               s.cfg.CA.PEM,
 		Logger:           s.cfg.Logger.With("node", s.cfg.ID),
@@ -118,7 +118,7 @@ func (s *Server) buildHTTPServer() error {
 		GRPC:            s.guard.TapHTTP(s.httpGRPC),
 		CA:              s.cfg.CA.PEM,
 		Forward:         s.forward,
-		KeyOwner:        s.keyOwner,
+		KeyOwner:        s.accountOfAccessKey,
 		Admit:           s.relay.Admit,
 		AnonymousDenial: s.relay.AnonymousDenial,
 		Connect:         s.cfg.Connect,
@@ -148,7 +148,7 @@ func (s *Server) buildHTTPServer() error {
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true)
 	s.http = &http.Server{
-		Handler:           s.shutdown.httpMiddleware(s.withOrigin(handler)),
+		Handler:           s.shutdown.httpMiddleware(s.functionOriginMiddleware(handler)),
 		Protocols:         protocols,
 		TLSConfig:         s.cfg.Identity.StrangerTLS(),
 		ReadHeaderTimeout: 10 * time.Second,

@@ -76,7 +76,7 @@ func TestNoWayInLetsClientsNameThemselves(t *testing.T) {
 		}
 		want[resp.Header.Get("x-amzn-RequestId")] = stranger
 	}
-	for r := range c.leader(t, c.nodes...).node.StaleView().After(state.Key{Type: statev1.Type_TYPE_AUDIT_EVENT}) {
+	for r := range c.leader(t, c.nodes...).node.StaleView().RecordsAfter(state.Key{Type: statev1.Type_TYPE_AUDIT_EVENT}) {
 		e := r.GetAuditEvent()
 		principal, ok := want[e.GetRequestId()]
 		if !ok {

@@ -64,7 +64,7 @@ func (m membership) peersWithProgress(ctx context.Context, timeout time.Duration
 		node := &adminv1.Node{Id: p.ID, Address: p.Address, Role: "follower", Applied: p.Applied, Reachable: p.Reachable}
 		if p.ID == m.ID() {
 			node.Problem = diskProblem(m.Node)
-			node.Divergence = m.Divergence()
+			node.Divergence = m.DescribeDivergence()
 			asked.Go(func() { node.MissingContent = uint32(m.objects.Missing(ctx)) })
 		}
 		nodes[i] = node
@@ -272,7 +272,7 @@ func (p peerServer) Progress(ctx context.Context, _ *clusterv1.ProgressRequest) 
 		SealingKeys:        p.sealingKeys,
 		Certificates:       p.certificates(),
 		MissingContent:     uint32(missing),
-		Divergence:         p.node.Divergence(),
+		Divergence:         p.node.DescribeDivergence(),
 		OpensSealedRecords: true,
 	}, nil
 }
@@ -285,7 +285,7 @@ func (p peerServer) RecordUsage(ctx context.Context, req *clusterv1.RecordUsageR
 }
 
 func (p peerServer) Ask(ctx context.Context, req *clusterv1.AskRequest) (*clusterv1.AskResponse, error) {
-	return &clusterv1.AskResponse{Replies: p.publisher.Ask(ctx, req.GetDomain(), req.GetQuery())}, nil
+	return &clusterv1.AskResponse{Replies: p.publisher.QueryClients(ctx, req.GetDomain(), req.GetQuery())}, nil
 }
 
 var _ syncv1.EdgeSyncServer = (*publish.Publisher)(nil)
@@ -306,7 +306,7 @@ func (s *Server) joinCluster(ctx context.Context) error {
 				return nil
 			}
 			address := s.cfg.Join[i]
-			if _, err := s.checkKeysMatch(ctx, address); err != nil {
+			if _, err := s.checkPeerKeysMatch(ctx, address); err != nil {
 				return err
 			}
 			err := s.tryJoin(ctx, address)
@@ -344,7 +344,7 @@ func (s *Server) joinAndWatchForRemoval(ctx context.Context) error {
 			return nil
 		case <-time.After(removalCheckInterval):
 		}
-		if err := s.node.CheckRemoval(ctx); err != nil {
+		if err := s.node.CheckNotRemoved(ctx); err != nil {
 			return err
 		}
 	}
@@ -361,7 +361,7 @@ func (s *Server) tryJoin(ctx context.Context, address string) error {
 		Id:       s.cfg.ID,
 		Address:  s.cfg.Advertise,
 		Voter:    true,
-		Instance: s.node.Instance(),
+		Instance: s.node.InstanceID(),
 	})
 	return err
 }
@@ -370,17 +370,17 @@ func (s *Server) tryJoin(ctx context.Context, address string) error {
 // join. Such a node would report itself ready, and never join.
 func (s *Server) checkSameCluster(ctx context.Context) error {
 	for _, address := range s.cfg.Join {
-		if err := s.node.CheckCluster(ctx, address); errors.Is(err, cluster.ErrRefused) {
+		if err := s.node.CheckSameCluster(ctx, address); errors.Is(err, cluster.ErrRefused) {
 			return fmt.Errorf("join by %s: %w", address, err)
 		}
 	}
 	return nil
 }
 
-// checkKeysMatch returns an error if the node at an address has a different CA or a different sealing key. With
+// checkPeerKeysMatch returns an error if the node at an address has a different CA or a different sealing key. With
 // different CAs, the nodes cannot trust each other. With different sealing keys, neither can use the access
 // keys that the other creates. done is false if the node does not respond.
-func (s *Server) checkKeysMatch(ctx context.Context, address string) (done bool, err error) {
+func (s *Server) checkPeerKeysMatch(ctx context.Context, address string) (done bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	differs := func(file string) error {
@@ -422,7 +422,7 @@ func (s *Server) checkBootstrapPeerKeys(ctx context.Context) error {
 			if checked[peer.ID] {
 				continue
 			}
-			done, err := s.checkKeysMatch(ctx, peer.Address)
+			done, err := s.checkPeerKeysMatch(ctx, peer.Address)
 			if err != nil && s.node.StaleView().Index() == 0 {
 				return err
 			}

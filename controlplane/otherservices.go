@@ -17,7 +17,7 @@ type otherServices struct {
 	gateway *awshttp.Gateway
 }
 
-func (s *Server) initOtherServices() {
+func (s *Server) initForwarderAndRelay() {
 	s.forward = forward.New(forward.Config{
 		Targets:    s.cfg.OtherServices,
 		Network:    s.cfg.Network,
@@ -34,8 +34,8 @@ func (s *Server) initOtherServices() {
 	})
 }
 
-// keyOwner returns the account of an access key, or "" if this node does not know the key.
-func (s *Server) keyOwner(accessKeyID string) string {
+// accountOfAccessKey returns the account of an access key, or "" if this node does not know the key.
+func (s *Server) accountOfAccessKey(accessKeyID string) string {
 	holder, _ := identity.Find(s.node.Store().View(), accessKeyID, clock.Now())
 	if holder == nil {
 		return ""

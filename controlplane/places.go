@@ -103,9 +103,9 @@ func (s *Server) signCertificate(ctx context.Context, csr []byte) ([][]byte, err
 	return chain, nil
 }
 
-// syncBarrierLeadership notifies the barrier, which tracks the versions of edges and DNS servers, when this node
+// runBarrierLeadershipLoop notifies the barrier, which tracks the versions of edges and DNS servers, when this node
 // gains or loses the leadership.
-func (s *Server) syncBarrierLeadership(ctx context.Context) error {
+func (s *Server) runBarrierLeadershipLoop(ctx context.Context) error {
 	for {
 		changed := s.node.LeadershipChanged()
 		s.barrier.SetLeading(s.node.IsLeader())

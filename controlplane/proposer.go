@@ -30,7 +30,7 @@ func (s *Server) newProposer() proposer { return proposer{s.node, s.contact.lost
 const cutOffReadTimeout = 500 * time.Millisecond
 
 func (p proposer) Propose(ctx context.Context, txn *statev1.Txn) (state.Result, error) {
-	result, err := p.sealer.propose(ctx, txn)
+	result, err := p.sealer.sealAndPropose(ctx, txn)
 	return result, clusterErrorToStatus(err)
 }
 

@@ -32,7 +32,7 @@ type clusterQuerier struct {
 
 func (s *Server) newClusterQuerier() clusterQuerier {
 	own := func(ctx context.Context, req *clusterv1.AskRequest) (*clusterv1.AskResponse, error) {
-		return &clusterv1.AskResponse{Replies: s.publisher.Ask(ctx, req.GetDomain(), req.GetQuery())}, nil
+		return &clusterv1.AskResponse{Replies: s.publisher.QueryClients(ctx, req.GetDomain(), req.GetQuery())}, nil
 	}
 	return clusterQuerier{self: s.cfg.ID, askLocal: own, peers: s.node.Peers, dial: s.peers.Conn}
 }
@@ -73,7 +73,7 @@ func (q clusterQuerier) Ask(ctx context.Context, domain syncv1.Domain, query *sy
 			continue
 		}
 		for _, one := range r.answer.GetReplies() {
-			if publish.Conclusive(one.GetAnswer()) {
+			if publish.IsConclusiveAnswer(one.GetAnswer()) {
 				return &admin.Asked{Replies: []*clusterv1.Reply{one}}, nil
 			}
 		}

@@ -57,10 +57,10 @@ type sealer struct {
 	proposing sync.RWMutex
 }
 
-// propose commits a transaction like cluster.Node.Propose, but first encrypts its records if sealing is on.
+// sealAndPropose commits a transaction like cluster.Node.Propose, but first encrypts its records if sealing is on.
 // The transaction that stores the cluster's first CloudFormation stack turns sealing on.
-func (s *sealer) propose(ctx context.Context, txn *statev1.Txn) (state.Result, error) {
-	if v := s.node.StaleView(); putsStack(txn) && !isSealingEnabled(v) && !hasStacks(v) {
+func (s *sealer) sealAndPropose(ctx context.Context, txn *statev1.Txn) (state.Result, error) {
+	if v := s.node.StaleView(); writesStackRecord(txn) && !isSealingEnabled(v) && !hasStacks(v) {
 		// Turn on the encryption of records without waiting for every member to respond, so that a member
 		// that is down does not delay the first stack. If a member still runs an older version, the stack
 		// is written in clear text and encrypted after the upgrade.
@@ -83,13 +83,13 @@ func (s *sealer) propose(ctx context.Context, txn *statev1.Txn) (state.Result, e
 func isSealingEnabled(v *state.View) bool { return v.Get(state.SealingKey()) != nil }
 
 func hasStacks(v *state.View) bool {
-	for range v.Refs(statev1.Type_TYPE_STACK, "", "", "") {
+	for range v.ListRefs(statev1.Type_TYPE_STACK, "", "", "") {
 		return true
 	}
 	return false
 }
 
-func putsStack(txn *statev1.Txn) bool {
+func writesStackRecord(txn *statev1.Txn) bool {
 	return slices.ContainsFunc(txn.GetPuts(), func(r *statev1.Record) bool { return r.GetStack() != nil })
 }
 
@@ -186,9 +186,9 @@ func (s *sealer) sealAllRecords(ctx context.Context) error {
 func (s *sealer) reseal(ctx context.Context, v *state.View) (found bool, err error) {
 	txn := &statev1.Txn{Reseals: true}
 	size := 0
-	for r := range v.NotSealedWith(s.keys.KeyID()) {
+	for r := range v.RecordsNotSealedWith(s.keys.KeyID()) {
 		if size += proto.Size(r); size > maxResealTxnBytes && found {
-			if _, err := s.propose(ctx, txn); err != nil {
+			if _, err := s.sealAndPropose(ctx, txn); err != nil {
 				return true, err
 			}
 			txn = &statev1.Txn{Reseals: true}
@@ -199,7 +199,7 @@ func (s *sealer) reseal(ctx context.Context, v *state.View) (found bool, err err
 		txn.Puts = append(txn.Puts, r)
 	}
 	if found {
-		_, err = s.propose(ctx, txn)
+		_, err = s.sealAndPropose(ctx, txn)
 	}
 	return found, err
 }
@@ -213,7 +213,7 @@ func (s *sealer) sealViewForBackup(v *state.View) (*state.View, error) {
 	}
 	copied := state.NewWithKeyring(s.keys)
 	err := copied.Restore(v.Index()-1, func(yield func([]byte, error) bool) {
-		for encoded := range v.Encoded() {
+		for encoded := range v.EncodedRecords() {
 			if !yield(encoded, nil) {
 				return
 			}
@@ -222,7 +222,7 @@ func (s *sealer) sealViewForBackup(v *state.View) (*state.View, error) {
 	if err != nil {
 		return nil, err
 	}
-	sealed, err := state.Seal(s.keys, &statev1.Txn{Reseals: true, Puts: slices.Collect(v.NotSealedWith(s.keys.KeyID()))})
+	sealed, err := state.Seal(s.keys, &statev1.Txn{Reseals: true, Puts: slices.Collect(v.RecordsNotSealedWith(s.keys.KeyID()))})
 	if err != nil {
 		return nil, err
 	}

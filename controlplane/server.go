@@ -148,7 +148,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Auth == AuthSigV4 {
 		backends = testinvoke.Network{Network: fenced}
 	}
-	s.initOtherServices()
+	s.initForwarderAndRelay()
 	s.invoker = testinvoke.New(testinvoke.Config{
 		Network:     fenced,
 		Backends:    backends,
@@ -171,7 +171,7 @@ func New(cfg Config) (*Server, error) {
 	// services, and the services before the listeners, which copy the list of services.
 	s.rpc = rpc.New(rpc.Config{
 		Leadership: s.node,
-		Blocked:    func() error { return clusterErrorToStatus(s.node.Blocked()) },
+		Blocked:    func() error { return clusterErrorToStatus(s.node.WritesBlockedError()) },
 		Peer:       s.peers.Conn,
 		CutOff:     s.contact.lost.Load,
 		Authorize:  s.guard.Authorize,
@@ -200,7 +200,7 @@ func (s *Server) registerServices() {
 	route53v1.RegisterRoute53Server(s.rpc, route53.New(cfg))
 	ramv1.RegisterRAMServer(s.rpc, ram.New(cfg))
 	route53resolverv1.RegisterRoute53ResolverServer(s.rpc, resolver.New(resolver.Config{Config: cfg, Interfaces: ec2.ResolverInterfaces}))
-	s.registerBalancerServices()
+	s.registerLoadBalancingServices()
 	group := membership{
 		Node:         s.node,
 		peerConn:     s.peers.Conn,
@@ -247,7 +247,7 @@ func (s *Server) Run(ctx context.Context) error {
 	inner, stopInner := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopInner()
 	for _, run := range []func(context.Context) error{
-		s.splitter.Run, s.node.Run, s.publisher.Run, s.syncBarrierLeadership, s.monitorLeaderContact,
+		s.splitter.Run, s.node.Run, s.publisher.Run, s.runBarrierLeadershipLoop, s.monitorLeaderContact,
 		s.runUpkeepLoop, s.runDNSChangePruneLoop, s.runServerExpiryLoop, s.objects.Run, s.runStacks, s.runSealingLoop, s.runWarningLogLoop,
 	} {
 		g.Go(func() error { return run(inner) })

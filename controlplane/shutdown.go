@@ -57,22 +57,22 @@ func (c *shutdownState) httpMiddleware(next http.Handler) http.Handler {
 		c.lastRequestAt.Store(time.Now().UnixNano())
 		// HTTP/2 uses GOAWAY instead.
 		if r.ProtoMajor == 1 {
-			w = &closingWriter{ResponseWriter: w, shutdown: c}
+			w = &connectionCloseWriter{ResponseWriter: w, shutdown: c}
 		}
 		next.ServeHTTP(w, r)
 		c.lastRequestAt.Store(time.Now().UnixNano())
 	})
 }
 
-// closingWriter adds "Connection: close" to a response that is sent after the node began to
+// connectionCloseWriter adds "Connection: close" to a response that is sent after the node began to
 // stop, even if the request came before.
-type closingWriter struct {
+type connectionCloseWriter struct {
 	http.ResponseWriter
 	shutdown *shutdownState
 	sent     bool
 }
 
-func (w *closingWriter) WriteHeader(status int) {
+func (w *connectionCloseWriter) WriteHeader(status int) {
 	if !w.sent && w.shutdown.hasBegun() {
 		w.Header().Set("Connection", "close")
 	}
@@ -80,7 +80,7 @@ func (w *closingWriter) WriteHeader(status int) {
 	w.ResponseWriter.WriteHeader(status)
 }
 
-func (w *closingWriter) Write(b []byte) (int, error) {
+func (w *connectionCloseWriter) Write(b []byte) (int, error) {
 	if !w.sent {
 		w.WriteHeader(http.StatusOK)
 	}
@@ -88,7 +88,7 @@ func (w *closingWriter) Write(b []byte) (int, error) {
 }
 
 // Unwrap is for http.ResponseController.
-func (w *closingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+func (w *connectionCloseWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // streamInterceptor is an interceptor that cancels a stream's context when the node stops. The client then opens the
 // stream at another node.
@@ -141,7 +141,7 @@ func (s *Server) drain() {
 	s.node.ExpectStop()
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
 	defer cancel()
-	if err := s.node.HandOver(ctx); err != nil {
+	if err := s.node.HandOverLeadership(ctx); err != nil {
 		s.cfg.Logger.Info("no other node took over the leadership", "component", "controlplane", "node", s.cfg.ID, "error", err)
 	}
 	s.shutdown.begin()

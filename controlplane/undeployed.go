@@ -21,8 +21,8 @@ func (s *Server) listUndeployedChanges(ctx context.Context, account, region, api
 	return apigateway.Undeployed(v, service.Caller{Account: account, Region: region}, api, stage)
 }
 
-// listPendingEdits finds the APIs with undeployed changes. It implements console.Config.PendingEdits.
-func (s *Server) listPendingEdits(ctx context.Context, account, region string) (edits []console.PendingEdit, uncompared int, err error) {
+// listAPIsWithUndeployedChanges finds the APIs with undeployed changes. It implements console.Config.PendingEdits.
+func (s *Server) listAPIsWithUndeployedChanges(ctx context.Context, account, region string) (edits []console.PendingEdit, uncompared int, err error) {
 	v, err := s.node.ReadView(ctx)
 	if err != nil {
 		return nil, 0, err
@@ -49,8 +49,8 @@ func (s *Server) newDeploymentReader(ctx context.Context) (console.DeploymentRea
 	}, nil
 }
 
-// listScheduledEffects lists the effects of writes that have not started yet. It implements console.Config.ScheduledEffects.
-func (s *Server) listScheduledEffects(ctx context.Context) ([]*adminv1.PendingEffect, error) {
+// listPendingEffects lists the effects of writes that have not started yet. It implements console.Config.ScheduledEffects.
+func (s *Server) listPendingEffects(ctx context.Context) ([]*adminv1.PendingEffect, error) {
 	v, err := s.node.ReadView(ctx)
 	if err != nil {
 		return nil, err

@@ -77,7 +77,7 @@ func (s *Server) runUpkeepLoop(ctx context.Context) error {
 			err := errors.Join(
 				iam.WriteSigningDay(attempt, s.serviceConfig),
 				iam.ClearSessions(attempt, s.serviceConfig),
-				service.ClearTokens(attempt, s.serviceConfig),
+				service.DeleteExpiredResponses(attempt, s.serviceConfig),
 				apigateway.ClearUsage(attempt, s.serviceConfig),
 				s.clearDeletedStacks(attempt),
 			)

@@ -155,11 +155,11 @@ func New(cfg Config) (*Node, error) {
 		Health:       n.balancers.Health,
 		Decisions:    n.edge,
 		Logs:         n.edge,
-		Traffic:      n.edge.Traffic,
-		Usage:        n.edge.Usage(),
+		Traffic:      n.edge.TrafficCounts,
+		Usage:        n.edge.UsageMeter(),
 		Lacks:        n.lacks,
 		Pending:      n.pending,
-		Degraded:     n.edge.Degraded,
+		Degraded:     n.edge.DegradedReason,
 		Logger:       logger.With("component", "receive"),
 	})
 	if err != nil {
@@ -183,7 +183,7 @@ func (n *Node) Install(t *compile.Table) {
 }
 
 // Feed returns the handler from which chaos experiments read the edge's requests.
-func (n *Node) Feed() http.Handler { return n.edge.Feed() }
+func (n *Node) Feed() http.Handler { return n.edge.RequestFeedHandler() }
 
 // assigned returns the address ranges that the edge must not connect to when it calls integrations and
 // authorizers or fetches token signing keys.
@@ -192,7 +192,7 @@ func (n *Node) assigned() (netx.Assigned, error) { return n.edge.Table().Setting
 // lacks returns the VPC endpoints that have an address on which the edge failed to listen, each with the
 // error.
 func (n *Node) lacks() (list []delivery.Rejection) {
-	for _, u := range n.edge.Unbound() {
+	for _, u := range n.edge.UnboundAddresses() {
 		list = append(list, delivery.Rejection{Resource: "vpce/" + u.Endpoint, Reason: u.Err.Error(), Since: u.Since})
 	}
 	return list
@@ -286,7 +286,7 @@ func (n *Node) Run(ctx context.Context) error {
 		return err
 	})
 	err := g.Wait()
-	if unsent := n.edge.Usage().Close(); unsent != nil {
+	if unsent := n.edge.UsageMeter().Close(); unsent != nil {
 		n.cfg.Logger.Warn("API key usage is incomplete because some calls were not reported",
 			"component", "edge", "node", n.cfg.ID, "error", unsent)
 	}

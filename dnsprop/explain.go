@@ -193,7 +193,7 @@ func (i *inquiry) explain(p place) *dnsv1.PlaceAnswer {
 			break
 		}
 		if asked {
-			outcome.Asked = append(outcome.Asked, propagation.PlaceOf(first))
+			outcome.Asked = append(outcome.Asked, propagation.AuthorityName(first))
 		}
 	}
 	if changesAt != zone.Never {
@@ -222,7 +222,7 @@ func (i *inquiry) change(p *place, first int, now reply, key string) (at int64, 
 // wall converts a DNS clock time to wall-clock time. It returns 0 if the DNS clock is frozen and never
 // reaches that time.
 func (i *inquiry) wall(at int64) int64 {
-	wall, ok := i.set.Clock.Wall(time.Unix(0, at))
+	wall, ok := i.set.Clock.WallTimeOf(time.Unix(0, at))
 	if !ok {
 		return 0
 	}

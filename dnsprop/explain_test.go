@@ -79,8 +79,8 @@ func TestExplainPlantedNXDOMAIN(t *testing.T) {
 		c := l.set(aliasName, "10.7.1.10")
 		first, early := insync(t, c), ""
 		for a := range propagation.Authorities {
-			if at, _ := propagation.Instant(c.GetChange(), a); at.Before(first) {
-				first, early = at, propagation.PlaceOf(a)
+			if at, _ := propagation.VisibleAt(c.GetChange(), a); at.Before(first) {
+				first, early = at, propagation.AuthorityName(a)
 			}
 		}
 		l.expect(inVPC(8, 2), aliasName, "NXDOMAIN 900")
@@ -134,7 +134,7 @@ func TestExplainFaults(t *testing.T) {
 		if got := l.account(aliasName, "ns2"); got != "NXDOMAIN from authority; for ever" {
 			t.Errorf("ns2: %s", got)
 		}
-		if at, _ := propagation.Instant(c.GetChange(), 2); waiting("ns3").GetShownAt() != at.UnixNano() || waiting("ns3").GetLag() != int64(time.Hour) {
+		if at, _ := propagation.VisibleAt(c.GetChange(), 2); waiting("ns3").GetShownAt() != at.UnixNano() || waiting("ns3").GetLag() != int64(time.Hour) {
 			t.Errorf("ns3: %v", waiting("ns3"))
 		}
 		l.fault(&statev1.DnsFault{Kind: propagation.FaultDown, EndsAt: l.now().Add(time.Minute).UnixNano()})
@@ -215,7 +215,7 @@ func TestOvertaken(t *testing.T) {
 			t.Errorf("changes waiting at ns2 = %v, want only the newer change, overtaken and not shown", w)
 		}
 		l.kick(newer)
-		settled, _ := propagation.Settled(newer.GetChange(), 1)
+		settled, _ := propagation.SettledAt(newer.GetChange(), 1)
 		if got := l.account(aliasName, "ns2"); got != fmt.Sprintf("10.7.1.10 from authority; then in %v 10.7.1.11", settled.Sub(l.now())) {
 			t.Error(got)
 		}
@@ -291,7 +291,7 @@ func explainRandomly(t *testing.T, seed uint64) (moved int) {
 		{"corp/us-west-2a", vantage{"127.0.0.1:4758", "127.8.1.9"}}, {"corp/us-west-2b", vantage{"127.0.0.1:4758", "127.8.2.9"}}, {"corp/us-west-2a", vantage{"127.0.0.1:4758", "127.8.1.9"}},
 	}
 	for i := range propagation.Authorities {
-		spots = append(spots, spot{propagation.PlaceOf(i), ns(i + 1)})
+		spots = append(spots, spot{propagation.AuthorityName(i), ns(i + 1)})
 	}
 	own := []string{aliasName, apiName, "x." + apiName}
 	labels := []string{"a", "b", "b.a", "*", "*.a", "c"}
@@ -323,11 +323,11 @@ func explainRandomly(t *testing.T, seed uint64) (moved int) {
 	}
 	said := func(p *dnsv1.PlaceAnswer) *dnsv1.Result {
 		for _, o := range p.GetOutcomes() {
-			if len(o.GetAsked()) == 0 || slices.Contains(o.GetAsked(), propagation.PlaceOf(l.pick)) {
+			if len(o.GetAsked()) == 0 || slices.Contains(o.GetAsked(), propagation.AuthorityName(l.pick)) {
 				return o.GetResult()
 			}
 		}
-		t.Fatalf("no outcome for %s: %v", propagation.PlaceOf(l.pick), p)
+		t.Fatalf("no outcome for %s: %v", propagation.AuthorityName(l.pick), p)
 		return nil
 	}
 	for range 500 {

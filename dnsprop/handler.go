@@ -10,7 +10,7 @@ import (
 // a named resolver, or the id of a VPC. Handler returns nil for any other name.
 func (s *Server) Handler(place string) *message.Handler {
 	for i := range s.authorities {
-		if place == propagation.PlaceOf(i) {
+		if place == propagation.AuthorityName(i) {
 			return s.authorityHandler(i)
 		}
 	}

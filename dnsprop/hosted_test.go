@@ -327,7 +327,7 @@ func TestHostedZonePropagates(t *testing.T) {
 		c := l.hosted("aws", public1, opening("www 60 A 192.0.2.1")...)
 		first, last, firstAt, lastAt := 0, 0, time.Time{}, time.Time{}
 		for a := range propagation.Authorities {
-			at, _ := propagation.Instant(c.GetChange(), a)
+			at, _ := propagation.VisibleAt(c.GetChange(), a)
 			if firstAt.IsZero() || at.Before(firstAt) {
 				first, firstAt = a, at
 			}

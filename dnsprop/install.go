@@ -44,7 +44,7 @@ type settings struct {
 const settingsName = "settings"
 
 func defaultSettings() settings {
-	instant, err := propagation.Lookup("instant")
+	instant, err := propagation.LookupProfile("instant")
 	if err != nil {
 		panic(err)
 	}

@@ -174,7 +174,7 @@ func (l *lab) forget() int {
 		all = append(all, propagation.Committed{Index: c.GetIndex(), Change: c.GetChange()})
 	}
 	u := delivery.Update{}
-	for _, c := range propagation.Spent(all, l.now()) {
+	for _, c := range propagation.ObsoleteChanges(all, l.now()) {
 		name := "change/" + c.Change.GetId()
 		delete(l.sent, name)
 		u.Removed = append(u.Removed, name)
@@ -368,7 +368,7 @@ func (l *lab) versions() (authorities [propagation.Authorities]uint64, resolver 
 
 // until sleeps until the given time on the DNS clock.
 func (l *lab) until(instant time.Time) {
-	wall, ok := l.clock.Wall(instant)
+	wall, ok := l.clock.WallTimeOf(instant)
 	if !ok {
 		l.t.Fatal("the clock is frozen")
 	}
@@ -377,7 +377,7 @@ func (l *lab) until(instant time.Time) {
 
 func insync(t *testing.T, c *dnsv1.Change) time.Time {
 	t.Helper()
-	at, ok := propagation.Insync(c.GetChange())
+	at, ok := propagation.InSyncAt(c.GetChange())
 	if !ok {
 		t.Fatal("change is lost")
 	}

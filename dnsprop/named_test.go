@@ -131,7 +131,7 @@ func TestPrivateZonesHoldVersionsBack(t *testing.T) {
 		c := l.hosted("aws", private1, "www 60 A 10.8.0.2")
 		l.until(insync(t, c).Add(-2 * time.Second))
 		for a := range propagation.Authorities { // that which is last
-			if at, _ := propagation.Instant(c.GetChange(), a); at.Equal(insync(t, c)) {
+			if at, _ := propagation.VisibleAt(c.GetChange(), a); at.Equal(insync(t, c)) {
 				l.pick = a
 			}
 		}

@@ -15,7 +15,7 @@ func TestHostileRunsWithFaults(t *testing.T) {
 		late := 0
 		for a := range propagation.Authorities {
 			c := l.change(aliasName, eni).GetChange()
-			if !propagation.Reordered(c, a) {
+			if !propagation.IsReordered(c, a) {
 				t.Errorf("authority %d: not reordered", a)
 			}
 			if lag := c.GetLag(); len(lag) != propagation.Authorities {

@@ -35,7 +35,7 @@ func (s *Server) Progress(q *dnsv1.ProgressQuestion) *dnsv1.Progress {
 			}
 			step := &dnsv1.PlaceProgress{Place: p.id, Kind: p.kind()}
 			step.State, step.Until = p.progress(set, c, at)
-			if wall, ok := set.Clock.Wall(time.Unix(0, step.Until)); ok && step.Until != 0 {
+			if wall, ok := set.Clock.WallTimeOf(time.Unix(0, step.Until)); ok && step.Until != 0 {
 				step.UntilWall = wall.UnixNano()
 			}
 			progress.Places = append(progress.Places, step)

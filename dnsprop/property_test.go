@@ -193,9 +193,9 @@ func (f *life) commit() {
 	}
 	f.changed = append(f.changed, c)
 	f.committed[o] = append(f.committed[o], commit{c.GetIndex(), address})
-	if propagation.Lost(c.GetChange()) {
+	if propagation.IsLost(c.GetChange()) {
 		time.Sleep(time.Duration(f.rng.IntN(60)) * time.Second)
-		for propagation.Lost(c.GetChange()) {
+		for propagation.IsLost(c.GetChange()) {
 			c.Change.Attempts = append(c.Change.Attempts, f.now().UnixNano())
 		}
 		f.put(c)
@@ -212,7 +212,7 @@ func randomFault(rng *rand.Rand, names []string) *statev1.DnsFault {
 		m.Zone = []string{apiZone, public1.GetName()}[rng.IntN(2)]
 	}
 	if rng.IntN(2) == 0 {
-		m.Place = propagation.PlaceOf(rng.IntN(propagation.Authorities))
+		m.Place = propagation.AuthorityName(rng.IntN(propagation.Authorities))
 	}
 	if m.Kind == propagation.FaultLag {
 		m.Lag = rng.Int64N(int64(3*time.Minute)) + 1
@@ -361,11 +361,11 @@ func (f *life) converge() {
 		if _, known := f.sent["change/"+c.GetChange().GetId()]; !known {
 			continue // forgotten
 		}
-		for propagation.Lost(c.GetChange()) || !propagation.AllSettled(c.GetChange(), time.Unix(1<<32, 0)) {
+		for propagation.IsLost(c.GetChange()) || !propagation.IsSettledEverywhere(c.GetChange(), time.Unix(1<<32, 0)) {
 			f.kick(c)
 		}
 		for a := range propagation.Authorities {
-			if at, ok := propagation.Settled(c.GetChange(), a); ok && at.After(last) {
+			if at, ok := propagation.SettledAt(c.GetChange(), a); ok && at.After(last) {
 				last = at
 			}
 		}

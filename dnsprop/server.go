@@ -282,7 +282,7 @@ func (s *Server) pause() (pause time.Duration, ok bool) {
 	defer s.mu.Unlock()
 	if s.next != zone.Never {
 		var wall time.Time
-		if wall, ok = s.settings.clock.Wall(time.Unix(0, s.next)); ok {
+		if wall, ok = s.settings.clock.WallTimeOf(time.Unix(0, s.next)); ok {
 			pause = wall.Sub(s.cfg.Now())
 		}
 	}

@@ -27,9 +27,9 @@ type Stats struct {
 	latencies [bucketCount]uint32
 }
 
-// Counts reports whether a history line belongs in the statistics, which cover only requests that a healthy
+// IsCountedCall reports whether a history line belongs in the statistics, which cover only requests that a healthy
 // cluster answers successfully. It excludes events and, for example, forged requests.
-func Counts(l history.Line) bool {
+func IsCountedCall(l history.Line) bool {
 	switch l.Kind {
 	case history.Write, history.Read, history.Once, history.List, history.Invoke, history.Resolve, history.UserRequest:
 		return l.Target != ""
@@ -76,20 +76,20 @@ func (s *Stats) Quantile(part float64) time.Duration {
 	return 0
 }
 
-// Errors returns how many requests failed or were refused. The load sends no request that should be
+// ErrorCount returns how many requests failed or were refused. The load sends no request that should be
 // refused.
-func (s *Stats) Errors() int { return s.Failed + s.Refused }
+func (s *Stats) ErrorCount() int { return s.Failed + s.Refused }
 
 // ErrorRate returns the errors in percent of the calls.
 func (s *Stats) ErrorRate() float64 {
 	if s.Calls == 0 {
 		return 0
 	}
-	return 100 * float64(s.Errors()) / float64(s.Calls)
+	return 100 * float64(s.ErrorCount()) / float64(s.Calls)
 }
 
-// Role returns the role of a process, which it derives from the name: "nodes", "edges" or "dns".
-func Role(process string) string {
+// RoleOf returns the role of a process, which it derives from the name: "nodes", "edges" or "dns".
+func RoleOf(process string) string {
 	switch strings.TrimRight(process, "0123456789") {
 	case "n":
 		return "nodes"
@@ -106,14 +106,16 @@ const All = "all"
 const Own = "own"
 
 // IsEdge reports whether a name selects a single edge.
-func IsEdge(name string) bool { return name != history.Edges && Role(name) == history.Edges }
+func IsEdge(name string) bool { return name != history.Edges && RoleOf(name) == history.Edges }
 
-// IncludesUser reports whether a probe of the named process or role counts the user's requests.
-func IncludesUser(name string) bool { return name == Own || name == All || Role(name) == history.Edges }
+// IncludesUserRequests reports whether a probe of the named process or role counts the user's requests.
+func IncludesUserRequests(name string) bool {
+	return name == Own || name == All || RoleOf(name) == history.Edges
+}
 
-// OfUser returns the name under which the user's requests to a process or a role are counted. They are counted apart
+// UserGroupOf returns the name under which the user's requests to a process or a role are counted. They are counted apart
 // from the built-in load, whose successes would otherwise dilute the user's errors.
-func OfUser(name string) string {
+func UserGroupOf(name string) string {
 	if IsEdge(name) {
 		return Own + " at " + name
 	}
@@ -123,10 +125,10 @@ func OfUser(name string) string {
 // groupsOf returns the names under which a request is counted.
 func groupsOf(l history.Line) []string {
 	if l.Kind == history.UserRequest {
-		return []string{Own, OfUser(l.Target)}
+		return []string{Own, UserGroupOf(l.Target)}
 	}
 	names := []string{All, l.Target}
-	if role := Role(l.Target); role != l.Target {
+	if role := RoleOf(l.Target); role != l.Target {
 		names = append(names, role)
 	}
 	switch l.Kind {
@@ -146,7 +148,7 @@ type Tally struct {
 
 // Add counts a line of the history, if it is a call.
 func (t *Tally) Add(l history.Line) {
-	if !Counts(l) {
+	if !IsCountedCall(l) {
 		return
 	}
 	t.mu.Lock()
@@ -162,8 +164,8 @@ func (t *Tally) Add(l history.Line) {
 	}
 }
 
-// Of returns the statistics of a process or a role. The argument waiting lists all requests in flight.
-func (t *Tally) Of(name string, waiting ...history.Line) (s Stats) {
+// StatsOf returns the statistics of a process or a role. The argument waiting lists all requests in flight.
+func (t *Tally) StatsOf(name string, waiting ...history.Line) (s Stats) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if known := t.byGroup[name]; known != nil {
@@ -171,7 +173,7 @@ func (t *Tally) Of(name string, waiting ...history.Line) (s Stats) {
 	}
 	for _, l := range waiting {
 		switch {
-		case !Counts(l) || !slices.Contains(groupsOf(l), name):
+		case !IsCountedCall(l) || !slices.Contains(groupsOf(l), name):
 		case l.Kind == history.UserRequest && l.Duration() > userRequestTimeout:
 			s.Add(l)
 		default:

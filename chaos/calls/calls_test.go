@@ -18,7 +18,7 @@ func TestTally(t *testing.T) {
 	}
 	all.Add(history.Line{Kind: history.Invoke, Target: "edge2", Return: 1, Outcome: history.Unknown}) // refused at once
 	all.Add(history.Line{Kind: history.Forge, Target: "edge2", Outcome: history.Refused})
-	edges := all.Of("edges")
+	edges := all.StatsOf("edges")
 	if edges.Calls != 1001 || edges.Failed != 1 || edges.ErrorRate() < 0.09 || edges.ErrorRate() > 0.1 {
 		t.Errorf("%d calls, of which %d failed: %g %%", edges.Calls, edges.Failed, edges.ErrorRate())
 	}
@@ -29,18 +29,18 @@ func TestTally(t *testing.T) {
 			t.Errorf("quantile %g: %v instead of %v", part, got, want)
 		}
 	}
-	if one := all.Of("edge1"); one.Calls != 500 {
+	if one := all.StatsOf("edge1"); one.Calls != 500 {
 		t.Errorf("edge1 had %d calls", one.Calls)
 	}
 	hanging := history.Line{Kind: history.Invoke, Target: "edge1", Return: 3_000_000, Outcome: history.OK}
-	if one := all.Of("edge1", hanging, history.Line{Kind: history.Invoke, Target: "edge1", Return: 1, Outcome: history.OK}); one.Calls != 500 || one.Waiting != 3*time.Second {
+	if one := all.StatsOf("edge1", hanging, history.Line{Kind: history.Invoke, Target: "edge1", Return: 1, Outcome: history.OK}); one.Calls != 500 || one.Waiting != 3*time.Second {
 		t.Errorf("with a call that hangs: %d calls, one has waited for %v", one.Calls, one.Waiting)
 	}
 	all.Add(history.Line{Kind: history.Invoke, Target: "edge3", Outcome: history.Refused})
-	if denying := all.Of("edge3"); denying.ErrorRate() != 100 {
+	if denying := all.StatsOf("edge3"); denying.ErrorRate() != 100 {
 		t.Errorf("an edge that refuses everybody has %g %% errors", denying.ErrorRate())
 	}
-	if nobody := all.Of("n1"); nobody.Quantile(0.5) != 0 || nobody.ErrorRate() != 0 {
+	if nobody := all.StatsOf("n1"); nobody.Quantile(0.5) != 0 || nobody.ErrorRate() != 0 {
 		t.Error("n1 had no calls")
 	}
 }

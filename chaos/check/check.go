@@ -212,7 +212,7 @@ func (f *faultTracker) add(l history.Line) {
 				f.lastFaultStart[guarantee] = l.Call
 			}
 		}
-		if parsed, err := fault.Parse(l.Value); err == nil && (parsed.Kind == fault.Clock || DelaysNames(parsed, 0)) {
+		if parsed, err := fault.Parse(l.Value); err == nil && (parsed.Kind == fault.Clock || DelaysDNSChanges(parsed, 0)) {
 			f.dnsDelayed = true
 		}
 	case history.Machine:
@@ -259,12 +259,12 @@ func (f *faultTracker) explainsFailure(l history.Line) bool {
 		return true
 	}
 	for _, a := range f.active {
-		if a.Concerns(l.Target) && !corruptsSnapshots(a) {
+		if a.FaultAffects(l.Target) && !corruptsSnapshots(a) {
 			return true
 		}
 	}
 	return slices.ContainsFunc(f.recentlyEnded, func(over history.Line) bool {
-		return over.Concerns(l.Target) && !corruptsSnapshots(over) && l.Call < over.Return+clientRecoveryTime.Microseconds()
+		return over.FaultAffects(l.Target) && !corruptsSnapshots(over) && l.Call < over.Return+clientRecoveryTime.Microseconds()
 	})
 }
 

@@ -295,17 +295,17 @@ func TestHistoryFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	answered := r.Call(history.Line{Kind: history.Write, Key: "r", Value: "a", Client: "w"})
+	answered := r.BeginCall(history.Line{Kind: history.Write, Key: "r", Value: "a", Client: "w"})
 	answered(func(l *history.Line) { l.Outcome, l.Version = history.OK, 5 })
-	r.Event(history.Line{Kind: history.Fault, Key: "1", Value: "process n1 kill", Members: []string{"n1"}})
-	answered = r.Call(history.Line{Kind: history.Read, Key: "r", Client: "w"})
+	r.AddEvent(history.Line{Kind: history.Fault, Key: "1", Value: "process n1 kill", Members: []string{"n1"}})
+	answered = r.BeginCall(history.Line{Kind: history.Read, Key: "r", Client: "w"})
 	answered(func(l *history.Line) { l.Outcome, l.Version = history.OK, 4 })
 	if r.Len() != 3 {
 		t.Fatal(r.Err())
 	}
 	defer r.Close() // never reached by a run that is killed
 	var text bytes.Buffer
-	for l, err := range history.File(name) {
+	for l, err := range history.ReadFile(name) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -314,7 +314,7 @@ func TestHistoryFile(t *testing.T) {
 	}
 	text.WriteString(`{"kind":"wri`) // cut off
 	all := New(Config{})
-	for l, err := range history.Lines(&text) {
+	for l, err := range history.ReadLines(&text) {
 		if err != nil {
 			t.Error(err)
 		}

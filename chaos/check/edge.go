@@ -191,7 +191,7 @@ func (s *badSnapshotChecker) add(l history.Line) {
 			continue
 		}
 		s.checkCorruptSnapshotRejected(f, l)
-		if l.Kind != history.Invoke || !f.Concerns(l.Target) || l.Call < f.Call {
+		if l.Kind != history.Invoke || !f.FaultAffects(l.Target) || l.Call < f.Call {
 			continue
 		}
 		s.countObservation()
@@ -222,7 +222,7 @@ func (s *badSnapshotChecker) checkCorruptSnapshotRejected(f, l history.Line) {
 		s.recordViolation("an edge accepted a corrupted snapshot", f, news, took)
 	case !written && l.Kind == history.Write && l.Outcome == history.OK && confirmed && l.Call > imposed+faultMargin.Microseconds():
 		s.writeDuringFault[f.Key] = l
-	case written && !taken && isEdgeDecision(l) && f.Concerns(l.Target) && l.Version >= news.Version:
+	case written && !taken && isEdgeDecision(l) && f.FaultAffects(l.Target) && l.Version >= news.Version:
 		s.acceptingResponse[f.Key] = l
 	}
 }

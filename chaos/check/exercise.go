@@ -109,10 +109,10 @@ func (e *effectiveFaults) disturbedParts() partSet {
 // Quick is the longest DNS propagation time for which a run waits for the DNS servers.
 const Quick = 10 * time.Second
 
-// DelaysNames reports whether the fault f can postpone DNS changes until long after the fault ends, or
+// DelaysDNSChanges reports whether the fault f can postpone DNS changes until long after the fault ends, or
 // forever. Such a delay is by design: a change's propagation times are fixed when it is committed. lasts is
 // the fault's duration, or 0 if that is unknown.
-func DelaysNames(f fault.Fault, lasts time.Duration) bool {
+func DelaysDNSChanges(f fault.Fault, lasts time.Duration) bool {
 	switch {
 	case f.Effect == fault.Jump:
 		return f.Time > 0
@@ -138,7 +138,7 @@ func disturbedParts(l history.Line) (out partSet) {
 	case f.Kind == fault.Link:
 		for _, from := range f.On {
 			for _, to := range f.To {
-				switch a, b := partOf(from), partOf(to); {
+				switch a, b := clusterPartOf(from), clusterPartOf(to); {
 				case a == partNodes:
 					// A broken link to a node disturbs the part at its other end, because every other
 					// process depends on the nodes.
@@ -154,7 +154,7 @@ func disturbedParts(l history.Line) (out partSet) {
 		return out
 	}
 	for _, member := range l.Members {
-		out |= partOf(member)
+		out |= clusterPartOf(member)
 	}
 	// Nodes receive no snapshots.
 	if f.Kind == fault.Snapshots {
@@ -163,7 +163,7 @@ func disturbedParts(l history.Line) (out partSet) {
 	return out
 }
 
-func partOf(member string) partSet {
+func clusterPartOf(member string) partSet {
 	switch {
 	case member == history.Clients:
 		return partClients

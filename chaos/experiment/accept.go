@@ -25,7 +25,7 @@ func (t *Tolerance) Accepts(result any, settings Settings) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	pattern := fmt.Sprint(settings.Fill(t.Pattern))
+	pattern := fmt.Sprint(settings.Substitute(t.Pattern))
 	switch t.Kind {
 	case "regex":
 		return acceptsRegexp(pattern, result, part, value)
@@ -41,7 +41,7 @@ func (t *Tolerance) Accepts(result any, settings Settings) (bool, error) {
 		}
 		return t.Low <= f && f <= t.High, nil
 	}
-	return acceptsValue(settings.Fill(t.Value), part, value)
+	return acceptsValue(settings.Substitute(t.Value), part, value)
 }
 
 // selectTarget selects what a tolerance is compared with. A simple result is used whole. The result of a program or
@@ -176,7 +176,7 @@ func (t *Tolerance) acceptsJSONPath(pattern string, result any, part string, val
 	// in is the value that the path searches.
 	in := value
 	if parts, several := result.(map[string]any); several && part == "" {
-		if part = firstName(pattern); part == "" && parts["body"] != nil {
+		if part = leadingPathName(pattern); part == "" && parts["body"] != nil {
 			// The JSONPath is applied to the whole result. Name the body as the checked part, so that a
 			// failed request counts as an error, as it does for any check of the body.
 			part = "body"
@@ -206,9 +206,9 @@ func (t *Tolerance) acceptsJSONPath(pattern string, result any, part string, val
 		}
 	}
 	if t.Expected {
-		want, ok := settings.Fill(t.Expect).([]any)
+		want, ok := settings.Substitute(t.Expect).([]any)
 		if !ok {
-			want = []any{settings.Fill(t.Expect)}
+			want = []any{settings.Substitute(t.Expect)}
 		}
 		return equalJSON(want, found) || search.unordered && equalUnordered(want, found), nil
 	}

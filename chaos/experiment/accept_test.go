@@ -121,10 +121,10 @@ func TestFilledIn(t *testing.T) {
 		if len(mistakes) > 0 {
 			t.Fatal(mistakes)
 		}
-		if _, err := e.Settings(nil, nil, "T="+value); err == nil {
+		if _, err := e.ResolveSettings(nil, nil, "T="+value); err == nil {
 			t.Errorf("a run begins with T=%s", value)
 		}
-		if _, err := e.Settings(nil, nil, "T=8.5"); err != nil {
+		if _, err := e.ResolveSettings(nil, nil, "T=8.5"); err != nil {
 			t.Error(err)
 		}
 	}

@@ -112,9 +112,9 @@ type Activity struct {
 	At        *document.Value
 }
 
-// Breaks reports whether the activity may disrupt the system. That is assumed of every action that is not
+// MayDisrupt reports whether the activity may disrupt the system. That is assumed of every action that is not
 // dry, except start and resume, because Postern cannot tell what a program or an HTTP request does.
-func (a *Activity) Breaks() bool {
+func (a *Activity) MayDisrupt() bool {
 	p := a.Provider.Postern
 	return a.Action && !a.Dry && (p == nil || p.Operation != "start" && p.Operation != "resume")
 }

@@ -94,11 +94,11 @@ func TestParse(t *testing.T) {
 	if diff := cmp.Diff([]any{"--count", "1", "--all", ""}, texts(e.Method[2].Provider.Process.Arguments)); diff != "" {
 		t.Error(diff)
 	}
-	s, err := e.Settings(map[string]any{"token": "given"}, nil, "SHOP_LIMIT=6", "SHOP_LIMIT=7")
+	s, err := e.ResolveSettings(map[string]any{"token": "given"}, nil, "SHOP_LIMIT=6", "SHOP_LIMIT=7")
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := s.Fill(map[string]any{"all": "${url}/$limit for $$5, ${unknown} $", "typed": "${limit}", "list": []any{"${pause}", "$token"}})
+	got := s.Substitute(map[string]any{"all": "${url}/$limit for $$5, ${unknown} $", "typed": "${limit}", "list": []any{"${pause}", "$token"}})
 	want := map[string]any{"all": "http://127.0.0.1:8080/7 for $5, ${unknown} $", "typed": 7, "list": []any{1.5, "given"}}
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("got  %v\nwant %v", got, want)
@@ -111,7 +111,7 @@ func TestPrecedence(t *testing.T) {
 	if len(mistakes) > 0 {
 		t.Fatal(mistakes)
 	}
-	s, err := e.Settings(map[string]any{"c": 7}, nil)
+	s, err := e.ResolveSettings(map[string]any{"c": 7}, nil)
 	if got := fmt.Sprint(s); err != nil || got != "map[a:6 b:2 c:7 d:5]" {
 		t.Errorf("Settings = %s, %v; want map[a:6 b:2 c:7 d:5]", got, err)
 	}

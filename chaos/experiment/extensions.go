@@ -39,7 +39,7 @@ func (p *parser) parseExtensions(v *document.Value, e *Experiment) {
 					p.forEachItem(v, "programs", func(v *document.Value) { e.Programs = append(e.Programs, p.parseProgram(v, e.Programs)) })
 				},
 			})
-		case isNearMiss(name.Text, "postern"):
+		case isLikelyTypo(name.Text, "postern"):
 			p.errorf(name, "unknown extension %q: postern?", name.Text)
 		default:
 			p.notef(v, "the extension %q is ignored", name.Text)
@@ -136,7 +136,7 @@ func (p *parser) rejectControl(v *document.Value) {
 	switch {
 	case textOf(module) == safeguardsModule:
 		p.errorf(v, "safeguards are controls of the whole experiment: move this one there")
-	case isNearMiss(textOf(module), safeguardsModule):
+	case isLikelyTypo(textOf(module), safeguardsModule):
 		p.errorf(module, "unknown module %q: %s?", module.Text, safeguardsModule)
 	case textOf(module) == "chaosaddons.controls.bypass":
 		p.errorf(v, "Postern lacks this control: write dry: true at each step that it leaves out")

@@ -29,10 +29,10 @@ type jsonPath struct {
 type steps []step
 
 // step maps one value to the values that it selects.
-type step func(w *evaluation, at any) []any
+type step func(w *pathEvaluation, at any) []any
 
-// evaluation contains the state of one evaluation of a path.
-type evaluation struct {
+// pathEvaluation contains the state of one evaluation of a path.
+type pathEvaluation struct {
 	root any
 	// unordered is set if the order of the results depends on the order of an object's members, which
 	// decoding does not preserve.
@@ -44,12 +44,12 @@ type evaluation struct {
 }
 
 // find returns the values that a path selects, and the state of the evaluation.
-func (p jsonPath) find(root any) ([]any, *evaluation) {
-	w := &evaluation{root: root}
+func (p jsonPath) find(root any) ([]any, *pathEvaluation) {
+	w := &pathEvaluation{root: root}
 	return p.steps.apply(w, root), w
 }
 
-func (s steps) apply(w *evaluation, at any) []any {
+func (s steps) apply(w *pathEvaluation, at any) []any {
 	found := []any{at}
 	for _, step := range s {
 		var next []any
@@ -62,7 +62,7 @@ func (s steps) apply(w *evaluation, at any) []any {
 }
 
 // members returns the members of a list or an object.
-func (w *evaluation) members(of any) []any {
+func (w *pathEvaluation) members(of any) []any {
 	switch v := of.(type) {
 	case []any:
 		return v
@@ -79,7 +79,7 @@ func (w *evaluation) members(of any) []any {
 
 // namedMembers implements a wildcard that follows a name, as in $.lost[*]. It returns the members of the value,
 // and records the value in w.wildcardScalar if it is a scalar.
-func (w *evaluation) namedMembers(of any) []any {
+func (w *pathEvaluation) namedMembers(of any) []any {
 	switch of.(type) {
 	case nil, []any, map[string]any:
 	default:
@@ -88,7 +88,7 @@ func (w *evaluation) namedMembers(of any) []any {
 	return w.members(of)
 }
 
-func (w *evaluation) selfAndDescendants(value any) []any {
+func (w *pathEvaluation) selfAndDescendants(value any) []any {
 	out := []any{value}
 	for _, member := range w.members(value) {
 		out = append(out, w.selfAndDescendants(member)...)
@@ -119,8 +119,8 @@ func parsePath(text string) (jsonPath, error) {
 	return jsonPath{out, p.filtered}, err
 }
 
-// firstName returns the name that a path begins with, "" if it begins with something else.
-func firstName(path string) string {
+// leadingPathName returns the name that a path begins with, "" if it begins with something else.
+func leadingPathName(path string) string {
 	p := &pathParser{rest: path}
 	for _, opening := range []string{"$", ".", "[", "'", `"`} {
 		p.consume(opening)
@@ -193,7 +193,7 @@ func (p *pathParser) parseSteps() (out steps, err error) {
 			return nil, err
 		}
 		if deep {
-			out = append(out, (*evaluation).selfAndDescendants)
+			out = append(out, (*pathEvaluation).selfAndDescendants)
 		}
 		out = append(out, next)
 	}
@@ -203,9 +203,9 @@ func (p *pathParser) parseSteps() (out steps, err error) {
 // wildcard.
 func wildcardStep(after string) step {
 	if after != "" {
-		return (*evaluation).namedMembers
+		return (*pathEvaluation).namedMembers
 	}
-	return (*evaluation).members
+	return (*pathEvaluation).members
 }
 
 // parseMember reads what follows a dot: a name, * or a function. after is the name before it.
@@ -222,11 +222,11 @@ func (p *pathParser) parseMember(after string) (out step, name string, err error
 		}
 		return lengthStep, "", nil
 	}
-	return func(w *evaluation, at any) []any { return spec.Name(name).Select(at, w.root) }, name, nil
+	return func(w *pathEvaluation, at any) []any { return spec.Name(name).Select(at, w.root) }, name, nil
 }
 
 // lengthStep implements jsonpath2's function length().
-func lengthStep(_ *evaluation, at any) []any {
+func lengthStep(_ *pathEvaluation, at any) []any {
 	switch v := at.(type) {
 	case []any:
 		return []any{len(v)}
@@ -253,7 +253,7 @@ func (p *pathParser) parseBrackets(after string) (step, error) {
 			return nil, p.syntaxError()
 		}
 	}
-	return func(w *evaluation, at any) (out []any) {
+	return func(w *pathEvaluation, at any) (out []any) {
 		for _, choice := range choices {
 			out = append(out, choice(w, at)...)
 		}
@@ -273,8 +273,8 @@ func (p *pathParser) parseSelector(after string) (step, error) {
 			if p.filtered == "" {
 				p.filtered = after
 			}
-			return func(w *evaluation, at any) []any {
-				if holds(&evaluation{root: w.root}, at) {
+			return func(w *pathEvaluation, at any) []any {
+				if holds(&pathEvaluation{root: w.root}, at) {
 					return []any{at}
 				}
 				return nil
@@ -298,9 +298,9 @@ func (p *pathParser) parseRFCSelector() (step, error) {
 	selector := parsed.Query().Segments()[0].Selectors()[0]
 	filter, ok := selector.(*spec.FilterSelector)
 	if !ok {
-		return func(w *evaluation, at any) []any { return selector.Select(at, w.root) }, nil
+		return func(w *pathEvaluation, at any) []any { return selector.Select(at, w.root) }, nil
 	}
-	return func(w *evaluation, at any) (out []any) {
+	return func(w *pathEvaluation, at any) (out []any) {
 		for _, member := range w.members(at) {
 			if filter.Eval(member, w.root) {
 				out = append(out, member)
@@ -337,7 +337,7 @@ func (p *pathParser) consumeSelectorText() (string, error) {
 }
 
 // condition is the test that a jsonpath2 filter applies to a value.
-type condition func(w *evaluation, at any) bool
+type condition func(w *pathEvaluation, at any) bool
 
 // parseAnd reads conditions joined by "and", which has lower precedence than "or".
 func (p *pathParser) parseAnd() (condition, error) {
@@ -346,7 +346,7 @@ func (p *pathParser) parseAnd() (condition, error) {
 		return left, err
 	}
 	right, err := p.parseAnd()
-	return func(w *evaluation, at any) bool { return left(w, at) && right(w, at) }, err
+	return func(w *pathEvaluation, at any) bool { return left(w, at) && right(w, at) }, err
 }
 
 func (p *pathParser) parseOr() (condition, error) {
@@ -355,13 +355,13 @@ func (p *pathParser) parseOr() (condition, error) {
 		return left, err
 	}
 	right, err := p.parseOr()
-	return func(w *evaluation, at any) bool { return left(w, at) || right(w, at) }, err
+	return func(w *pathEvaluation, at any) bool { return left(w, at) || right(w, at) }, err
 }
 
 func (p *pathParser) parseUnaryCondition() (condition, error) {
 	if p.consumeKeyword("not") {
 		inner, err := p.parseUnaryCondition()
-		return func(w *evaluation, at any) bool { return !inner(w, at) }, err
+		return func(w *pathEvaluation, at any) bool { return !inner(w, at) }, err
 	}
 	if p.consume("(") {
 		inner, err := p.parseAnd()
@@ -381,13 +381,13 @@ func (p *pathParser) parseUnaryCondition() (condition, error) {
 		right, err := p.parseOperand()
 		// Each side can select several values. The condition holds if the comparison is true for any pair
 		// of them.
-		return func(w *evaluation, at any) bool {
+		return func(w *pathEvaluation, at any) bool {
 			return slices.ContainsFunc(left(w, at), func(a any) bool {
 				return slices.ContainsFunc(right(w, at), func(b any) bool { return compare(a, sign, b) })
 			})
 		}, err
 	}
-	return func(w *evaluation, at any) bool { return len(left(w, at)) > 0 }, nil
+	return func(w *pathEvaluation, at any) bool { return len(left(w, at)) > 0 }, nil
 }
 
 // parseOperand parses one side of a comparison: a path that starts at the current value (@) or at the root ($),
@@ -396,7 +396,7 @@ func (p *pathParser) parseOperand() (step, error) {
 	whole := p.consume("$")
 	if whole || p.consume("@") {
 		steps, err := p.parseSteps()
-		return func(w *evaluation, at any) []any {
+		return func(w *pathEvaluation, at any) []any {
 			if whole {
 				at = w.root
 			}
@@ -409,7 +409,7 @@ func (p *pathParser) parseOperand() (step, error) {
 		return nil, p.syntaxError()
 	}
 	p.rest = p.rest[d.InputOffset():]
-	return func(*evaluation, any) []any { return []any{value} }, nil
+	return func(*pathEvaluation, any) []any { return []any{value} }, nil
 }
 
 // compare compares values as Python does, except that booleans are not numbers, and that comparing

@@ -38,11 +38,11 @@ func (p *parser) parseMap(v *document.Value, what string, known keyParsers, all 
 			}
 			continue
 		}
-		if right := correctKeyLocation(f.Key, what); right != "" {
+		if right := expectedKeyLocation(f.Key, what); right != "" {
 			p.errorf(f.At, "%q does nothing here: it belongs %s", f.Key, right)
 			continue
 		}
-		meant := slices.IndexFunc(names, func(name string) bool { return isNearMiss(f.Key, name) })
+		meant := slices.IndexFunc(names, func(name string) bool { return isLikelyTypo(f.Key, name) })
 		switch {
 		case meant >= 0:
 			p.reportMisspelledKey(f, names[meant])
@@ -75,8 +75,8 @@ var (
 	underRuntime   = []string{"strategy", "frequency", "fail_fast"}
 )
 
-// correctKeyLocation returns where a misplaced key belongs, or an empty string if that is unknown.
-func correctKeyLocation(key, in string) string {
+// expectedKeyLocation returns where a misplaced key belongs, or an empty string if that is unknown.
+func expectedKeyLocation(key, in string) string {
 	for _, m := range misplacedKeys {
 		if m.in == in && slices.Contains(m.keys, key) {
 			return m.right
@@ -93,7 +93,7 @@ func (p *parser) reportMisspelledKey(f document.Field, meant string) {
 func (p *parser) reportMissingKey(v *document.Value, key, format string, args ...any) {
 	if v.Kind == document.Map {
 		for _, f := range v.Fields {
-			if f.Key != key && isNearMiss(f.Key, key) {
+			if f.Key != key && isLikelyTypo(f.Key, key) {
 				p.reportMisspelledKey(f, key)
 				return
 			}
@@ -102,9 +102,9 @@ func (p *parser) reportMissingKey(v *document.Value, key, format string, args ..
 	p.errorf(v, format, args...)
 }
 
-// isNearMiss reports whether a and b differ only by one inserted, deleted or replaced letter, by two swapped
+// isLikelyTypo reports whether a and b differ only by one inserted, deleted or replaced letter, by two swapped
 // neighbours, or by case and hyphens.
-func isNearMiss(a, b string) bool {
+func isLikelyTypo(a, b string) bool {
 	plain := func(s string) string {
 		return strings.ToLower(strings.NewReplacer("-", "", "_", "", " ", "").Replace(s))
 	}
@@ -178,7 +178,7 @@ func (p *parser) secondsParser(into *any, what string) func(*document.Value) {
 		case v.Kind == document.Text && isPlaceholder(v.Text):
 			*into = v.Text
 			p.validateOrDefer(v, func(value any) error {
-				_, err := Seconds(value)
+				_, err := SecondsToDuration(value)
 				return err
 			})
 		case v.IsNull():
@@ -188,8 +188,8 @@ func (p *parser) secondsParser(into *any, what string) func(*document.Value) {
 	}
 }
 
-// Seconds converts a number of seconds, which may come from a setting, to a duration.
-func Seconds(v any) (time.Duration, error) {
+// SecondsToDuration converts a number of seconds, which may come from a setting, to a duration.
+func SecondsToDuration(v any) (time.Duration, error) {
 	f, ok := asNumber(v)
 	// The negated comparison also rejects NaN.
 	if !ok || !(f >= 0 && f < maxSeconds) {

@@ -225,10 +225,10 @@ func TestMissingSetting(t *testing.T) {
 	if len(mistakes) > 0 || len(e.Notes) != 1 {
 		t.Fatal(mistakes, e.Notes)
 	}
-	if _, err := e.Settings(nil, nil); err == nil {
+	if _, err := e.ResolveSettings(nil, nil); err == nil {
 		t.Error("a run without it begins")
 	}
-	if _, err := e.Settings(map[string]any{"lull": 5}, nil); err != nil {
+	if _, err := e.ResolveSettings(map[string]any{"lull": 5}, nil); err != nil {
 		t.Error(err)
 	}
 	o := Options{Variables: map[string]any{"order": 5}}
@@ -239,7 +239,7 @@ func TestMissingSetting(t *testing.T) {
 	if _, mistakes := o.Parse([]byte(`{title: t, method: [], configuration: {url: y}}`)); len(mistakes) != 1 || mistakes[0].Message != "--var ulr: no setting has this name: url?" {
 		t.Errorf("a misspelt variable: %v", mistakes)
 	}
-	if _, err := Convert("5", "itn"); err == nil {
+	if _, err := ParseAsType("5", "itn"); err == nil {
 		t.Error("itn is a type")
 	}
 }

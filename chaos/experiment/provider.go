@@ -96,7 +96,7 @@ func (p *parser) parseHTTPProvider(v *document.Value) *HTTP {
 		},
 		"method": func(v *document.Value) {
 			out.Method = strings.ToUpper(v.Text)
-			meant := slices.IndexFunc(httpMethods, func(method string) bool { return isNearMiss(v.Text, method) })
+			meant := slices.IndexFunc(httpMethods, func(method string) bool { return isLikelyTypo(v.Text, method) })
 			if meant >= 0 && out.Method != httpMethods[meant] {
 				p.errorf(v, "unknown method %q: %s?", v.Text, httpMethods[meant])
 			}
@@ -210,7 +210,7 @@ func (p *parser) parsePosternProvider(v *document.Value, a *Activity) *Postern {
 			p.errorf(v, "%q: members of a cluster are called n1, edge1 or dns1; roles are leader, followers, edges and others", target)
 		}
 	}
-	asks := out.Guarantee > 0 || out.Measures()
+	asks := out.Guarantee > 0 || out.IsMeasurement()
 	switch {
 	case len(fields) != 1:
 		p.errorf(v, "a provider of type postern must have one of fault, cluster, program, guarantee, latency, errors and staleness")

@@ -17,11 +17,11 @@ import (
 // Settings are the values that ${name} stands for: the configuration, and the secrets.
 type Settings map[string]any
 
-// Settings returns the values of the configuration and the secrets. It looks up variables in environment,
+// ResolveSettings returns the values of the configuration and the secrets. It looks up variables in environment,
 // which is the environment of the experiment's programs, or else in this process's environment. Once the
 // static values are known, it calls run for the probes that supply dynamic values. Values in more come from
 // the command line, and take precedence.
-func (e *Experiment) Settings(more map[string]any, run func(*Activity, Settings) (any, error), environment ...string) (Settings, error) {
+func (e *Experiment) ResolveSettings(more map[string]any, run func(*Activity, Settings) (any, error), environment ...string) (Settings, error) {
 	out := Settings{}
 	maps.Copy(out, more)
 	// Dynamic settings are evaluated in order, because a probe may use the settings above it.
@@ -78,7 +78,7 @@ func (e *Experiment) validateSubstitutions(settings Settings) *document.Error {
 		if firstUndefinedSetting(place.at.Text, settings) != "" {
 			continue
 		}
-		if err := place.validate(settings.Fill(place.at.Text)); err != nil {
+		if err := place.validate(settings.Substitute(place.at.Text)); err != nil {
 			return place.at.Errorf("%s: %v", place.at.Text, err)
 		}
 	}
@@ -164,7 +164,7 @@ func (s Setting) resolve(environment []string) (any, error) {
 			return s.Value, nil
 		}
 	}
-	value, err := Convert(text, s.Type)
+	value, err := ParseAsType(text, s.Type)
 	if err != nil {
 		return nil, fmt.Errorf("environment variable %s: %w", s.Variable, err)
 	}
@@ -184,7 +184,7 @@ func lookupEnv(environment []string, name string) (value string, set bool) {
 	return "", false
 }
 
-// settingRefPattern matches the references that Fill replaces: ${name} or $name, but not after $$.
+// settingRefPattern matches the references that Substitute replaces: ${name} or $name, but not after $$.
 var settingRefPattern = pattern.Lazy(`\$\$|\$\{([A-Za-z_]\w*)\}|\$([A-Za-z_]\w*)`)
 
 // checkSettingRefs checks every ${name} in the file against the defined settings. An undefined name that resembles a
@@ -219,7 +219,7 @@ func (p *parser) checkSettingRefs(e *Experiment) {
 		for _, m := range settingRefPattern().FindAllStringSubmatch(v.Text, -1) {
 			name, ours := m[1]+m[2], p.expandedByPostern[v]
 			used[name] = true
-			meant := slices.IndexFunc(all, func(other string) bool { return isNearMiss(name, other) })
+			meant := slices.IndexFunc(all, func(other string) bool { return isLikelyTypo(name, other) })
 			switch {
 			case name == "", names[name], !ours && looksLikeShellVariable(name, v.Text):
 			case meant >= 0:
@@ -237,7 +237,7 @@ func (p *parser) checkSettingRefs(e *Experiment) {
 		if used[name] || slices.Contains(all, name) {
 			continue
 		}
-		if meant := slices.IndexFunc(all, func(other string) bool { return isNearMiss(name, other) }); meant >= 0 {
+		if meant := slices.IndexFunc(all, func(other string) bool { return isLikelyTypo(name, other) }); meant >= 0 {
 			p.errorf(e.Document, "--var %s: no setting has this name: %s?", name, all[meant])
 		} else {
 			p.notef(e.Document, "--var %s is not used", name)
@@ -272,8 +272,8 @@ func looksLikeShellVariable(name, text string) bool {
 	return strings.ToUpper(name) == name || strings.Count(text, name) > strings.Count(text, "${"+name+"}")
 }
 
-// Convert reads text as a type of Chaos Toolkit, such as int.
-func Convert(text, kind string) (any, error) {
+// ParseAsType reads text as a type of Chaos Toolkit, such as int.
+func ParseAsType(text, kind string) (any, error) {
 	switch kind {
 	case "int", "integer":
 		n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
@@ -305,10 +305,10 @@ func Convert(text, kind string) (any, error) {
 	return nil, fmt.Errorf("the type %q must be %s", kind, joinWithOr(envVarTypes))
 }
 
-// Fill replaces ${name} in strings, including strings inside lists and maps. A string that consists only of
+// Substitute replaces ${name} in strings, including strings inside lists and maps. A string that consists only of
 // ${name} becomes the setting's value, with its type. Unknown names are kept, since a program may expand
 // them, and $$ becomes a dollar sign.
-func (s Settings) Fill(v any) any {
+func (s Settings) Substitute(v any) any {
 	switch v := v.(type) {
 	case string:
 		if isPlaceholder(v) {
@@ -321,13 +321,13 @@ func (s Settings) Fill(v any) any {
 	case []any:
 		out := make([]any, len(v))
 		for i := range v {
-			out[i] = s.Fill(v[i])
+			out[i] = s.Substitute(v[i])
 		}
 		return out
 	case map[string]any:
 		out := make(map[string]any, len(v))
 		for k := range v {
-			out[k] = s.Fill(v[k])
+			out[k] = s.Substitute(v[k])
 		}
 		return out
 	}
@@ -400,7 +400,7 @@ func (p *parser) parseSetting(v *document.Value) Setting {
 	// A map without the key "type" is a literal value. Report a probable typo, such as "tpye: env".
 	if kind == nil {
 		for _, f := range v.Fields {
-			if isNearMiss(f.Key, "type") && slices.Contains(settingSources, f.Value.Text) {
+			if isLikelyTypo(f.Key, "type") && slices.Contains(settingSources, f.Value.Text) {
 				p.reportMisspelledKey(f, "type")
 			}
 		}
@@ -427,7 +427,7 @@ func (p *parser) parseSetting(v *document.Value) Setting {
 	default:
 		// A map with any other type is a literal value. Report an error if it has keys of an env or probe
 		// setting, or if the type is a near miss such as "evn".
-		nearKind := func(source string) bool { return isNearMiss(kind.Text, source) }
+		nearKind := func(source string) bool { return isLikelyTypo(kind.Text, source) }
 		if v.Get("key") != nil || v.Get("provider") != nil || slices.ContainsFunc(settingSources, nearKind) {
 			p.errorf(kind, "the type of a setting %q: must be %s", kind.Text, joinWithOr(settingSources))
 		}

@@ -19,8 +19,8 @@ type Staleness struct {
 // Revoked is the value of Staleness.Of that selects revocations of access.
 const Revoked = "revoked"
 
-// Measures reports whether the activity is a probe that returns a number.
-func (p *Postern) Measures() bool { return p.Calls != "" || p.Staleness != nil }
+// IsMeasurement reports whether the activity is a probe that returns a number.
+func (p *Postern) IsMeasurement() bool { return p.Calls != "" || p.Staleness != nil }
 
 // parseStalenessProbe parses the value of a staleness probe, such as "edges p99".
 func (p *parser) parseStalenessProbe(v *document.Value) *Staleness {

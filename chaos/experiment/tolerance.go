@@ -45,7 +45,7 @@ func (p *parser) parseTolerance(v *document.Value) *Tolerance {
 	t.Kind = p.parseEnum(kind, "the type of a tolerance", "regex", "jsonpath", "range", "probe")
 	if t.Kind == "probe" {
 		t.Probe = p.parseActivity(v, p.parseStrictMap, nil)
-		if asks := t.Probe.Provider.Postern; asks != nil && asks.Measures() {
+		if asks := t.Probe.Provider.Postern; asks != nil && asks.IsMeasurement() {
 			p.requireProbeWithTolerance(t.Probe, "")
 		}
 		return t
@@ -122,7 +122,7 @@ func (p *parser) warnIfToleranceMismatched(v *document.Value, t *Tolerance, of P
 		if t.Kind == "jsonpath" {
 			result.(map[string]any)["body"] = map[string]any{}
 		}
-	case of.Postern != nil && of.Postern.Measures():
+	case of.Postern != nil && of.Postern.IsMeasurement():
 		result = 0.0
 	case of.Postern != nil && of.Postern.Guarantee > 0:
 		result = map[string]any{"guarantee": of.Postern.Guarantee, "holds": true, "evidence": ""}

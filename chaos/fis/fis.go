@@ -23,9 +23,9 @@ import (
 // maxBytes limits the size of a template. It is several times AWS's limit.
 const maxBytes = 1 << 20
 
-// Left describes a part of an AWS FIS template that Import left out or only approximated, because Postern
+// Omission describes a part of an AWS FIS template that Import left out or only approximated, because Postern
 // has no exact equivalent.
-type Left struct {
+type Omission struct {
 	Line   int    `json:"line"`
 	Part   string `json:"part"`
 	Reason string `json:"reason"`
@@ -45,7 +45,7 @@ type action struct {
 
 // Import reads a template and returns the text of an experiment. targets maps the name of a template's
 // target to members of the cluster.
-func Import(text []byte, targets map[string]string) (experiment []byte, left []Left, err error) {
+func Import(text []byte, targets map[string]string) (experiment []byte, left []Omission, err error) {
 	root, err := document.Parse(text, maxBytes)
 	if err != nil {
 		return nil, nil, err
@@ -63,7 +63,7 @@ func Import(text []byte, targets map[string]string) (experiment []byte, left []L
 			return nil, nil, root.Errorf("the template has no target %q", name)
 		}
 	}
-	i := importer{root: root, targets: targets, left: []Left{}, reportedTargets: map[string]bool{}}
+	i := importer{root: root, targets: targets, left: []Omission{}, reportedTargets: map[string]bool{}}
 	all := map[string]*action{}
 	var order []*action
 	var lacks []string
@@ -117,14 +117,14 @@ func computeStartTime(a *action, all map[string]*action, on []string) error {
 type importer struct {
 	root    *document.Value
 	targets map[string]string
-	left    []Left
+	left    []Omission
 	// reportedTargets contains the template's targets that already have an entry in left, so that each is reported
 	// once.
 	reportedTargets map[string]bool
 }
 
 func (i *importer) reportUnsupported(at *document.Value, part, reason string, args ...any) {
-	i.left = append(i.left, Left{at.Line, part, fmt.Sprintf(reason, args...)})
+	i.left = append(i.left, Omission{at.Line, part, fmt.Sprintf(reason, args...)})
 }
 
 func textOf(v *document.Value) string {

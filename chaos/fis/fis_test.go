@@ -58,7 +58,7 @@ func TestImport(t *testing.T) {
 			t.Errorf("step %d is %s, %q for %v, pauses %v and %v", i, a.Name, p.Fault, p.For, a.Before, a.After)
 		}
 	}
-	named := []Left{
+	named := []Omission{
 		{4, "target Instances", `ALL became "az b", whatever its resourceTags; choose others by --target Instances=MEMBERS`},
 		{14, "action stress", "left out, because aws:ssm:send-command AWSFIS-Run-CPU-Stress has no counterpart in a Postern cluster"},
 		{16, "stop condition", left[len(left)-1].Reason},

@@ -199,9 +199,9 @@ const (
 	Settle = "settle"
 )
 
-// Concerns reports whether the fault that l records can disturb the clients' requests to a process, because
+// FaultAffects reports whether the fault that l records can disturb the clients' requests to a process, because
 // it targets that process or the clients themselves.
-func (l Line) Concerns(process string) bool {
+func (l Line) FaultAffects(process string) bool {
 	for _, member := range l.Members {
 		if member == process || member == Clients || process == Edges && strings.HasPrefix(member, "edge") {
 			return true
@@ -297,9 +297,9 @@ func (r *Recorder) Epoch() time.Time { return r.epoch }
 // Now returns the time on the history's clock.
 func (r *Recorder) Now() int64 { return r.now().Sub(r.epoch).Microseconds() }
 
-// Call records the start of an operation. The caller calls the returned function when the operation ends,
+// BeginCall records the start of an operation. The caller calls the returned function when the operation ends,
 // which adds the line with its result to the history.
-func (r *Recorder) Call(l Line) (answered func(edit func(l *Line))) {
+func (r *Recorder) BeginCall(l Line) (answered func(edit func(l *Line))) {
 	l.Call = r.Now()
 	r.mu.Lock()
 	r.lastCallID++
@@ -319,8 +319,8 @@ func (r *Recorder) Call(l Line) (answered func(edit func(l *Line))) {
 	}
 }
 
-// Waiting returns the operations in flight, as if they ended now.
-func (r *Recorder) Waiting() (all []Line) {
+// InFlight returns the operations in flight, as if they ended now.
+func (r *Recorder) InFlight() (all []Line) {
 	now := r.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -331,8 +331,8 @@ func (r *Recorder) Waiting() (all []Line) {
 	return all
 }
 
-// Event records an event that happens at this time.
-func (r *Recorder) Event(l Line) {
+// AddEvent records an event that happens at this time.
+func (r *Recorder) AddEvent(l Line) {
 	l.Call = r.Now()
 	l.Return = l.Call
 	r.Add(l)
@@ -394,9 +394,9 @@ func (r *Recorder) Close() error {
 // maxLineBytes bounds a line when it is read.
 const maxLineBytes = 1 << 20
 
-// Lines yields the lines of a history in the order in which they ended. It skips a truncated last line,
+// ReadLines yields the lines of a history in the order in which they ended. It skips a truncated last line,
 // which a full disk or a killed runner leaves behind.
-func Lines(in io.Reader) iter.Seq2[Line, error] {
+func ReadLines(in io.Reader) iter.Seq2[Line, error] {
 	return func(yield func(Line, error) bool) {
 		lines := bufio.NewScanner(in)
 		lines.Buffer(make([]byte, 64<<10), maxLineBytes)
@@ -421,8 +421,8 @@ func Lines(in io.Reader) iter.Seq2[Line, error] {
 	}
 }
 
-// File yields the lines of a history's file.
-func File(name string) iter.Seq2[Line, error] {
+// ReadFile yields the lines of a history's file.
+func ReadFile(name string) iter.Seq2[Line, error] {
 	return func(yield func(Line, error) bool) {
 		f, err := os.Open(name)
 		if err != nil {
@@ -430,6 +430,6 @@ func File(name string) iter.Seq2[Line, error] {
 			return
 		}
 		defer f.Close()
-		Lines(f)(yield)
+		ReadLines(f)(yield)
 	}
 }

@@ -27,7 +27,7 @@ func (l *Lab) recordStaleEdges(ctx context.Context) {
 	denials := l.staleDenialsByEdge(ctx)
 	for _, m := range l.Members() {
 		if n := denials[m.Name]; n > 0 && n != l.deniedBefore[m.Name] {
-			l.recorder.Event(history.Line{Kind: history.Stale, Target: m.Name, Within: m.MaxStaleness.Microseconds()})
+			l.recorder.AddEvent(history.Line{Kind: history.Stale, Target: m.Name, Within: m.MaxStaleness.Microseconds()})
 		}
 	}
 }
@@ -102,7 +102,7 @@ func (l *Lab) recordUnservedEndpoints(ctx context.Context) error {
 		}
 		for _, subnet := range subnets.GetSubnets() {
 			if zone := subnet.GetAvailabilityZone(); !load.HasEdge(members, zone) {
-				l.recorder.Event(history.Line{Kind: history.Unserved, Key: e.GetVpcEndpointId(), Value: zone})
+				l.recorder.AddEvent(history.Line{Kind: history.Unserved, Key: e.GetVpcEndpointId(), Value: zone})
 			}
 		}
 	}

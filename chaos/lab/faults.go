@@ -53,8 +53,8 @@ type faultResponse struct {
 	Silent map[string]string `json:"silent"`
 }
 
-// Break implements runner.Cluster.
-func (l *Lab) Break(ctx context.Context, f fault.Fault, lasts time.Duration) (*runner.Injection, error) {
+// InjectFault implements runner.Cluster.
+func (l *Lab) InjectFault(ctx context.Context, f fault.Fault, lasts time.Duration) (*runner.Injection, error) {
 	var in fault.Fault
 	err := retryDuringElection(ctx, func() (err error) {
 		in, err = l.resolveRoles(ctx, f)
@@ -81,7 +81,7 @@ func (l *Lab) Break(ctx context.Context, f fault.Fault, lasts time.Duration) (*r
 	}
 	l.mu.Unlock()
 	if len(a.Silent) == 0 {
-		l.recorder.Event(history.Line{Kind: history.Imposed, Key: key})
+		l.recorder.AddEvent(history.Line{Kind: history.Imposed, Key: key})
 	}
 	go l.renewUntilEnd(holding, a.Fault.ID, h)
 	if len(a.Silent) > 0 && in.Kind != fault.Process {
@@ -163,8 +163,8 @@ func (l *Lab) renewUntilEnd(ctx context.Context, id string, h *activeFault) {
 	for _, f := range cleared.Cleared {
 		hits += f.Hits
 	}
-	h.injection.End(ended, hits)
-	l.recorder.Event(history.Line{Kind: history.Hits, Key: h.key, Value: strconv.FormatInt(hits, 10)})
+	h.injection.RecordEnd(ended, hits)
+	l.recorder.AddEvent(history.Line{Kind: history.Hits, Key: h.key, Value: strconv.FormatInt(hits, 10)})
 	l.recordFaultEnd(h.key)
 }
 
@@ -200,8 +200,8 @@ func (l *Lab) restartAfterPowerFailure(ctx context.Context, h *activeFault) (fai
 	return failures, l.client.Call(ctx, http.MethodPost, "/restart", processes.Selection{Targets: off}, nil)
 }
 
-// End implements runner.Cluster. It also restarts killed processes and resumes paused ones.
-func (l *Lab) End(ctx context.Context) error {
+// EndAllFaults implements runner.Cluster. It also restarts killed processes and resumes paused ones.
+func (l *Lab) EndAllFaults(ctx context.Context) error {
 	l.mu.Lock()
 	faults := slices.Collect(maps.Values(l.activeFaults))
 	clear(l.activeFaults)
@@ -224,7 +224,7 @@ func (l *Lab) End(ctx context.Context) error {
 	}
 	if len(down) > 0 {
 		slices.Sort(down)
-		_, err := l.Operate(ctx, "start", down)
+		_, err := l.ControlProcesses(ctx, "start", down)
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)

@@ -74,11 +74,11 @@ func (l *Lab) EdgePort() int { return l.client.State.Addresses.EdgePort }
 
 func (l *Lab) caPath() string { return filepath.Join(l.client.Dir, "data", "ca.pem") }
 
-// Inside returns the configuration for running programs inside the cluster's VPCs with the given postern
+// VPCAccess returns the configuration for running programs inside the cluster's VPCs with the given postern
 // binary.
-func (l *Lab) Inside(binary string) runner.Inside {
+func (l *Lab) VPCAccess(binary string) runner.VPCAccess {
 	a := l.client.State.Addresses
-	return runner.Inside{Command: []string{binary, "vpc", "exec", "--api", "http://" + a.API}, Proxy: a.Proxy, CA: l.caPath()}
+	return runner.VPCAccess{Command: []string{binary, "vpc", "exec", "--api", "http://" + a.API}, Proxy: a.Proxy, CA: l.caPath()}
 }
 
 // Environment returns the environment of the experiment's programs, which points AWS clients at the
@@ -102,8 +102,8 @@ func (l *Lab) Environment(binary string) []string {
 	)
 }
 
-// Roots returns the CA of the cluster.
-func (l *Lab) Roots() (*x509.CertPool, error) {
+// RootCAs returns the CA of the cluster.
+func (l *Lab) RootCAs() (*x509.CertPool, error) {
 	pem, err := os.ReadFile(l.caPath())
 	if err != nil {
 		return nil, err
@@ -115,8 +115,8 @@ func (l *Lab) Roots() (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// Logs returns the log files by the names of their processes.
-func (l *Lab) Logs() map[string]string {
+// LogFiles returns the log files by the names of their processes.
+func (l *Lab) LogFiles() map[string]string {
 	out := map[string]string{}
 	for _, m := range l.Members() {
 		out[m.Name] = filepath.Join(l.client.Dir, "logs", m.Name+".log")
@@ -140,8 +140,8 @@ func (l *Lab) reloadMembers() error {
 	return nil
 }
 
-// Follow keeps Members current until ctx ends.
-func (l *Lab) Follow(ctx context.Context) {
+// RefreshMembersLoop keeps Members current until ctx ends.
+func (l *Lab) RefreshMembersLoop(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -161,8 +161,8 @@ func (l *Lab) Members() []load.Member {
 	return l.members
 }
 
-// Edges returns the address of each edge's admin listener, by the edge's name.
-func (l *Lab) Edges() map[string]string {
+// EdgeAdminAddresses returns the address of each edge's admin listener, by the edge's name.
+func (l *Lab) EdgeAdminAddresses() map[string]string {
 	edges := map[string]string{}
 	for _, m := range l.Members() {
 		if m.Public != "" {
@@ -178,12 +178,12 @@ func (l *Lab) recordFaultStart(text string, members []string) (key string) {
 	l.lastFaultKey++
 	key = fmt.Sprint(l.lastFaultKey)
 	l.mu.Unlock()
-	l.recorder.Event(history.Line{Kind: history.Fault, Key: key, Value: text, Members: members})
+	l.recorder.AddEvent(history.Line{Kind: history.Fault, Key: key, Value: text, Members: members})
 	return key
 }
 
 func (l *Lab) recordFaultEnd(key string) {
-	l.recorder.Event(history.Line{Kind: history.Healed, Key: key})
+	l.recorder.AddEvent(history.Line{Kind: history.Healed, Key: key})
 }
 
 // roleTimeout is how long a fault or operation that targets a role, such as "leader", waits for some
@@ -207,8 +207,8 @@ func retryDuringElection(ctx context.Context, do func() error) error {
 	}
 }
 
-// Operate implements runner.Cluster. A killed or paused process counts as a fault until it runs again.
-func (l *Lab) Operate(ctx context.Context, operation string, on fault.Targets) ([]string, error) {
+// ControlProcesses implements runner.Cluster. A killed or paused process counts as a fault until it runs again.
+func (l *Lab) ControlProcesses(ctx context.Context, operation string, on fault.Targets) ([]string, error) {
 	path := "/" + operation
 	if operation == "start" {
 		path = "/restart"
@@ -220,9 +220,9 @@ func (l *Lab) Operate(ctx context.Context, operation string, on fault.Targets) (
 	if err != nil {
 		return nil, err
 	}
-	if Disturbs(operation) {
+	if IsDisruptiveOperation(operation) {
 		for _, name := range changed.Members {
-			l.recorder.Event(history.Line{
+			l.recorder.AddEvent(history.Line{
 				Kind:    history.Fault,
 				Key:     "process " + name,
 				Value:   "process " + name + " " + operation,
@@ -246,19 +246,19 @@ func (l *Lab) Operate(ctx context.Context, operation string, on fault.Targets) (
 	return changed.Members, err
 }
 
-// Inspect records the circumstances that may explain the result of the run: edges that have exceeded their
+// RecordEdgeProblems records the circumstances that may explain the result of the run: edges that have exceeded their
 // staleness bound, and endpoints that no edge serves. Call it after the experiment's last check.
-func (l *Lab) Inspect(ctx context.Context) {
+func (l *Lab) RecordEdgeProblems(ctx context.Context) {
 	l.recordStaleEdges(ctx)
 	// Ignore the error. The run's own checks report a cluster that does not respond.
 	_ = l.recordUnservedEndpoints(ctx)
 }
 
-// Crashed returns the processes that have exited unexpectedly since the given time.
-func (l *Lab) Crashed(ctx context.Context, since time.Time) []*runner.Run {
+// CrashesSince returns the processes that have exited unexpectedly since the given time.
+func (l *Lab) CrashesSince(ctx context.Context, since time.Time) []*runner.Run {
 	var status processes.Status
 	if err := l.client.Call(ctx, http.MethodGet, "/status", nil, &status); err != nil {
-		return []*runner.Run{runner.Crashed("the cluster", time.Now(), err.Error())}
+		return []*runner.Run{runner.NewCrashEntry("the cluster", time.Now(), err.Error())}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -267,19 +267,21 @@ func (l *Lab) Crashed(ctx context.Context, since time.Time) []*runner.Run {
 		for _, crash := range m.Crashes {
 			expected := l.expectedExits[crash.Time.UnixNano()] || l.corrupted[m.Name] && strings.Contains(crash.Why, "data is damaged")
 			if crash.Time.After(since) && !expected {
-				out = append(out, runner.Crashed(m.Name, crash.Time, "it ended by itself: "+crash.Why))
+				out = append(out, runner.NewCrashEntry(m.Name, crash.Time, "it ended by itself: "+crash.Why))
 			}
 		}
 	}
 	return out
 }
 
-// Disturbs reports whether an operation on a process starts a fault, as kill does. The operations start and
+// IsDisruptiveOperation reports whether an operation on a process starts a fault, as kill does. The operations start and
 // resume end a fault instead.
-func Disturbs(operation string) bool { return operation != "start" && operation != "resume" }
+func IsDisruptiveOperation(operation string) bool {
+	return operation != "start" && operation != "resume"
+}
 
-// Replay restarts a follower, so that it loads its state from disk. The restart does not count as a fault,
+// RestartFollower restarts a follower, so that it loads its state from disk. The restart does not count as a fault,
 // because the experiment's clients have already stopped.
-func (l *Lab) Replay(ctx context.Context) error {
+func (l *Lab) RestartFollower(ctx context.Context) error {
 	return l.client.Call(ctx, http.MethodPost, "/restart", map[string][]string{"targets": {"follower"}}, nil)
 }

@@ -18,7 +18,7 @@ const (
 // AwaitRecovery waits until the processes that this run has restarted or resumed are ready. It returns at once while a
 // fault of the run is in force, because a check at that time is meant to see the fault.
 func (l *Lab) AwaitRecovery(ctx context.Context) error {
-	ending, recovering := l.endingFaults()
+	ending, recovering := l.expiredFaults()
 	if !recovering {
 		return nil
 	}
@@ -32,7 +32,7 @@ func (l *Lab) AwaitRecovery(ctx context.Context) error {
 		}
 	}
 	for last := error(nil); ; {
-		err := l.checkStoppedAreReady(ctx)
+		err := l.checkRestartedAreReady(ctx)
 		if err == nil {
 			return nil
 		}
@@ -47,9 +47,9 @@ func (l *Lab) AwaitRecovery(ctx context.Context) error {
 	}
 }
 
-// endingFaults returns the faults whose time is up. recovering is true if the run has stopped a process, and no fault
+// expiredFaults returns the faults whose time is up. recovering is true if the run has stopped a process, and no fault
 // remains in force.
-func (l *Lab) endingFaults() (ending []*activeFault, recovering bool) {
+func (l *Lab) expiredFaults() (ending []*activeFault, recovering bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, h := range l.activeFaults {
@@ -61,9 +61,9 @@ func (l *Lab) endingFaults() (ending []*activeFault, recovering bool) {
 	return ending, len(l.down) == 0 && len(l.everStopped) > 0
 }
 
-// checkStoppedAreReady returns an error for a process that this run has stopped, and that runs again but is not
-// ready. Crashed reports the processes that do not run.
-func (l *Lab) checkStoppedAreReady(ctx context.Context) error {
+// checkRestartedAreReady returns an error for a process that this run has stopped, and that runs again but is not
+// ready. CrashesSince reports the processes that do not run.
+func (l *Lab) checkRestartedAreReady(ctx context.Context) error {
 	var status processes.Status
 	if err := l.client.Call(ctx, http.MethodGet, "/status", nil, &status); err != nil {
 		return err

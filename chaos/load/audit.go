@@ -35,7 +35,7 @@ func (o *observer) recordForeignWrites(ctx context.Context) {
 				// events without an operation, which come from the nodes themselves.
 				own := e.GetUserAgent() == o.load.userAgent || e.GetOperation() == "" || strings.HasPrefix(e.GetOperation(), "postern:")
 				if !first && !own {
-					o.load.cfg.Record.Event(history.Line{
+					o.load.cfg.Record.AddEvent(history.Line{
 						Kind:    history.Others,
 						Client:  e.GetPrincipal(),
 						Key:     e.GetOperation(),

@@ -93,7 +93,7 @@ func descriptionPatch(value string) map[string]any {
 func (l *Load) writeRandomRegister(ctx context.Context, c *client, n int) {
 	key := l.registers[c.random.IntN(registerCount)]
 	line := history.Line{Kind: history.Write, Client: c.name, Target: c.target.Name, Key: key, Value: fmt.Sprintf("%s-%d", c.name, n)}
-	answered := l.cfg.Record.Call(line)
+	answered := l.cfg.Record.BeginCall(line)
 	version, err := l.callAPIGateway(ctx, c.target, "PATCH", "/restapis/"+key, "", descriptionPatch(line.Value), nil)
 	answered(func(line *history.Line) { setOutcome(line, version, err) })
 }
@@ -104,7 +104,7 @@ func (l *Load) readRandomRegister(ctx context.Context, c *client, _ int) {
 }
 
 func (l *Load) readRegister(ctx context.Context, c *client, key string) error {
-	answered := l.cfg.Record.Call(history.Line{Kind: history.Read, Client: c.name, Target: c.target.Name, Key: key})
+	answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Read, Client: c.name, Target: c.target.Name, Key: key})
 	var got struct{ Description string }
 	version, err := l.callAPIGateway(ctx, c.target, "GET", "/restapis/"+key, "", nil, &got)
 	answered(func(line *history.Line) {
@@ -114,9 +114,9 @@ func (l *Load) readRegister(ctx context.Context, c *client, key string) error {
 	return err
 }
 
-// createAPITwice creates an API and then retries the same request, as an SDK does after losing a response. The
+// createAPIAndRetry creates an API and then retries the same request, as an SDK does after losing a response. The
 // retry goes to a random node.
-func (l *Load) createAPITwice(ctx context.Context, c *client, n int) {
+func (l *Load) createAPIAndRetry(ctx context.Context, c *client, n int) {
 	if n%10 != 0 {
 		// Create an API only at every tenth tick, because these APIs are never deleted.
 		return
@@ -127,7 +127,7 @@ func (l *Load) createAPITwice(ctx context.Context, c *client, n int) {
 	l.mu.Unlock()
 	nodes := l.nodes()
 	for _, node := range []Member{c.target, nodes[c.random.IntN(len(nodes))]} {
-		answered := l.cfg.Record.Call(history.Line{Kind: history.Once, Client: c.name, Target: node.Name, Key: token})
+		answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Once, Client: c.name, Target: node.Name, Key: token})
 		var made struct{ ID string }
 		version, err := l.callAPIGateway(ctx, node, "POST", "/restapis", token, map[string]any{"name": token}, &made)
 		answered(func(line *history.Line) {
@@ -147,9 +147,9 @@ func (l *Load) nodes() []Member {
 	return out
 }
 
-// List records the final result of each write, upload and create, as reported by the first node that
+// RecordFinalState records the final result of each write, upload and create, as reported by the first node that
 // responds. It is called after the clients have stopped.
-func (l *Load) List(ctx context.Context) error {
+func (l *Load) RecordFinalState(ctx context.Context) error {
 	err := errors.New("no node runs")
 	for _, m := range l.nodes() {
 		if err = l.recordFinalStateAt(ctx, m); err == nil {

@@ -91,7 +91,7 @@ func (l *Load) createResources(ctx context.Context) error {
 		switch one.name {
 		case "shop":
 			l.shop.id, l.shop.method = made.ID, method
-			l.redeployShop(ctx, &client{name: "deployer", target: nodes[0]}, 0)
+			l.maybeRedeployShopAPI(ctx, &client{name: "deployer", target: nodes[0]}, 0)
 		case "gate":
 			l.gate.ids[0] = made.ID
 		case "other gate":
@@ -127,7 +127,7 @@ func (l *Load) createDeployment(ctx context.Context, node Member, api string) (v
 	return l.callAPIGateway(ctx, node, "POST", "/restapis/"+api+"/deployments", "", map[string]any{"stageName": "live"}, nil)
 }
 
-func (l *Load) redeployShop(ctx context.Context, c *client, n int) {
+func (l *Load) maybeRedeployShopAPI(ctx context.Context, c *client, n int) {
 	if n%20 != 0 || !l.shop.mu.TryLock() {
 		return
 	}
@@ -139,7 +139,7 @@ func (l *Load) redeployShop(ctx context.Context, c *client, n int) {
 	if err := l.setResponseNumber(ctx, c.target, l.shop.id, l.shop.method, number); err != nil {
 		return
 	}
-	answered := l.cfg.Record.Call(history.Line{
+	answered := l.cfg.Record.BeginCall(history.Line{
 		Kind:   history.Write,
 		Client: c.name,
 		Target: c.target.Name,
@@ -185,8 +185,8 @@ func (l *Load) getFromEdge(ctx context.Context, host string, dial dialer, header
 	return resp, body, err
 }
 
-func (l *Load) invokeShop(ctx context.Context, c *client, _ int) {
-	answered := l.cfg.Record.Call(history.Line{Kind: history.Invoke, Client: c.name, Target: c.target.Name, Key: "deployment/" + l.shop.id})
+func (l *Load) invokeShopAPI(ctx context.Context, c *client, _ int) {
+	answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Invoke, Client: c.name, Target: c.target.Name, Key: "deployment/" + l.shop.id})
 	resp, body, err := l.getFromEdge(ctx, l.shop.host(), edgeDialer(c.target), nil)
 	answered(func(line *history.Line) {
 		if err != nil {
@@ -211,7 +211,7 @@ func (l *Load) sendForgedRequest(ctx context.Context, c *client, n int) {
 	if n%5 != 0 {
 		return
 	}
-	answered := l.cfg.Record.Call(history.Line{Kind: history.Forge, Client: c.name, Target: c.target.Name, Key: l.private.api})
+	answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Forge, Client: c.name, Target: c.target.Name, Key: l.private.api})
 	resp, _, err := l.getFromEdge(ctx, l.private.host(), edgeDialer(c.target), http.Header{
 		"X-Forwarded-For": {"10.0.0.5"}, "X-Amzn-Vpce-Id": {"vpce-0123456789abcdef0"}, "X-Amzn-Vpc-Id": {"vpc-0123456789abcdef0"},
 		"X-Apigw-Api-Id": {l.private.api}, "X-Postern-Source-Vpce": {"vpce-0123456789abcdef0"},

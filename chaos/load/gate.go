@@ -68,7 +68,7 @@ func (l *Load) deployPolicy(ctx context.Context, c *client, next Policy) bool {
 	}, nil); err != nil {
 		return false
 	}
-	answered := l.cfg.Record.Call(history.Line{
+	answered := l.cfg.Record.BeginCall(history.Line{
 		Kind:   history.Write,
 		Client: c.name,
 		Target: c.target.Name,
@@ -80,10 +80,10 @@ func (l *Load) deployPolicy(ctx context.Context, c *client, next Policy) bool {
 	return err == nil
 }
 
-// invokeGate calls the two gate APIs in turn, and records whether the request was allowed.
-func (l *Load) invokeGate(ctx context.Context, c *client, n int) {
+// invokePolicyAPI calls the two gate APIs in turn, and records whether the request was allowed.
+func (l *Load) invokePolicyAPI(ctx context.Context, c *client, n int) {
 	api := l.gate.ids[n%2]
-	answered := l.cfg.Record.Call(history.Line{Kind: history.Enter, Client: c.name, Target: c.target.Name, Key: "policy/" + api})
+	answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Enter, Client: c.name, Target: c.target.Name, Key: "policy/" + api})
 	resp, body, err := l.getFromEdge(ctx, apiHost(api), edgeDialer(c.target), nil)
 	answered(func(line *history.Line) {
 		if err != nil {

@@ -79,9 +79,9 @@ type Load struct {
 	shop      shopAPI
 	gate      gateAPIs
 	private   privateAPI
-	lifetime  Lifetime
+	dnsLimits DNSLimits
 	// rechecker is nil if the load does not test the barrier in DNS.
-	rechecker *Rechecker
+	rechecker *DNSBarrierChecker
 	// aliasMu allows only one client at a time to change an API's association with the VPC endpoint. It guards
 	// aliases.
 	aliasMu sync.Mutex
@@ -107,7 +107,7 @@ func New(ctx context.Context, cfg Config) (*Load, error) {
 	if err := l.createResources(ctx); err != nil {
 		return nil, fmt.Errorf("prepare the load: %w", err)
 	}
-	if err := l.prepareRechecker(ctx); err != nil {
+	if err := l.prepareDNSBarrierChecker(ctx); err != nil {
 		return nil, fmt.Errorf("prepare the check of the barrier in DNS: %w", err)
 	}
 	return l, nil
@@ -127,7 +127,7 @@ func (l *Load) Run(ctx context.Context) error {
 	running := map[string]context.CancelFunc{}
 	group.Go(func() error { l.observeCluster(ctx); return nil })
 	group.Go(func() error { l.runBarrierWaits(ctx); return nil })
-	group.Go(func() error { l.runRechecker(ctx); return nil })
+	group.Go(func() error { l.runDNSBarrierChecker(ctx); return nil })
 	group.Go(func() error { recordMachineLoad(ctx, l.cfg.Record); return nil })
 	for {
 		// Processes are added and removed while the load runs.
@@ -183,16 +183,16 @@ func (l *Load) newClientsFor(m Member) []*client {
 	if m.API != "" {
 		add("writer", l.writeRandomRegister)
 		add("reader", l.readRandomRegister)
-		add("creator", l.createAPITwice)
+		add("creator", l.createAPIAndRetry)
 		add("uploader", l.uploadObject)
 		add("downloader", l.downloadLatestObject)
-		add("deployer", l.redeployShop)
+		add("deployer", l.maybeRedeployShopAPI)
 		add("governor", l.maybeDeployNextPolicies)
-		add("associator", l.toggleAssociation)
+		add("associator", l.toggleEndpointAssociation)
 	}
 	if m.Public != "" {
-		add("invoker", l.invokeShop)
-		add("guest", l.invokeGate)
+		add("invoker", l.invokeShopAPI)
+		add("guest", l.invokePolicyAPI)
 		add("forger", l.sendForgedRequest)
 		add("insister", l.maybeInvokeWithMinVersion)
 		add("visitor", l.invokePrivateAPI)
@@ -206,7 +206,7 @@ func (l *Load) newClientsFor(m Member) []*client {
 
 // runClient starts a client's operations at a fixed rate, without waiting for earlier responses.
 func (l *Load) runClient(ctx context.Context, c *client) {
-	schedule := pace.Schedule{Every: pace.Every(l.cfg.Rate), InFlight: maxInFlight}
+	schedule := pace.Schedule{Every: pace.IntervalForRate(l.cfg.Rate), InFlight: maxInFlight}
 	schedule.Run(ctx, func(n int, _ time.Time) {
 		one, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 		defer cancel()

@@ -26,7 +26,7 @@ func recordMachineLoad(ctx context.Context, record *history.Recorder) {
 	defer os.Remove(f.Name())
 	defer f.Close()
 	say := func(measure string, value float64) {
-		record.Event(history.Line{Kind: history.Machine, Key: measure, Value: strconv.FormatFloat(value, 'f', 2, 64)})
+		record.AddEvent(history.Line{Kind: history.Machine, Key: measure, Value: strconv.FormatFloat(value, 'f', 2, 64)})
 	}
 	busy, all := readCPUTicks()
 	for {

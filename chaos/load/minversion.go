@@ -19,7 +19,7 @@ func (l *Load) maybeInvokeWithMinVersion(ctx context.Context, c *client, n int) 
 		return
 	}
 	line, header := NewMinVersionRequest(c.name, c.target.Name, l.shop.id, l.shop.acknowledged.Load())
-	answered := l.cfg.Record.Call(line)
+	answered := l.cfg.Record.BeginCall(line)
 	resp, body, err := l.getFromEdge(ctx, l.shop.host(), edgeDialer(c.target), header)
 	answered(func(line *history.Line) {
 		if err != nil {

@@ -18,9 +18,9 @@ import (
 // APIs with a VPC endpoint. It is large enough that each name stays removed for longer than caches keep it.
 const Names = 16
 
-// Settings returns the settings of a temporary cluster. They use a DNS profile with a short delay and TTL,
+// TemporaryClusterSettings returns the settings of a temporary cluster. They use a DNS profile with a short delay and TTL,
 // so that removed names stop resolving before the experiment ends.
-func Settings() *adminv1.Settings {
+func TemporaryClusterSettings() *adminv1.Settings {
 	name := "experiment"
 	return &adminv1.Settings{DnsProfile: &name, CustomDnsProfile: &statev1.DnsProfile{
 		Sync:        &statev1.DelayDistribution{Kind: "fixed", Values: []int64{int64(100 * time.Millisecond)}},
@@ -29,9 +29,9 @@ func Settings() *adminv1.Settings {
 	}}
 }
 
-// Lifetime holds the limits that the DNS checks apply: the longest TTL of an answer, and how long a removed
+// DNSLimits holds the limits that the DNS checks apply: the longest TTL of an answer, and how long a removed
 // name may keep resolving.
-type Lifetime struct {
+type DNSLimits struct {
 	// TTL is the TTL of an answer, in seconds.
 	TTL uint32
 	// Removed is how long after its removal a name may still resolve, or 0 if that is unknown.
@@ -44,36 +44,36 @@ type Lifetime struct {
 // notice that a name was removed.
 const removalGrace = 500 * time.Millisecond
 
-// LifetimeBy returns the lifetime of names under a cluster's settings.
-func LifetimeBy(s *adminv1.Settings) (Lifetime, error) {
+// DNSLimitsFor returns the lifetime of names under a cluster's settings.
+func DNSLimitsFor(s *adminv1.Settings) (DNSLimits, error) {
 	profile, err := propagation.Resolve(s.GetDnsProfile(), s.GetCustomDnsProfile())
 	if err != nil || s.GetDnsSpeed() <= 0 {
 		// The DNS clock is frozen, so cache entries never expire.
-		return Lifetime{TTL: 1 << 31}, err
+		return DNSLimits{TTL: 1 << 31}, err
 	}
 	real := func(d time.Duration) time.Duration { return time.Duration(float64(d) / s.GetDnsSpeed()) }
-	out := Lifetime{TTL: uint32(real(profile.PositiveTTL) / time.Second), Speed: s.GetDnsSpeed()}
+	out := DNSLimits{TTL: uint32(real(profile.PositiveTTL) / time.Second), Speed: s.GetDnsSpeed()}
 	if profile.Lost == 0 && !profile.Reorder {
 		out.Removed = real(profile.MaxDelay()+profile.Lag+profile.PositiveTTL) + removalGrace
 	}
 	return out, nil
 }
 
-// Slow reports whether DNS changes take so long, or may be lost, that a run cannot wait for them.
-func (t Lifetime) Slow() bool { return t.Removed == 0 || t.Removed > check.Quick }
+// TooSlowToAwait reports whether DNS changes take so long, or may be lost, that a run cannot wait for them.
+func (t DNSLimits) TooSlowToAwait() bool { return t.Removed == 0 || t.Removed > check.Quick }
 
-// Clock returns the history line that records the speed of the DNS clock.
-func (t Lifetime) Clock() history.Line {
+// ClockSpeedLine returns the history line that records the speed of the DNS clock.
+func (t DNSLimits) ClockSpeedLine() history.Line {
 	return history.Line{Kind: history.DNSClock, Value: strconv.FormatFloat(t.Speed, 'g', -1, 64)}
 }
 
-// Added returns the history line for a name that was added.
-func (t Lifetime) Added(name string) history.Line {
+// NameAddedLine returns the history line for a name that was added.
+func (t DNSLimits) NameAddedLine(name string) history.Line {
 	return history.Line{Kind: history.Name, Key: name, Value: "added", TTL: t.TTL}
 }
 
-// Gone returns the history line for a name that was removed.
-func (t Lifetime) Gone(name string) history.Line {
+// NameRemovedLine returns the history line for a name that was removed.
+func (t DNSLimits) NameRemovedLine(name string) history.Line {
 	return history.Line{Kind: history.Name, Key: name, Value: "removed", Within: t.Removed.Microseconds()}
 }
 
@@ -87,9 +87,9 @@ func (l *Load) aliasHost(a alias) string {
 	return apiHost(a.api + "-" + l.private.endpoint)
 }
 
-// toggleAssociation associates a private API with the endpoint, or disassociates it. The APIs' other names must
+// toggleEndpointAssociation associates a private API with the endpoint, or disassociates it. The APIs' other names must
 // keep working meanwhile.
-func (l *Load) toggleAssociation(ctx context.Context, c *client, n int) {
+func (l *Load) toggleEndpointAssociation(ctx context.Context, c *client, n int) {
 	if n%15 != 0 || !l.aliasMu.TryLock() {
 		return
 	}
@@ -101,9 +101,9 @@ func (l *Load) toggleAssociation(ctx context.Context, c *client, n int) {
 		operation, said = "remove", "removed"
 	} else {
 		// Record the name first, because it may resolve before the response arrives.
-		l.cfg.Record.Event(l.lifetime.Added(l.aliasHost(*a)))
+		l.cfg.Record.AddEvent(l.dnsLimits.NameAddedLine(l.aliasHost(*a)))
 	}
-	answered := l.cfg.Record.Call(history.Line{
+	answered := l.cfg.Record.BeginCall(history.Line{
 		Kind:   history.Write,
 		Client: c.name,
 		Target: c.target.Name,
@@ -118,7 +118,7 @@ func (l *Load) toggleAssociation(ctx context.Context, c *client, n int) {
 	answered(func(line *history.Line) { setOutcome(line, version, err) })
 	if err == nil {
 		if a.associated {
-			l.cfg.Record.Event(l.lifetime.Gone(l.aliasHost(*a)))
+			l.cfg.Record.AddEvent(l.dnsLimits.NameRemovedLine(l.aliasHost(*a)))
 		}
 		a.associated = !a.associated
 	}
@@ -137,7 +137,7 @@ func (l *Load) resolveSampleName(ctx context.Context, c *client, n int) {
 		// Query this name often enough that it stays cached.
 		name = l.aliasHost(alias{api: l.aliases[0].api})
 	}
-	l.lookUp(ctx, c, name)
+	l.resolveAndRecord(ctx, c, name)
 }
 
 // ChangingNameIndex returns the index of the name that resolveChangingName queries in its operation number n. The
@@ -152,12 +152,12 @@ func ChangingNameIndex(n, next int) int {
 
 // resolveChangingName queries the names that the load adds and removes, to see when each change becomes visible.
 func (l *Load) resolveChangingName(ctx context.Context, c *client, n int) {
-	l.lookUp(ctx, c, l.aliasHost(alias{api: l.aliases[ChangingNameIndex(n, int(l.nextAlias.Load()))].api}))
+	l.resolveAndRecord(ctx, c, l.aliasHost(alias{api: l.aliases[ChangingNameIndex(n, int(l.nextAlias.Load()))].api}))
 }
 
-// lookUp queries a DNS server for a name.
-func (l *Load) lookUp(ctx context.Context, c *client, name string) {
-	answered := l.cfg.Record.Call(history.Line{Kind: history.Resolve, Client: c.name, Target: c.target.Name, Key: name})
+// resolveAndRecord queries a DNS server for a name.
+func (l *Load) resolveAndRecord(ctx context.Context, c *client, name string) {
+	answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Resolve, Client: c.name, Target: c.target.Name, Key: name})
 	result := traffic.NameServer{Address: c.target.DNS, Dial: new(net.Dialer).DialContext}.Resolve(ctx, name)
 	answered(func(line *history.Line) {
 		if result.Outcome == history.OK && result.Code != "NOERROR" && result.Code != "NXDOMAIN" {

@@ -26,11 +26,11 @@ const (
 func (l *Load) observeCluster(ctx context.Context) {
 	o := &observer{load: l, versions: map[string]uint64{}}
 	defer o.close()
-	l.cfg.Record.Event(l.lifetime.Added(l.shop.host()))
-	l.cfg.Record.Event(l.lifetime.Clock())
+	l.cfg.Record.AddEvent(l.dnsLimits.NameAddedLine(l.shop.host()))
+	l.cfg.Record.AddEvent(l.dnsLimits.ClockSpeedLine())
 	for _, m := range l.cfg.Members() {
 		if m.MaxStaleness > 0 {
-			l.cfg.Record.Event(history.Line{Kind: history.Bound, Target: m.Name, Within: m.MaxStaleness.Microseconds()})
+			l.cfg.Record.AddEvent(history.Line{Kind: history.Bound, Target: m.Name, Within: m.MaxStaleness.Microseconds()})
 		}
 	}
 	o.recordForeignWrites(ctx)
@@ -38,7 +38,7 @@ func (l *Load) observeCluster(ctx context.Context) {
 	for {
 		now := time.Now()
 		if jump := clockJump(last, now); jump.Abs() > minClockJump {
-			l.cfg.Record.Event(history.Line{Kind: history.Machine, Key: history.Clock, Value: fmt.Sprint(jump.Milliseconds())})
+			l.cfg.Record.AddEvent(history.Line{Kind: history.Machine, Key: history.Clock, Value: fmt.Sprint(jump.Milliseconds())})
 		}
 		last = now
 		o.recordStatus(ctx)
@@ -130,14 +130,14 @@ func (o *observer) recordStatus(ctx context.Context) {
 		for _, p := range status.GetPlaces() {
 			if p.GetVersion() > o.versions[p.GetId()] {
 				o.versions[p.GetId()] = p.GetVersion()
-				o.load.cfg.Record.Event(history.Line{Kind: history.Place, Target: p.GetId(), Version: p.GetVersion()})
+				o.load.cfg.Record.AddEvent(history.Line{Kind: history.Place, Target: p.GetId(), Version: p.GetVersion()})
 			}
 		}
 		break
 	}
 	if leader != o.leader || !o.leaderRecorded {
 		o.leader, o.leaderRecorded = leader, true
-		o.load.cfg.Record.Event(history.Line{Kind: history.Leader, Target: leader})
+		o.load.cfg.Record.AddEvent(history.Line{Kind: history.Leader, Target: leader})
 	}
 }
 
@@ -147,7 +147,7 @@ func (o *observer) recordStateHashes(ctx context.Context) {
 	for _, m := range o.load.nodes() {
 		answer, err := o.adminClient(m).HashState(ctx, &adminv1.HashStateRequest{})
 		if err == nil {
-			o.load.cfg.Record.Event(history.Line{
+			o.load.cfg.Record.AddEvent(history.Line{
 				Kind:    history.State,
 				Target:  m.Name,
 				Version: answer.GetIndex(),
@@ -167,7 +167,7 @@ func (l *Load) waitUntilEdgesReady(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if l.lifetime, err = LifetimeBy(settings.GetSettings()); err != nil {
+	if l.dnsLimits, err = DNSLimitsFor(settings.GetSettings()); err != nil {
 		return err
 	}
 	if _, err = o.waitForNewestVersion(ctx, edgesOnlyKinds); err != nil {
@@ -213,22 +213,22 @@ var (
 	allPlaceKinds  = []string{"edges", "dns"}
 )
 
-// Settle waits until every edge and DNS server has the newest configuration version, and records the wait
+// AwaitConvergence waits until every edge and DNS server has the newest configuration version, and records the wait
 // in the history. It then records the states of all nodes. Call it after the last fault has ended.
 //
 // edgesOnly skips the DNS servers. It is used after faults that delay DNS changes.
-func (l *Load) Settle(ctx context.Context, atMost time.Duration, edgesOnly bool) {
+func (l *Load) AwaitConvergence(ctx context.Context, atMost time.Duration, edgesOnly bool) {
 	o := &observer{load: l, versions: map[string]uint64{}}
 	defer o.close()
 	ctx, cancel := context.WithTimeout(ctx, atMost)
 	defer cancel()
 	places, target := allPlaceKinds, ""
-	if edgesOnly || l.lifetime.Slow() {
+	if edgesOnly || l.dnsLimits.TooSlowToAwait() {
 		// Wait only for the edges. With a slow or lossy DNS profile, or a fault that delays DNS changes,
 		// even the DNS servers of a healthy cluster would take too long.
 		places, target = edgesOnlyKinds, history.Edges
 	}
-	answered := l.cfg.Record.Call(history.Line{Kind: history.Wait, Client: history.Settle, Target: target})
+	answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Wait, Client: history.Settle, Target: target})
 	following, stop := context.WithCancel(ctx)
 	followed := make(chan struct{})
 	// Keep recording leaders and versions during the wait, because the regular observer stopped together
@@ -263,8 +263,8 @@ func (l *Load) recordStatusUntilDone(ctx context.Context) {
 	o.recordStatus(ctx)
 }
 
-// Compare records the states of all nodes. It must be called when there are no more writes.
-func (l *Load) Compare(ctx context.Context) {
+// RecordStateHashes records the states of all nodes. It must be called when there are no more writes.
+func (l *Load) RecordStateHashes(ctx context.Context) {
 	o := &observer{load: l, versions: map[string]uint64{}}
 	defer o.close()
 	o.sampleStateHashes(ctx)

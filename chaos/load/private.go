@@ -121,7 +121,7 @@ func (l *Load) invokePrivateAPI(ctx context.Context, c *client, _ int) {
 	if l.private.eni == "" {
 		return
 	}
-	answered := l.cfg.Record.Call(history.Line{
+	answered := l.cfg.Record.BeginCall(history.Line{
 		Kind:   history.Invoke,
 		Client: c.name,
 		Target: history.Edges,
@@ -161,7 +161,7 @@ func (l *Load) runBarrierWaits(ctx context.Context) {
 			continue
 		}
 		one, cancel := context.WithTimeout(ctx, requestTimeout)
-		answered := l.cfg.Record.Call(history.Line{Kind: history.Wait, Client: "waiter", Target: history.Edges})
+		answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Wait, Client: "waiter", Target: history.Edges})
 		version, err := o.waitForNewestVersionAt(one, nodes[n%len(nodes)], edgesOnlyKinds)
 		cancel()
 		answered(func(line *history.Line) {

@@ -17,15 +17,15 @@ import (
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
-// Rechecker tests the barrier in DNS, in real and in simulated runs. It creates and deletes an endpoint in a
+// DNSBarrierChecker tests the barrier in DNS, in real and in simulated runs. It creates and deletes an endpoint in a
 // VPC of its own. After each write it waits for DNS, and at once looks up the endpoint's names. The lookups
 // also fill the caches whose answers the next wait must outlast.
-type Rechecker struct {
+type DNSBarrierChecker struct {
 	Record *history.Recorder
 	// Resolve looks up a name at the VPC's resolver in each DNS server. It calls found with each answer, and
 	// skips the servers that fail. The address is empty if the name has none.
 	Resolve func(ctx context.Context, name string, found func(server, address string))
-	// VPC is set by Prepare.
+	// VPC is set by CreateVPC.
 	VPC string
 
 	subnet   string
@@ -38,8 +38,8 @@ type Rechecker struct {
 
 const recheckerName = "rechecker"
 
-// Prepare creates the VPC.
-func (r *Rechecker) Prepare(ctx context.Context, conn grpc.ClientConnInterface) error {
+// CreateVPC creates the VPC.
+func (r *DNSBarrierChecker) CreateVPC(ctx context.Context, conn grpc.ClientConnInterface) error {
 	ec2 := ec2v1.NewEC2Client(conn)
 	cidr := new("10.253.0.0/24")
 	vpc, err := ec2.CreateVpc(ctx, &ec2v1.CreateVpcRequest{CidrBlock: cidr})
@@ -56,13 +56,13 @@ func (r *Rechecker) Prepare(ctx context.Context, conn grpc.ClientConnInterface) 
 	return err
 }
 
-// Step makes the next write and checks its effect. wait must wait until DNS shows the newest version.
+// WriteAndCheck makes the next write and checks its effect. wait must wait until DNS shows the newest version.
 // After a failure, the next call continues at the failed part.
-func (r *Rechecker) Step(ctx context.Context, conn grpc.ClientConnInterface, wait func() (uint64, error)) {
+func (r *DNSBarrierChecker) WriteAndCheck(ctx context.Context, conn grpc.ClientConnInterface, wait func() (uint64, error)) {
 	if r.checked == r.writes && r.toggleEndpoint(ctx, conn) != nil {
 		return
 	}
-	answered := r.Record.Call(history.Line{Kind: history.Wait, Client: recheckerName, Target: history.DNS})
+	answered := r.Record.BeginCall(history.Line{Kind: history.Wait, Client: recheckerName, Target: history.DNS})
 	version, err := wait()
 	answered(func(line *history.Line) {
 		line.Outcome = history.OK
@@ -83,22 +83,22 @@ func (r *Rechecker) Step(ctx context.Context, conn grpc.ClientConnInterface, wai
 	// No API has the first name, so only the endpoint's private DNS resolves it.
 	for _, name := range []string{apiHost("nosuchapi0"), r.endpoint.GetDnsEntrys()[0].GetDnsName()} {
 		r.Resolve(ctx, name, func(server, address string) {
-			r.Record.Event(history.Line{Kind: kind, Client: recheckerName, Target: server, Key: name, Value: address})
+			r.Record.AddEvent(history.Line{Kind: kind, Client: recheckerName, Target: server, Key: name, Value: address})
 		})
 	}
 }
 
-// Finish tries to delete the endpoint. If a fault has delayed its interface, later waits would include that delay.
-func (r *Rechecker) Finish(ctx context.Context, conn grpc.ClientConnInterface) {
+// DeleteEndpoint tries to delete the endpoint. If a fault has delayed its interface, later waits would include that delay.
+func (r *DNSBarrierChecker) DeleteEndpoint(ctx context.Context, conn grpc.ClientConnInterface) {
 	if r.endpointExists() {
 		_ = r.toggleEndpoint(ctx, conn)
 	}
 }
 
-func (r *Rechecker) endpointExists() bool { return r.writes%2 == 1 }
+func (r *DNSBarrierChecker) endpointExists() bool { return r.writes%2 == 1 }
 
 // toggleEndpoint creates or deletes the endpoint. Both requests are idempotent, so a late duplicate changes nothing.
-func (r *Rechecker) toggleEndpoint(ctx context.Context, conn grpc.ClientConnInterface) error {
+func (r *DNSBarrierChecker) toggleEndpoint(ctx context.Context, conn grpc.ClientConnInterface) error {
 	ec2 := ec2v1.NewEC2Client(conn)
 	if r.endpointExists() {
 		request := &ec2v1.DeleteVpcEndpointsRequest{VpcEndpointIds: []string{r.endpoint.GetVpcEndpointId()}}
@@ -123,17 +123,17 @@ func (r *Rechecker) toggleEndpoint(ctx context.Context, conn grpc.ClientConnInte
 	return nil
 }
 
-// prepareRechecker creates the load's Rechecker, unless DNS is too slow to wait for, or the cluster has other
+// prepareDNSBarrierChecker creates the load's DNSBarrierChecker, unless DNS is too slow to wait for, or the cluster has other
 // users, who would be left with its VPC.
-func (l *Load) prepareRechecker(ctx context.Context) error {
-	if l.cfg.Shared || l.lifetime.Slow() {
+func (l *Load) prepareDNSBarrierChecker(ctx context.Context) error {
+	if l.cfg.Shared || l.dnsLimits.TooSlowToAwait() {
 		return nil
 	}
 	o := &observer{load: l}
 	defer o.close()
 	node := l.nodes()[0]
-	l.rechecker = &Rechecker{Record: l.cfg.Record}
-	if err := l.rechecker.Prepare(ctx, o.conn(node)); err != nil {
+	l.rechecker = &DNSBarrierChecker{Record: l.cfg.Record}
+	if err := l.rechecker.CreateVPC(ctx, o.conn(node)); err != nil {
 		return err
 	}
 	client, err := o.adminClient(node).EnsureClient(ctx, &adminv1.EnsureClientRequest{Vpc: l.rechecker.VPC})
@@ -156,7 +156,7 @@ func (l *Load) prepareRechecker(ctx context.Context) error {
 	return err
 }
 
-func (l *Load) runRechecker(ctx context.Context) {
+func (l *Load) runDNSBarrierChecker(ctx context.Context) {
 	if l.rechecker == nil {
 		return
 	}
@@ -170,10 +170,10 @@ func (l *Load) runRechecker(ctx context.Context) {
 		}
 		node = nodes[n%len(nodes)]
 		step, cancel := context.WithTimeout(ctx, requestTimeout)
-		l.rechecker.Step(step, o.conn(node), func() (uint64, error) { return o.waitForNewestVersionAt(step, node, []string{history.DNS}) })
+		l.rechecker.WriteAndCheck(step, o.conn(node), func() (uint64, error) { return o.waitForNewestVersionAt(step, node, []string{history.DNS}) })
 		cancel()
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
-	l.rechecker.Finish(ctx, o.conn(node))
+	l.rechecker.DeleteEndpoint(ctx, o.conn(node))
 }

@@ -30,8 +30,8 @@ type Schedule struct {
 	Start time.Time
 }
 
-// Every returns the time between two starts at a rate per second.
-func Every(rate float64) time.Duration {
+// IntervalForRate returns the time between two starts at a rate per second.
+func IntervalForRate(rate float64) time.Duration {
 	return time.Duration(float64(time.Second) / rate)
 }
 

@@ -24,8 +24,8 @@ type span struct {
 // outcomeCounts contains the number of requests to one process in one interval of the time axis, by outcome.
 type outcomeCounts struct{ ok, refused, failed int }
 
-// endpoint summarizes the requests that clients sent to one process.
-type endpoint struct {
+// processStats summarizes the requests that clients sent to one process.
+type processStats struct {
 	calls.Stats
 	Name string
 	// Gap is the longest time in which the process received requests but none succeeded.
@@ -41,7 +41,7 @@ type historySummary struct {
 	length    int64
 	faults    []span
 	leaders   []span
-	endpoints map[string]*endpoint
+	endpoints map[string]*processStats
 	// roles contains the request statistics of each role (nodes, edges, DNS servers) for each interval of
 	// the time axis.
 	roles map[string]*[cellCount]calls.Stats
@@ -63,7 +63,7 @@ type versionChange struct {
 // to until.
 func summarizeHistory(lines func() iter.Seq2[history.Line, error], until time.Duration) (*historySummary, error) {
 	c := &historySummary{
-		length: max(until.Microseconds(), 1), endpoints: map[string]*endpoint{}, roles: map[string]*[cellCount]calls.Stats{},
+		length: max(until.Microseconds(), 1), endpoints: map[string]*processStats{}, roles: map[string]*[cellCount]calls.Stats{},
 		places: map[string][]versionChange{}, names: map[string][]span{}, machine: map[string]*[cellCount]float64{},
 	}
 	for l, err := range lines() {
@@ -80,7 +80,7 @@ func summarizeHistory(lines func() iter.Seq2[history.Line, error], until time.Du
 		c.addLine(l, open)
 	}
 	for _, e := range c.endpoints {
-		e.closeGap(e.lastAt)
+		e.endOutage(e.lastAt)
 	}
 	return c, nil
 }
@@ -90,7 +90,7 @@ func (c *historySummary) cellIndex(us int64) int {
 }
 
 func (c *historySummary) addLine(l history.Line, open map[string]int) {
-	if calls.Counts(l) {
+	if calls.IsCountedCall(l) {
 		c.addRequest(l)
 	}
 	switch l.Kind {
@@ -146,14 +146,14 @@ func (c *historySummary) addDNSAnswer(l history.Line) {
 
 func (c *historySummary) addRequest(l history.Line) {
 	name := l.Target
-	roleName := calls.Role(l.Target)
+	roleName := calls.RoleOf(l.Target)
 	if l.Kind == history.UserRequest {
 		name = "your requests at " + l.Target
 		roleName = "your requests"
 	}
 	e := c.endpoints[name]
 	if e == nil {
-		e = &endpoint{Name: name}
+		e = &processStats{Name: name}
 		c.endpoints[name] = e
 	}
 	if !e.begun {
@@ -173,16 +173,16 @@ func (c *historySummary) addRequest(l history.Line) {
 	switch at := &e.cells[cell]; l.Outcome {
 	case history.OK:
 		at.ok++
-		e.closeGap(l.Return)
+		e.endOutage(l.Return)
 	case history.Refused:
 		at.refused++
-		e.closeGap(l.Return)
+		e.endOutage(l.Return)
 	default:
 		at.failed++
 	}
 }
 
-func (e *endpoint) closeGap(until int64) {
+func (e *processStats) endOutage(until int64) {
 	if gap := time.Duration(until-e.lastSuccess) * time.Microsecond; gap > e.Gap {
 		e.Gap, e.GapAt = gap, e.lastSuccess
 	}

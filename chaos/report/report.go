@@ -88,7 +88,7 @@ type page struct {
 	Held, Untested []finding
 	Hypothesis     []*probe
 	Timeline       *timeline
-	Visibility     *visibility
+	Visibility     *visibilityChart
 	Faults         []faultRow
 	Endpoints      []endpointRow
 	Activities     []*activity
@@ -98,7 +98,7 @@ type page struct {
 }
 
 type endpointRow struct {
-	*endpoint
+	*processStats
 	P50, P99 time.Duration
 	GapTo    string
 }
@@ -106,8 +106,8 @@ type endpointRow struct {
 // Write writes the page.
 func Write(w io.Writer, in Input) error { return renderTemplate(w, "page", in) }
 
-// Part writes the report as a fragment for the console. It omits the logs, which the console shows itself.
-func Part(w io.Writer, in Input) error {
+// WriteFragment writes the report as a fragment for the console. It omits the logs, which the console shows itself.
+func WriteFragment(w io.Writer, in Input) error {
 	in.Logs = nil
 	return renderTemplate(w, "report", in)
 }
@@ -142,7 +142,7 @@ func renderTemplate(w io.Writer, part string, in Input) error {
 	drawTimeline(c, activityRows(p.Timeline, all), p.Timeline)
 	p.Activities, p.MoreActivities = selectShownActivities(all)
 	p.groupFindings(c)
-	p.Visibility = newVisibility(in.Staleness)
+	p.Visibility = newVisibilityChart(in.Staleness)
 	for _, f := range c.faults[:min(len(c.faults), maxBars)] {
 		when := formatOffset(f.from) + " to " + formatOffset(f.to)
 		if f.to == c.length {

@@ -100,7 +100,7 @@ method:
 		{Guarantee: 3, Title: check.Titles[3], Result: check.Violated, Checked: 90, Why: "edge2 went back from version 9 to 8", Evidence: evidence},
 		{Guarantee: 8, Title: check.Titles[8], Result: check.NotExercised},
 	}
-	in.Outcome = verdict.Of(e, in.Journal, in.Verdicts, verdict.Config{Warnings: []string{"This machine was too busy."}})
+	in.Outcome = verdict.ComputeOutcome(e, in.Journal, in.Verdicts, verdict.Config{Warnings: []string{"This machine was too busy."}})
 	return in
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/posternhq/postern/chaos/staleness"
 )
 
-// visibility contains the t-visibility curves of the places, on a common logarithmic time axis.
-type visibility struct {
+// visibilityChart contains the t-visibility curves of the places, on a common logarithmic time axis.
+type visibilityChart struct {
 	Ticks  []visibilityTick
 	Curves []visibilityCurve
 }
@@ -21,23 +21,23 @@ type visibilityTick struct{ X, Text string }
 // visibilityCurve is an SVG path in a box that is cells wide and 100 high.
 type visibilityCurve struct{ Place, Path string }
 
-// newVisibility draws the curves. It returns nil if there are none.
-func newVisibility(s staleness.Summary) *visibility {
+// newVisibilityChart draws the curves. It returns nil if there are none.
+func newVisibilityChart(s staleness.Summary) *visibilityChart {
 	decade := func(d staleness.Duration) float64 { return math.Log10(float64(d) / float64(time.Millisecond)) }
 	// The axis begins at one millisecond. It reaches at least to one second, and beyond the last stale answer.
 	decades := 3.0
 	for _, p := range s.Places {
-		for _, point := range p.Curve() {
+		for _, point := range p.FreshnessCurve() {
 			if point.Fresh < 1 {
 				decades = max(decades, decade(point.After))
 			}
 		}
 	}
 	decades += 0.5
-	v := &visibility{}
+	v := &visibilityChart{}
 	for _, p := range s.Places[:min(len(s.Places), maxBars)] {
 		var points []string
-		for _, point := range p.Curve() {
+		for _, point := range p.FreshnessCurve() {
 			if at := decade(point.After); at <= decades {
 				// Leave a margin, so that the line is visible at 0 % and at 100 %.
 				points = append(points, fmt.Sprintf("%.1f %.1f", cellCount*at/decades, 96-92*point.Fresh))

@@ -42,7 +42,7 @@ func activitiesOfJournal(start time.Time, j *runner.Journal) (all []*activity, h
 		from := time.Time(r.Start).Sub(start)
 		took := time.Duration(r.Duration * float64(time.Second))
 		a := &activity{Name: r.Name(), When: when, Took: took.Round(time.Millisecond).String(),
-			Class: "well", Why: verdict.Observed(r), Printed: formatOutput(r.Output),
+			Class: "well", Why: verdict.DescribeObserved(r), Printed: formatOutput(r.Output),
 			span: span{from: max(from.Microseconds(), 0), to: (from + took).Microseconds()}}
 		if r.Status != "succeeded" || r.ToleranceMet != nil && !*r.ToleranceMet {
 			a.Class = "none"
@@ -60,7 +60,7 @@ func activitiesOfJournal(start time.Time, j *runner.Journal) (all []*activity, h
 		all = append(all, a)
 		return a
 	}
-	check := func(when string, s *runner.State) {
+	check := func(when string, s *runner.HypothesisCheck) {
 		if s == nil {
 			return
 		}
@@ -70,7 +70,7 @@ func activitiesOfJournal(start time.Time, j *runner.Journal) (all []*activity, h
 			at := slices.IndexFunc(hypothesis, func(p *probe) bool { return p.Name == a.Name })
 			if at < 0 {
 				at = len(hypothesis)
-				hypothesis = append(hypothesis, &probe{Name: a.Name, Expected: verdict.Expected(r)})
+				hypothesis = append(hypothesis, &probe{Name: a.Name, Expected: verdict.DescribeExpected(r)})
 			}
 			hypothesis[at].Checks = append(hypothesis[at].Checks, a)
 		}
@@ -95,10 +95,10 @@ func activitiesOfJournal(start time.Time, j *runner.Journal) (all []*activity, h
 	return all, hypothesis
 }
 
-// Few selects which checks of the probe the report shows. These are the checks before and after the
+// ShownChecks selects which checks of the probe the report shows. These are the checks before and after the
 // experiment's steps, plus one check from during the steps: the first failed check, or the last check if
 // none failed.
-func (p *probe) Few() (few []*activity) {
+func (p *probe) ShownChecks() (few []*activity) {
 	var during *activity
 	for _, a := range p.Checks {
 		if a.When != "during" {

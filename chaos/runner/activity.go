@@ -33,7 +33,7 @@ func (r *execution) runActivity(ctx context.Context, phase Phase, a *experiment.
 	out.background = a.Background
 	if list, ok := out.Tolerance().([]any); ok {
 		for _, bound := range list {
-			filled := r.settings().Fill(bound)
+			filled := r.settings().Substitute(bound)
 			// Keep the ${name} placeholder if its value is a string, because that may be a secret and the
 			// tolerance is shown in reports.
 			if _, isText := filled.(string); isText {
@@ -79,7 +79,7 @@ func (r *execution) runActivity(ctx context.Context, phase Phase, a *experiment.
 		out.Status, out.Exception = statusFailed, []string{err.Error()}
 		out.failedToRun, out.inconclusive = true, ctx.Err() != nil || errors.As(err, &inconclusiveError{})
 	}
-	out.disrupted = err == nil && a.Breaks()
+	out.disrupted = err == nil && a.MayDisrupt()
 	out.End = Time(r.cfg.Sched.Now())
 	out.Duration = r.cfg.Sched.Now().Sub(now).Seconds()
 	r.notifyWatcher(phase, out, true)
@@ -131,7 +131,7 @@ func (r *execution) resolveDuration(v any) (time.Duration, error) {
 	if v == nil {
 		return 0, nil
 	}
-	return experiment.Seconds(r.settings().Fill(v))
+	return experiment.SecondsToDuration(r.settings().Substitute(v))
 }
 
 // callProvider performs an activity and returns its output. It records in out what the activity has disrupted.
@@ -165,7 +165,7 @@ func (r *execution) runPosternProvider(ctx context.Context, p *experiment.Poster
 		return nil, errNoCluster
 	}
 	if p.Guarantee > 0 {
-		holds, evidence, err := c.Holds(ctx, p.Guarantee)
+		holds, evidence, err := c.GuaranteeHolds(ctx, p.Guarantee)
 		if err == nil && !holds {
 			err = fmt.Errorf("guarantee %d is violated", p.Guarantee)
 		}
@@ -175,11 +175,11 @@ func (r *execution) runPosternProvider(ctx context.Context, p *experiment.Poster
 		return r.measureRequests(ctx, p)
 	}
 	if p.Operation != "" {
-		names, err := c.Operate(ctx, p.Operation, p.Targets)
+		names, err := c.ControlProcesses(ctx, p.Operation, p.Targets)
 		out.targets = names
 		return map[string]any{"operation": p.Operation, "members": names}, err
 	}
-	injection, err := c.Break(ctx, p.Fault, p.For)
+	injection, err := c.InjectFault(ctx, p.Fault, p.For)
 	if err != nil {
 		return nil, err
 	}

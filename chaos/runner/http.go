@@ -20,10 +20,10 @@ import (
 
 // runHTTPProvider calls a URL. Any status is a result, not an error.
 func (r *execution) runHTTPProvider(ctx context.Context, p *experiment.HTTP) (any, error) {
-	target := fmt.Sprint(r.settings().Fill(p.URL))
+	target := fmt.Sprint(r.settings().Substitute(p.URL))
 	method := strings.ToUpper(p.Method)
-	headers, _ := r.settings().Fill(p.Headers).(map[string]any)
-	arguments := r.settings().Fill(p.Arguments)
+	headers, _ := r.settings().Substitute(p.Headers).(map[string]any)
+	arguments := r.settings().Substitute(p.Arguments)
 	client, whole, err := r.newHTTPClient(p)
 	if err != nil {
 		return nil, err
@@ -73,7 +73,7 @@ func (r *execution) newHTTPClient(p *experiment.HTTP) (client *http.Client, whol
 	}
 	transport.DialContext = dialer.DialContext
 	if p.VPC != nil {
-		err = r.cfg.Inside.configureTransport(transport, fmt.Sprint(r.settings().Fill(p.VPC)))
+		err = r.cfg.Inside.configureTransport(transport, fmt.Sprint(r.settings().Substitute(p.VPC)))
 	}
 	return &http.Client{Transport: transport}, whole, err
 }

@@ -24,9 +24,9 @@ type injectionEnd struct {
 	hits int64
 }
 
-// End records when the fault ended, and how many operations it has affected. The Cluster calls End before its
-// own method End returns.
-func (i *Injection) End(at time.Time, hits int64) { i.end.Store(&injectionEnd{at, hits}) }
+// RecordEnd records when the fault ended, and how many operations it has affected. The Cluster calls RecordEnd before its
+// own method EndAllFaults returns.
+func (i *Injection) RecordEnd(at time.Time, hits int64) { i.end.Store(&injectionEnd{at, hits}) }
 
 // MarshalJSON implements json.Marshaler. It writes the fault's hits and its duration in seconds.
 func (i *Injection) MarshalJSON() ([]byte, error) {
@@ -49,9 +49,9 @@ type Impact struct {
 // Duration returns the length of the period.
 func (i Impact) Duration() time.Duration { return i.To.Sub(i.From) }
 
-// Impact returns the impact of a step that has injected a fault, or has killed, paused or restarted a
+// ImpactOf returns the impact of a step that has injected a fault, or has killed, paused or restarted a
 // process. ok is false for other steps, and while the experiment is running.
-func (j *Journal) Impact(r *Run) (impact Impact, ok bool) {
+func (j *Journal) ImpactOf(r *Run) (impact Impact, ok bool) {
 	if !r.disrupted || r.postern == nil || j.faultsClearedAt.IsZero() {
 		return Impact{}, false
 	}

@@ -43,10 +43,10 @@ type Journal struct {
 // MethodEnd returns the time at which the method ended, including its last pause. It is zero until then.
 func (j *Journal) MethodEnd() time.Time { return j.methodEnd }
 
-// Lasted returns the time from the start of a step's fault to the end of the experiment, and the fault's
+// FaultDuration returns the time from the start of a step's fault to the end of the experiment, and the fault's
 // requested duration, which is 0 for "until the end". ok is false for steps without a fault, and while the
 // experiment is running.
-func (j *Journal) Lasted(r *Run) (lasted, wanted time.Duration, ok bool) {
+func (j *Journal) FaultDuration(r *Run) (lasted, wanted time.Duration, ok bool) {
 	p := r.postern
 	if !r.disrupted || p == nil || p.Program != "" || p.Operation == "restart" || j.faultsClearedAt.IsZero() {
 		return 0, 0, false
@@ -62,21 +62,21 @@ func (by StoppedBy) Error() string { return "stopped by " + string(by) }
 
 // SteadyStates are the checks of the hypothesis.
 type SteadyStates struct {
-	Before    *State   `json:"before"`
-	After     *State   `json:"after"`
-	During    []*State `json:"during"`
-	Recovered *State   `json:"recovered,omitempty"`
+	Before    *HypothesisCheck   `json:"before"`
+	After     *HypothesisCheck   `json:"after"`
+	During    []*HypothesisCheck `json:"during"`
+	Recovered *HypothesisCheck   `json:"recovered,omitempty"`
 }
 
-// State is one check of the hypothesis. It ends with the first probe that fails.
-type State struct {
+// HypothesisCheck is one check of the hypothesis. It ends with the first probe that fails.
+type HypothesisCheck struct {
 	Met    bool   `json:"steady_state_met"`
 	Probes []*Run `json:"probes"`
 }
 
 // Deviated reports whether a probe was outside its tolerance. A check that is neither met nor deviated is
 // inconclusive.
-func (s *State) Deviated() bool { return !s.Met && !s.Probes[len(s.Probes)-1].inconclusive }
+func (s *HypothesisCheck) Deviated() bool { return !s.Met && !s.Probes[len(s.Probes)-1].inconclusive }
 
 // Run is one activity that ran.
 type Run struct {
@@ -127,29 +127,29 @@ func (r *Run) Tolerance() any {
 // got no result.
 func (r *Run) FailedToRun() bool { return r.failedToRun }
 
-// Dry reports whether the activity was skipped because the experiment marks it as dry.
-func (r *Run) Dry() bool { return r.dry }
+// IsDry reports whether the activity was skipped because the experiment marks it as dry.
+func (r *Run) IsDry() bool { return r.dry }
 
-// Broke reports whether the activity ran successfully and is of a kind that can disrupt the system, such as
+// WasDisruptive reports whether the activity ran successfully and is of a kind that can disrupt the system, such as
 // injecting a fault.
-func (r *Run) Broke() bool { return r.disrupted }
+func (r *Run) WasDisruptive() bool { return r.disrupted }
 
-// Killed reports whether the activity killed a process, which is a fault without a duration.
-func (r *Run) Killed() bool {
+// KilledProcess reports whether the activity killed a process, which is a fault without a duration.
+func (r *Run) KilledProcess() bool {
 	return r.disrupted && r.postern != nil && (r.postern.Operation == "kill" || r.postern.Fault.Effect == fault.Kill)
 }
 
-// Postern returns the activity's provider if its type is "postern", and nil otherwise.
-func (r *Run) Postern() *experiment.Postern { return r.postern }
+// PosternProvider returns the activity's provider if its type is "postern", and nil otherwise.
+func (r *Run) PosternProvider() *experiment.Postern { return r.postern }
 
-// Background reports whether the activity ran concurrently with the later steps.
-func (r *Run) Background() bool { return r.background }
+// RanInBackground reports whether the activity ran concurrently with the later steps.
+func (r *Run) RanInBackground() bool { return r.background }
 
-// Finished reports whether one of the experiment's programs has exited by itself with code 0.
-func (r *Run) Finished() bool { return r.finished }
+// ProgramExitedCleanly reports whether one of the experiment's programs has exited by itself with code 0.
+func (r *Run) ProgramExitedCleanly() bool { return r.finished }
 
-// Crashed returns the journal entry for a process that exited unexpectedly.
-func Crashed(name string, at time.Time, why string) *Run {
+// NewCrashEntry returns the journal entry for a process that exited unexpectedly.
+func NewCrashEntry(name string, at time.Time, why string) *Run {
 	return &Run{name: name, failedToRun: true, Activity: map[string]any{
 		"type":       "action",
 		"name":       name,
@@ -183,7 +183,7 @@ func newJournal(e *experiment.Experiment, now time.Time) *Journal {
 	return &Journal{
 		Version: "postern " + buildinfo.Version, Platform: runtime.GOOS + "/" + runtime.GOARCH, Node: host,
 		Experiment: e.Document.Any(), Start: Time(now), Status: Completed,
-		SteadyStates: SteadyStates{During: []*State{}}, Run: []*Run{}, Rollbacks: []*Run{},
+		SteadyStates: SteadyStates{During: []*HypothesisCheck{}}, Run: []*Run{}, Rollbacks: []*Run{},
 		senders: &senderLog{},
 	}
 }

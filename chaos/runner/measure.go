@@ -16,8 +16,8 @@ import (
 // the user's requests separately, and returns the worse number, so that neither dilutes the other.
 func (r *execution) measureRequests(ctx context.Context, p *experiment.Postern) (any, error) {
 	groups := []string{p.Calls}
-	if p.Calls != calls.Own && calls.IncludesUser(p.Calls) && r.cfg.WatchTraffic != nil {
-		groups = append(groups, calls.OfUser(p.Calls))
+	if p.Calls != calls.Own && calls.IncludesUserRequests(p.Calls) && r.cfg.WatchTraffic != nil {
+		groups = append(groups, calls.UserGroupOf(p.Calls))
 	}
 	began := r.cfg.Sched.Now()
 	requests := 0
@@ -49,7 +49,7 @@ var errNoOwnRequest = errors.New("none of your requests has reached an edge")
 // finished, because hanging requests matter most.
 func (r *execution) waitForCallStats(ctx context.Context, group string, began time.Time) (calls.Stats, error) {
 	for {
-		s := r.cfg.Cluster.Calls(group)
+		s := r.cfg.Cluster.CallStats(group)
 		if s.Waiting <= r.cfg.Sched.Now().Sub(began) {
 			return s, nil
 		}

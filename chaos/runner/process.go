@@ -48,7 +48,7 @@ func (r *execution) runProcessProvider(ctx context.Context, p *experiment.Proces
 	}
 	if p.Timeout != nil {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, d, fmt.Errorf("%v did not end within %v", r.settings().Fill(p.Path), d))
+		ctx, cancel = context.WithTimeoutCause(ctx, d, fmt.Errorf("%v did not end within %v", r.settings().Substitute(p.Path), d))
 		defer cancel()
 	}
 	cmd, err := r.buildCommand(ctx, p)
@@ -73,7 +73,7 @@ func (r *execution) runProcessProvider(ctx context.Context, p *experiment.Proces
 
 // buildCommand returns the exec.Cmd for a program. The program is killed when ctx is canceled.
 func (r *execution) buildCommand(ctx context.Context, p *experiment.Process) (*exec.Cmd, error) {
-	path := fmt.Sprint(r.settings().Fill(p.Path))
+	path := fmt.Sprint(r.settings().Substitute(p.Path))
 	if home, err := os.UserHomeDir(); err == nil && strings.HasPrefix(path, "~/") {
 		path = filepath.Join(home, path[2:])
 	}
@@ -82,7 +82,7 @@ func (r *execution) buildCommand(ctx context.Context, p *experiment.Process) (*e
 		return nil, err
 	}
 	line := []string{found}
-	switch arguments := r.settings().Fill(p.Arguments).(type) {
+	switch arguments := r.settings().Substitute(p.Arguments).(type) {
 	case string:
 		if line = []string{"/bin/sh", "-c", found + " " + arguments}; runtime.GOOS == "windows" {
 			line = []string{"cmd", "/C", found + " " + arguments}

@@ -196,9 +196,9 @@ func (r *execution) waitForPrograms(ctx context.Context) {
 	}
 }
 
-// rollbackRestartedProgram reports whether a rollback has started one of the experiment's programs, which may not be
+// didRollbackRestartProgram reports whether a rollback has started one of the experiment's programs, which may not be
 // ready yet.
-func (r *execution) rollbackRestartedProgram() bool {
+func (r *execution) didRollbackRestartProgram() bool {
 	return slices.ContainsFunc(r.journal.Rollbacks, func(step *Run) bool {
 		p := step.postern
 		return p != nil && p.Program != "" && !step.dry && (p.Operation == "start" || p.Operation == "restart")

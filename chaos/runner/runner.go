@@ -27,16 +27,16 @@ import (
 // Cluster is the interface through which activities with the provider type "postern" control and query a
 // cluster.
 type Cluster interface {
-	// Break injects a fault for the given duration, or until End if the duration is 0.
-	Break(ctx context.Context, f fault.Fault, lasts time.Duration) (*Injection, error)
-	// Operate applies an operation such as kill or pause to members, and returns their names.
-	Operate(ctx context.Context, operation string, on fault.Targets) ([]string, error)
-	// Holds reports whether a guarantee has held so far, and returns the evidence.
-	Holds(ctx context.Context, guarantee int) (holds bool, evidence any, err error)
-	// Calls returns the statistics of the requests to a process or a role so far.
-	Calls(of string) calls.Stats
-	// End ends all faults of this run, and returns once they are gone.
-	End(ctx context.Context) error
+	// InjectFault injects a fault for the given duration, or until EndAllFaults if the duration is 0.
+	InjectFault(ctx context.Context, f fault.Fault, lasts time.Duration) (*Injection, error)
+	// ControlProcesses applies an operation such as kill or pause to members, and returns their names.
+	ControlProcesses(ctx context.Context, operation string, on fault.Targets) ([]string, error)
+	// GuaranteeHolds reports whether a guarantee has held so far, and returns the evidence.
+	GuaranteeHolds(ctx context.Context, guarantee int) (holds bool, evidence any, err error)
+	// CallStats returns the statistics of the requests to a process or a role so far.
+	CallStats(of string) calls.Stats
+	// EndAllFaults ends all faults of this run, and returns once they are gone.
+	EndAllFaults(ctx context.Context) error
 }
 
 // Config configures a run.
@@ -56,7 +56,7 @@ type Config struct {
 	// Environment is the environment of programs. If it is nil, they inherit this process's environment.
 	Environment []string
 	// Inside is used by activities that run in a VPC.
-	Inside Inside
+	Inside VPCAccess
 	// Watch, if set, is called when an activity begins and when it ends.
 	Watch func(phase Phase, r *Run, ended bool)
 	// Changed, if set, is called with the journal after each addition.
@@ -132,7 +132,7 @@ func Execute(ctx context.Context, cfg Config) (*Journal, error) {
 		}
 		return settingValueOf(probe, a)
 	}
-	settings, err := cfg.Experiment.Settings(cfg.Variables, dynamic, cfg.Environment...)
+	settings, err := cfg.Experiment.ResolveSettings(cfg.Variables, dynamic, cfg.Environment...)
 	if err != nil {
 		return nil, err
 	}
@@ -241,7 +241,7 @@ func (r *execution) runPhases(ctx context.Context) {
 	}
 	if r.cfg.Cluster != nil {
 		r.updateJournal(func(j *Journal) { j.faultsClearedAt = r.cfg.Sched.Now() })
-		if err := r.cfg.Cluster.End(clean); err != nil {
+		if err := r.cfg.Cluster.EndAllFaults(clean); err != nil {
 			r.updateJournal(func(j *Journal) {
 				j.Status = Aborted
 				j.Rollbacks = append(j.Rollbacks, r.newFailedRun("end all faults", err))
@@ -250,7 +250,7 @@ func (r *execution) runPhases(ctx context.Context) {
 	}
 	if started && !interrupted && has && strategy != experiment.Before && strategy != experiment.During {
 		r.awaitRecovery(ctx)
-		if r.rollbackRestartedProgram() {
+		if r.didRollbackRestartProgram() {
 			r.waitForPrograms(ctx)
 		}
 		recovered := r.checkHypothesis(ctx, PhaseRecovered)
@@ -301,8 +301,8 @@ func (r *execution) shouldRollBack(started, interrupted bool) bool {
 }
 
 // checkHypothesis runs the probes of the hypothesis, up to the first that fails.
-func (r *execution) checkHypothesis(ctx context.Context, phase Phase) *State {
-	state := &State{Met: true, Probes: []*Run{}}
+func (r *execution) checkHypothesis(ctx context.Context, phase Phase) *HypothesisCheck {
+	state := &HypothesisCheck{Met: true, Probes: []*Run{}}
 	for _, probe := range r.cfg.Experiment.Hypothesis.Probes {
 		if probe.Dry {
 			continue

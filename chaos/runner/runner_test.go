@@ -35,19 +35,19 @@ func (l *lab) note(format string, args ...any) {
 	l.did = append(l.did, fmt.Sprintf(format, args...))
 }
 
-func (l *lab) Break(_ context.Context, f fault.Fault, lasts time.Duration) (*Injection, error) {
+func (l *lab) InjectFault(_ context.Context, f fault.Fault, lasts time.Duration) (*Injection, error) {
 	l.note("%v for %v", f, lasts)
 	return &Injection{Fault: f}, nil
 }
 
-func (l *lab) Operate(_ context.Context, operation string, on fault.Targets) ([]string, error) {
+func (l *lab) ControlProcesses(_ context.Context, operation string, on fault.Targets) ([]string, error) {
 	l.note("%s %v", operation, on)
 	return on, nil
 }
 
-func (l *lab) Holds(context.Context, int) (bool, any, error) { return l.holds, "shown", nil }
+func (l *lab) GuaranteeHolds(context.Context, int) (bool, any, error) { return l.holds, "shown", nil }
 
-func (l *lab) Calls(string) (s calls.Stats) {
+func (l *lab) CallStats(string) (s calls.Stats) {
 	for ms := range int64(100) {
 		s.Add(history.Line{Return: ms * 1000, Outcome: history.OK})
 	}
@@ -55,7 +55,7 @@ func (l *lab) Calls(string) (s calls.Stats) {
 	return s
 }
 
-func (l *lab) End(ctx context.Context) error {
+func (l *lab) EndAllFaults(ctx context.Context) error {
 	l.note("end")
 	return ctx.Err()
 }

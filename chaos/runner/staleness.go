@@ -25,9 +25,9 @@ func (r *execution) measureStaleness(ctx context.Context, probe experiment.Stale
 		return nil, inconclusiveError{errors.New("staleness is measured by the load, so --rate must not be 0")}
 	}
 	began := r.cfg.Sched.Now()
-	last := tracker.Now()
+	last := tracker.LatestLineTime()
 	for {
-		value, unseen, err := tracker.Until(last).Probe(probe)
+		value, unseen, err := tracker.SummaryUntil(last).ProbeValue(probe)
 		ms := math.Ceil(calls.Milliseconds(value)*10) / 10
 		waited := r.cfg.Sched.Now().Sub(began) > stalenessTimeout
 		switch {
@@ -37,7 +37,7 @@ func (r *execution) measureStaleness(ctx context.Context, probe experiment.Stale
 			return nil, inconclusiveError{err}
 		case err != nil:
 			// The load has only just started, so include its next writes.
-			last = tracker.Now()
+			last = tracker.LatestLineTime()
 		case waited:
 			return r.judgeStalenessLowerBound(ms, unseen, tolerance)
 		}

@@ -9,8 +9,8 @@ import (
 	"os"
 )
 
-// Inside contains what activities need to run inside the VPCs of a cluster.
-type Inside struct {
+// VPCAccess contains what activities need to run inside the VPCs of a cluster.
+type VPCAccess struct {
 	// Command is the command prefix that runs a program in a VPC. The VPC, "--" and the program follow it.
 	Command []string
 	// Proxy is the address of a proxy that selects the VPC by the user name.
@@ -30,11 +30,11 @@ func (r *execution) wrapInVPC(vpc any, words []string) ([]string, error) {
 		return nil, errVPCNeedsCluster
 	}
 	out := append([]string{}, r.cfg.Inside.Command...)
-	return append(append(out, fmt.Sprint(r.settings().Fill(vpc)), "--"), words...), nil
+	return append(append(out, fmt.Sprint(r.settings().Substitute(vpc)), "--"), words...), nil
 }
 
 // configureTransport configures a transport to resolve names and connect from inside a VPC.
-func (in Inside) configureTransport(transport *http.Transport, vpc string) error {
+func (in VPCAccess) configureTransport(transport *http.Transport, vpc string) error {
 	if in.Proxy == "" {
 		return errVPCNeedsCluster
 	}

@@ -49,7 +49,7 @@ type member struct {
 	process *process
 	server  rpcServer
 	// consensus is set for nodes.
-	consensus *consensus
+	consensus *raftNode
 	node      *node
 	edge      *edgeProcess
 	dns       *dnsProcess

@@ -47,11 +47,11 @@ const (
 	roleLeader
 )
 
-// consensus simulates one node's Raft implementation (Ongaro's thesis), with pre-votes, read indexes and
+// raftNode simulates one node's Raft implementation (Ongaro's thesis), with pre-votes, read indexes and
 // snapshots, in place of package controlplane/cluster. It is an event-driven state machine that reacts to
 // messages, timeouts and completed disk writes. It implements the interfaces through which the node's real
 // services use Raft.
-type consensus struct {
+type raftNode struct {
 	p       *process
 	cluster *cluster
 	id      string
@@ -113,8 +113,8 @@ type proposal struct {
 
 var errNoLeader = status.Error(codes.Unavailable, "no leader answers: a majority of the control-plane nodes must be up")
 
-func newConsensus(l *cluster, p *process, d *disk, peers []string) (*consensus, error) {
-	c := &consensus{
+func newRaftNode(l *cluster, p *process, d *disk, peers []string) (*raftNode, error) {
+	c := &raftNode{
 		p: p, cluster: l, id: p.name, disk: d, store: state.New(), leadershipChanged: make(chan struct{}), roundAcked: make(chan struct{}),
 		proposed: map[uint64][]*proposal{}, lastLeaderContact: p.world.steady, persistentState: d.durable,
 	}
@@ -137,31 +137,31 @@ func newConsensus(l *cluster, p *process, d *disk, peers []string) (*consensus, 
 	return c, nil
 }
 
-func (c *consensus) lastIndex() uint64 { return c.base + uint64(len(c.log)) }
+func (c *raftNode) lastIndex() uint64 { return c.base + uint64(len(c.log)) }
 
 // termOf returns the term of an entry in the log, or of the last entry in the raft snapshot.
-func (c *consensus) termOf(index uint64) uint64 {
+func (c *raftNode) termOf(index uint64) uint64 {
 	if index == c.base {
 		return c.baseTerm
 	}
 	return c.log[index-c.base-1].term
 }
 
-func (c *consensus) isMajority(n int) bool { return n > (len(c.peers)+1)/2 }
+func (c *raftNode) isMajority(n int) bool { return n > (len(c.peers)+1)/2 }
 
 // randomElectionTimeout returns the election timeout: how long a follower waits to hear from a leader.
-func (c *consensus) randomElectionTimeout() time.Duration {
+func (c *raftNode) randomElectionTimeout() time.Duration {
 	return heartbeatTimeout + time.Duration(c.p.world.random.Int64N(int64(electionTimeout)))
 }
 
-func (c *consensus) resetElectionTimer(d time.Duration) {
+func (c *raftNode) resetElectionTimer(d time.Duration) {
 	if c.electionTimer != nil {
 		c.electionTimer.do = nil
 	}
 	c.electionTimer = c.p.world.scheduleAfter(d, c.p, c.handleElectionTimeout)
 }
 
-func (c *consensus) setRole(r role, leader string) {
+func (c *raftNode) setRole(r role, leader string) {
 	if c.role == r && c.leader == leader {
 		return
 	}
@@ -175,7 +175,7 @@ func (c *consensus) setRole(r role, leader string) {
 }
 
 // failPendingProposals fails the pending proposals of a node that has lost its leadership.
-func (c *consensus) failPendingProposals() {
+func (c *raftNode) failPendingProposals() {
 	for _, p := range c.queue {
 		p.finish(state.Result{}, rpc.ErrNotLeader)
 	}
@@ -200,7 +200,7 @@ func (p *proposal) finish(result state.Result, err error) {
 
 // persist applies change to the persistent log or vote, and calls the function then once the change is on
 // disk.
-func (c *consensus) persist(change func(s *persistentState), then func()) {
+func (c *raftNode) persist(change func(s *persistentState), then func()) {
 	change(&c.persistentState)
 	c.pendingWrites++
 	if c.writingSince == 0 {
@@ -218,7 +218,7 @@ func (c *consensus) persist(change func(s *persistentState), then func()) {
 }
 
 // handleDiskFull is called when a write fails because the disk is full. A leader must then step down.
-func (c *consensus) handleDiskFull() {
+func (c *raftNode) handleDiskFull() {
 	if c.role == roleLeader {
 		c.setRole(roleFollower, "")
 		c.resetElectionTimer(c.randomElectionTimeout())
@@ -227,12 +227,12 @@ func (c *consensus) handleDiskFull() {
 
 // diskStalled reports whether a disk write has been pending for longer than diskTimeout. A leader must then step
 // down, because its heartbeats would prevent an election although it cannot commit anything.
-func (c *consensus) diskStalled() bool {
+func (c *raftNode) diskStalled() bool {
 	return c.writingSince != 0 && c.p.world.steady-c.writingSince > diskTimeout
 }
 
 // maybeAdoptTerm handles a term seen in a message: if it is higher than this node's term, the node adopts it.
-func (c *consensus) maybeAdoptTerm(term uint64) {
+func (c *raftNode) maybeAdoptTerm(term uint64) {
 	if term <= c.term {
 		return
 	}

@@ -147,7 +147,7 @@ func (o openFile) WriteAt(b []byte, at int64) (int, error) {
 	if err := o.dir.applyFaults(true); err != nil {
 		return 0, err
 	}
-	if shouldFailPower(o.dir.p, o.dir.faults, o.dir.countHit) {
+	if rollPowerFailure(o.dir.p, o.dir.faults, o.dir.countHit) {
 		o.dir.powerOff()
 		// Never return from the interrupted write. powerCycle kills the process long before this sleep ends.
 		sleep(o.dir.p, time.Hour)

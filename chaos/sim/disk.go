@@ -48,8 +48,8 @@ const (
 	maxSyncTime = 1500 * time.Microsecond
 )
 
-// shouldFailPower reports whether a power failure interrupts a write, which is then torn or lost.
-func shouldFailPower(p *process, faults []fault.Fault, hit func(fault.Effect)) bool {
+// rollPowerFailure reports whether a power failure interrupts a write, which is then torn or lost.
+func rollPowerFailure(p *process, faults []fault.Fault, hit func(fault.Effect)) bool {
 	for _, f := range faults {
 		if (f.Effect == fault.Torn || f.Effect == fault.Lost) && p.world.random.Float64() < f.Percent/100 {
 			hit(f.Effect)
@@ -99,7 +99,7 @@ func (d *disk) sync(p *process) {
 			d.hung = append(d.hung, func() { d.syncing = false; d.sync(p) })
 			return
 		}
-		if shouldFailPower(p, d.faults, d.countHit) {
+		if rollPowerFailure(p, d.faults, d.countHit) {
 			d.powerOff()
 			// Return without syncing. The writes stay pending, so a crash loses some of them.
 			return

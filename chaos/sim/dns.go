@@ -27,7 +27,7 @@ func (l *cluster) startDNS(m *member) error {
 	d := &dnsProcess{p: p}
 	var err error
 	if d.server, err = dnsprop.New(dnsprop.Config{
-		ID: m.name, Network: noNetwork{}, Sched: p, Now: p.wallClock, Pick: random.IntN, Shuffle: random.Shuffle,
+		ID: m.name, Network: stubNetwork{}, Sched: p, Now: p.wallClock, Pick: random.IntN, Shuffle: random.Shuffle,
 		Logger:   l.recorder.logger(p),
 		FaultHit: l.countDNSFaultHit,
 	}); err != nil {
@@ -35,7 +35,7 @@ func (l *cluster) startDNS(m *member) error {
 	}
 	if d.receiver, err = dnsreceive.New(dnsreceive.Config{
 		ID: m.name, Server: d.server, Servers: l.nodes,
-		Dial:   func(name string) (grpc.ClientConnInterface, error) { return channel{l, p, name}, nil },
+		Dial:   func(name string) (grpc.ClientConnInterface, error) { return grpcChannel{l, p, name}, nil },
 		Dir:    "dns",
 		Files:  m.dir,
 		Seal:   fakeSealer{},

@@ -30,16 +30,16 @@ func (l *cluster) startEdge(m *member) error {
 	bound := stalenessBoundOf(m.name)
 	e.edge, err = edge.New(edge.Config{
 		MaxStaleness: bound, Freshness: func() time.Duration { return e.receiver.Freshness() },
-		ID: m.name, Port: edgePort, Network: noNetwork{}, Now: p.wallClock, Logger: l.recorder.logger(p),
+		ID: m.name, Port: edgePort, Network: stubNetwork{}, Now: p.wallClock, Logger: l.recorder.logger(p),
 		Registerer:   prometheus.NewRegistry(),
-		Certificates: noCertificate, Headers: true, Denials: -1, Sched: p,
+		Certificates: failGetCertificate, Headers: true, Denials: -1, Sched: p,
 	})
 	if err != nil {
 		return err
 	}
 	e.receiver, err = receive.New(receive.Config{
 		ID: m.name, AZ: m.az, Address: m.name, Port: edgePort, MaxStaleness: bound, Servers: l.nodes,
-		Dial: func(name string) (grpc.ClientConnInterface, error) { return channel{l, p, name}, nil },
+		Dial: func(name string) (grpc.ClientConnInterface, error) { return grpcChannel{l, p, name}, nil },
 		Dir:  "edge", Files: m.dir, Seal: fakeSealer{}, Verify: fakeSealer{}.verify, Installer: e.edge, Logger: l.recorder.logger(p),
 		Clock: p.monotonicClock, Rand: l.randomReader(), Sched: p,
 	})

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func (c *consensus) handleElectionTimeout() {
+func (c *raftNode) handleElectionTimeout() {
 	c.electionTimer = nil
 	if c.role == roleLeader {
 		return
@@ -21,7 +21,7 @@ func (c *consensus) handleElectionTimeout() {
 }
 
 // requestVotes requests votes, or pre-votes if pre is true.
-func (c *consensus) requestVotes(pre bool) {
+func (c *raftNode) requestVotes(pre bool) {
 	term := c.term
 	last := c.lastIndex()
 	lastTerm := c.termOf(last)
@@ -29,12 +29,12 @@ func (c *consensus) requestVotes(pre bool) {
 		term++
 	}
 	for _, id := range c.peers {
-		c.send(id, headerBytes, func(to *consensus) { to.handleVoteRequest(c, pre, term, last, lastTerm) })
+		c.send(id, headerBytes, func(to *raftNode) { to.handleVoteRequest(c, pre, term, last, lastTerm) })
 	}
 }
 
 // send calls do on another node, if the message arrives.
-func (c *consensus) send(id string, bytes int, do func(to *consensus)) {
+func (c *raftNode) send(id string, bytes int, do func(to *raftNode)) {
 	if c.isolated {
 		return
 	}
@@ -50,14 +50,14 @@ func (c *consensus) send(id string, bytes int, do func(to *consensus)) {
 	})
 }
 
-func (c *consensus) handleVoteRequest(from *consensus, pre bool, term, last, lastTerm uint64) {
+func (c *raftNode) handleVoteRequest(from *raftNode, pre bool, term, last, lastTerm uint64) {
 	current := cmp.Compare(lastTerm, c.termOf(c.lastIndex()))
 	upToDate := current > 0 || current == 0 && last >= c.lastIndex()
 	if pre {
 		// A node that is in contact with a leader votes for no other candidate.
 		lost := c.role != roleLeader && (c.leader == "" || c.p.world.steady-c.lastLeaderContact > heartbeatTimeout/2)
 		if lost && upToDate && term > c.term {
-			c.send(from.id, headerBytes, func(to *consensus) { to.handleVoteGranted(c.id, true, term) })
+			c.send(from.id, headerBytes, func(to *raftNode) { to.handleVoteGranted(c.id, true, term) })
 		}
 		return
 	}
@@ -68,12 +68,12 @@ func (c *consensus) handleVoteRequest(from *consensus, pre bool, term, last, las
 	c.resetElectionTimer(c.randomElectionTimeout())
 	c.persist(func(s *persistentState) { s.vote = from.id }, func() {
 		if c.term == term {
-			c.send(from.id, headerBytes, func(to *consensus) { to.handleVoteGranted(c.id, false, term) })
+			c.send(from.id, headerBytes, func(to *raftNode) { to.handleVoteGranted(c.id, false, term) })
 		}
 	})
 }
 
-func (c *consensus) handleVoteGranted(by string, pre bool, term uint64) {
+func (c *raftNode) handleVoteGranted(by string, pre bool, term uint64) {
 	switch {
 	case pre && c.preVoting && term == c.term+1, !pre && c.role == roleCandidate && term == c.term:
 		c.votes[by] = true
@@ -83,7 +83,7 @@ func (c *consensus) handleVoteGranted(by string, pre bool, term uint64) {
 
 // tallyVotes checks whether a majority has voted. After the pre-vote, the node then starts the real election;
 // after the election, it becomes the leader.
-func (c *consensus) tallyVotes() {
+func (c *raftNode) tallyVotes() {
 	switch {
 	case !c.isMajority(len(c.votes)):
 	case c.preVoting:
@@ -103,7 +103,7 @@ func (c *consensus) tallyVotes() {
 	}
 }
 
-func (c *consensus) becomeLeader() {
+func (c *raftNode) becomeLeader() {
 	c.nextIndex = map[string]uint64{}
 	c.matchIndex = map[string]uint64{}
 	c.sending = map[string]bool{}
@@ -118,7 +118,7 @@ func (c *consensus) becomeLeader() {
 }
 
 // tickHeartbeat sends heartbeats as long as this node leads in the term.
-func (c *consensus) tickHeartbeat(term uint64) {
+func (c *raftNode) tickHeartbeat(term uint64) {
 	if c.role != roleLeader || c.term != term {
 		return
 	}
@@ -138,22 +138,22 @@ func (c *consensus) tickHeartbeat(term uint64) {
 }
 
 // broadcastHeartbeat begins a round of heartbeats, and returns its number.
-func (c *consensus) broadcastHeartbeat() uint64 {
+func (c *raftNode) broadcastHeartbeat() uint64 {
 	c.round++
 	round, term := c.round, c.term
 	for _, id := range c.peers {
 		commit := min(c.commitIndex, c.matchIndex[id])
-		c.send(id, headerBytes, func(to *consensus) { to.handleHeartbeat(c, term, round, commit) })
+		c.send(id, headerBytes, func(to *raftNode) { to.handleHeartbeat(c, term, round, commit) })
 	}
 	return round
 }
 
-func (c *consensus) handleHeartbeat(from *consensus, term, round, commit uint64) {
+func (c *raftNode) handleHeartbeat(from *raftNode, term, round, commit uint64) {
 	if !c.maybeFollowLeader(from, term) {
 		return
 	}
 	c.commitAndApply(min(commit, c.lastIndex()))
-	c.send(from.id, headerBytes, func(to *consensus) {
+	c.send(from.id, headerBytes, func(to *raftNode) {
 		if to.role == roleLeader && to.term == term {
 			to.ackedRound[c.id] = max(to.ackedRound[c.id], round)
 			to.recordPeerContact(c.id)
@@ -162,7 +162,7 @@ func (c *consensus) handleHeartbeat(from *consensus, term, round, commit uint64)
 	})
 }
 
-func (c *consensus) recordPeerContact(by string) {
+func (c *raftNode) recordPeerContact(by string) {
 	c.lastContact[by] = c.p.world.steady
 	close(c.roundAcked)
 	c.roundAcked = make(chan struct{})
@@ -170,11 +170,11 @@ func (c *consensus) recordPeerContact(by string) {
 
 // maybeFollowLeader handles a message from a leader, and makes this node its follower. If the leader's term is
 // outdated, maybeFollowLeader sends it the current term instead and returns false.
-func (c *consensus) maybeFollowLeader(from *consensus, term uint64) bool {
+func (c *raftNode) maybeFollowLeader(from *raftNode, term uint64) bool {
 	c.maybeAdoptTerm(term)
 	if term < c.term {
 		newer := c.term
-		c.send(from.id, headerBytes, func(to *consensus) { to.maybeAdoptTerm(newer) })
+		c.send(from.id, headerBytes, func(to *raftNode) { to.maybeAdoptTerm(newer) })
 		return false
 	}
 	c.preVoting = false

@@ -32,7 +32,7 @@ type faultInjector struct {
 type activeFault struct {
 	fault     fault.Fault
 	injection *runner.Injection
-	// hits counts the operations that the fault has affected, except for snapshots (see hitsOf).
+	// hits counts the operations that the fault has affected, except for snapshots (see faultHitCount).
 	hits     int64
 	endEvent *event
 	// dnsFaultID is set only for a DNS fault. It is the ID under which the fault is stored in the cluster's
@@ -64,8 +64,8 @@ func checkFaultSupported(f fault.Fault) error {
 	return fmt.Errorf("the fault %q needs real processes: run the experiment without --sim", f)
 }
 
-// Break implements runner.Cluster.
-func (b *faultInjector) Break(ctx context.Context, f fault.Fault, lasts time.Duration) (*runner.Injection, error) {
+// InjectFault implements runner.Cluster.
+func (b *faultInjector) InjectFault(ctx context.Context, f fault.Fault, lasts time.Duration) (*runner.Injection, error) {
 	var in fault.Fault
 	err := b.retryDuringElection(ctx, func() (err error) {
 		in, err = f.Resolve(b.faultMembers())
@@ -85,7 +85,7 @@ func (b *faultInjector) Break(ctx context.Context, f fault.Fault, lasts time.Dur
 	if f.Kind == fault.DNS {
 		members = []string{history.Clients}
 	}
-	b.recorder.event(history.Line{Kind: history.Fault, Key: fmt.Sprint(id), Value: in.String(), Members: members})
+	b.recorder.addEvent(history.Line{Kind: history.Fault, Key: fmt.Sprint(id), Value: in.String(), Members: members})
 	h := &activeFault{fault: in, injection: &runner.Injection{Fault: in, Began: b.clients.Now()}}
 	if in.Kind == fault.Process || in.SkewsClock() {
 		h.hits = int64(len(in.On))
@@ -103,7 +103,7 @@ func (b *faultInjector) Break(ctx context.Context, f fault.Fault, lasts time.Dur
 		b.endFault(id)
 		return nil, err
 	}
-	b.recorder.event(history.Line{Kind: history.Imposed, Key: fmt.Sprint(id)})
+	b.recorder.addEvent(history.Line{Kind: history.Imposed, Key: fmt.Sprint(id)})
 	return h.injection, nil
 }
 
@@ -112,9 +112,9 @@ func (b *faultInjector) endFault(id int) {
 	if h == nil {
 		return
 	}
-	hits := b.hitsOf(id)
-	h.injection.End(b.clients.Now(), hits)
-	b.recorder.event(history.Line{Kind: history.Hits, Key: fmt.Sprint(id), Value: fmt.Sprint(hits)})
+	hits := b.faultHitCount(id)
+	h.injection.RecordEnd(b.clients.Now(), hits)
+	b.recorder.addEvent(history.Line{Kind: history.Hits, Key: fmt.Sprint(id), Value: fmt.Sprint(hits)})
 	delete(b.activeFaults, id)
 	if h.endEvent != nil {
 		h.endEvent.do = nil
@@ -126,7 +126,7 @@ func (b *faultInjector) endFault(id int) {
 	if h.dnsFaultID != "" {
 		b.clearDNSFault(h.dnsFaultID)
 	}
-	b.recorder.event(history.Line{Kind: history.Healed, Key: fmt.Sprint(id)})
+	b.recorder.addEvent(history.Line{Kind: history.Healed, Key: fmt.Sprint(id)})
 }
 
 // applyActiveFaults brings the simulated cluster in line with the currently active faults. It updates the network,
@@ -213,8 +213,8 @@ func (l *cluster) applyMemberFaults(m *member) {
 	}
 }
 
-// Operate implements runner.Cluster.
-func (b *faultInjector) Operate(ctx context.Context, operation string, on fault.Targets) ([]string, error) {
+// ControlProcesses implements runner.Cluster.
+func (b *faultInjector) ControlProcesses(ctx context.Context, operation string, on fault.Targets) ([]string, error) {
 	var names []string
 	err := b.retryDuringElection(ctx, func() (err error) {
 		names, err = on.Resolve(b.faultMembers())
@@ -232,10 +232,10 @@ func (b *faultInjector) Operate(ctx context.Context, operation string, on fault.
 	}
 	b.keepLoadActive(loadActiveTime)
 	for _, name := range names {
-		if !lab.Disturbs(operation) {
+		if !lab.IsDisruptiveOperation(operation) {
 			break
 		}
-		b.recorder.event(history.Line{
+		b.recorder.addEvent(history.Line{
 			Kind:    history.Fault,
 			Key:     "process " + name,
 			Value:   "process " + name + " " + operation,
@@ -261,7 +261,7 @@ func (b *faultInjector) Operate(ctx context.Context, operation string, on fault.
 		if err := b.start(m); err != nil {
 			return nil, err
 		}
-		b.recorder.event(history.Line{Kind: history.Healed, Key: "process " + name})
+		b.recorder.addEvent(history.Line{Kind: history.Healed, Key: "process " + name})
 	}
 	return names, nil
 }
@@ -301,23 +301,25 @@ func (b *faultInjector) retryDuringElection(ctx context.Context, do func() error
 	}
 }
 
-// Holds implements runner.Cluster.
-func (b *faultInjector) Holds(_ context.Context, guarantee int) (bool, any, error) {
+// GuaranteeHolds implements runner.Cluster.
+func (b *faultInjector) GuaranteeHolds(_ context.Context, guarantee int) (bool, any, error) {
 	holds, evidence := b.checkGuarantee(guarantee)
 	return holds, evidence, nil
 }
 
-// Calls implements runner.Cluster.
-func (b *faultInjector) Calls(of string) calls.Stats { return b.calls.Of(of, b.recorder.Waiting()...) }
+// CallStats implements runner.Cluster.
+func (b *faultInjector) CallStats(of string) calls.Stats {
+	return b.calls.StatsOf(of, b.recorder.InFlight()...)
+}
 
-// End implements runner.Cluster. It also restarts killed members and resumes paused ones.
-func (b *faultInjector) End(ctx context.Context) error {
+// EndAllFaults implements runner.Cluster. It also restarts killed members and resumes paused ones.
+func (b *faultInjector) EndAllFaults(ctx context.Context) error {
 	for _, id := range slices.Sorted(maps.Keys(b.activeFaults)) {
 		b.endFault(id)
 	}
 	if len(b.down) == 0 {
 		return nil
 	}
-	_, err := b.Operate(ctx, "start", slices.Sorted(maps.Keys(b.down)))
+	_, err := b.ControlProcesses(ctx, "start", slices.Sorted(maps.Keys(b.down)))
 	return err
 }

@@ -56,7 +56,7 @@ func (h *stateHasher) hash(store *state.Store) (version uint64, value string) {
 		*h = stateHasher{store: store, records: map[state.Key]hashedRecord{}}
 		changes = nil
 		for _, t := range hashedRecordTypes {
-			for r := range v.Refs(t, "", "", "") {
+			for r := range v.ListRefs(t, "", "", "") {
 				// Reuse the old hash of an unchanged idempotency-token record, because most records are of
 				// this kind and they never change. If a restart did alter one, the full hash at the end of
 				// the run would show it.
@@ -81,7 +81,7 @@ func (h *stateHasher) hash(store *state.Store) (version uint64, value string) {
 		h.combined.xor(now.sum)
 	}
 	all := h.combined
-	for r := range v.After(state.Key{Type: statev1.Type_TYPE_AUDIT_EVENT, ID: max(h.lastEventID, v.BeforeAudits(hashedAuditEvents))}) {
+	for r := range v.RecordsAfter(state.Key{Type: statev1.Type_TYPE_AUDIT_EVENT, ID: max(h.lastEventID, v.AuditIDBeforeNewest(hashedAuditEvents))}) {
 		h.events, h.lastEventID = append(h.events, hashRecord(r)), r.GetKey().GetId()
 	}
 	h.events = h.events[max(0, len(h.events)-hashedAuditEvents):]

@@ -36,8 +36,8 @@ func (l *cluster) diskHitCounter(name string) func(fault.Effect) {
 	}
 }
 
-// hitsOf returns all hits of the active fault with this ID.
-func (l *cluster) hitsOf(id int) int64 {
+// faultHitCount returns all hits of the active fault with this ID.
+func (l *cluster) faultHitCount(id int) int64 {
 	hits := l.activeFaults[id].hits
 	for _, set := range l.faultSets {
 		hits += set.Hits()[strconv.Itoa(id)]

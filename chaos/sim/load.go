@@ -62,8 +62,8 @@ type load struct {
 	shop      shopAPI
 	gate      gateAPIs
 	private   privateAPI
-	lifetime  clients.Lifetime
-	rechecker *clients.Rechecker
+	lifetime  clients.DNSLimits
+	rechecker *clients.DNSBarrierChecker
 	aliases   []alias
 	// nextAlias is the index of the next alias to change.
 	nextAlias int
@@ -91,7 +91,7 @@ type client struct {
 }
 
 // conn is a client's connection to a node.
-func (l *load) conn(m *member) grpc.ClientConnInterface { return channel{l.cluster, l.p, m.name} }
+func (l *load) conn(m *member) grpc.ClientConnInterface { return grpcChannel{l.cluster, l.p, m.name} }
 
 func (l *load) gatewayClient(m *member) apigatewayv1.ApiGatewayClient {
 	return apigatewayv1.NewApiGatewayClient(l.conn(m))
@@ -125,13 +125,13 @@ func (l *load) startClients(ctx context.Context, seed uint64) *sched.Group {
 		case fault.Node:
 			add("writer", l.writeRandomRegister)
 			add("reader", l.readRandomRegister)
-			add("creator", l.createAPITwice)
-			add("deployer", l.redeployShop)
+			add("creator", l.createAPIAndRetry)
+			add("deployer", l.maybeRedeployShopAPI)
 			add("governor", l.maybeDeployNextPolicies)
-			add("associator", l.toggleAssociation)
+			add("associator", l.toggleEndpointAssociation)
 		case fault.Edge:
-			add("invoker", l.invokeShop)
-			add("guest", l.invokeGate)
+			add("invoker", l.invokeShopAPI)
+			add("guest", l.invokePolicyAPI)
 			add("forger", l.sendForgedRequest)
 			add("insister", l.maybeInvokeWithMinVersion)
 			add("visitor", l.invokePrivateAPI)
@@ -209,7 +209,7 @@ func patchOperations(op, path, value string) []*awsv1.PatchOperation {
 func (l *load) writeRandomRegister(ctx context.Context, c *client, n int) {
 	key := l.registers[c.random.IntN(registerCount)]
 	line := history.Line{Kind: history.Write, Client: c.name, Target: c.target.name, Key: key, Value: fmt.Sprintf("%s-%d", c.name, n)}
-	answered := l.recorder.Call(line)
+	answered := l.recorder.BeginCall(line)
 	var header metadata.MD
 	request := &apigatewayv1.UpdateRestApiRequest{RestApiId: key, PatchOperations: patchOperations("replace", "/description", line.Value)}
 	_, err := l.gatewayClient(c.target).UpdateRestApi(ctx, request, grpc.Header(&header))
@@ -221,7 +221,7 @@ func (l *load) readRandomRegister(ctx context.Context, c *client, _ int) {
 }
 
 func (l *load) readRegister(ctx context.Context, c *client, key string) {
-	answered := l.recorder.Call(history.Line{Kind: history.Read, Client: c.name, Target: c.target.name, Key: key})
+	answered := l.recorder.BeginCall(history.Line{Kind: history.Read, Client: c.name, Target: c.target.name, Key: key})
 	var header metadata.MD
 	got, err := l.gatewayClient(c.target).GetRestApi(ctx, &apigatewayv1.GetRestApiRequest{RestApiId: key}, grpc.Header(&header))
 	answered(func(line *history.Line) {
@@ -230,15 +230,15 @@ func (l *load) readRegister(ctx context.Context, c *client, key string) {
 	})
 }
 
-// createAPITwice creates an API and then retries the same request, as an SDK does after losing a response. The
+// createAPIAndRetry creates an API and then retries the same request, as an SDK does after losing a response. The
 // retry goes to a random node.
-func (l *load) createAPITwice(ctx context.Context, c *client, n int) {
+func (l *load) createAPIAndRetry(ctx context.Context, c *client, n int) {
 	if n%10 != 0 {
 		return
 	}
 	token := fmt.Sprintf("%s-%d", c.name, n)
 	for _, node := range []*member{c.target, l.byName[l.nodes[c.random.IntN(len(l.nodes))]]} {
-		answered := l.recorder.Call(history.Line{Kind: history.Once, Client: c.name, Target: node.name, Key: token})
+		answered := l.recorder.BeginCall(history.Line{Kind: history.Once, Client: c.name, Target: node.name, Key: token})
 		var header metadata.MD
 		out := metadata.NewOutgoingContext(ctx, metadata.Pairs(envelope.Invocation, token))
 		made, err := l.gatewayClient(node).CreateRestApi(out, &apigatewayv1.CreateRestApiRequest{Name: &token}, grpc.Header(&header))
@@ -319,8 +319,8 @@ func (l *load) getFromEdge(
 	return got, nil
 }
 
-func (l *load) invokeShop(ctx context.Context, c *client, _ int) {
-	answered := l.recorder.Call(history.Line{Kind: history.Invoke, Client: c.name, Target: c.target.name, Key: "deployment/" + l.shop.id})
+func (l *load) invokeShopAPI(ctx context.Context, c *client, _ int) {
+	answered := l.recorder.BeginCall(history.Line{Kind: history.Invoke, Client: c.name, Target: c.target.name, Key: "deployment/" + l.shop.id})
 	resp, err := l.getFromEdge(ctx, c.target, publicClientAddr, netip.Addr{}, l.shop.id+".execute-api."+region+".amazonaws.com", nil)
 	answered(func(line *history.Line) {
 		if err != nil {
@@ -340,10 +340,10 @@ func (l *load) invokeShop(ctx context.Context, c *client, _ int) {
 	})
 }
 
-// invokeGate calls the two gate APIs in turn, and records whether the request was allowed.
-func (l *load) invokeGate(ctx context.Context, c *client, n int) {
+// invokePolicyAPI calls the two gate APIs in turn, and records whether the request was allowed.
+func (l *load) invokePolicyAPI(ctx context.Context, c *client, n int) {
 	api := l.gate.ids[n%2]
-	answered := l.recorder.Call(history.Line{Kind: history.Enter, Client: c.name, Target: c.target.name, Key: "policy/" + api})
+	answered := l.recorder.BeginCall(history.Line{Kind: history.Enter, Client: c.name, Target: c.target.name, Key: "policy/" + api})
 	resp, err := l.getFromEdge(ctx, c.target, publicClientAddr, netip.Addr{}, api+".execute-api."+region+".amazonaws.com", nil)
 	answered(func(line *history.Line) {
 		if err != nil {
@@ -370,7 +370,7 @@ func (l *load) sendForgedRequest(ctx context.Context, c *client, n int) {
 	if n%5 != 0 {
 		return
 	}
-	answered := l.recorder.Call(history.Line{Kind: history.Forge, Client: c.name, Target: c.target.name, Key: l.private.api})
+	answered := l.recorder.BeginCall(history.Line{Kind: history.Forge, Client: c.name, Target: c.target.name, Key: l.private.api})
 	resp, err := l.getFromEdge(ctx, c.target, publicClientAddr, netip.Addr{}, l.private.host(), http.Header{
 		"X-Forwarded-For": {"10.0.0.5"}, "X-Amzn-Vpce-Id": {l.private.endpoint}, "X-Amzn-Vpc-Id": {"vpc-0123456789abcdef0"},
 		"X-Apigw-Api-Id": {l.private.api}, "X-Postern-Source-Vpce": {l.private.endpoint},
@@ -390,7 +390,7 @@ func (l *load) sendForgedRequest(ctx context.Context, c *client, n int) {
 // invokePrivateAPI calls the private API from its VPC. Any edge may respond, because all edges listen on the
 // endpoint's address, and the kernel chooses one.
 func (l *load) invokePrivateAPI(ctx context.Context, c *client, _ int) {
-	answered := l.recorder.Call(history.Line{Kind: history.Invoke, Client: c.name, Target: history.Edges, Key: "private/" + l.private.api})
+	answered := l.recorder.BeginCall(history.Line{Kind: history.Invoke, Client: c.name, Target: history.Edges, Key: "private/" + l.private.api})
 	var listening []*member
 	for _, m := range l.members {
 		if m.edge != nil && m.edge.edge.Table() != nil {
@@ -431,7 +431,7 @@ func (l *load) resolveSampleName(ctx context.Context, c *client, n int) {
 		// Query this name often enough that it stays cached.
 		name = l.aliasHost(l.aliases[0])
 	}
-	l.lookUp(ctx, c, name)
+	l.resolveAndRecord(ctx, c, name)
 }
 
 // resolveChangingName queries the names that the load adds and removes, to see when each change becomes visible.
@@ -441,14 +441,14 @@ func (l *load) resolveChangingName(ctx context.Context, c *client, n int) {
 	const queries = 8
 	for i := range queries {
 		if i == 0 || i%2 == 1 {
-			l.lookUp(ctx, c, l.aliasHost(l.aliases[clients.ChangingNameIndex(queries*n+i, l.nextAlias)]))
+			l.resolveAndRecord(ctx, c, l.aliasHost(l.aliases[clients.ChangingNameIndex(queries*n+i, l.nextAlias)]))
 		}
 	}
 }
 
-// lookUp queries a DNS server for a name.
-func (l *load) lookUp(ctx context.Context, c *client, name string) {
-	answered := l.recorder.Call(history.Line{Kind: history.Resolve, Client: c.name, Target: c.target.name, Key: name})
+// resolveAndRecord queries a DNS server for a name.
+func (l *load) resolveAndRecord(ctx context.Context, c *client, name string) {
+	answered := l.recorder.BeginCall(history.Line{Kind: history.Resolve, Client: c.name, Target: c.target.name, Key: name})
 	ctx, cancel := sched.WithTimeout(ctx, l.p, 2*time.Second, nil)
 	defer cancel()
 	var address string

@@ -16,7 +16,7 @@ func (l *load) maybeInvokeWithMinVersion(ctx context.Context, c *client, n int) 
 		return
 	}
 	line, demand := clients.NewMinVersionRequest(c.name, c.target.name, l.shop.id, l.shop.acknowledged)
-	answered := l.recorder.Call(line)
+	answered := l.recorder.BeginCall(line)
 	resp, err := l.getFromEdge(ctx, c.target, publicClientAddr, netip.Addr{}, l.shop.id+".execute-api."+region+".amazonaws.com", demand)
 	answered(func(line *history.Line) {
 		if err != nil {

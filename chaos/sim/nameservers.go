@@ -42,7 +42,7 @@ func (b *faultInjector) callAnyNode(ctx context.Context, do func(context.Context
 	for range 10 {
 		for _, name := range b.nodes {
 			one, cancel := sched.WithTimeout(ctx, b.clients, requestTimeout, nil)
-			err = do(one, adminv1.NewAdminClient(channel{b.cluster, b.clients, name}))
+			err = do(one, adminv1.NewAdminClient(grpcChannel{b.cluster, b.clients, name}))
 			cancel()
 			if err == nil {
 				return nil

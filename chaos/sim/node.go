@@ -39,7 +39,7 @@ import (
 type node struct {
 	cluster   *cluster
 	p         *process
-	consensus *consensus
+	consensus *raftNode
 	rpc       *rpc.Server
 	barrier   *publish.Barrier
 	publisher *publish.Publisher
@@ -50,14 +50,14 @@ type node struct {
 
 func (l *cluster) startNode(m *member) error {
 	p := m.process
-	c, err := newConsensus(l, p, m.disk, l.nodes)
+	c, err := newRaftNode(l, p, m.disk, l.nodes)
 	if err != nil {
 		return err
 	}
 	n := &node{cluster: l, p: p, consensus: c, faults: fault.NewSet(m.name)}
 	l.faultSets = append(l.faultSets, n.faults)
 	n.writes = service.Config{Cluster: c, Now: p.wallClock, Rand: l.randomReader(), Sched: p, FaultHit: l.countDNSFaultHit}.WithDefaults()
-	peer := func(name string) (grpc.ClientConnInterface, error) { return channel{l, p, name}, nil }
+	peer := func(name string) (grpc.ClientConnInterface, error) { return grpcChannel{l, p, name}, nil }
 	n.rpc = rpc.New(rpc.Config{
 		Leadership: c,
 		Peer:       peer,
@@ -123,7 +123,7 @@ func (n *node) leaderConn() (conn grpc.ClientConnInterface, self bool) {
 	if id == "" {
 		return nil, false
 	}
-	return channel{n.cluster, n.p, id}, false
+	return grpcChannel{n.cluster, n.p, id}, false
 }
 
 func (n *node) registerPlaces(ctx context.Context, req *adminv1.RegisterPlacesRequest) error {
@@ -158,7 +158,7 @@ func (n *node) monitorLeaderContact(ctx context.Context) {
 		_, err := n.consensus.LatestIndex(asking)
 		cancel()
 		n.cutOff = err != nil
-		n.publisher.SetCutOff(n.cutOff)
+		n.publisher.SetLeaderContactLost(n.cutOff)
 		pause := contactInterval
 		if id, _ := n.consensus.Leader(); err != nil && id != "" {
 			pause /= 10
@@ -180,7 +180,7 @@ func (n *node) runExpiryLoop(ctx context.Context) {
 		// If this fails, the next attempt may succeed.
 		_, _ = dnschange.Forget(attempt, forgetting)
 		if i%int(tokenCleanupInterval/dnsCleanupInterval) == 0 {
-			_ = service.ClearTokens(attempt, n.writes)
+			_ = service.DeleteExpiredResponses(attempt, n.writes)
 		}
 		cancel()
 	}
@@ -216,7 +216,7 @@ func (n *node) serveStream(method string, s grpc.ServerStream) error {
 // membership gives the admin service the list of raft members, which is fixed in a simulation.
 type membership struct {
 	admin.Membership
-	consensus *consensus
+	consensus *raftNode
 }
 
 func (m membership) IsLeader() bool               { return m.consensus.IsLeader() }

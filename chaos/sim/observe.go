@@ -25,11 +25,11 @@ var (
 // observeCluster monitors the cluster, and records the current leader, the version of each edge and DNS server,
 // and the state hash of each node.
 func (l *load) observeCluster(ctx context.Context) {
-	l.recorder.event(l.lifetime.Added(l.shop.id + ".execute-api." + region + ".amazonaws.com"))
-	l.recorder.event(l.lifetime.Clock())
+	l.recorder.addEvent(l.lifetime.NameAddedLine(l.shop.id + ".execute-api." + region + ".amazonaws.com"))
+	l.recorder.addEvent(l.lifetime.ClockSpeedLine())
 	for _, m := range l.members {
 		if bound := stalenessBoundOf(m.name); bound > 0 {
-			l.recorder.event(history.Line{Kind: history.Bound, Target: m.name, Within: bound.Microseconds()})
+			l.recorder.addEvent(history.Line{Kind: history.Bound, Target: m.name, Within: bound.Microseconds()})
 		}
 	}
 	leader, known := "", false
@@ -38,13 +38,13 @@ func (l *load) observeCluster(ctx context.Context) {
 	for ctx.Err() == nil {
 		if now := l.leaderName(); now != leader || !known {
 			leader, known = now, true
-			l.recorder.event(history.Line{Kind: history.Leader, Target: leader})
+			l.recorder.addEvent(history.Line{Kind: history.Leader, Target: leader})
 		}
 		if m := l.runningMember(leader); m != nil {
 			for _, p := range m.node.barrier.Places(m.consensus.store.View()) {
 				if p.GetVersion() > versions[p.GetId()] {
 					versions[p.GetId()] = p.GetVersion()
-					l.recorder.event(history.Line{Kind: history.Place, Target: p.GetId(), Version: p.GetVersion()})
+					l.recorder.addEvent(history.Line{Kind: history.Place, Target: p.GetId(), Version: p.GetVersion()})
 				}
 			}
 		}
@@ -63,7 +63,7 @@ func (l *load) recordStateHashes() {
 	for _, name := range l.nodes {
 		if m := l.runningMember(name); m != nil && !m.process.paused {
 			version, value := l.hashers[name].hash(m.consensus.store)
-			l.recorder.event(history.Line{Kind: history.State, Target: name, Version: version, Value: value})
+			l.recorder.addEvent(history.Line{Kind: history.State, Target: name, Version: version, Value: value})
 		}
 	}
 }
@@ -76,7 +76,7 @@ func (l *load) runBarrierWaits(ctx context.Context) {
 			l.p.Wait(ctx, sched.Forever, l.resumed)
 		}
 		one, cancel := sched.WithTimeout(ctx, l.p, requestTimeout, nil)
-		answered := l.recorder.Call(history.Line{Kind: history.Wait, Client: "waiter", Target: history.Edges})
+		answered := l.recorder.BeginCall(history.Line{Kind: history.Wait, Client: "waiter", Target: history.Edges})
 		rested := l.isIdle() && l.inFlight == 0
 		version, err := l.waitForNewestVersionAt(one, l.byName[l.nodes[n%len(l.nodes)]], edgesOnlyKinds)
 		cancel()
@@ -98,7 +98,7 @@ func (l *load) recordConvergence(ctx context.Context, atMost time.Duration, plac
 	if len(places) < len(allPlaceKinds) {
 		line.Target = history.Edges
 	}
-	answered := l.recorder.Call(line)
+	answered := l.recorder.BeginCall(line)
 	version, err := l.waitForNewestVersion(ctx, places)
 	answered(func(line *history.Line) {
 		if line.Outcome, line.Version = history.OK, version; err != nil {

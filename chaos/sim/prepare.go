@@ -67,7 +67,7 @@ func (l *load) createResources(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if l.lifetime, err = clients.LifetimeBy(committed.GetSettings()); err != nil {
+	if l.lifetime, err = clients.DNSLimitsFor(committed.GetSettings()); err != nil {
 		return err
 	}
 	create := func(name, kind string) (*apigatewayv1.RestApi, error) {
@@ -140,13 +140,13 @@ func (l *load) createResources(ctx context.Context) error {
 		}
 	}
 	l.shop.number = 0
-	l.redeployShop(ctx, &client{name: "deployer", target: node}, 0)
+	l.maybeRedeployShopAPI(ctx, &client{name: "deployer", target: node}, 0)
 	l.maybeDeployNextPolicies(ctx, &client{name: "governor", target: node}, policyDeployOffset)
 	if err := l.createEndpointAndClient(ctx, node); err != nil {
 		return fmt.Errorf("connect the private API: %w", err)
 	}
-	l.rechecker = &clients.Rechecker{Record: l.recorder.Recorder, Resolve: l.resolveInVPC}
-	if err := l.rechecker.Prepare(ctx, l.conn(node)); err != nil {
+	l.rechecker = &clients.DNSBarrierChecker{Record: l.recorder.Recorder, Resolve: l.resolveInVPC}
+	if err := l.rechecker.CreateVPC(ctx, l.conn(node)); err != nil {
 		return fmt.Errorf("prepare the check of the barrier in DNS: %w", err)
 	}
 	_, err = l.waitForNewestVersion(ctx, edgesOnlyKinds)
@@ -185,7 +185,7 @@ func (l *load) maybeDeleteOldestDeployment(ctx context.Context, node *member, ap
 	}
 }
 
-func (l *load) redeployShop(ctx context.Context, c *client, n int) {
+func (l *load) maybeRedeployShopAPI(ctx context.Context, c *client, n int) {
 	if n%5 != 0 || l.shop.deploying {
 		return
 	}
@@ -198,7 +198,7 @@ func (l *load) redeployShop(ctx context.Context, c *client, n int) {
 	if err := l.setResponseNumber(ctx, c.target, l.shop.id, l.shop.root, number); err != nil {
 		return
 	}
-	answered := l.recorder.Call(history.Line{
+	answered := l.recorder.BeginCall(history.Line{
 		Kind:   history.Write,
 		Client: c.name,
 		Target: c.target.name,
@@ -260,9 +260,9 @@ func (l *load) createEndpointAndClient(ctx context.Context, node *member) error 
 	return nil
 }
 
-// toggleAssociation associates a private API with the endpoint, or disassociates it. The APIs' other names must
+// toggleEndpointAssociation associates a private API with the endpoint, or disassociates it. The APIs' other names must
 // keep working meanwhile.
-func (l *load) toggleAssociation(ctx context.Context, c *client, n int) {
+func (l *load) toggleEndpointAssociation(ctx context.Context, c *client, n int) {
 	if n%5 != 0 || l.associating {
 		return
 	}
@@ -275,9 +275,9 @@ func (l *load) toggleAssociation(ctx context.Context, c *client, n int) {
 		operation, said = "remove", "removed"
 	} else {
 		// Record the name first, because it may resolve before the response arrives.
-		l.recorder.event(l.lifetime.Added(l.aliasHost(*a)))
+		l.recorder.addEvent(l.lifetime.NameAddedLine(l.aliasHost(*a)))
 	}
-	answered := l.recorder.Call(history.Line{
+	answered := l.recorder.BeginCall(history.Line{
 		Kind:   history.Write,
 		Client: c.name,
 		Target: c.target.name,
@@ -291,7 +291,7 @@ func (l *load) toggleAssociation(ctx context.Context, c *client, n int) {
 	answered(func(line *history.Line) { setOutcome(line, header, err) })
 	if err == nil {
 		if a.associated {
-			l.recorder.event(l.lifetime.Gone(l.aliasHost(*a)))
+			l.recorder.addEvent(l.lifetime.NameRemovedLine(l.aliasHost(*a)))
 		}
 		a.associated = !a.associated
 	}
@@ -327,7 +327,7 @@ func (l *load) deployPolicy(ctx context.Context, c *client, next clients.Policy)
 	if _, err := l.gatewayClient(c.target).UpdateRestApi(ctx, request); err != nil {
 		return false
 	}
-	answered := l.recorder.Call(history.Line{
+	answered := l.recorder.BeginCall(history.Line{
 		Kind:   history.Write,
 		Client: c.name,
 		Target: c.target.name,

@@ -9,7 +9,7 @@ import (
 
 // runDNSBarrierChecker runs the client that tests the barrier in DNS, until ctx ends.
 func (l *load) runDNSBarrierChecker(ctx context.Context) {
-	if l.lifetime.Slow() {
+	if l.lifetime.TooSlowToAwait() {
 		return
 	}
 	for n := 0; l.p.Wait(ctx, waitInterval) != sched.Ended; n++ {
@@ -20,7 +20,7 @@ func (l *load) runDNSBarrierChecker(ctx context.Context) {
 		node := l.byName[l.nodes[n%len(l.nodes)]]
 		step, cancel := sched.WithTimeout(ctx, l.p, requestTimeout, nil)
 		l.inFlight++
-		l.rechecker.Step(step, l.conn(node), func() (uint64, error) { return l.waitForNewestVersionAt(step, node, []string{history.DNS}) })
+		l.rechecker.WriteAndCheck(step, l.conn(node), func() (uint64, error) { return l.waitForNewestVersionAt(step, node, []string{history.DNS}) })
 		l.inFlight--
 		cancel()
 	}

@@ -16,7 +16,7 @@ type recorder struct {
 	logs func(name string) io.Writer
 }
 
-func (r *recorder) event(l history.Line) { r.Event(l) }
+func (r *recorder) addEvent(l history.Line) { r.AddEvent(l) }
 
 // logger returns the logger of a process, whose lines have virtual times.
 func (r *recorder) logger(p *process) *slog.Logger {

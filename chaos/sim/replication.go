@@ -16,7 +16,7 @@ import (
 )
 
 // appendEntry adds an entry to the leader's log.
-func (c *consensus) appendEntry(data []byte) {
+func (c *raftNode) appendEntry(data []byte) {
 	e := entry{c.term, data}
 	index, term := c.lastIndex()+1, c.term
 	c.uncommitted++
@@ -53,7 +53,7 @@ func (s *persistentState) putEntries(index uint64, entries ...entry) {
 const maxEntriesPerMessage = 64
 
 // maybeSendAppend sends a peer its missing entries, one message at a time.
-func (c *consensus) maybeSendAppend(id string) {
+func (c *raftNode) maybeSendAppend(id string) {
 	if c.role != roleLeader || c.sending[id] || c.nextIndex[id] > c.lastIndex() {
 		return
 	}
@@ -90,7 +90,7 @@ func (c *consensus) maybeSendAppend(id string) {
 	if before < c.base {
 		snapshot := c.snapshot
 		base, baseTerm := c.base, c.baseTerm
-		c.send(id, len(snapshot), func(to *consensus) { to.installSnapshot(c, term, snapshot, base, baseTerm, answer) })
+		c.send(id, len(snapshot), func(to *raftNode) { to.installSnapshot(c, term, snapshot, base, baseTerm, answer) })
 		return
 	}
 	entries := slices.Clone(c.log[before-c.base : min(before-c.base+maxEntriesPerMessage, uint64(len(c.log)))])
@@ -99,17 +99,17 @@ func (c *consensus) maybeSendAppend(id string) {
 		bytes += len(e.data)
 	}
 	beforeTerm, commit := c.termOf(before), c.commitIndex
-	c.send(id, bytes, func(to *consensus) { to.handleAppendEntries(c, term, before, beforeTerm, entries, commit, answer) })
+	c.send(id, bytes, func(to *raftNode) { to.handleAppendEntries(c, term, before, beforeTerm, entries, commit, answer) })
 }
 
-func (c *consensus) handleAppendEntries(
-	from *consensus, term, before, beforeTerm uint64, entries []entry, commit uint64, answer func(ok bool, have uint64),
+func (c *raftNode) handleAppendEntries(
+	from *raftNode, term, before, beforeTerm uint64, entries []entry, commit uint64, answer func(ok bool, have uint64),
 ) {
 	if !c.maybeFollowLeader(from, term) {
 		return
 	}
 	reply := func(ok bool, have uint64) {
-		c.send(from.id, headerBytes, func(*consensus) { answer(ok, have) })
+		c.send(from.id, headerBytes, func(*raftNode) { answer(ok, have) })
 	}
 	if before > c.lastIndex() {
 		reply(false, c.lastIndex())
@@ -137,8 +137,8 @@ func (c *consensus) handleAppendEntries(
 }
 
 // installSnapshot replaces this node's state and log with a raft snapshot from the leader.
-func (c *consensus) installSnapshot(
-	from *consensus, term uint64, snapshot []byte, base, baseTerm uint64, answer func(ok bool, have uint64),
+func (c *raftNode) installSnapshot(
+	from *raftNode, term uint64, snapshot []byte, base, baseTerm uint64, answer func(ok bool, have uint64),
 ) {
 	if !c.maybeFollowLeader(from, term) || base <= c.commitIndex {
 		return
@@ -149,12 +149,12 @@ func (c *consensus) installSnapshot(
 	c.commitIndex, c.appliedIndex = base, base
 	c.persist(func(s *persistentState) { s.snapshot, s.base, s.baseTerm, s.log = snapshot, base, baseTerm, nil }, func() {
 		c.syncedIndex = c.lastIndex()
-		c.send(from.id, headerBytes, func(*consensus) { answer(true, base) })
+		c.send(from.id, headerBytes, func(*raftNode) { answer(true, base) })
 	})
 }
 
 // maybeCommit commits the entries that a majority has on disk.
-func (c *consensus) maybeCommit() {
+func (c *raftNode) maybeCommit() {
 	have := []uint64{c.syncedIndex}
 	for _, id := range c.peers {
 		have = append(have, c.matchIndex[id])
@@ -174,7 +174,7 @@ func (c *consensus) maybeCommit() {
 var placeholderChecksum = []byte{0}
 
 // commitAndApply applies the log up to an index.
-func (c *consensus) commitAndApply(index uint64) {
+func (c *raftNode) commitAndApply(index uint64) {
 	if index <= c.commitIndex {
 		return
 	}
@@ -201,7 +201,7 @@ func (c *consensus) commitAndApply(index uint64) {
 }
 
 // compactLog replaces most of the log by a raft snapshot.
-func (c *consensus) compactLog() {
+func (c *raftNode) compactLog() {
 	var out bytes.Buffer
 	if err := fsm.Write(&out, c.store.View()); err != nil {
 		panic(fmt.Sprintf("%s: write a raft snapshot: %v", c.id, err))
@@ -217,7 +217,7 @@ func (c *consensus) compactLog() {
 }
 
 // flushProposals puts the waiting Txns into an entry, unless too many entries are already in flight.
-func (c *consensus) flushProposals() {
+func (c *raftNode) flushProposals() {
 	for c.role == roleLeader && len(c.queue) > 0 && c.uncommitted < maxUncommittedEntries {
 		batch := c.queue[:min(len(c.queue), maxTxnsPerEntry)]
 		c.queue = c.queue[len(batch):]

@@ -13,10 +13,10 @@ import (
 	"github.com/posternhq/postern/chaos/report"
 )
 
-// RunInto is like Run, but writes the same files as chaos.Run to a new directory. The argument command is
+// RunAndWriteResults is like Run, but writes the same files as chaos.Run to a new directory. The argument command is
 // the command line that repeats the run.
-func RunInto(ctx context.Context, cfg Config, out, command string) (*Result, error) {
-	if err := Check(cfg.Experiment); err != nil {
+func RunAndWriteResults(ctx context.Context, cfg Config, out, command string) (*Result, error) {
+	if err := CheckSupported(cfg.Experiment); err != nil {
 		return nil, err
 	}
 	if err := os.Mkdir(out, 0o700); err != nil {

@@ -22,9 +22,9 @@ type rpcServer interface {
 	serveStream(method string, s grpc.ServerStream) error
 }
 
-// channel simulates a gRPC connection between two processes. Faults treat each call as a separate network
+// grpcChannel simulates a gRPC connection between two processes. Faults treat each call as a separate network
 // connection.
-type channel struct {
+type grpcChannel struct {
 	cluster *cluster
 	from    *process
 	to      string
@@ -32,7 +32,7 @@ type channel struct {
 
 var errUnreachable = status.Error(codes.Unavailable, "connection refused")
 
-func (c channel) connect() (*conn, rpcServer) {
+func (c grpcChannel) connect() (*conn, rpcServer) {
 	m := c.cluster.runningMember(c.to)
 	if m == nil {
 		return nil, nil
@@ -80,7 +80,7 @@ func (l *cluster) roundTrip(ctx context.Context, link *conn, bytes int, serve fu
 }
 
 // Invoke implements grpc.ClientConnInterface.
-func (c channel) Invoke(ctx context.Context, method string, args, reply any, opts ...grpc.CallOption) error {
+func (c grpcChannel) Invoke(ctx context.Context, method string, args, reply any, opts ...grpc.CallOption) error {
 	link, to := c.connect()
 	if link == nil {
 		c.from.Wait(ctx, minLatency)
@@ -113,7 +113,7 @@ func (c channel) Invoke(ctx context.Context, method string, args, reply any, opt
 }
 
 // NewStream implements grpc.ClientConnInterface.
-func (c channel) NewStream(ctx context.Context, _ *grpc.StreamDesc, method string, _ ...grpc.CallOption) (grpc.ClientStream, error) {
+func (c grpcChannel) NewStream(ctx context.Context, _ *grpc.StreamDesc, method string, _ ...grpc.CallOption) (grpc.ClientStream, error) {
 	link, to := c.connect()
 	if link == nil {
 		c.from.Wait(ctx, minLatency)

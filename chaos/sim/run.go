@@ -61,8 +61,8 @@ var (
 	errStuck    = errors.New("nothing happens any more")
 )
 
-// Check returns an error if an experiment cannot be simulated.
-func Check(e *experiment.Experiment) error {
+// CheckSupported returns an error if an experiment cannot be simulated.
+func CheckSupported(e *experiment.Experiment) error {
 	if len(e.Programs) > 0 {
 		return fmt.Errorf("the program %s cannot run in a simulation", e.Programs[0].Name)
 	}
@@ -92,7 +92,7 @@ func Check(e *experiment.Experiment) error {
 // Run runs an experiment on a simulated cluster. It uses only the calling goroutine, so several runs can
 // execute concurrently.
 func Run(ctx context.Context, cfg Config) (*Result, error) {
-	if err := Check(cfg.Experiment); err != nil {
+	if err := CheckSupported(cfg.Experiment); err != nil {
 		return nil, err
 	}
 	or := func(n *int, other int) {
@@ -107,7 +107,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		cfg.Rate = DefaultRate
 	}
 	if cfg.Settings == nil {
-		cfg.Settings = realload.Settings()
+		cfg.Settings = realload.TemporaryClusterSettings()
 	}
 	w := newWorld(cfg.Seed)
 	l := newCluster(w, cfg.Nodes, cfg.Edges, cfg.DNS)
@@ -165,7 +165,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if err := errors.Join(failed, l.recorder.Close()); err != nil {
 		return nil, err
 	}
-	result := chaos.Judge(cfg.Experiment, journal, judges, cfg.Judged)
+	result := chaos.JudgeRun(cfg.Experiment, journal, judges, cfg.Judged)
 	result.Staleness = tracker.Summary()
 	return &Result{Result: *result, Lasted: w.now(), Skipped: w.skipped}, nil
 }
@@ -215,7 +215,7 @@ func runWithLoad(cfg Config, b *faultInjector, clients *load, tracker *staleness
 		return nil, err
 	}
 	places := allPlaceKinds
-	if chaos.DelaysNames(cfg.Experiment) || clients.lifetime.Slow() {
+	if chaos.DelaysDNSChanges(cfg.Experiment) || clients.lifetime.TooSlowToAwait() {
 		places = edgesOnlyKinds
 	}
 	clients.recordConvergence(context.Background(), 2*chaos.Bounds.Converges, places)

@@ -27,11 +27,11 @@ type Search struct {
 	// Experiment returns the experiment for a seed.
 	Experiment func(seed uint64) (*experiment.Experiment, error)
 	// Progress is called now and then, by one goroutine at a time. It may be nil.
-	Progress func(Found)
+	Progress func(SearchResult)
 }
 
-// Found is what a search has found so far.
-type Found struct {
+// SearchResult is what a search has found so far.
+type SearchResult struct {
 	Seeds int
 	// Lasted is the total virtual time of all runs.
 	Lasted time.Duration
@@ -58,10 +58,10 @@ type Failure struct {
 }
 
 // Run tries all seeds, on all CPU cores. An error means that a run could not be executed.
-func (s Search) Run(ctx context.Context) (Found, error) {
+func (s Search) Run(ctx context.Context) (SearchResult, error) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	var found Found
+	var found SearchResult
 	for i := range found.Results {
 		found.Results[i] = map[check.Result]int{}
 	}
@@ -107,7 +107,7 @@ func (s Search) Run(ctx context.Context) (Found, error) {
 }
 
 // Evidence returns the result of a search that was to try the given number of seeds.
-func (f *Found) Evidence(seeds int) evidence.Result {
+func (f *SearchResult) Evidence(seeds int) evidence.Result {
 	var result evidence.Result
 	passes := result.Require("The run of every seed passes")
 	for _, failure := range f.Failed {
@@ -133,7 +133,7 @@ func (f *Found) Evidence(seeds int) evidence.Result {
 	return result
 }
 
-func (f *Found) add(seed uint64, r *Result) {
+func (f *SearchResult) add(seed uint64, r *Result) {
 	f.Seeds++
 	f.Lasted += r.Lasted
 	f.Skipped += r.Skipped

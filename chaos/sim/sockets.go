@@ -11,12 +11,12 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// noNetwork gives processes sockets that never receive anything. Simulated clients call the handlers
+// stubNetwork gives processes sockets that never receive anything. Simulated clients call the handlers
 // directly.
-type noNetwork struct{}
+type stubNetwork struct{}
 
-// noSocket is a socket of noNetwork.
-type noSocket struct {
+// stubSocket is a socket of stubNetwork.
+type stubSocket struct {
 	// PacketConn is nil, because only the methods defined below are called.
 	net.PacketConn
 	address net.Addr
@@ -24,12 +24,12 @@ type noSocket struct {
 	closed  chan struct{}
 }
 
-func newNoSocket(kind, address string) (*noSocket, error) {
+func newStubSocket(kind, address string) (*stubSocket, error) {
 	at, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return nil, err
 	}
-	s := &noSocket{closed: make(chan struct{}), address: net.TCPAddrFromAddrPort(at)}
+	s := &stubSocket{closed: make(chan struct{}), address: net.TCPAddrFromAddrPort(at)}
 	if kind == "udp" {
 		s.address = net.UDPAddrFromAddrPort(at)
 	}
@@ -37,38 +37,38 @@ func newNoSocket(kind, address string) (*noSocket, error) {
 }
 
 // Listen implements netx.Network.
-func (noNetwork) Listen(_ context.Context, _, address string, _ ...netx.Option) (net.Listener, error) {
-	return newNoSocket("tcp", address)
+func (stubNetwork) Listen(_ context.Context, _, address string, _ ...netx.Option) (net.Listener, error) {
+	return newStubSocket("tcp", address)
 }
 
 // ListenPacket implements netx.Network.
-func (noNetwork) ListenPacket(_ context.Context, _, address string, _ ...netx.Option) (net.PacketConn, error) {
-	return newNoSocket("udp", address)
+func (stubNetwork) ListenPacket(_ context.Context, _, address string, _ ...netx.Option) (net.PacketConn, error) {
+	return newStubSocket("udp", address)
 }
 
 var errNoNetwork = errors.New("a simulated process cannot connect to the real network")
 
 // Dial implements netx.Network.
-func (noNetwork) Dial(context.Context, string, string, ...netx.Option) (net.Conn, error) {
+func (stubNetwork) Dial(context.Context, string, string, ...netx.Option) (net.Conn, error) {
 	return nil, errNoNetwork
 }
 
-func (s *noSocket) Accept() (net.Conn, error) {
+func (s *stubSocket) Accept() (net.Conn, error) {
 	<-s.closed
 	return nil, net.ErrClosed
 }
 
-func (s *noSocket) ReadFrom([]byte) (int, net.Addr, error) {
+func (s *stubSocket) ReadFrom([]byte) (int, net.Addr, error) {
 	<-s.closed
 	return 0, nil, net.ErrClosed
 }
 
-func (s *noSocket) Close() error {
+func (s *stubSocket) Close() error {
 	s.once.Do(func() { close(s.closed) })
 	return nil
 }
 
-func (s *noSocket) Addr() net.Addr      { return s.address }
-func (s *noSocket) LocalAddr() net.Addr { return s.address }
+func (s *stubSocket) Addr() net.Addr      { return s.address }
+func (s *stubSocket) LocalAddr() net.Addr { return s.address }
 
-func noCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) { return nil, errNoNetwork }
+func failGetCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) { return nil, errNoNetwork }

@@ -16,8 +16,8 @@ import (
 type termKey struct{}
 
 // Propose implements service.Cluster.
-func (c *consensus) Propose(ctx context.Context, txn *statev1.Txn) (state.Result, error) {
-	if err := state.Check(txn); err != nil {
+func (c *raftNode) Propose(ctx context.Context, txn *statev1.Txn) (state.Result, error) {
+	if err := state.ValidateTxn(txn); err != nil {
 		return state.Result{}, err
 	}
 	if c.role != roleLeader {
@@ -38,7 +38,7 @@ func (c *consensus) Propose(ctx context.Context, txn *statev1.Txn) (state.Result
 }
 
 // ReadView implements service.Cluster.
-func (c *consensus) ReadView(ctx context.Context) (*state.View, error) {
+func (c *raftNode) ReadView(ctx context.Context) (*state.View, error) {
 	ctx, cancel := sched.WithTimeout(ctx, c.p, readTimeout, errNoLeader)
 	defer cancel()
 	index, err := c.LatestIndex(ctx)
@@ -49,7 +49,7 @@ func (c *consensus) ReadView(ctx context.Context) (*state.View, error) {
 }
 
 // WriteView implements service.Cluster.
-func (c *consensus) WriteView(ctx context.Context) (*state.View, func(context.Context) context.Context, error) {
+func (c *raftNode) WriteView(ctx context.Context) (*state.View, func(context.Context) context.Context, error) {
 	if term := c.term; c.role == roleLeader && c.appliedIndex >= c.termStartIndex {
 		return c.store.View(), func(ctx context.Context) context.Context { return context.WithValue(ctx, termKey{}, term) }, nil
 	}
@@ -58,10 +58,10 @@ func (c *consensus) WriteView(ctx context.Context) (*state.View, func(context.Co
 }
 
 // StaleView implements service.Cluster.
-func (c *consensus) StaleView() *state.View { return c.store.View() }
+func (c *raftNode) StaleView() *state.View { return c.store.View() }
 
 // WaitIndex implements service.Cluster.
-func (c *consensus) WaitIndex(ctx context.Context, index uint64) (*state.View, error) {
+func (c *raftNode) WaitIndex(ctx context.Context, index uint64) (*state.View, error) {
 	for {
 		changed := c.store.Watch()
 		if v := c.store.View(); v.Index() >= index {
@@ -75,7 +75,7 @@ func (c *consensus) WaitIndex(ctx context.Context, index uint64) (*state.View, e
 
 // LatestIndex returns an index at or above that of every write acknowledged, by any node,
 // before the call.
-func (c *consensus) LatestIndex(ctx context.Context) (uint64, error) {
+func (c *raftNode) LatestIndex(ctx context.Context) (uint64, error) {
 	for pause := time.Millisecond; ; pause = min(2*pause, 20*time.Millisecond) {
 		if index, ok := c.readIndex(ctx); ok {
 			return index, nil
@@ -86,7 +86,7 @@ func (c *consensus) LatestIndex(ctx context.Context) (uint64, error) {
 	}
 }
 
-func (c *consensus) readIndex(ctx context.Context) (uint64, bool) {
+func (c *raftNode) readIndex(ctx context.Context) (uint64, bool) {
 	if c.role == roleLeader {
 		return c.leaderReadIndex(ctx)
 	}
@@ -112,7 +112,7 @@ func (c *consensus) readIndex(ctx context.Context) (uint64, bool) {
 
 // leaderReadIndex returns the log index of the leader's current state. It first waits until a majority has
 // answered heartbeats sent after the call began, which proves that this node is still the leader.
-func (c *consensus) leaderReadIndex(ctx context.Context) (uint64, bool) {
+func (c *raftNode) leaderReadIndex(ctx context.Context) (uint64, bool) {
 	term := c.term
 	ctx, cancel := sched.WithTimeout(ctx, c.p, 2*electionTimeout, nil)
 	defer cancel()
@@ -144,19 +144,19 @@ func (c *consensus) leaderReadIndex(ctx context.Context) (uint64, bool) {
 }
 
 // IsLeader implements rpc.Leadership.
-func (c *consensus) IsLeader() bool { return c.role == roleLeader }
+func (c *raftNode) IsLeader() bool { return c.role == roleLeader }
 
 // Leader implements rpc.Leadership. The address of a node is its name.
-func (c *consensus) Leader() (id, address string) { return c.leader, c.leader }
+func (c *raftNode) Leader() (id, address string) { return c.leader, c.leader }
 
 // LeadershipChanged implements rpc.Leadership.
-func (c *consensus) LeadershipChanged() <-chan struct{} { return c.leadershipChanged }
+func (c *raftNode) LeadershipChanged() <-chan struct{} { return c.leadershipChanged }
 
 // Term returns the current term.
-func (c *consensus) Term() uint64 { return c.term }
+func (c *raftNode) Term() uint64 { return c.term }
 
 // handlePeerExit is called when another node's process has exited and its connections have closed.
-func (c *consensus) handlePeerExit(id string) {
+func (c *raftNode) handlePeerExit(id string) {
 	if c.leader == id && c.role == roleFollower {
 		c.leader = ""
 		c.lastLeaderContact = 0

@@ -26,7 +26,7 @@ var immediateRecordTypes = []string{
 }
 
 // onlyImmediateCommits reports whether no commit can have a delayed effect, unless a cache delays it.
-func (c *Change) onlyImmediateCommits() bool {
+func (c *ChangeTracker) onlyImmediateCommits() bool {
 	for _, commit := range c.commits {
 		if slices.ContainsFunc(commit.Values, func(record string) bool { return !slices.Contains(immediateRecordTypes, record) }) {
 			return false
@@ -36,7 +36,7 @@ func (c *Change) onlyImmediateCommits() bool {
 }
 
 // affectingCommits returns the commits that can affect an edge, or else the first commit.
-func (c *Change) affectingCommits() []history.Line {
+func (c *ChangeTracker) affectingCommits() []history.Line {
 	affecting := slices.DeleteFunc(slices.Clone(c.commits), func(l history.Line) bool {
 		return !slices.ContainsFunc(l.Values, func(record string) bool { return !slices.Contains(undeployedRecordTypes, record) })
 	})
@@ -52,7 +52,7 @@ func (c *Change) affectingCommits() []history.Line {
 // A command such as `terraform apply` makes many commits. The responses narrow the cause down to the versions
 // after the newest one with that answer. Among these, the function takes the earliest that can affect an edge,
 // so that the window is never too short.
-func (c *Change) newCauseFinder(compared func(answer) answer) func(answer) history.Line {
+func (c *ChangeTracker) newCauseFinder(compared func(answer) answer) func(answer) history.Line {
 	lastVersion := map[answer]uint64{}
 	for _, s := range c.edges {
 		for _, one := range *s {
@@ -79,7 +79,7 @@ func (c *Change) newCauseFinder(compared func(answer) answer) func(answer) histo
 }
 
 // answerEndedBefore reports whether some edge had stopped giving an answer for good before the edge had a version.
-func (c *Change) answerEndedBefore(version uint64, a answer, compared func(answer) answer) bool {
+func (c *ChangeTracker) answerEndedBefore(version uint64, a answer, compared func(answer) answer) bool {
 	for _, s := range c.edges {
 		for i, one := range slices.Backward(*s) {
 			if compared(one.answer) == a {
@@ -95,7 +95,7 @@ func (c *Change) answerEndedBefore(version uint64, a answer, compared func(answe
 
 // commitTime returns the earliest time at which a commit is known to have happened. An edge's response can
 // prove a commit before the control plane reports it.
-func (c *Change) commitTime(commit history.Line) int64 {
+func (c *ChangeTracker) commitTime(commit history.Line) int64 {
 	at := commit.Return
 	for _, s := range c.edges {
 		for _, one := range *s {
@@ -110,7 +110,7 @@ func (c *Change) commitTime(commit history.Line) int64 {
 
 // doubtAboutCause says why something other than the command's commits may have caused the edges' new answer. It returns
 // an empty string if there is no such doubt.
-func (c *Change) doubtAboutCause(old, fresh answer, isNew func(answer) bool) string {
+func (c *ChangeTracker) doubtAboutCause(old, fresh answer, isNew func(answer) bool) string {
 	var early, withCommit bool
 	for _, s := range c.edges {
 		i := slices.IndexFunc(*s, func(one sample) bool { return isNew(one.answer) })
@@ -152,7 +152,7 @@ func (c *Change) doubtAboutCause(old, fresh answer, isNew func(answer) bool) str
 
 // mayBeDelayed reports whether an edge that has a commit can need more time to give the new answer. It can have cached a
 // response or an authorizer's result, or a function can still run its old code.
-func (c *Change) mayBeDelayed(fresh answer) bool {
+func (c *ChangeTracker) mayBeDelayed(fresh answer) bool {
 	isFunction := func(record string) bool { return strings.HasPrefix(record, "function") }
 	changesFunction := slices.ContainsFunc(c.commits, func(l history.Line) bool { return slices.ContainsFunc(l.Values, isFunction) })
 	return c.config.cachesAnswers() || fresh.decision == history.Denied || changesFunction

@@ -11,8 +11,8 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 )
 
-// Change collects the history of one command's effect on an API. It is safe for concurrent use.
-type Change struct {
+// ChangeTracker collects the history of one command's effect on an API. It is safe for concurrent use.
+type ChangeTracker struct {
 	// interval is the time between two samples at one place.
 	interval time.Duration
 	expected Expectation
@@ -26,10 +26,10 @@ type Change struct {
 	commits []history.Line
 	request string
 	// edges holds the responses of each edge, and names holds the answers for each name at each DNS server.
-	edges map[string]*series
-	names map[string]map[string]*series
+	edges map[string]*sampleSeries
+	names map[string]map[string]*sampleSeries
 	// connections holds the attempts to open a connection, for each address of the VPC endpoint.
-	connections map[string]*series
+	connections map[string]*sampleSeries
 	// progress holds the latest Progress line for each name that the command changed.
 	progress map[string]history.Line
 	clock    dnsClock
@@ -84,10 +84,10 @@ type sample struct {
 	answer
 }
 
-// series contains the samples of one question at one place, in the order in which they were sent.
-type series []sample
+// sampleSeries contains the samples of one question at one place, in the order in which they were sent.
+type sampleSeries []sample
 
-func (s *series) add(l history.Line, a answer) {
+func (s *sampleSeries) add(l history.Line, a answer) {
 	i := len(*s)
 	for i > 0 && (*s)[i-1].sent > l.Call {
 		i--
@@ -100,29 +100,29 @@ func (s *series) add(l history.Line, a answer) {
 }
 
 // receivedBefore returns the samples at the beginning that were received before a time.
-func (s series) receivedBefore(at int64) series {
+func (s sampleSeries) receivedBefore(at int64) sampleSeries {
 	if i := slices.IndexFunc(s, func(one sample) bool { return one.received >= at }); i >= 0 {
 		return s[:i]
 	}
 	return s
 }
 
-func (s series) last() sample { return s[len(s)-1] }
+func (s sampleSeries) last() sample { return s[len(s)-1] }
 
-// NewChange returns a Change for a history that samples each place at the given interval. The argument
+// NewChangeTracker returns a ChangeTracker for a history that samples each place at the given interval. The argument
 // edges lists the edges that are expected to respond.
-func NewChange(interval time.Duration, edges []string, expected Expectation) *Change {
-	c := &Change{
+func NewChangeTracker(interval time.Duration, edges []string, expected Expectation) *ChangeTracker {
+	c := &ChangeTracker{
 		interval:    interval,
 		expected:    expected,
 		started:     never,
-		edges:       map[string]*series{},
-		names:       map[string]map[string]*series{},
-		connections: map[string]*series{},
+		edges:       map[string]*sampleSeries{},
+		names:       map[string]map[string]*sampleSeries{},
+		connections: map[string]*sampleSeries{},
 		progress:    map[string]history.Line{},
 	}
 	for _, id := range edges {
-		c.edges[id] = &series{}
+		c.edges[id] = &sampleSeries{}
 	}
 	return c
 }
@@ -131,7 +131,7 @@ func NewChange(interval time.Duration, edges []string, expected Expectation) *Ch
 const never = 1 << 62
 
 // Add adds the next line of the history.
-func (c *Change) Add(l history.Line) {
+func (c *ChangeTracker) Add(l history.Line) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.now = max(c.now, l.Return)
@@ -154,7 +154,7 @@ func (c *Change) Add(l history.Line) {
 		c.addConnection(l)
 	case history.Resolve:
 		if c.names[l.Key] == nil {
-			c.names[l.Key] = map[string]*series{}
+			c.names[l.Key] = map[string]*sampleSeries{}
 		}
 		if s := seriesOf(c.names[l.Key], l.Target); l.Outcome == history.OK {
 			s.add(l, answer{text: dnsAnswer(l)})
@@ -162,9 +162,9 @@ func (c *Change) Add(l history.Line) {
 	}
 }
 
-func seriesOf(places map[string]*series, place string) *series {
+func seriesOf(places map[string]*sampleSeries, place string) *sampleSeries {
 	if places[place] == nil {
-		places[place] = &series{}
+		places[place] = &sampleSeries{}
 	}
 	return places[place]
 }
@@ -179,9 +179,9 @@ func dnsAnswer(l history.Line) string {
 	return l.Code
 }
 
-// Unmeasurable says why the responses before the command allow no measurement, or returns an empty string. Each edge
+// WhyUnmeasurable says why the responses before the command allow no measurement, or returns an empty string. Each edge
 // must always have given the same status, and that answer must differ from the expected one.
-func (c *Change) Unmeasurable() string {
+func (c *ChangeTracker) WhyUnmeasurable() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(c.edges)) {
@@ -199,35 +199,35 @@ func (c *Change) Unmeasurable() string {
 	return ""
 }
 
-// Configure sets what the configuration says about the command's effect. The command must have ended.
-func (c *Change) Configure(config Configuration) {
+// SetConfiguration sets what the configuration says about the command's effect. The command must have ended.
+func (c *ChangeTracker) SetConfiguration(config Configuration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.config = config
 }
 
 // Result returns the result so far. The command must have ended, and all its commits must have been added.
-func (c *Change) Result() Result {
+func (c *ChangeTracker) Result() Result {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := Result{Commits: len(c.commits), Questions: []Question{}, expected: c.expected}
 	if len(c.commits) == 0 {
 		return r
 	}
-	connections := c.connectionsQuestion()
-	r.Questions = append(r.Questions, c.requestQuestion(connections.Changed))
+	connections := c.measureConnectionWindows()
+	r.Questions = append(r.Questions, c.measureRequestWindows(connections.Changed))
 	if len(c.connections) > 0 {
 		r.Questions = append(r.Questions, connections)
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.names)) {
-		r.Questions = append(r.Questions, c.nameQuestion(name))
+		r.Questions = append(r.Questions, c.measureDNSWindows(name))
 	}
 	return r
 }
 
 // oldAnswers returns each place's last answer before the command. A place that gave none gets the answer of
 // another place. The map is empty if no place gave one.
-func (c *Change) oldAnswers(places map[string]*series) map[string]answer {
+func (c *ChangeTracker) oldAnswers(places map[string]*sampleSeries) map[string]answer {
 	old := map[string]answer{}
 	var other answer
 	for _, id := range slices.Backward(slices.Sorted(maps.Keys(places))) {

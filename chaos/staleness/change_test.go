@@ -54,18 +54,18 @@ func committed(ms int64, version uint64, record string) history.Line {
 	return event(ms, history.Line{Kind: history.Commit, Key: "write", Version: version, Values: []string{record}})
 }
 
-func play(places map[string]behavior, events ...history.Line) *Change {
+func play(places map[string]behavior, events ...history.Line) *ChangeTracker {
 	return playFor(testLength, Expectation{}, places, events...)
 }
 
-func playFor(length int, expected Expectation, places map[string]behavior, events ...history.Line) *Change {
+func playFor(length int, expected Expectation, places map[string]behavior, events ...history.Line) *ChangeTracker {
 	var edges []string
 	for id := range places {
 		if strings.HasPrefix(id, "edge") {
 			edges = append(edges, id)
 		}
 	}
-	c := NewChange(testInterval, edges, expected)
+	c := NewChangeTracker(testInterval, edges, expected)
 	c.Add(event(1000, history.Line{Kind: history.Command}))
 	for _, l := range events {
 		c.Add(l)
@@ -234,7 +234,7 @@ func TestChange(t *testing.T) {
 				length *= 2
 			}
 			r := playFor(length, Expectation{}, test.places, test.events...).Result()
-			if w := r.Longest(); time.Duration(w.Old) != test.longest || w.OldAnswers != test.answers {
+			if w := r.LongestWindow(); time.Duration(w.Old) != test.longest || w.OldAnswers != test.answers {
 				t.Errorf("the longest window is %+v, want %v with %d old answers", w, test.longest, test.answers)
 			}
 			wantVerdict(t, r.Judge(new(4*time.Second)), test.code, test.says)
@@ -251,18 +251,18 @@ func wantVerdict(t *testing.T, got evidence.Result, code int, says string) {
 
 func TestUnmeasurableBaseline(t *testing.T) {
 	places := map[string]behavior{"edge1": switching(500, served(200, 1, ""), served(403, 1, ""))}
-	if why := play(places).Unmeasurable(); !strings.Contains(why, "edge1 responded with both 200 allowed and 403 denied") {
+	if why := play(places).WhyUnmeasurable(); !strings.Contains(why, "edge1 responded with both 200 allowed and 403 denied") {
 		t.Errorf("a varying answer: Unmeasurable() = %q", why)
 	}
 	places["edge1"] = switching(0, history.Line{}, served(403, 1, ""))
-	if why := playFor(testLength, Expectation{Status: 403}, places).Unmeasurable(); !strings.Contains(why, "already responds with 403") {
+	if why := playFor(testLength, Expectation{Status: 403}, places).WhyUnmeasurable(); !strings.Contains(why, "already responds with 403") {
 		t.Errorf("an expected old answer: Unmeasurable() = %q", why)
 	}
 }
 
 func TestChartEscapesText(t *testing.T) {
 	r := Result{Questions: []Question{{Text: "GET /<b>", Changed: true, Windows: []Window{{Place: "edge1", State: Changed, Old: 1e9, NewAfter: 2e9}}}}}
-	if svg := r.Chart(nil); strings.Contains(svg, "<b>") || !strings.Contains(svg, "GET /&lt;b&gt;") {
+	if svg := r.RenderSVG(nil); strings.Contains(svg, "<b>") || !strings.Contains(svg, "GET /&lt;b&gt;") {
 		t.Errorf("the chart does not escape the request:\n%s", svg)
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/posternhq/postern/internal/display/chart"
 )
 
-// Chart draws the windows as an SVG. Each question that changed gets a panel, with one bar for each place.
+// RenderSVG draws the windows as an SVG. Each question that changed gets a panel, with one bar for each place.
 // The bound is nil if the user gave none.
-func (r Result) Chart(bound *time.Duration) string {
+func (r Result) RenderSVG(bound *time.Duration) string {
 	var panels []chart.Panel
 	for _, q := range r.Questions {
 		if q.Changed {
@@ -20,7 +20,7 @@ func (r Result) Chart(bound *time.Duration) string {
 }
 
 func (q Question) chartPanel(bound *time.Duration) chart.Panel {
-	p := chart.Panel{Title: q.Text, Subtitle: q.Cause(), Span: time.Duration(q.Resolution)}
+	p := chart.Panel{Title: q.Text, Subtitle: q.DescribeCause(), Span: time.Duration(q.Resolution)}
 	if q.DNS && q.DNSSpeed != 1 {
 		p.Clock = ", on the DNS clock"
 	}
@@ -50,7 +50,7 @@ func (w Window) chartNote() string {
 	return fmt.Sprintf("%s after %v", w.State, w.Old)
 }
 
-// Cause describes the commit from which a question's times are counted.
-func (q Question) Cause() string {
+// DescribeCause describes the commit from which a question's times are counted.
+func (q Question) DescribeCause() string {
 	return fmt.Sprintf("committed by %s as version %d; sampled every %v", q.Operation, q.Version, q.Resolution)
 }

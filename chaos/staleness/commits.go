@@ -66,7 +66,7 @@ func (l *commitLog) recordCommitsDuring(ctx context.Context, command func() erro
 	following, stop := context.WithCancel(ctx)
 	defer stop()
 	followed := make(chan error, 1)
-	l.record.Event(history.Line{Kind: history.Command})
+	l.record.AddEvent(history.Line{Kind: history.Command})
 	go func() { followed <- l.tailAuditLog(following, &ended) }()
 	err := command()
 	ended.Store(l.record.Now())

@@ -16,7 +16,7 @@ const (
 // connectionsText is the Text of the question about new connections.
 const connectionsText = "new connections"
 
-func (c *Change) addConnection(l history.Line) {
+func (c *ChangeTracker) addConnection(l history.Line) {
 	text := answerAccepted
 	if l.Outcome != history.OK {
 		text = answerBlocked
@@ -26,9 +26,9 @@ func (c *Change) addConnection(l history.Line) {
 	seriesOf(c.connections, l.Target).add(l, answer{text: text})
 }
 
-// connectionsQuestion returns the windows of new connections, for each address of the endpoint. The configuration
+// measureConnectionWindows returns the windows of new connections, for each address of the endpoint. The configuration
 // says whether the command has blocked connections, because an edge that is down or slow causes the same failures.
-func (c *Change) connectionsQuestion() Question {
+func (c *ChangeTracker) measureConnectionWindows() Question {
 	q := Question{Text: connectionsText, Resolution: Duration(c.interval)}
 	addresses := slices.Sorted(maps.Keys(c.connections))
 	if len(addresses) == 0 {
@@ -84,7 +84,7 @@ func (c *Change) connectionsQuestion() Question {
 	return q
 }
 
-func (c *Change) sawBlockedConnection() bool {
+func (c *ChangeTracker) sawBlockedConnection() bool {
 	for _, samples := range c.connections {
 		if slices.ContainsFunc(*samples, func(s sample) bool { return s.sent >= c.started && s.text == answerBlocked }) {
 			return true

@@ -54,7 +54,7 @@ func (d *dnsProgress) update(ctx context.Context) error {
 		line := d.progressOf(name, response)
 		if line.Version != 0 && (!changed || !slices.Equal(line.Members, before.Members)) {
 			d.recorded[name] = line
-			d.Record.Event(line)
+			d.Record.AddEvent(line)
 		}
 	}
 	d.informed = true

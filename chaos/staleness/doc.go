@@ -1,6 +1,6 @@
 // Package staleness computes from a history how long old answers outlive the commits that replace them.
 //
-// It has two analyses. Change follows one change that a user makes to their own API, and Measure collects
+// It has two analyses. ChangeTracker follows one change that a user makes to their own API, and Measure collects
 // the history for it: together they implement `postern staleness`. Tracker follows the many changes that an
 // experiment's load makes, and gives their distribution.
 //

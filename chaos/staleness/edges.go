@@ -24,11 +24,11 @@ type replacement struct {
 	known bool
 }
 
-// requestQuestion returns the windows of the HTTP request. The argument blocked is true if the command has blocked
+// measureRequestWindows returns the windows of the HTTP request. The argument blocked is true if the command has blocked
 // connections.
-func (c *Change) requestQuestion(blocked bool) Question {
+func (c *ChangeTracker) measureRequestWindows(blocked bool) Question {
 	old := c.oldAnswers(c.edges)
-	next := c.findReplacement(old)
+	next := c.findNewAnswer(old)
 	expecting := c.expected.describesResponse()
 	q := Question{Text: c.request, Resolution: Duration(c.interval)}
 	ids := slices.Sorted(maps.Keys(c.edges))
@@ -97,13 +97,13 @@ func (c *Change) requestQuestion(blocked bool) Question {
 	return q
 }
 
-func (c *Change) lastCommitVersion() uint64 { return c.commits[len(c.commits)-1].Version }
+func (c *ChangeTracker) lastCommitVersion() uint64 { return c.commits[len(c.commits)-1].Version }
 
-// findReplacement looks for the new answer at the edges that have the command's newest version.
+// findNewAnswer looks for the new answer at the edges that have the command's newest version.
 //
 // It compares bodies only if the status did not change and the body is otherwise constant. A body that contains a
 // timestamp would else look like a new answer while revoked access still works.
-func (c *Change) findReplacement(old map[string]answer) replacement {
+func (c *ChangeTracker) findNewAnswer(old map[string]answer) replacement {
 	next := c.latestDifferentAnswer(old, answer.withoutDigest)
 	if !next.found && !c.expected.describesResponse() && c.bodiesWereConstant() {
 		return c.latestDifferentAnswer(old, func(a answer) answer { return a })
@@ -112,7 +112,7 @@ func (c *Change) findReplacement(old map[string]answer) replacement {
 }
 
 // latestDifferentAnswer finds an edge's latest answer from the newest version that differs from the edge's old answer.
-func (c *Change) latestDifferentAnswer(old map[string]answer, compared func(answer) answer) replacement {
+func (c *ChangeTracker) latestDifferentAnswer(old map[string]answer, compared func(answer) answer) replacement {
 	next := replacement{compared: compared}
 	for _, id := range slices.Sorted(maps.Keys(c.edges)) {
 		samples := *c.edges[id]
@@ -132,7 +132,7 @@ func (c *Change) latestDifferentAnswer(old map[string]answer, compared func(answ
 }
 
 // bodiesWereConstant reports whether each edge always sent the same body before it had any of the command's commits.
-func (c *Change) bodiesWereConstant() bool {
+func (c *ChangeTracker) bodiesWereConstant() bool {
 	for _, s := range c.edges {
 		for _, one := range *s {
 			if one.version < c.commits[0].Version && one.text == (*s)[0].text && one.digest != (*s)[0].digest {

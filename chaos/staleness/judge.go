@@ -34,7 +34,7 @@ func (r Result) Judge(bound *time.Duration) evidence.Result {
 	if bound != nil {
 		r.requireWithinBound(result.Require("No old answer outlives the commit by more than %v", *bound), *bound)
 	}
-	r.addExclusions(&result)
+	r.addCoverageLimits(&result)
 	return result
 }
 
@@ -56,7 +56,7 @@ func (r Result) firstDoubt() string {
 }
 
 func (r Result) describeLongestWindow() string {
-	longest := r.Longest()
+	longest := r.LongestWindow()
 	switch {
 	case longest.Old == 0:
 		return "No request that was sent after the commit got the old answer."
@@ -73,13 +73,13 @@ func (r Result) requireNewAnswers(ends *evidence.Requirement, bound *time.Durati
 	} else {
 		ends.Observe("")
 	}
-	list := func(state State) string { return strings.Join(r.Places(state), ", ") }
+	list := func(state State) string { return strings.Join(r.PlacesInStates(state), ", ") }
 	for _, q := range r.Questions {
 		for _, w := range q.Windows {
 			switch w.State {
 			case Changed, Unchanged:
 			case Unexpected:
-				r.judgeUnexpected(ends, q, w)
+				r.failUnexpectedAnswer(ends, q, w)
 			case Alternating:
 				ends.Miss("Some requests to %s do not get the new answer.", list(Alternating))
 			case StillOld:
@@ -97,7 +97,7 @@ func (r Result) requireNewAnswers(ends *evidence.Requirement, bound *time.Durati
 	}
 }
 
-func (r Result) judgeUnexpected(ends *evidence.Requirement, q Question, w Window) {
+func (r Result) failUnexpectedAnswer(ends *evidence.Requirement, q Question, w Window) {
 	switch {
 	case q.Text == connectionsText:
 		ends.Fail("The network's rules still allow connections to %s.", w.Place)
@@ -130,7 +130,7 @@ func (r Result) requireStableAnswers(stable *evidence.Requirement) {
 		}
 		switch s := q.Stability; {
 		case s == nil || s.stable():
-		case len(r.Places(StillOld, NoResponse, Unexpected)) > 0:
+		case len(r.PlacesInStates(StillOld, NoResponse, Unexpected)) > 0:
 			// Another requirement names the cause, and a longer measurement may not help.
 			stable.Miss("There is no run of new answers.")
 		default:
@@ -164,8 +164,8 @@ func (r Result) requireWithinBound(within *evidence.Requirement, bound time.Dura
 	}
 }
 
-// addExclusions lists what even a complete measurement says nothing about.
-func (r Result) addExclusions(result *evidence.Result) {
+// addCoverageLimits lists what even a complete measurement says nothing about.
+func (r Result) addCoverageLimits(result *evidence.Result) {
 	request := r.Questions[0]
 	result.Exclude("Other requests than %s, and other callers.", request.Text)
 	result.Exclude("An old answer that returns after the measurement, which --for prolongs.")

@@ -102,7 +102,7 @@ func TestJudge(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := playFor(2*testLength, test.expected, test.places, committed(2000, 2, "stage"))
-			c.Configure(test.config)
+			c.SetConfiguration(test.config)
 			wantVerdict(t, c.Result().Judge(nil), test.code, test.says)
 		})
 	}

@@ -21,7 +21,7 @@ import (
 type Measurement struct {
 	// Record is the history. It must pass its lines to Change.
 	Record *history.Recorder
-	Change *Change
+	Change *ChangeTracker
 	Admin  adminv1.AdminClient
 	Edges  *traffic.Client
 	// Servers are asked for each of the Names.
@@ -78,7 +78,7 @@ func (m *Measurement) Run(ctx context.Context) (Result, error) {
 	if !sched.Sleep(ctx, baselineDuration+3*m.Change.interval) {
 		return Result{}, context.Cause(ctx)
 	}
-	if why := m.Change.Unmeasurable(); why != "" {
+	if why := m.Change.WhyUnmeasurable(); why != "" {
 		return Result{}, fmt.Errorf("the command was not run, because %s", why)
 	}
 	if err := log.recordCommitsDuring(ctx, m.Command); err != nil {
@@ -88,7 +88,7 @@ func (m *Measurement) Run(ctx context.Context) (Result, error) {
 	if err != nil {
 		return Result{}, fmt.Errorf("read the configuration after the command: %w", err)
 	}
-	m.Change.Configure(config)
+	m.Change.SetConfiguration(config)
 	return m.waitUntilSettled(ctx, log)
 }
 
@@ -107,7 +107,7 @@ func (m *Measurement) startSamplers(ctx context.Context, running *sync.WaitGroup
 			})
 		})
 	}
-	for _, edge := range m.Edges.Edges() {
+	for _, edge := range m.Edges.EdgeIDs() {
 		start(samplesInFlight, func() history.Line { return m.Edges.Send(ctx, edge) })
 	}
 	for _, address := range m.Addresses {
@@ -131,7 +131,7 @@ func (m *Measurement) waitUntilSettled(ctx context.Context, log *commitLog) (Res
 			return Result{}, err
 		}
 		r := m.Change.Result()
-		if len(r.Waiting()) > 0 || err != nil {
+		if len(r.PlacesAwaitingNewAnswer()) > 0 || err != nil {
 			quiet = time.Now()
 		}
 		elapsed := time.Since(began)
@@ -152,7 +152,7 @@ func (m *Measurement) verdictIsFinal(r Result, elapsed time.Duration) bool {
 	switch {
 	case r.exceedsBound(m.Bound):
 		return true
-	case len(r.Places(Unexpected, Alternating)) == 0:
+	case len(r.PlacesInStates(Unexpected, Alternating)) == 0:
 		return !r.needsMoreSamples()
 	case m.Bound != nil:
 		// A cache of an authorizer may still expire within the bound.

@@ -34,8 +34,8 @@ func (r Result) RequireNames(result *evidence.Result, names []string) {
 	result.Exclude("Requests to the names of --name, which were only resolved.")
 }
 
-// nameQuestion returns the windows of a DNS name.
-func (c *Change) nameQuestion(name string) Question {
+// measureDNSWindows returns the windows of a DNS name.
+func (c *ChangeTracker) measureDNSWindows(name string) Question {
 	places := c.names[name]
 	old := c.oldAnswers(places)
 	progress, changed := c.progress[name]

@@ -110,8 +110,8 @@ func (r Result) Changed() bool {
 	return slices.ContainsFunc(r.Questions, func(q Question) bool { return q.Changed })
 }
 
-// Places returns the sorted ids of the places that are in one of the given states for some question.
-func (r Result) Places(states ...State) []string {
+// PlacesInStates returns the sorted ids of the places that are in one of the given states for some question.
+func (r Result) PlacesInStates(states ...State) []string {
 	var places []string
 	for _, q := range r.Questions {
 		for _, w := range q.Windows {
@@ -124,9 +124,11 @@ func (r Result) Places(states ...State) []string {
 	return slices.Compact(places)
 }
 
-// Waiting returns the places whose new answer is still missing. It omits the places that never responded,
+// PlacesAwaitingNewAnswer returns the places whose new answer is still missing. It omits the places that never responded,
 // because there is no reason to expect a response from them.
-func (r Result) Waiting() []string { return r.Places(StillOld, NoResponse, MayRevert) }
+func (r Result) PlacesAwaitingNewAnswer() []string {
+	return r.PlacesInStates(StillOld, NoResponse, MayRevert)
+}
 
 // needsMoreSamples reports whether a new answer needs more samples to count as stable.
 func (r Result) needsMoreSamples() bool {
@@ -135,11 +137,11 @@ func (r Result) needsMoreSamples() bool {
 
 // exceedsBound reports whether an old answer has lasted for longer than a bound. The bound is nil if there is none.
 func (r Result) exceedsBound(bound *time.Duration) bool {
-	return bound != nil && time.Duration(r.Longest().Old) > *bound
+	return bound != nil && time.Duration(r.LongestWindow().Old) > *bound
 }
 
-// Longest returns the longest window.
-func (r Result) Longest() (longest Window) {
+// LongestWindow returns the longest window.
+func (r Result) LongestWindow() (longest Window) {
 	for _, q := range r.Questions {
 		for _, w := range q.Windows {
 			if w.Old > longest.Old {

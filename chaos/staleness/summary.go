@@ -84,15 +84,15 @@ func (p *Place) merge(other *Place) {
 // Quantile returns the commit-to-visible time that the given fraction of the commits did not exceed.
 func (p *Place) Quantile(fraction float64) Duration { return Duration(p.Visible.Quantile(fraction)) }
 
-// LowerBound reports whether the place's true times are longer than those in Visible, because the load stopped
+// IsLowerBound reports whether the place's true times are longer than those in Visible, because the load stopped
 // asking before a slow change had become visible.
-func (p *Place) LowerBound() bool {
+func (p *Place) IsLowerBound() bool {
 	return p.Overwritten > 0 || p.longestOpen > 0 && p.longestOpen == p.Visible.Quantile(1)
 }
 
-// Revoked returns the edge at which revoked access kept working for the longest time. It returns nil if no
+// SlowestToRevoke returns the edge at which revoked access kept working for the longest time. It returns nil if no
 // access was revoked.
-func (s Summary) Revoked() (longest *Place) {
+func (s Summary) SlowestToRevoke() (longest *Place) {
 	for _, p := range s.Places {
 		if p.Revocations > 0 && (longest == nil || p.Revoked > longest.Revoked) {
 			longest = p
@@ -101,9 +101,9 @@ func (s Summary) Revoked() (longest *Place) {
 	return longest
 }
 
-// Sentence says how long revoked access kept working. It is empty if no access was revoked.
-func (s Summary) Sentence() string {
-	switch p := s.Revoked(); {
+// DescribeRevocationDelay says how long revoked access kept working. It is empty if no access was revoked.
+func (s Summary) DescribeRevocationDelay() string {
+	switch p := s.SlowestToRevoke(); {
 	case p == nil:
 		return ""
 	case p.Revoked == 0:
@@ -113,12 +113,12 @@ func (s Summary) Sentence() string {
 	}
 }
 
-// Probe returns the value of an experiment's staleness probe. If unseen is not 0, the value is only a lower
+// ProbeValue returns the value of an experiment's staleness probe. If unseen is not 0, the value is only a lower
 // bound, because that many commits have not become visible.
-func (s Summary) Probe(probe experiment.Staleness) (value time.Duration, unseen int, err error) {
+func (s Summary) ProbeValue(probe experiment.Staleness) (value time.Duration, unseen int, err error) {
 	var all Place
 	for _, p := range s.Places {
-		if probe.Of == calls.All || probe.Of == p.Name || probe.Of == calls.Role(p.Name) || probe.Of == experiment.Revoked && !p.DNS {
+		if probe.Of == calls.All || probe.Of == p.Name || probe.Of == calls.RoleOf(p.Name) || probe.Of == experiment.Revoked && !p.DNS {
 			all.merge(p)
 		}
 	}
@@ -153,7 +153,7 @@ func (s Summary) MarshalJSON() ([]byte, error) {
 		Revoked *Duration `json:"revoked_ms"`
 		Places  []place   `json:"places"`
 	}{Places: []place{}}
-	if p := s.Revoked(); p != nil {
+	if p := s.SlowestToRevoke(); p != nil {
 		out.Revoked = &p.Revoked
 	}
 	for _, p := range s.Places {
@@ -166,8 +166,8 @@ func (s Summary) MarshalJSON() ([]byte, error) {
 			Max:         p.Quantile(1),
 			Interval:    p.Interval,
 			Overwritten: p.Overwritten,
-			LowerBound:  p.LowerBound(),
-			Curve:       p.Curve(),
+			LowerBound:  p.IsLowerBound(),
+			Curve:       p.FreshnessCurve(),
 		}
 		if p.Revocations > 0 {
 			one.Revoked = &p.Revoked

@@ -106,18 +106,18 @@ func appendTo[K comparable, V any](lists *map[K][]V, key K, value V) {
 	(*lists)[key] = append((*lists)[key], value)
 }
 
-// Now returns the time of the latest line, for Until.
-func (t *Tracker) Now() int64 {
+// LatestLineTime returns the time of the latest line, for SummaryUntil.
+func (t *Tracker) LatestLineTime() int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.now
 }
 
 // Summary returns the staleness of each edge and DNS server so far.
-func (t *Tracker) Summary() Summary { return t.Until(never) }
+func (t *Tracker) Summary() Summary { return t.SummaryUntil(never) }
 
-// Until is like Summary, but measures only the writes that were acknowledged until the given time.
-func (t *Tracker) Until(last int64) Summary {
+// SummaryUntil is like Summary, but measures only the writes that were acknowledged until the given time.
+func (t *Tracker) SummaryUntil(last int64) Summary {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var s Summary

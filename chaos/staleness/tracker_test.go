@@ -35,7 +35,7 @@ func TestKnownDelay(t *testing.T) {
 	if p.Revoked != Duration(290*time.Millisecond) || p.Interval != Duration(10*time.Millisecond) {
 		t.Errorf("revoked access worked for %v, sampled every %v; want 290ms and 10ms", p.Revoked, p.Interval)
 	}
-	for _, point := range p.Curve() {
+	for _, point := range p.FreshnessCurve() {
 		switch after := time.Duration(point.After); {
 		case after <= 300*time.Millisecond && point.Fresh != 0, after > 400*time.Millisecond && point.Fresh != 1:
 			t.Errorf("after %v, the probability of a fresh answer is %v", after, point.Fresh)
@@ -48,16 +48,16 @@ func TestMerge(t *testing.T) {
 	all.Merge(delayed(100).Summary())
 	all.Merge(delayed(900).Summary())
 	for fraction, want := range map[float64]time.Duration{0.25: 100 * time.Millisecond, 0.99: 900 * time.Millisecond} {
-		if got, _, err := all.Probe(experiment.Staleness{Of: "edges", Quantile: fraction}); err != nil || !near(Duration(got), want) {
+		if got, _, err := all.ProbeValue(experiment.Staleness{Of: "edges", Quantile: fraction}); err != nil || !near(Duration(got), want) {
 			t.Errorf("quantile %v is %v, %v; want %v", fraction, got, err, want)
 		}
 	}
-	for _, point := range all.Places[0].Curve() {
+	for _, point := range all.Places[0].FreshnessCurve() {
 		if after := time.Duration(point.After); after > 200*time.Millisecond && after < 900*time.Millisecond && math.Abs(point.Fresh-0.5) > 1e-9 {
 			t.Errorf("after %v, the probability of a fresh answer is %v, want 0.5", after, point.Fresh)
 		}
 	}
-	if _, _, err := all.Probe(experiment.Staleness{Of: "edge7", Quantile: 1}); err == nil {
+	if _, _, err := all.ProbeValue(experiment.Staleness{Of: "edge7", Quantile: 1}); err == nil {
 		t.Error("a probe of an unknown edge returns a value")
 	}
 }
@@ -70,7 +70,7 @@ func TestEdgeThatNeverCatchesUp(t *testing.T) {
 		tracker.Add(event(ms, history.Line{Kind: history.Invoke, Target: "edge2", Outcome: history.Failed}))
 	}
 	for _, p := range tracker.Summary().Places {
-		if p.Quantile(1) != Duration(8*time.Second) || !p.LowerBound() {
+		if p.Quantile(1) != Duration(8*time.Second) || !p.IsLowerBound() {
 			t.Errorf("%s: the longest time is %v, want a lower bound of 8s", p.Name, p.Quantile(1))
 		}
 	}
@@ -109,7 +109,7 @@ func TestNames(t *testing.T) {
 	if p := run(2000).Places[0]; !near(p.Quantile(0.5), 10*time.Second) || p.Quantile(1) != Duration(20*time.Second) {
 		t.Errorf("the changes took %v and %v on the DNS clock, want 10s and 20s", p.Quantile(0.5), p.Quantile(1))
 	}
-	if got, unseen, _ := run(6000).Probe(experiment.Staleness{Of: "dns", Quantile: 0.99}); unseen != 1 {
+	if got, unseen, _ := run(6000).ProbeValue(experiment.Staleness{Of: "dns", Quantile: 0.99}); unseen != 1 {
 		t.Errorf("the probe returns %v with %d unseen commits, but one change never became visible", got, unseen)
 	}
 }

@@ -142,8 +142,8 @@ type Point struct {
 	Samples int     `json:"samples"`
 }
 
-// Curve returns the probability of a fresh answer against the time since the commit.
-func (p *Place) Curve() []Point {
+// FreshnessCurve returns the probability of a fresh answer against the time since the commit.
+func (p *Place) FreshnessCurve() []Point {
 	points := []Point{}
 	for i, count := range p.curve {
 		if count.all > 0 {

@@ -25,8 +25,8 @@ const noResponseTimeout = 2 * time.Second
 
 // measureWindow measures how long one place kept giving old answers after the commit at the time committed. The
 // function clock converts a time of the history to the clock on which the window is measured.
-func (c *Change) measureWindow(
-	place string, samples series, old answer, committed int64, classify classifier, clock func(int64) time.Duration,
+func (c *ChangeTracker) measureWindow(
+	place string, samples sampleSeries, old answer, committed int64, classify classifier, clock func(int64) time.Duration,
 ) Window {
 	w := Window{Place: place, Before: old.text, State: NoResponse}
 	if len(samples) == 0 {
@@ -87,8 +87,8 @@ type relapses struct{ old, other int }
 
 // measureStability examines the samples that were sent after the last commit. The argument minority is the smallest
 // share of the requests that is known to take another way, or 0.
-func (c *Change) measureStability(
-	places map[string]*series, classify func(string) classifier, minority float64,
+func (c *ChangeTracker) measureStability(
+	places map[string]*sampleSeries, classify func(string) classifier, minority float64,
 ) (Stability, map[string]relapses) {
 	result := Stability{Needed: minConfirmations}
 	if minority > 0 {

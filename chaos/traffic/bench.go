@@ -98,13 +98,13 @@ func (b Bench) Run(ctx context.Context, c *Client) *Totals {
 	run := &benchRun{Bench: b, totals: totals, reported: began}
 	watching, stopWatching := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
-	watcher.Go(func() { totals.watchPauses(watching) })
+	watcher.Go(func() { totals.measureSchedulerPauses(watching) })
 	var running sync.WaitGroup
 	for i, l := range lanes {
 		schedule := pace.Schedule{InFlight: l.connections, Queue: true}
 		limit := b.For
 		if b.Rate > 0 {
-			every := pace.Every(b.Rate)
+			every := pace.IntervalForRate(b.Rate)
 			schedule.Every = every * time.Duration(len(lanes))
 			schedule.Start = began.Add(every*time.Duration(i+1) - schedule.Every)
 			schedule.Count = shareOf(max(int(b.For/every), 1), i, len(lanes))
@@ -196,8 +196,8 @@ func (s *stallTimer) end() time.Duration {
 	return stall
 }
 
-// watchPauses sets Paused and LongestPause from how late a timer fires, until ctx ends.
-func (t *Totals) watchPauses(ctx context.Context) {
+// measureSchedulerPauses sets Paused and LongestPause from how late a timer fires, until ctx ends.
+func (t *Totals) measureSchedulerPauses(ctx context.Context) {
 	const interval = 10 * time.Millisecond
 	for last := time.Now(); sched.Sleep(ctx, interval); last = time.Now() {
 		late := time.Since(last) - interval

@@ -45,8 +45,8 @@ func TestSendReachesTheChosenEdge(t *testing.T) {
 			w.Header().Set("x-amzn-ErrorType", "AccessDeniedException")
 			w.WriteHeader(http.StatusForbidden)
 		})
-	if c.Connect(t.Context()); len(c.Missing()) > 0 {
-		t.Fatalf("these edges were not found: %v", c.Missing())
+	if c.ConnectToAllEdges(t.Context()); len(c.UnreachedEdges()) > 0 {
+		t.Fatalf("these edges were not found: %v", c.UnreachedEdges())
 	}
 	// A backend's own 403 is a request that the edge allowed.
 	for range 5 {

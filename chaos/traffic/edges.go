@@ -79,16 +79,16 @@ func New(cfg Config) *Client {
 // Request returns the request that the client sends.
 func (c *Client) Request() Request { return c.cfg.Request }
 
-// Edges returns the ids of the edges that should serve the request.
-func (c *Client) Edges() []string { return c.cfg.Edges }
+// EdgeIDs returns the ids of the edges that should serve the request.
+func (c *Client) EdgeIDs() []string { return c.cfg.Edges }
 
-// attemptsPerEdge is how many connections Connect opens for each edge, at most. The chance that so many
+// attemptsPerEdge is how many connections ConnectToAllEdges opens for each edge, at most. The chance that so many
 // connections all miss one edge is about 1 in 160,000.
 const attemptsPerEdge = 12
 
-// Connect sends the request over new connections until every edge has responded, or until further attempts
+// ConnectToAllEdges sends the request over new connections until every edge has responded, or until further attempts
 // are unlikely to help. It returns the last response. If no edge responded, it returns the last failure.
-func (c *Client) Connect(ctx context.Context) history.Line {
+func (c *Client) ConnectToAllEdges(ctx context.Context) history.Line {
 	searching, stop := context.WithCancel(ctx)
 	defer stop()
 	var mu sync.Mutex
@@ -102,23 +102,23 @@ func (c *Client) Connect(ctx context.Context) history.Line {
 		if line.Outcome == history.OK || last.Outcome != history.OK {
 			last = line
 		}
-		if len(c.cfg.Edges) > 0 && len(c.Missing()) == 0 {
+		if len(c.cfg.Edges) > 0 && len(c.UnreachedEdges()) == 0 {
 			stop()
 		}
 	})
 	return last
 }
 
-// Missing returns the edges of Config.Edges that have never responded.
-func (c *Client) Missing() []string {
+// UnreachedEdges returns the edges of Config.Edges that have never responded.
+func (c *Client) UnreachedEdges() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(c.cfg.Edges), func(id string) bool { return c.findEdge(id) != nil })
 }
 
-// Anonymous reports whether an edge has responded without naming itself. Requests cannot be directed at
+// SawUnnamedEdge reports whether an edge has responded without naming itself. Requests cannot be directed at
 // such an edge.
-func (c *Client) Anonymous() bool {
+func (c *Client) SawUnnamedEdge() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.findEdge(AnyEdge) != nil

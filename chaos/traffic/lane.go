@@ -21,7 +21,7 @@ type lane struct {
 // connection is a lane, and the connections are spread over the addresses.
 func (c *Client) splitIntoLanes(connections int) []lane {
 	var lanes []lane
-	if edges := c.cfg.Edges; len(edges) > 0 && !c.Anonymous() {
+	if edges := c.cfg.Edges; len(edges) > 0 && !c.SawUnnamedEdge() {
 		for i, id := range edges {
 			lanes = append(lanes, lane{c, id, max(shareOf(connections, i, len(edges)), 1)})
 		}

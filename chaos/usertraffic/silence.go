@@ -12,9 +12,9 @@ const (
 	silenceFactor = 3
 )
 
-// Silences returns the periods before the time end in which the flow paused for much longer than usual. A client that
+// UnusualPauses returns the periods before the time end in which the flow paused for much longer than usual. A client that
 // cannot resolve a name or connect looks like this to the edges.
-func (f Flow) Silences(end time.Time) []Period {
+func (f Flow) UnusualPauses(end time.Time) []Period {
 	if len(f.Busy) == 0 {
 		return nil
 	}

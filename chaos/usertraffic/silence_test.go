@@ -23,7 +23,7 @@ func TestSilences(t *testing.T) {
 			collector.Add(history.Line{Kind: history.UserRequest, Call: second * 1e6, Return: second*1e6 + 1000})
 		}
 		epoch := time.Unix(0, 0)
-		if got := collector.Coverage(epoch).Flows[0].Silences(epoch.Add(10 * time.Second)); len(got) != c.want {
+		if got := collector.Coverage(epoch).Flows[0].UnusualPauses(epoch.Add(10 * time.Second)); len(got) != c.want {
 			t.Errorf("%s: silences %v, want %d", name, got, c.want)
 		}
 	}

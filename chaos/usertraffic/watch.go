@@ -43,7 +43,7 @@ func (w *Watcher) Start(ctx context.Context) (stop func()) {
 	var running sync.WaitGroup
 	follow := func(r *feedReader) { running.Go(func() { r.poll(ctx) }) }
 	initial := w.addNewReaders(true)
-	w.Sync(ctx)
+	w.RecordFinishedRequests(ctx)
 	for _, r := range initial {
 		follow(r)
 	}
@@ -55,7 +55,7 @@ func (w *Watcher) Start(ctx context.Context) (stop func()) {
 		}
 	})
 	return func() {
-		w.Sync(ctx)
+		w.RecordFinishedRequests(ctx)
 		cancel()
 		running.Wait()
 		for _, line := range w.InFlight() {
@@ -96,8 +96,8 @@ func (w *Watcher) allReaders() []*feedReader {
 	return slices.Collect(maps.Values(w.readers))
 }
 
-// Sync records the requests that have finished so far. For an edge that does not respond, it records a gap.
-func (w *Watcher) Sync(ctx context.Context) {
+// RecordFinishedRequests records the requests that have finished so far. For an edge that does not respond, it records a gap.
+func (w *Watcher) RecordFinishedRequests(ctx context.Context) {
 	var reading sync.WaitGroup
 	for _, r := range w.allReaders() {
 		reading.Go(func() { r.readOrRecordGap(ctx) })

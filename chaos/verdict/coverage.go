@@ -42,12 +42,12 @@ func passedChecks(j *runner.Journal) []checkRuns {
 
 // metTolerance reports whether an activity examined the system, and its result met a tolerance.
 func metTolerance(r *runner.Run) bool {
-	return r.ToleranceMet != nil && *r.ToleranceMet && !r.Dry() && !isFaultOrOperation(r)
+	return r.ToleranceMet != nil && *r.ToleranceMet && !r.IsDry() && !isFaultOrOperation(r)
 }
 
 // isFaultOrOperation reports whether an activity asks Postern for a fault, or for an operation on a process.
 func isFaultOrOperation(r *runner.Run) bool {
-	p := r.Postern()
+	p := r.PosternProvider()
 	return p != nil && (p.Operation != "" || p.Fault.Kind != "")
 }
 
@@ -61,11 +61,11 @@ func isProbe(r *runner.Run) bool {
 func (runs checkRuns) covers(d disruption) bool {
 	// A fault with a duration is recorded as over only after it has been cleared, so a probe that starts in
 	// between must not count.
-	if duration := d.Postern().For; duration > 0 && d.From.Add(duration).Before(d.To) {
+	if duration := d.PosternProvider().For; duration > 0 && d.From.Add(duration).Before(d.To) {
 		d.To = d.From.Add(duration)
 	}
 	return slices.ContainsFunc(runs, func(r *runner.Run) bool {
-		if r.Postern() != nil {
+		if r.PosternProvider() != nil {
 			// Probes of the provider "postern" evaluate everything that has been recorded so far.
 			return time.Time(r.Start).After(d.From)
 		}
@@ -73,9 +73,9 @@ func (runs checkRuns) covers(d disruption) bool {
 	})
 }
 
-// exposureClaim returns the text of the requirement that the faults put something to the test. If the requirement
+// faultExposureRequirementText returns the text of the requirement that the faults put something to the test. If the requirement
 // is observed, the text claims no more than the checks saw.
-func exposureClaim(j *runner.Journal, findings []Finding) string {
+func faultExposureRequirementText(j *runner.Journal, findings []Finding) string {
 	held := func(kind string) bool {
 		return slices.ContainsFunc(findings, func(f Finding) bool { return f.Kind == kind && f.Result == Held })
 	}
@@ -106,8 +106,8 @@ func exposureClaim(j *runner.Journal, findings []Finding) string {
 	return effect + "a check holds under them"
 }
 
-// excludeProbes lists the probes that judged nothing or missed a fault, and the programs that were the only check.
-func excludeProbes(result *evidence.Result, e *experiment.Experiment, j *runner.Journal, findings []Finding) {
+// noteProbeCoverageLimits lists the probes that judged nothing or missed a fault, and the programs that were the only check.
+func noteProbeCoverageLimits(result *evidence.Result, e *experiment.Experiment, j *runner.Journal, findings []Finding) {
 	exclude := func(format string, args ...any) {
 		if sentence := fmt.Sprintf(format, args...); !slices.Contains(result.NotCovered, sentence) {
 			result.Exclude("%s", sentence)
@@ -132,7 +132,7 @@ func excludeProbes(result *evidence.Result, e *experiment.Experiment, j *runner.
 	}
 	for _, r := range runs {
 		switch {
-		case isProbe(r) && r.Dry():
+		case isProbe(r) && r.IsDry():
 			exclude("The probe %q is dry, so it checked nothing.", r.Name())
 		case lacksTolerance(r) && storesSetting(r):
 			// The value may be a secret, so the sentence does not quote it.
@@ -173,7 +173,7 @@ func (runs checkRuns) describeMissedFaults(e *experiment.Experiment, j *runner.J
 
 // lacksTolerance reports whether an activity is a probe that got a result, but has no tolerance to judge it by.
 func lacksTolerance(r *runner.Run) bool {
-	return isProbe(r) && r.ToleranceMet == nil && r.Tolerance() == nil && !r.FailedToRun() && !r.Dry()
+	return isProbe(r) && r.ToleranceMet == nil && r.Tolerance() == nil && !r.FailedToRun() && !r.IsDry()
 }
 
 // storesSetting reports whether a step stores its result in a variable for later steps.
@@ -197,5 +197,5 @@ func describeUnjudgedResult(r *runner.Run) string {
 	if _, isProcess := output["stdout"]; isProcess && !hasUnjudgedError(r) {
 		return "exit code 0"
 	}
-	return Observed(r)
+	return DescribeObserved(r)
 }

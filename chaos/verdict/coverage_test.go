@@ -89,7 +89,7 @@ func TestCoverage(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got := Of(e, j, nil, Config{})
+			got := ComputeOutcome(e, j, nil, Config{})
 			if got.ExitCode != tt.code {
 				t.Errorf("exit code: got %d (%s), want %d", got.ExitCode, got.Sentence, tt.code)
 			}

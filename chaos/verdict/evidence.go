@@ -24,7 +24,7 @@ func evidenceOf(e *experiment.Experiment, j *runner.Journal, findings []Finding,
 		traffic = result.Require(trafficRequirement)
 		traffic.Observe("The edges reported %s of your clients.", pluralize(cfg.Traffic.Requests, "request"))
 	}
-	exposed := &evidence.Requirement{Text: exposureClaim(j, findings)}
+	exposed := &evidence.Requirement{Text: faultExposureRequirementText(j, findings)}
 	var unexercised []string
 	for _, f := range findings {
 		if f.Result == Held {
@@ -58,14 +58,14 @@ func evidenceOf(e *experiment.Experiment, j *runner.Journal, findings []Finding,
 	} else {
 		result.Exclude("The method has no action, so the run says nothing about faults.")
 	}
-	excludeProbes(&result, e, j, findings)
+	noteProbeCoverageLimits(&result, e, j, findings)
 	if len(unexercised) > 0 {
 		result.Exclude("No fault exercised these guarantees: %s.", strings.Join(unexercised, ", "))
 	}
 	for _, limit := range judged.limits {
 		result.Exclude("%s", limit)
 	}
-	excludeTraffic(&result, j, cfg.Traffic)
+	noteTrafficCoverageLimits(&result, j, cfg.Traffic)
 	return result
 }
 

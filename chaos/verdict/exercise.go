@@ -22,7 +22,7 @@ type disruption struct {
 // disruptions returns the steps of a finished run's method that disrupted the cluster or a program.
 func disruptions(j *runner.Journal) (all []disruption) {
 	for _, r := range j.Run {
-		if impact, ok := j.Impact(r); ok {
+		if impact, ok := j.ImpactOf(r); ok {
 			all = append(all, disruption{r, impact})
 		}
 	}
@@ -32,9 +32,9 @@ func disruptions(j *runner.Journal) (all []disruption) {
 // whyIneffective returns why the disruption has tested nothing, or an empty string if it was a real test.
 func (d disruption) whyIneffective(j *runner.Journal) string {
 	const advice = "a fault must last for at least a second"
-	p := d.Postern()
+	p := d.PosternProvider()
 	switch {
-	case d.Impact.Duration() >= Brief, d.Killed(), p.Operation == "restart":
+	case d.Impact.Duration() >= Brief, d.KilledProcess(), p.Operation == "restart":
 	case actsOnRequests(p.Fault) && d.Hits > 0 && slices.ContainsFunc(userCheckRuns(j), d.observedBy):
 	case p.For > 0 && p.For < Brief:
 		return fmt.Sprintf("it asks for only %v, but %s", p.For, advice)
@@ -42,7 +42,7 @@ func (d disruption) whyIneffective(j *runner.Journal) string {
 		return fmt.Sprintf("it lasted %.1f s, but %s; add pauses: {after: 5}", d.Impact.Duration().Seconds(), advice)
 	}
 	if d.Hits == 0 {
-		return fmt.Sprintf("the fault %q hit nothing: %s", p.Fault, whyMissed(p.Fault))
+		return fmt.Sprintf("the fault %q hit nothing: %s", p.Fault, whyFaultHadNoHits(p.Fault))
 	}
 	return ""
 }
@@ -54,8 +54,8 @@ func actsOnRequests(f fault.Fault) bool {
 	return toClients || f.Kind == fault.Backend || f.Recorded()
 }
 
-// whyMissed explains what a fault without hits would have needed.
-func whyMissed(f fault.Fault) string {
+// whyFaultHadNoHits explains what a fault without hits would have needed.
+func whyFaultHadNoHits(f fault.Fault) string {
 	switch {
 	case f.Kind == fault.Link && (f.Effect == fault.Duplicate || f.Effect == fault.Reorder):
 		return "it affected no UDP packet, and TCP hides this effect"
@@ -108,11 +108,11 @@ func userCheckRuns(j *runner.Journal) []*runner.Run {
 	for _, s := range checksUnderFaults(j) {
 		all = append(all, s.Probes...)
 	}
-	return slices.DeleteFunc(all, func(r *runner.Run) bool { return r.ToleranceMet == nil || r.Postern() != nil })
+	return slices.DeleteFunc(all, func(r *runner.Run) bool { return r.ToleranceMet == nil || r.PosternProvider() != nil })
 }
 
 // checksUnderFaults returns the checks of the hypothesis that may have run while a fault was in force.
-func checksUnderFaults(j *runner.Journal) []*runner.State {
+func checksUnderFaults(j *runner.Journal) []*runner.HypothesisCheck {
 	if j.SteadyStates.After == nil {
 		return j.SteadyStates.During
 	}
@@ -123,7 +123,7 @@ func checksUnderFaults(j *runner.Journal) []*runner.State {
 // string if all programs did. A program that a step has killed is absent on purpose.
 func (d disruption) whyProgramMissedFault(j *runner.Journal) string {
 	for _, program := range j.Programs {
-		if !program.Finished() || d.lastedUntil(time.Time(program.End)) {
+		if !program.ProgramExitedCleanly() || d.lastedUntil(time.Time(program.End)) {
 			continue
 		}
 		startedAgain := func(other *runner.Run) bool {
@@ -144,7 +144,7 @@ func (d disruption) whyProgramMissedFault(j *runner.Journal) string {
 func earlyBackgroundFindings(j *runner.Journal) (findings []Finding) {
 	all := disruptions(j)
 	for _, r := range j.Run {
-		if len(all) == 0 || !r.Background() || r.Postern() != nil || r.Dry() || r.FailedToRun() {
+		if len(all) == 0 || !r.RanInBackground() || r.PosternProvider() != nil || r.IsDry() || r.FailedToRun() {
 			continue
 		}
 		if !slices.ContainsFunc(all, func(d disruption) bool { return d.From.Before(time.Time(r.End)) }) {
@@ -160,13 +160,13 @@ func earlyBackgroundFindings(j *runner.Journal) (findings []Finding) {
 // the load has recorded so far.
 func (d disruption) probeThatMissedFault(j *runner.Journal) string {
 	checks := checksUnderFaults(j)
-	if len(checks) == 0 || d.Postern().Operation == "restart" && d.Postern().Program != "" {
+	if len(checks) == 0 || d.PosternProvider().Operation == "restart" && d.PosternProvider().Program != "" {
 		// A program is started again so quickly that no probe can run in between.
 		return ""
 	}
 	for i, probe := range checks[0].Probes {
-		observes := func(s *runner.State) bool { return i < len(s.Probes) && d.observedBy(s.Probes[i]) }
-		if probe.Postern() == nil && !slices.ContainsFunc(checks, observes) {
+		observes := func(s *runner.HypothesisCheck) bool { return i < len(s.Probes) && d.observedBy(s.Probes[i]) }
+		if probe.PosternProvider() == nil && !slices.ContainsFunc(checks, observes) {
 			return probe.Name()
 		}
 	}
@@ -178,7 +178,7 @@ func (d disruption) probeThatMissedFault(j *runner.Journal) string {
 // the effect. probeThatRanTooSoon returns an empty string if there is no such probe.
 func (d disruption) probeThatRanTooSoon(j *runner.Journal) string {
 	checks := checksUnderFaults(j)
-	if len(checks) == 0 || !d.Killed() {
+	if len(checks) == 0 || !d.KilledProcess() {
 		return ""
 	}
 	for _, probe := range checks[len(checks)-1].Probes {
@@ -197,7 +197,7 @@ func earlyMeasurementFindings(j *runner.Journal) []Finding {
 		}
 		for _, d := range disruptions(j) {
 			since := time.Time(r.Start).Sub(d.From)
-			if *r.ToleranceMet && since >= 0 && since < Brief && d.Postern().Operation != "restart" {
+			if *r.ToleranceMet && since >= 0 && since < Brief && d.PosternProvider().Operation != "restart" {
 				why := fmt.Sprintf("it measured the load right after the step %q; add pauses: {before: 5}", d.Name())
 				return []Finding{{Kind: "step", Name: r.Name(), Result: NotTested, Why: why}}
 			}
@@ -209,7 +209,7 @@ func earlyMeasurementFindings(j *runner.Journal) []Finding {
 
 // measuresLoad reports whether a probe returns a number about the requests of the load, such as a latency.
 func measuresLoad(probe *runner.Run) bool {
-	p := probe.Postern()
+	p := probe.PosternProvider()
 	return p != nil && p.Guarantee == 0 && p.Operation == "" && p.Fault.Kind == ""
 }
 
@@ -254,7 +254,7 @@ func judgeFaultExposure(e *experiment.Experiment, j *runner.Journal) (result Res
 // judgeActionExposure is like judgeFaultExposure, for an experiment that has no faults of the provider "postern" in its
 // method. Postern cannot tell what a program or an HTTP request does, so any action may be the fault.
 func judgeActionExposure(e *experiment.Experiment, j *runner.Journal) (result Result, why string) {
-	if first := slices.IndexFunc(j.Run, (*runner.Run).Broke); first >= 0 {
+	if first := slices.IndexFunc(j.Run, (*runner.Run).WasDisruptive); first >= 0 {
 		began := time.Time(j.Run[first].Start)
 		if why := (disruption{j.Run[first], runner.Impact{From: began, To: began}}).whyProgramMissedFault(j); why != "" {
 			return NotTested, why
@@ -262,12 +262,12 @@ func judgeActionExposure(e *experiment.Experiment, j *runner.Journal) (result Re
 		return Held, ""
 	}
 	for _, r := range j.Rollbacks {
-		if impact, ok := j.Impact(r); ok && len(e.Method) > 0 && (disruption{r, impact}).whyIneffective(j) != "" {
+		if impact, ok := j.ImpactOf(r); ok && len(e.Method) > 0 && (disruption{r, impact}).whyIneffective(j) != "" {
 			return NotTested, fmt.Sprintf("the step %q broke nothing; move it from the rollbacks to the method", r.Name())
 		}
 	}
 	if !slices.ContainsFunc(e.Method, disrupts) && j.SteadyStates.Recovered != nil &&
-		slices.ContainsFunc(j.Rollbacks, (*runner.Run).Broke) {
+		slices.ContainsFunc(j.Rollbacks, (*runner.Run).WasDisruptive) {
 		return Held, ""
 	}
 	return NotExercised, "nothing was broken"
@@ -277,7 +277,7 @@ func judgeActionExposure(e *experiment.Experiment, j *runner.Journal) (result Re
 func disrupts(a *experiment.Activity) bool {
 	performed := *a
 	performed.Dry = false
-	return performed.Breaks()
+	return performed.MayDisrupt()
 }
 
 // asksForFault reports whether the method has a step of the provider "postern" that disrupts the system. Dry
@@ -307,9 +307,9 @@ func unwatchedFaultWarnings(e *experiment.Experiment, j *runner.Journal) (warnin
 	return warnings
 }
 
-// completeFindings returns the findings that complete the result of a run in which nothing has gone wrong. If the
+// markUntestedRun returns the findings that complete the result of a run in which nothing has gone wrong. If the
 // method has an action, then something must have held under a fault, or the run is inconclusive.
-func completeFindings(e *experiment.Experiment, j *runner.Journal, found []Finding) []Finding {
+func markUntestedRun(e *experiment.Experiment, j *runner.Journal, found []Finding) []Finding {
 	if !hasAction(e) {
 		return found
 	}
@@ -325,12 +325,12 @@ func completeFindings(e *experiment.Experiment, j *runner.Journal, found []Findi
 	run := Finding{Kind: "run", Name: e.Title, Result: NotTested}
 	first, broke := firstDisruption(e, j)
 	switch {
-	case broke && first.Postern() == nil && first.whyProgramMissedFault(j) != "":
+	case broke && first.PosternProvider() == nil && first.whyProgramMissedFault(j) != "":
 		run.Why = first.whyProgramMissedFault(j)
 	case broke && len(passedCheckFindings(j, first)) > 0:
 		return append(passedCheckFindings(j, first), found...)
 	case broke:
-		run.Why = whyUnchecked(j)
+		run.Why = whyFaultsUnchecked(j)
 	case slices.ContainsFunc(j.Run, (*runner.Run).FailedToRun):
 		run.Why = "none of its faults could be injected"
 	case slices.ContainsFunc(e.Method, disrupts):
@@ -347,7 +347,7 @@ func firstDisruption(e *experiment.Experiment, j *runner.Journal) (first disrupt
 	if all := disruptions(j); len(all) > 0 {
 		return all[0], true
 	}
-	i := slices.IndexFunc(j.Run, (*runner.Run).Broke)
+	i := slices.IndexFunc(j.Run, (*runner.Run).WasDisruptive)
 	if i < 0 || asksForFault(e) {
 		return disruption{}, false
 	}
@@ -364,7 +364,7 @@ func passedCheckFindings(j *runner.Journal, first disruption) (held []Finding) {
 			held = append(held, Finding{Kind: "step", Name: r.Name(), Result: Held})
 		}
 	}
-	if len(held) > 0 || intendedCheck(j) != nil {
+	if len(held) > 0 || lastCheckingProbe(j) != nil {
 		return held
 	}
 	for _, r := range j.Programs {
@@ -373,9 +373,9 @@ func passedCheckFindings(j *runner.Journal, first disruption) (held []Finding) {
 	return held
 }
 
-// intendedCheck returns the last probe among the steps, or nil if there is none. It skips probes that only fetch a
+// lastCheckingProbe returns the last probe among the steps, or nil if there is none. It skips probes that only fetch a
 // value for later steps.
-func intendedCheck(j *runner.Journal) *runner.Run {
+func lastCheckingProbe(j *runner.Journal) *runner.Run {
 	for _, r := range slices.Backward(slices.Concat(j.Run, j.Rollbacks)) {
 		if isProbe(r) && (r.Tolerance() != nil || !storesSetting(r)) {
 			return r
@@ -384,14 +384,14 @@ func intendedCheck(j *runner.Journal) *runner.Run {
 	return nil
 }
 
-// whyUnchecked explains why no step checked the effect of the faults, and how to fix that.
-func whyUnchecked(j *runner.Journal) string {
+// whyFaultsUnchecked explains why no step checked the effect of the faults, and how to fix that.
+func whyFaultsUnchecked(j *runner.Journal) string {
 	const cause = "nothing checked the effect of its faults"
-	probe := intendedCheck(j)
+	probe := lastCheckingProbe(j)
 	switch {
 	case probe == nil:
 		return cause + "; add a hypothesis, or a later step with a tolerance"
-	case probe.Dry():
+	case probe.IsDry():
 		return fmt.Sprintf("%s, because the probe %q is dry", cause, probe.Name())
 	case lacksTolerance(probe):
 		return fmt.Sprintf("%s, because the probe %q has no tolerance; add a tolerance to a probe after the fault", cause, probe.Name())

@@ -18,12 +18,12 @@ type hitting struct {
 	hits int64
 }
 
-func (h hitting) Break(_ context.Context, f fault.Fault, lasts time.Duration) (*runner.Injection, error) {
+func (h hitting) InjectFault(_ context.Context, f fault.Fault, lasts time.Duration) (*runner.Injection, error) {
 	injection := &runner.Injection{Fault: f, Began: time.Now()}
 	if lasts == 0 {
 		lasts = time.Hour
 	}
-	injection.End(injection.Began.Add(lasts), h.hits)
+	injection.RecordEnd(injection.Began.Add(lasts), h.hits)
 	return injection, nil
 }
 
@@ -84,7 +84,7 @@ func TestExposure(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if o := Of(e, j, nil, Config{}); o.ExitCode != c.code || !strings.Contains(o.Sentence, c.says) {
+			if o := ComputeOutcome(e, j, nil, Config{}); o.ExitCode != c.code || !strings.Contains(o.Sentence, c.says) {
 				t.Errorf("exit code %d, %s: %s", o.ExitCode, o.Headline, o.Sentence)
 			}
 		})

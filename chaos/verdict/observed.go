@@ -13,10 +13,10 @@ import (
 // maxQuotedRunes limits the length of quoted output. The journal contains the full text.
 const maxQuotedRunes = 160
 
-// Observed describes the result of an activity, and its tolerance if that was not met.
-func Observed(r *runner.Run) string {
+// DescribeObserved describes the result of an activity, and its tolerance if that was not met.
+func DescribeObserved(r *runner.Run) string {
 	tolerance := r.Tolerance()
-	if r.Dry() {
+	if r.IsDry() {
 		return "skipped because of a dry run"
 	}
 	text := strings.Join(r.Exception, "; ")
@@ -24,14 +24,14 @@ func Observed(r *runner.Run) string {
 		text = formatOutput(r.Output, tolerance)
 	}
 	if r.ToleranceMet != nil && !*r.ToleranceMet && tolerance != nil {
-		text += " instead of " + Expected(r)
+		text += " instead of " + DescribeExpected(r)
 	}
 	return text
 }
 
-// Expected describes what the tolerance of an activity accepts. It returns an empty string if there is no
+// DescribeExpected describes what the tolerance of an activity accepts. It returns an empty string if there is no
 // tolerance.
-func Expected(r *runner.Run) string {
+func DescribeExpected(r *runner.Run) string {
 	if r.Tolerance() == nil {
 		return ""
 	}
@@ -71,7 +71,7 @@ func formatOutput(v, tolerance any) string {
 	}
 	text := fmt.Sprintf("exit code %v", status)
 	if said := cmp.Or(strings.TrimSpace(fmt.Sprint(result["stderr"])), strings.TrimSpace(fmt.Sprint(result["stdout"]))); said != "" {
-		text += fmt.Sprintf(" (%s)", keepTail(said))
+		text += fmt.Sprintf(" (%s)", truncateToTail(said))
 	}
 	return text
 }
@@ -110,18 +110,18 @@ func withoutKeys(m map[string]any, keys ...string) any {
 
 func quoteValue(v any) string {
 	if text, ok := v.(string); ok {
-		return fmt.Sprintf("%q", keepTail(strings.TrimSpace(text)))
+		return fmt.Sprintf("%q", truncateToTail(strings.TrimSpace(text)))
 	}
 	text, err := json.Marshal(v)
 	if err != nil {
 		return fmt.Sprint(v)
 	}
-	return keepTail(string(text))
+	return truncateToTail(string(text))
 }
 
-// keepTail collapses white space and shortens a long text to its last 160 characters, because the end of a
+// truncateToTail collapses white space and shortens a long text to its last 160 characters, because the end of a
 // program's output is usually the most informative part.
-func keepTail(text string) string {
+func truncateToTail(text string) string {
 	text = strings.Join(strings.Fields(text), " ")
 	if runes := []rune(text); len(runes) > maxQuotedRunes {
 		return "…" + string(runes[len(runes)-maxQuotedRunes:])

@@ -73,7 +73,7 @@ type trafficAnalysis struct {
 // whyProbeIncomplete returns why a probe may have missed errors or delays, or an empty string if it cannot have.
 func (t trafficAnalysis) whyProbeIncomplete(probe *runner.Run) string {
 	const advice = "; check what your client experienced with a process probe"
-	needsRequests := len(t.declared) > 0 || len(t.clients) > 0 || probe.Postern().Calls == calls.Own
+	needsRequests := len(t.declared) > 0 || len(t.clients) > 0 || probe.PosternProvider().Calls == calls.Own
 	if !needsRequests && t.seen.Requests == 0 {
 		// The probe has measured only the built-in load.
 		return ""
@@ -109,11 +109,11 @@ type faultStep struct {
 // faultsOf returns the faults and other actions of the method, and the faults that the rollbacks have injected.
 func faultsOf(j *runner.Journal) (faults []faultStep) {
 	for i, r := range slices.Concat(j.Run, j.Rollbacks) {
-		if !r.Broke() || i >= len(j.Run) && r.Injection == nil {
+		if !r.WasDisruptive() || i >= len(j.Run) && r.Injection == nil {
 			continue
 		}
 		f := faultStep{step: r, period: periodOf(r)}
-		if impact, known := j.Impact(r); known {
+		if impact, known := j.ImpactOf(r); known {
 			f.period = usertraffic.Period{From: impact.From, To: impact.To}
 			f.known = true
 		}
@@ -136,7 +136,7 @@ func (t trafficAnalysis) describeFaultAfter(probe *runner.Run) string {
 		}
 	}
 	// A background program is usually a client, which may outlast the probe. If nothing else disrupts, it is the fault.
-	onlyBackground := !slices.ContainsFunc(t.faults, func(f faultStep) bool { return f.known || !f.step.Background() })
+	onlyBackground := !slices.ContainsFunc(t.faults, func(f faultStep) bool { return f.known || !f.step.RanInBackground() })
 	for _, f := range t.faults {
 		if f.period.From.After(time.Time(probe.Start)) {
 			return fmt.Sprintf("it last ran before the step %q", f.step.Name())
@@ -154,7 +154,7 @@ func (t trafficAnalysis) describeFaultAfter(probe *runner.Run) string {
 func allRuns(j *runner.Journal) []*runner.Run {
 	runs := slices.Concat(j.Run, j.Rollbacks)
 	states := j.SteadyStates
-	for _, state := range slices.Concat(states.During, []*runner.State{states.Before, states.After, states.Recovered}) {
+	for _, state := range slices.Concat(states.During, []*runner.HypothesisCheck{states.Before, states.After, states.Recovered}) {
 		if state != nil {
 			runs = append(runs, state.Probes...)
 		}
@@ -165,7 +165,7 @@ func allRuns(j *runner.Journal) []*runner.Run {
 // trafficProbes returns the runs of the probes that compared the user's requests with a tolerance, oldest first.
 func trafficProbes(j *runner.Journal) []*runner.Run {
 	probes := slices.DeleteFunc(allRuns(j), func(r *runner.Run) bool {
-		return r.Postern() == nil || !calls.IncludesUser(r.Postern().Calls) || r.ToleranceMet == nil
+		return r.PosternProvider() == nil || !calls.IncludesUserRequests(r.PosternProvider().Calls) || r.ToleranceMet == nil
 	})
 	slices.SortStableFunc(probes, func(a, b *runner.Run) int { return time.Time(a.End).Compare(time.Time(b.End)) })
 	return probes
@@ -180,7 +180,7 @@ func lastTrafficProbes(j *runner.Journal) (last []*runner.Run) {
 	}
 	found := map[measurement]bool{}
 	for _, probe := range slices.Backward(trafficProbes(j)) {
-		key := measurement{target: probe.Postern().Calls, latency: probe.Postern().Quantile > 0}
+		key := measurement{target: probe.PosternProvider().Calls, latency: probe.PosternProvider().Quantile > 0}
 		if !found[key] {
 			found[key] = true
 			last = append(last, probe)
@@ -221,12 +221,12 @@ func clientFlows(j *runner.Journal, seen *usertraffic.Coverage) (flows []usertra
 	// A long action outside the VPCs, such as a deployment, must not make a known client inside a VPC look silent.
 	inside := slices.DeleteFunc(slices.Clone(senders), func(s runner.Sender) bool { return s.OutsideAction })
 	for _, flow := range seen.Flows {
-		busy := notSentBy(senders, flow.Busy)
+		busy := periodsNotCoveredBy(senders, flow.Busy)
 		if len(busy) == 0 {
 			continue
 		}
 		if !flow.Public {
-			busy = notSentBy(inside, flow.Busy)
+			busy = periodsNotCoveredBy(inside, flow.Busy)
 		}
 		flow.Busy = busy
 		flows = append(flows, flow)
@@ -234,8 +234,8 @@ func clientFlows(j *runner.Journal, seen *usertraffic.Coverage) (flows []usertra
 	return flows
 }
 
-// notSentBy returns the busy periods that the senders cannot account for. The senders are sorted by their start.
-func notSentBy(senders []runner.Sender, busy []usertraffic.Period) []usertraffic.Period {
+// periodsNotCoveredBy returns the busy periods that the senders cannot account for. The senders are sorted by their start.
+func periodsNotCoveredBy(senders []runner.Sender, busy []usertraffic.Period) []usertraffic.Period {
 	// Merge adjacent senders, because one busy period can contain the requests of several.
 	var spans []usertraffic.Period
 	for _, sender := range senders {
@@ -259,7 +259,7 @@ func anyActive(flows []usertraffic.Flow, period usertraffic.Period) bool {
 
 // describeGapBefore describes a gap in the requests that a probe counts, or returns an empty string if there is none.
 func describeGapBefore(probe *runner.Run, seen *usertraffic.Coverage) string {
-	target := probe.Postern().Calls
+	target := probe.PosternProvider().Calls
 	for _, gap := range seen.Gaps {
 		otherEdge := calls.IsEdge(target) && gap.Edge != "" && gap.Edge != target
 		if !otherEdge && gap.From.Before(time.Time(probe.End)) {
@@ -286,7 +286,7 @@ func (t trafficAnalysis) describeSilenceBefore(probe *runner.Run) string {
 		if f.known && f.period.To.Before(end) {
 			period.To = f.period.To
 		}
-		if f.known && f.step.Postern().Program != "" {
+		if f.known && f.step.PosternProvider().Program != "" {
 			stopped = append(stopped, period)
 			continue
 		}
@@ -299,7 +299,7 @@ func (t trafficAnalysis) describeSilenceBefore(probe *runner.Run) string {
 		}
 	}
 	for _, flow := range t.clients {
-		for _, silence := range flow.Silences(time.Time(probe.Start)) {
+		for _, silence := range flow.UnusualPauses(time.Time(probe.Start)) {
 			if slices.ContainsFunc(exposed, silence.Overlaps) && !slices.ContainsFunc(stopped, silence.Overlaps) {
 				return fmt.Sprintf("your requests %s stopped reaching the edges for %.0f s", flow.Name, silence.Duration().Seconds())
 			}
@@ -308,7 +308,7 @@ func (t trafficAnalysis) describeSilenceBefore(probe *runner.Run) string {
 	return ""
 }
 
-// longestIdleDuring returns the longest time without requests that Flow.Silences does not find in a period. That is
+// longestIdleDuring returns the longest time without requests that Flow.UnusualPauses does not find in a period. That is
 // the time before the first request of a client. If only steps and probes sent requests, it is the longest pause
 // between them.
 func (t trafficAnalysis) longestIdleDuring(period usertraffic.Period) time.Duration {
@@ -335,8 +335,8 @@ func (t trafficAnalysis) longestIdleDuring(period usertraffic.Period) time.Durat
 	return max(longest, period.To.Sub(since))
 }
 
-// excludeTraffic lists what the run says nothing about among the user's requests.
-func excludeTraffic(result *evidence.Result, j *runner.Journal, seen *usertraffic.Coverage) {
+// noteTrafficCoverageLimits lists what the run says nothing about among the user's requests.
+func noteTrafficCoverageLimits(result *evidence.Result, j *runner.Journal, seen *usertraffic.Coverage) {
 	switch {
 	case seen == nil:
 		result.Exclude("Your own clients and APIs are not part of this run.")
@@ -349,7 +349,7 @@ func excludeTraffic(result *evidence.Result, j *runner.Journal, seen *usertraffi
 	case len(trafficProbes(j)) == 0:
 		result.Exclude("No `errors` or `latency` probe judged your requests. The edges reported %s, and %s.",
 			pluralize(seen.Requests, "request"), pluralize(seen.Errors, "error"))
-	case !slices.ContainsFunc(trafficProbes(j), func(r *runner.Run) bool { return r.Postern().Quantile == 0 }):
+	case !slices.ContainsFunc(trafficProbes(j), func(r *runner.Run) bool { return r.PosternProvider().Quantile == 0 }):
 		result.Exclude("No `errors` probe judged your requests, and a fast error passes a `latency` probe. The edges reported %s.",
 			pluralize(seen.Errors, "error"))
 	}

@@ -48,14 +48,14 @@ type healthy struct {
 	clock *fastClock
 }
 
-func (healthy) Calls(string) calls.Stats { return calls.Stats{Calls: 1} }
+func (healthy) CallStats(string) calls.Stats { return calls.Stats{Calls: 1} }
 
-func (h healthy) Break(_ context.Context, f fault.Fault, lasts time.Duration) (*runner.Injection, error) {
+func (h healthy) InjectFault(_ context.Context, f fault.Fault, lasts time.Duration) (*runner.Injection, error) {
 	injection := &runner.Injection{Fault: f, Began: h.clock.Now()}
 	if lasts == 0 {
 		lasts = time.Hour
 	}
-	injection.End(injection.Began.Add(lasts), 1)
+	injection.RecordEnd(injection.Began.Add(lasts), 1)
 	return injection, nil
 }
 
@@ -152,7 +152,7 @@ func TestTrafficEvidence(t *testing.T) {
 			if len(busy) > 0 {
 				seen.Flows = []usertraffic.Flow{{Name: "from vpc-1", Busy: busy}}
 			}
-			got := Of(e, j, nil, Config{Traffic: seen})
+			got := ComputeOutcome(e, j, nil, Config{Traffic: seen})
 			text := fmt.Sprint(got.Sentence, got.Evidence.NotCovered)
 			if got.ExitCode != c.want || !strings.Contains(text, c.says) {
 				t.Errorf("outcome: got exit code %d and %s, want %d and %q", got.ExitCode, text, c.want, c.says)
@@ -172,7 +172,7 @@ func TestAdjacentProbesAreNoClient(t *testing.T) {
 	at := func(seconds time.Duration) time.Time { return epoch.Add(seconds * time.Second) }
 	senders := []runner.Sender{{From: at(0), To: at(1)}, {From: at(1), To: at(2)}}
 	busy := []usertraffic.Period{{From: at(0), To: at(2)}, {From: at(1), To: at(3)}}
-	if got := notSentBy(senders, busy); !slices.Equal(got, busy[1:]) {
+	if got := periodsNotCoveredBy(senders, busy); !slices.Equal(got, busy[1:]) {
 		t.Errorf("periods that the probes did not send: got %v, want %v", got, busy[1:])
 	}
 }

@@ -100,8 +100,8 @@ type Config struct {
 	Traffic *usertraffic.Coverage
 }
 
-// Of computes the outcome of a run from its journal and the verdicts on the guarantees.
-func Of(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict, cfg Config) Outcome {
+// ComputeOutcome computes the outcome of a run from its journal and the verdicts on the guarantees.
+func ComputeOutcome(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict, cfg Config) Outcome {
 	var all []Finding
 	add := func(kind, name string, result Result, why string) {
 		all = append(all, Finding{Kind: kind, Name: name, Result: result, Why: why})
@@ -110,18 +110,18 @@ func Of(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict,
 		all = append(all, Finding{Kind: "guarantee", Name: v.Title, Result: Result(v.Result), Why: v.Why, Guarantee: v.Guarantee})
 	}
 	// An experiment without any action only looks around, so its probes may get any result.
-	acts := hasAction(e) || slices.ContainsFunc(j.Rollbacks, (*runner.Run).Broke)
+	acts := hasAction(e) || slices.ContainsFunc(j.Rollbacks, (*runner.Run).WasDisruptive)
 	left := 0
 	for _, r := range slices.Concat(j.Run, j.Rollbacks) {
 		switch {
 		case r.ToleranceMet != nil && !*r.ToleranceMet:
-			add("step", r.Name(), Deviated, Observed(r))
+			add("step", r.Name(), Deviated, DescribeObserved(r))
 		case r.FailedToRun() && cfg.Drawn:
 			left++
 		case r.FailedToRun():
-			add("step", r.Name(), NotDone, Observed(r))
+			add("step", r.Name(), NotDone, DescribeObserved(r))
 		case hasUnjudgedError(r) && acts:
-			add("step", r.Name(), NotChecked, "it got "+Observed(r)+", but has no tolerance; set tolerance to the results that you accept")
+			add("step", r.Name(), NotChecked, "it got "+DescribeObserved(r)+", but has no tolerance; set tolerance to the results that you accept")
 		default:
 			output, _ := r.Output.(map[string]any)
 			if asked, ok := output["guarantee"].(int); ok && !cfg.Running && verdictOf(asked, guarantees).Result == check.NotExercised {
@@ -147,11 +147,11 @@ func Of(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict,
 	}
 	for _, r := range j.Programs {
 		if r.FailedToRun() {
-			add("program", r.Name(), Failed, Observed(r))
+			add("program", r.Name(), Failed, DescribeObserved(r))
 		}
 	}
 	if j.Stopped != nil {
-		add("safeguard", j.Stopped.Name(), NotDone, Observed(j.Stopped)+", so the experiment was stopped")
+		add("safeguard", j.Stopped.Name(), NotDone, DescribeObserved(j.Stopped)+", so the experiment was stopped")
 	} else if j.Status == runner.Interrupted {
 		how := "interrupted"
 		if j.StoppedBy != "" {
@@ -169,9 +169,9 @@ func Of(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict,
 		}
 	}
 	if complete && !slices.ContainsFunc(all, Finding.PreventsPass) {
-		all = completeFindings(e, j, all)
+		all = markUntestedRun(e, j, all)
 	}
-	blameStaleEdges(all, cfg.StaleEdges)
+	addStaleEdgesAsCause(all, cfg.StaleEdges)
 	out := summarizeFindings(all, evidenceOf(e, j, all, traffic, cfg))
 	out.Warnings = cfg.Warnings
 	if cfg.Running {
@@ -195,7 +195,7 @@ func judgeFaultSteps(j *runner.Journal, drawn bool) (findings []Finding, warning
 		if !drawn {
 			step.Why = cmp.Or(d.whyIneffective(j), d.whyProgramMissedFault(j))
 		}
-		short, untested := whyCutShort(j, d.Run)
+		short, untested := whyFaultCutShort(j, d.Run)
 		later := j.Run[slices.Index(j.Run, d.Run)+1:]
 		if untested && !slices.ContainsFunc(later, func(r *runner.Run) bool { return r.ToleranceMet != nil }) {
 			step.Result = NotDone
@@ -210,21 +210,21 @@ func judgeFaultSteps(j *runner.Journal, drawn bool) (findings []Finding, warning
 	return slices.Concat(findings, earlyBackgroundFindings(j), earlyMeasurementFindings(j)), warnings
 }
 
-// blameStaleEdges adds a possible cause to the first deviated or failed finding: the edges that exceeded their
+// addStaleEdgesAsCause adds a possible cause to the first deviated or failed finding: the edges that exceeded their
 // staleness bound. Users do not expect these edges to deny requests, because the built-in cluster sets the
 // bound by itself.
-func blameStaleEdges(findings []Finding, edges []string) {
+func addStaleEdgesAsCause(findings []Finding, edges []string) {
 	i := slices.IndexFunc(findings, func(f Finding) bool { return f.Result == Deviated || f.Result == Failed })
 	if i >= 0 && len(edges) > 0 {
 		findings[i].Why += ". A possible cause: " + strings.Join(edges, "; ")
 	}
 }
 
-// whyCutShort returns a warning if the experiment ended so soon after the step r injected a fault that the
+// whyFaultCutShort returns a warning if the experiment ended so soon after the step r injected a fault that the
 // fault ran for too short a time. untested is true if the step asked for a duration, but the fault was
 // active for less than a second.
-func whyCutShort(j *runner.Journal, r *runner.Run) (why string, untested bool) {
-	lasted, wanted, ok := j.Lasted(r)
+func whyFaultCutShort(j *runner.Journal, r *runner.Run) (why string, untested bool) {
+	lasted, wanted, ok := j.FaultDuration(r)
 	const advice = "the fault ended with the experiment after %.1f s%s; to let it run longer, add pauses: {after: %.0f}"
 	switch {
 	case ok && wanted == 0 && lasted < Brief:
@@ -246,7 +246,7 @@ func judgeHypothesis(e *experiment.Experiment, j *runner.Journal, guarantees []c
 	}
 	// open explains why the last check was inconclusive. It is empty if the check had a result.
 	open := none
-	deviated := func(result Result, when string, s *runner.State) bool {
+	deviated := func(result Result, when string, s *runner.HypothesisCheck) bool {
 		if s == nil {
 			return false
 		}
@@ -254,7 +254,7 @@ func judgeHypothesis(e *experiment.Experiment, j *runner.Journal, guarantees []c
 			return false
 		}
 		last := s.Probes[len(s.Probes)-1]
-		open = fmt.Sprintf("%s, %s: %s", when, last.Name(), Observed(last))
+		open = fmt.Sprintf("%s, %s: %s", when, last.Name(), DescribeObserved(last))
 		if s.Deviated() {
 			out.Result, out.Why = result, open
 		}

@@ -112,7 +112,7 @@ func TestOf(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			o := Of(e, j, c.verdicts, Config{})
+			o := ComputeOutcome(e, j, c.verdicts, Config{})
 			if o.Headline != c.headline || !strings.Contains(o.Sentence, c.says) || o.ExitCode != c.code {
 				t.Errorf("exit code %d, %s: %s", o.ExitCode, o.Headline, o.Sentence)
 			}
@@ -149,7 +149,7 @@ func TestInterrupted(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if o := Of(e, j, nil, Config{}); o.ExitCode != 2 || j.Deviated || !strings.Contains(o.Sentence, "was interrupted after 0 s") {
+			if o := ComputeOutcome(e, j, nil, Config{}); o.ExitCode != 2 || j.Deviated || !strings.Contains(o.Sentence, "was interrupted after 0 s") {
 				t.Errorf("exit code %d, %s: %s", o.ExitCode, o.Headline, o.Sentence)
 			}
 		})
@@ -170,7 +170,7 @@ method:
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o := Of(e, j, nil, Config{}); o.ExitCode != 2 || !strings.Contains(o.Sentence, `The safeguard "day" did not hold`) {
+	if o := ComputeOutcome(e, j, nil, Config{}); o.ExitCode != 2 || !strings.Contains(o.Sentence, `The safeguard "day" did not hold`) {
 		t.Errorf("exit code %d, %s: %s", o.ExitCode, o.Headline, o.Sentence)
 	}
 }
@@ -187,7 +187,7 @@ rollbacks: [{type: action, name: undo, provider: {type: process, path: 'true'}}]
 	}
 	ctx, stop := context.WithCancelCause(t.Context())
 	j, err := runner.Execute(ctx, runner.Config{Experiment: e, Changed: func(j runner.Journal) {
-		o := Of(e, &j, nil, Config{Running: true})
+		o := ComputeOutcome(e, &j, nil, Config{Running: true})
 		if j.Status == runner.Completed && (o.ExitCode != 0 || o.Headline != "Running" || !strings.HasPrefix(o.Sentence, `So far: The hypothesis "x" held.`)) {
 			t.Errorf("exit code %d, %s: %s", o.ExitCode, o.Headline, o.Sentence)
 		}
@@ -196,7 +196,7 @@ rollbacks: [{type: action, name: undo, provider: {type: process, path: 'true'}}]
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o := Of(e, j, nil, Config{}); o.ExitCode != 2 || !strings.Contains(o.Sentence, "was stopped by me after 0 s") || len(j.Rollbacks) != 1 {
+	if o := ComputeOutcome(e, j, nil, Config{}); o.ExitCode != 2 || !strings.Contains(o.Sentence, "was stopped by me after 0 s") || len(j.Rollbacks) != 1 {
 		t.Errorf("exit code %d, %s: %s; %d rollbacks", o.ExitCode, o.Headline, o.Sentence, len(j.Rollbacks))
 	}
 }
@@ -204,20 +204,22 @@ rollbacks: [{type: action, name: undo, provider: {type: process, path: 'true'}}]
 // quiet is a cluster whose guarantees have held so far, except for the third.
 type quiet struct{ runner.Cluster }
 
-func (quiet) Calls(of string) calls.Stats {
+func (quiet) CallStats(of string) calls.Stats {
 	if of == "edge9" {
 		return calls.Stats{}
 	}
 	return calls.Stats{Calls: 2, Failed: 1}
 }
 
-func (quiet) Holds(_ context.Context, guarantee int) (bool, any, error) {
+func (quiet) GuaranteeHolds(_ context.Context, guarantee int) (bool, any, error) {
 	return guarantee != 3, nil, nil
 }
 
-func (quiet) Operate(_ context.Context, _ string, on fault.Targets) ([]string, error) { return on, nil }
+func (quiet) ControlProcesses(_ context.Context, _ string, on fault.Targets) ([]string, error) {
+	return on, nil
+}
 
-func (quiet) End(context.Context) error { return nil }
+func (quiet) EndAllFaults(context.Context) error { return nil }
 
 // A randomly drawn fault that another fault has made impossible is reported, but is not a failure.
 func TestDrawn(t *testing.T) {
@@ -226,10 +228,10 @@ func TestDrawn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out := Of(e, j, nil, Config{Drawn: true}); out.ExitCode != 2 {
+	if out := ComputeOutcome(e, j, nil, Config{Drawn: true}); out.ExitCode != 2 {
 		t.Errorf("no guarantee held, but the outcome is %+v", out)
 	}
-	out := Of(e, j, []check.Verdict{{Guarantee: 1, Result: check.Held}}, Config{Drawn: true})
+	out := ComputeOutcome(e, j, []check.Verdict{{Guarantee: 1, Result: check.Held}}, Config{Drawn: true})
 	if out.ExitCode != 0 || len(out.Warnings) != 1 || !strings.HasPrefix(out.Warnings[0], "1 of the 2 drawn faults could not") {
 		t.Errorf("outcome = %+v, want exit code 0 and one warning about 1 of the 2 drawn faults", out)
 	}
@@ -237,7 +239,7 @@ func TestDrawn(t *testing.T) {
 
 // Randomly drawn faults have no hypothesis, and their guarantees have no verdict before the run ends.
 func TestRunningWithoutHypothesis(t *testing.T) {
-	o := Of(&experiment.Experiment{}, &runner.Journal{}, nil, Config{Running: true})
+	o := ComputeOutcome(&experiment.Experiment{}, &runner.Journal{}, nil, Config{Running: true})
 	if want := "So far: nothing has failed. The guarantees are judged at the end."; o.Headline != "Running" || o.Sentence != want {
 		t.Errorf("%s: %s, want %s", o.Headline, o.Sentence, want)
 	}

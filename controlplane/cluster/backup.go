@@ -17,10 +17,10 @@ import (
 	"github.com/posternhq/postern/internal/file/lockfile"
 )
 
-// Salvage returns the state stored in the directory of a stopped node. A single node cannot know which of
-// its last entries were committed, so Salvage applies all of them. The result includes every write that
+// ReadStoppedNodeState returns the state stored in the directory of a stopped node. A single node cannot know which of
+// its last entries were committed, so ReadStoppedNodeState applies all of them. The result includes every write that
 // this node acknowledged or voted for.
-func Salvage(dir string) (*state.View, error) {
+func ReadStoppedNodeState(dir string) (*state.View, error) {
 	if started, err := HasData(dir); err != nil {
 		return nil, err
 	} else if !started {
@@ -124,7 +124,7 @@ func Restore(dir, id string, voters []Server, v *state.View, seen uint64, fill f
 	if err := os.RemoveAll(building); err != nil {
 		return 0, fmt.Errorf("make the node's directory: %w", err)
 	}
-	if err := makeDir(building); err != nil {
+	if err := createDataDir(building); err != nil {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(building)) }()

@@ -41,7 +41,7 @@ func TestRestoredFolder(t *testing.T) {
 	if _, err := Restore(dir, "n1", voters, v, 0, addNothing); err == nil || !strings.Contains(err.Error(), "already") {
 		t.Errorf("a directory with data was replaced: %v", err)
 	}
-	back, err := Salvage(dir)
+	back, err := ReadStoppedNodeState(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,10 +68,10 @@ func TestRestoredFolder(t *testing.T) {
 	if err := os.WriteFile(files[0], data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Salvage(dir); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), filepath.Dir(files[0])) {
+	if _, err := ReadStoppedNodeState(dir); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), filepath.Dir(files[0])) {
 		t.Errorf("a damaged directory gave %v", err)
 	}
-	if _, err := Salvage(t.TempDir()); err == nil || !strings.Contains(err.Error(), "no node data") {
+	if _, err := ReadStoppedNodeState(t.TempDir()); err == nil || !strings.Contains(err.Error(), "no node data") {
 		t.Errorf("an empty directory gave %v", err)
 	}
 }

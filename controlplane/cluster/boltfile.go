@@ -43,11 +43,11 @@ func openBolt(path string, disk *fault.Set) (LogStore, error) {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
 	var log LogStore = checksummedStableStore{store}
-	// The real log file, raft.db, gets a companion file that records its last index (see markedLog). A
+	// The real log file, raft.db, gets a companion file that records its last index (see lastIndexLog). A
 	// temporary copy, written while an old log format is converted, gets none until it is reopened as
 	// raft.db.
 	if filepath.Base(path) == logName {
-		if log, err = openMarkedLog(log, path+endSuffix); err != nil {
+		if log, err = openLastIndexLog(log, path+endSuffix); err != nil {
 			return nil, errors.Join(fmt.Errorf("open %s: %w", path, err), store.Close())
 		}
 	}
@@ -247,8 +247,8 @@ type element struct {
 	length int64
 }
 
-// readElements reads the table of a page, and checks that the keys ascend within their range.
-func readElements(page []byte, size int64, within keyRange, read readFunc) ([]element, error) {
+// readPageElements reads the table of a page, and checks that the keys ascend within their range.
+func readPageElements(page []byte, size int64, within keyRange, read readFunc) ([]element, error) {
 	all := make([]element, nativeEndian.Uint16(page[10:]))
 	// bbolt stores keys and values without gaps, right after the page's element table. Checking their
 	// offsets therefore detects a corrupted element count, which would silently drop the last entries of
@@ -294,7 +294,7 @@ func (b *boltFile) checkElements(id uint64, page []byte, size int64, within keyR
 	if flags != boltBranchPageFlag && flags != boltLeafPageFlag || flags == boltBranchPageFlag && nativeEndian.Uint16(page[10:]) == 0 {
 		return fmt.Errorf("page %d has an unknown type", id)
 	}
-	all, err := readElements(page, size, within, read)
+	all, err := readPageElements(page, size, within, read)
 	if err != nil {
 		return fmt.Errorf("page %d: %w", id, err)
 	}

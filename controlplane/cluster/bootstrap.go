@@ -45,7 +45,7 @@ func (n *Node) bootstrap(ctx context.Context, log LogStore, snapshots raft.Snaps
 	if exists && err == nil && term > 0 {
 		return n.identity.setStarted()
 	}
-	if exists || n.identity.started() {
+	if exists || n.identity.hasStarted() {
 		return fmt.Errorf("%w: %s is missing or empty. %s", ErrForgotten, filepath.Join(n.cfg.Dir, logName), n.recoveryAdvice())
 	}
 	if len(n.cfg.Bootstrap) == 0 {
@@ -73,7 +73,7 @@ func (n *Node) checkPeersForLostData(ctx context.Context) error {
 	for i, s := range n.cfg.Bootstrap {
 		if s.ID != n.cfg.ID {
 			group.Go(func() {
-				if err := n.introduceTo(ctx, s.ID, s.Address); status.Code(err) == codes.FailedPrecondition {
+				if err := n.exchangeIdentityWith(ctx, s.ID, s.Address); status.Code(err) == codes.FailedPrecondition {
 					refusals[i] = fmt.Errorf("%w: node %s: %w", ErrForgotten, s.ID, err)
 				}
 			})
@@ -88,9 +88,9 @@ func (n *Node) checkPeersForLostData(ctx context.Context) error {
 	return nil
 }
 
-// introduceTo sends a peer this node's address and the random ID of its data directory (its instance ID),
+// exchangeIdentityWith sends a peer this node's address and the random ID of its data directory (its instance ID),
 // and receives the peer's in return. It fails if a different node responds at the address.
-func (n *Node) introduceTo(ctx context.Context, id, address string) error {
+func (n *Node) exchangeIdentityWith(ctx context.Context, id, address string) error {
 	if n.cfg.PeerConn == nil {
 		return nil
 	}
@@ -120,7 +120,7 @@ func (n *Node) sendIntroduce(ctx context.Context, address string) (*clusterv1.In
 		return nil, err
 	}
 	return clusterv1.NewPeerClient(conn).Introduce(ctx, &clusterv1.IntroduceRequest{
-		Id: n.cfg.ID, Instance: n.identity.instance(), Address: n.cfg.Address,
+		Id: n.cfg.ID, Instance: n.identity.instanceID(), Address: n.cfg.Address,
 	})
 }
 
@@ -136,11 +136,11 @@ func (n *Node) recordPeerInstance(id, instance string) (known string, err error)
 	return n.identity.recordPeerInstance(id, instance, !member)
 }
 
-// runIntroduceLoop keeps sending this node's address and instance (the random ID of its data directory) to the
+// runIdentityExchangeLoop keeps sending this node's address and instance (the random ID of its data directory) to the
 // members that have not exchanged them with it yet. The more members know the instance, the more likely one
 // of them is to notice if this node returns with an empty disk. Members that know the address can reach a
 // node that has moved.
-func (n *Node) runIntroduceLoop(ctx context.Context, r *raft.Raft) {
+func (n *Node) runIdentityExchangeLoop(ctx context.Context, r *raft.Raft) {
 	var mu sync.Mutex
 	refused := make(map[raft.ServerID]bool)
 	for pause := 20 * time.Millisecond; ; pause = min(2*pause, maxIntroduceInterval) {
@@ -153,7 +153,7 @@ func (n *Node) runIntroduceLoop(ctx context.Context, r *raft.Raft) {
 				continue
 			}
 			group.Go(func() {
-				if n.introduceAtKnownAddresses(ctx, s) {
+				if n.exchangeIdentityAtKnownAddresses(ctx, s) {
 					mu.Lock()
 					defer mu.Unlock()
 					refused[s.ID] = true
@@ -169,9 +169,9 @@ func (n *Node) runIntroduceLoop(ctx context.Context, r *raft.Raft) {
 	}
 }
 
-// introduceAtKnownAddresses introduces this node to a peer, trying both its address in the membership and its
+// exchangeIdentityAtKnownAddresses introduces this node to a peer, trying both its address in the membership and its
 // address in the Bootstrap list. It reports whether the peer refused.
-func (n *Node) introduceAtKnownAddresses(ctx context.Context, s raft.Server) (refused bool) {
+func (n *Node) exchangeIdentityAtKnownAddresses(ctx context.Context, s raft.Server) (refused bool) {
 	try := []string{string(s.Address)}
 	for _, f := range n.cfg.Bootstrap {
 		if f.ID == string(s.ID) && f.Address != try[0] {
@@ -179,7 +179,7 @@ func (n *Node) introduceAtKnownAddresses(ctx context.Context, s raft.Server) (re
 		}
 	}
 	for _, address := range try {
-		switch err := n.introduceTo(ctx, string(s.ID), address); {
+		switch err := n.exchangeIdentityWith(ctx, string(s.ID), address); {
 		case status.Code(err) == codes.FailedPrecondition:
 			// The peer remembers a different data directory for this node's ID. This node does have its
 			// data, so the peer's record is the outdated one.

@@ -61,7 +61,7 @@ func (l *lab) introduced(nodes ...string) {
 				return false
 			}
 			for _, id := range nodes {
-				if id != holder && !strings.Contains(string(data), l.nodes[id].Instance()) {
+				if id != holder && !strings.Contains(string(data), l.nodes[id].InstanceID()) {
 					return false
 				}
 			}
@@ -91,7 +91,7 @@ func TestForgottenVoterIsRefused(t *testing.T) {
 	// After n3 has been removed and added again, it may vote.
 	l.onLeader(func(n *labNode) error { return n.RemovePeer(ctx(t), "n3") })
 	n3 := l.add("n3")
-	join := &clusterv1.JoinRequest{Id: "n3", Address: l.raft["n3"], Voter: true, Instance: n3.Instance()}
+	join := &clusterv1.JoinRequest{Id: "n3", Address: l.raft["n3"], Voter: true, Instance: n3.InstanceID()}
 	ask := func() error {
 		conn, err := l.peerConn("test")(l.raft[l.leader("n3")])
 		if err != nil {
@@ -179,7 +179,7 @@ func TestPeerCallsOfFollower(t *testing.T) {
 		}
 	}
 	n4 := l.add("n4")
-	join := &clusterv1.JoinRequest{Id: "n4", Address: l.raft["n4"], Voter: true, Instance: n4.Instance()}
+	join := &clusterv1.JoinRequest{Id: "n4", Address: l.raft["n4"], Voter: true, Instance: n4.InstanceID()}
 	poll.Until(t, "n4 joins by a follower", func() bool {
 		for id, n := range l.nodes {
 			if id != "n4" && !n.IsLeader() {
@@ -245,10 +245,10 @@ func TestRefusedMembers(t *testing.T) {
 	if err := l.nodes["x"].RemovePeer(ctx(t), "x"); !errors.Is(err, cluster.ErrRefused) {
 		t.Errorf("the only voter is removed: %v", err)
 	}
-	if err := l.nodes["x"].CheckCluster(ctx(t), l.raft["n1"]); !errors.Is(err, cluster.ErrRefused) || !strings.Contains(err.Error(), l.folder("x")) {
+	if err := l.nodes["x"].CheckSameCluster(ctx(t), l.raft["n1"]); !errors.Is(err, cluster.ErrRefused) || !strings.Contains(err.Error(), l.folder("x")) {
 		t.Errorf("a node with other data joins: %v", err)
 	}
-	if err := empty.CheckCluster(ctx(t), l.raft["n1"]); err != nil {
+	if err := empty.CheckSameCluster(ctx(t), l.raft["n1"]); err != nil {
 		t.Errorf("a node without data: %v", err)
 	}
 }

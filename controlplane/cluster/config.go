@@ -183,7 +183,7 @@ func (c Config) raftConfig(logger hclog.Logger) *raft.Config {
 	rc.TrailingLogs = 1
 	rc.MaxAppendEntries = maxAppendEntries
 	// Keep raft running after this node is removed from the cluster. A leader that removes itself must
-	// still respond to the removal request. CheckRemoval stops the node later.
+	// still respond to the removal request. CheckNotRemoved stops the node later.
 	rc.ShutdownOnRemove = false
 	rc.NoLegacyTelemetry = true
 	rc.Logger = logger
@@ -199,8 +199,8 @@ func openFileSnapshots(dir string, logger hclog.Logger) (raft.SnapshotStore, err
 	return checksummedSnapshotStore{store, filepath.Join(dir, "snapshots")}, nil
 }
 
-// makeDir creates the node's folder, readable by its owner only.
-func makeDir(dir string) error {
+// createDataDir creates the node's folder, readable by its owner only.
+func createDataDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("make the node's directory: %w", err)
 	}

@@ -46,7 +46,7 @@ func (l *watchedLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.
 // the log is unchanged.
 //
 // Raft v1.7.3 continues after some failed writes as if they had succeeded. Those writes therefore
-// block until the disk works again, and watchDisk lets another node lead in the meantime. They are:
+// block until the disk works again, and isolateLeaderWhileDiskHangs lets another node lead in the meantime. They are:
 //   - The first entry of a new leader. Raft would keep electing leaders that cannot write.
 //   - A membership change. It would take effect on this node alone, and count towards majorities.
 //   - Entries that replace the end of a follower's log. Raft would still treat the old end as the last
@@ -69,7 +69,7 @@ func (l *watchedLog) StoreLogs(logs []*raft.Log) error {
 		return l.LogStore.StoreLogs(logs)
 	}
 	err := store()
-	if err != nil && l.mustSucceed(logs) {
+	if err != nil && l.raftIgnoresWriteError(logs) {
 		if err = l.retryUntilWritten(err, store); err != nil {
 			l.writeAbandoned.Store(true)
 		}
@@ -87,9 +87,9 @@ func (l *watchedLog) StoreLogs(logs []*raft.Log) error {
 	return err
 }
 
-// mustSucceed reports whether raft would continue as if these entries had been stored even if the write
+// raftIgnoresWriteError reports whether raft would continue as if these entries had been stored even if the write
 // failed.
-func (l *watchedLog) mustSucceed(logs []*raft.Log) bool {
+func (l *watchedLog) raftIgnoresWriteError(logs []*raft.Log) bool {
 	if l.truncated.Load() {
 		return true
 	}
@@ -257,9 +257,9 @@ func (d *diskHealth) err() error {
 // threshold is one sixteenth of the disk's size.
 const minFreeBytes = 16 << 20
 
-// CheckRoom returns an error if the disk that contains dir is so full that a node there would accept no
+// CheckFreeSpace returns an error if the disk that contains dir is so full that a node there would accept no
 // writes.
-func CheckRoom(dir string) error {
+func CheckFreeSpace(dir string) error {
 	d := &diskHealth{dir: dir, space: diskSpace}
 	d.checkFreeSpace()
 	return d.err()
@@ -290,13 +290,13 @@ const (
 	leadershipTransferInterval = 5 * time.Second
 )
 
-// watchDisk disconnects a leader from the other nodes while its disk hangs, so that they elect a new
+// isolateLeaderWhileDiskHangs disconnects a leader from the other nodes while its disk hangs, so that they elect a new
 // leader. When the disk recovers, the node is reconnected and becomes a follower.
 //
 // A follower with a hung disk stays connected. Writes need only a majority, and the leader's heartbeats
 // keep that follower from starting elections. A leader whose disk works but is full transfers the
 // leadership instead.
-func (n *Node) watchDisk(ctx context.Context, r *raft.Raft, log *watchedLog) {
+func (n *Node) isolateLeaderWhileDiskHangs(ctx context.Context, r *raft.Raft, log *watchedLog) {
 	tick := time.NewTicker(max(n.cfg.ElectionTimeout/10, time.Millisecond))
 	defer tick.Stop()
 	cut := false
@@ -365,9 +365,9 @@ func (n *Node) isOnlyVoter() bool {
 	return true
 }
 
-// Blocked returns an error if no write can succeed until an operator acts, which is the case when the only
+// WritesBlockedError returns an error if no write can succeed until an operator acts, which is the case when the only
 // voter cannot write to its disk. Otherwise it returns nil.
-func (n *Node) Blocked() error {
+func (n *Node) WritesBlockedError() error {
 	if err := n.disk.err(); err != nil && n.isOnlyVoter() {
 		return err
 	}

@@ -151,8 +151,8 @@ func TestFullDisk(t *testing.T) {
 	if took := time.Since(began); took > 5*time.Second {
 		t.Errorf("it took %v", took)
 	}
-	poll.Until(t, "the node says that it is blocked", func() bool { return n.Blocked() != nil })
-	for what, err := range map[string]error{"readiness": n.Ready(), "status": n.DiskError(), "outlook": n.Blocked()} {
+	poll.Until(t, "the node says that it is blocked", func() bool { return n.WritesBlockedError() != nil })
+	for what, err := range map[string]error{"readiness": n.Ready(), "status": n.DiskError(), "outlook": n.WritesBlockedError()} {
 		if !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), l.folder("n1")) {
 			t.Errorf("%s: error = %v, want ENOSPC with the node's directory", what, err)
 		}

@@ -38,9 +38,9 @@ func (s *PeerServer) StateHash(context.Context, *clusterv1.StateHashRequest) (*c
 	return &clusterv1.StateHashResponse{Index: v.Index(), Hash: sum[:], Build: buildID}, nil
 }
 
-// Divergence describes how this node's state differed from the leader's at the last comparison. It
+// DescribeDivergence describes how this node's state differed from the leader's at the last comparison. It
 // is empty if they were equal. The comparison can't tell which of the two is wrong.
-func (n *Node) Divergence() string {
+func (n *Node) DescribeDivergence() string {
 	if d := n.divergence.Load(); d != nil {
 		return *d
 	}
@@ -60,7 +60,7 @@ func (n *Node) runDivergenceCheckLoop(ctx context.Context) {
 		if leader == "" || n.cfg.PeerConn == nil {
 			continue
 		}
-		own, theirs, err := n.viewAtLeadersHash(ctx, address)
+		own, theirs, err := n.fetchLeaderHashAndLocalView(ctx, address)
 		if err != nil {
 			n.cfg.Logger.Debug("the state was not compared with the leader's", "error", err)
 			continue
@@ -80,9 +80,9 @@ func (n *Node) runDivergenceCheckLoop(ctx context.Context) {
 	}
 }
 
-// viewAtLeadersHash asks the leader for the hash of its state. It returns that hash together with this
+// fetchLeaderHashAndLocalView asks the leader for the hash of its state. It returns that hash together with this
 // node's own state at the same log index, so that the two can be compared.
-func (n *Node) viewAtLeadersHash(ctx context.Context, address string) (own *state.View, theirs []byte, err error) {
+func (n *Node) fetchLeaderHashAndLocalView(ctx context.Context, address string) (own *state.View, theirs []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 	conn, err := n.cfg.PeerConn(address)

@@ -31,7 +31,7 @@ func TestDivergenceIsReported(t *testing.T) {
 	poll.Until(t, "n3 reports the divergence", func() bool {
 		writes++
 		l.write("b", fmt.Sprint(writes))
-		return strings.Contains(wrong.Divergence(), "diverged")
+		return strings.Contains(wrong.DescribeDivergence(), "diverged")
 	})
 	for id, want := range map[string]float64{"n1": 0, "n2": 0, "n3": 1} {
 		if got := metric(t, l.nodes[id], "postern_cluster_diverged_state"); got != want {

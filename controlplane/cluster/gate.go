@@ -16,14 +16,14 @@ import (
 
 var errGateShut = errors.New("the transport is closed while the disk is not responding")
 
-// gate is a raft.StreamLayer that can cut this node off from its peers. Shutting the gate closes every
+// gatedStreamLayer is a raft.StreamLayer that can cut this node off from its peers. Shutting the gate closes every
 // connection and prevents new ones. This is the only way to silence a leader with a hung disk, because raft
 // keeps sending heartbeats while its main loop waits for the disk.
 //
 // Each connection begins with the ID of the intended node, and a node with another ID closes it. Raft does
 // not check which node it has reached. If an address moved from one member to another, a leader could
 // otherwise count one node's acknowledgment twice.
-type gate struct {
+type gatedStreamLayer struct {
 	inner   raft.StreamLayer
 	self    string
 	address net.Addr
@@ -39,8 +39,8 @@ type gate struct {
 	conns map[*gatedConn]struct{}
 }
 
-func newGate(inner raft.StreamLayer, self, advertised string) *gate {
-	return &gate{
+func newGatedStreamLayer(inner raft.StreamLayer, self, advertised string) *gatedStreamLayer {
+	return &gatedStreamLayer{
 		inner:      inner,
 		self:       self,
 		address:    advertisedAddr(advertised),
@@ -56,7 +56,7 @@ func (advertisedAddr) Network() string  { return "tcp" }
 func (a advertisedAddr) String() string { return string(a) }
 
 // Accept implements raft.StreamLayer.
-func (g *gate) Accept() (net.Conn, error) {
+func (g *gatedStreamLayer) Accept() (net.Conn, error) {
 	for {
 		c, err := g.inner.Accept()
 		if err != nil {
@@ -70,7 +70,7 @@ func (g *gate) Accept() (net.Conn, error) {
 
 // Dial implements raft.StreamLayer. The target is a plain address or "id@address". In the second form, only
 // the node with that ID accepts the connection.
-func (g *gate) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+func (g *gatedStreamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	if g.isShut() {
 		return nil, errGateShut
 	}
@@ -88,12 +88,12 @@ func (g *gate) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, err
 }
 
 // Close implements raft.StreamLayer.
-func (g *gate) Close() error { return g.inner.Close() }
+func (g *gatedStreamLayer) Close() error { return g.inner.Close() }
 
 // Addr implements raft.StreamLayer.
-func (g *gate) Addr() net.Addr { return g.address }
+func (g *gatedStreamLayer) Addr() net.Addr { return g.address }
 
-func (g *gate) trackConn(c net.Conn, accepted bool) (net.Conn, error) {
+func (g *gatedStreamLayer) trackConn(c net.Conn, accepted bool) (net.Conn, error) {
 	gc := &gatedConn{Conn: c, gate: g, accepted: accepted}
 	g.mu.Lock()
 	shut := g.shut
@@ -110,20 +110,20 @@ func (g *gate) trackConn(c net.Conn, accepted bool) (net.Conn, error) {
 	return gc, nil
 }
 
-func (g *gate) isShut() bool {
+func (g *gatedStreamLayer) isShut() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.shut
 }
 
-func (g *gate) open() {
+func (g *gatedStreamLayer) open() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.shut = false
 }
 
 // close shuts the gate and closes all its connections.
-func (g *gate) close() {
+func (g *gatedStreamLayer) close() {
 	g.mu.Lock()
 	g.shut = true
 	conns := slices.Collect(maps.Keys(g.conns))
@@ -139,12 +139,12 @@ func (g *gate) close() {
 //
 // Call waitForHandlers before closing the log. Raft may still be handling a heartbeat after its Shutdown has returned,
 // and panics if the log is closed by then.
-func (g *gate) waitForHandlers() { g.accepted.Wait() }
+func (g *gatedStreamLayer) waitForHandlers() { g.accepted.Wait() }
 
 // gatedConn is a raft connection that the gate can close. It is used by one goroutine at a time.
 type gatedConn struct {
 	net.Conn
-	gate         *gate
+	gate         *gatedStreamLayer
 	accepted     bool
 	preambleRead bool
 
@@ -222,7 +222,7 @@ func (c *gatedConn) Read(b []byte) (int, error) {
 	}
 	n, err := c.Conn.Read(b)
 	if err != nil && c.accepted {
-		signal(c.gate.peerClosed)
+		trySignal(c.gate.peerClosed)
 	}
 	return n, err
 }

@@ -31,7 +31,7 @@ func TestHandOverLeavesNoWriteOpen(t *testing.T) {
 		}()
 	}
 	poll.Until(t, "some writes", func() bool { return written.Load() > 50 })
-	if err := leader.HandOver(ctx(t)); err != nil {
+	if err := leader.HandOverLeadership(ctx(t)); err != nil {
 		t.Error(err)
 	}
 	for range writers {

@@ -86,9 +86,9 @@ func openIdentity(dir, id string, random io.Reader) (*identityFile, error) {
 	return f, nil
 }
 
-func (f *identityFile) instance() string { return f.Instance }
+func (f *identityFile) instanceID() string { return f.Instance }
 
-func (f *identityFile) started() bool {
+func (f *identityFile) hasStarted() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.Started

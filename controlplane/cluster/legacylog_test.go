@@ -34,7 +34,7 @@ func TestNodeOfEarlierVersion(t *testing.T) {
 			}
 		}
 	}
-	v, err := cluster.Salvage(l.folder("n1"))
+	v, err := cluster.ReadStoppedNodeState(l.folder("n1"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -77,7 +77,7 @@ func (l *boundedLog) StoreLogs(logs []*raft.Log) error {
 // snapshot is due.
 func (l *boundedLog) countTowardSnapshot(log *raft.Log) {
 	if l.bytesSinceSnapshot.Add(int64(entryBytes(log))) > l.snapshotThreshold.Load() {
-		signal(l.snapshotDue)
+		trySignal(l.snapshotDue)
 	}
 }
 

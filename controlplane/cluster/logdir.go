@@ -59,7 +59,7 @@ func openLog(dir string, disk *fault.Set) (LogStore, error) {
 		if err := migrateLegacyLog(dir, disk); err != nil {
 			return nil, err
 		}
-		return openRewritable(filepath.Join(dir, logName), disk)
+		return openRewritableLog(filepath.Join(dir, logName), disk)
 	})
 }
 

@@ -15,7 +15,7 @@ import (
 // endSuffix ends the name of the file that records the last index of a log.
 const endSuffix = ".end"
 
-// markedLog records the log's last index in a second file, to detect the loss of the newest entries.
+// lastIndexLog records the log's last index in a second file, to detect the loss of the newest entries.
 //
 // bbolt does not checksum its page references, and its free pages contain earlier versions of the
 // tree. One flipped bit can therefore turn the log into an older, perfectly valid log, which no
@@ -24,7 +24,7 @@ const endSuffix = ".end"
 // The mark never exceeds the last index on disk: it is raised after an append, and lowered before a
 // truncation. Raising it needs no fsync, because a mark that a power failure leaves behind only
 // makes the check weaker.
-type markedLog struct {
+type lastIndexLog struct {
 	LogStore
 
 	// mu makes each append or truncation atomic with the update of the recorded last index.
@@ -32,26 +32,26 @@ type markedLog struct {
 	file *os.File
 }
 
-// openMarkedLog wraps a log in a markedLog, which records the last index in the file at path. It returns
+// openLastIndexLog wraps a log in a lastIndexLog, which records the last index in the file at path. It returns
 // ErrDamaged if the log ends before the recorded index.
-func openMarkedLog(log LogStore, path string) (LogStore, error) {
+func openLastIndexLog(log LogStore, path string) (LogStore, error) {
 	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	l := &markedLog{LogStore: log, file: file}
+	l := &lastIndexLog{LogStore: log, file: file}
 	if err := l.checkNotTruncated(); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
 	return l, nil
 }
 
-func (l *markedLog) checkNotTruncated() error {
+func (l *lastIndexLog) checkNotTruncated() error {
 	last, err := l.LastIndex()
 	if err != nil {
 		return err
 	}
-	marked, err := l.readMark()
+	marked, err := l.readRecordedLastIndex()
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (l *markedLog) checkNotTruncated() error {
 	case last == 0:
 		// An empty log is not damage: older versions of Postern empty the log when they install a snapshot,
 		// without updating the recorded last index. Reset that record.
-		return l.lowerMarkAndSync(0)
+		return l.lowerLastIndexAndSync(0)
 	}
 	return fmt.Errorf("%w: the log ends at index %d, but had entries up to index %d", ErrDamaged, last, marked)
 }
@@ -72,9 +72,9 @@ const (
 	markSize      = markIndexSize + crc32.Size
 )
 
-// readMark returns the last index that the file records. It returns 0, which every log satisfies, if the record
+// readRecordedLastIndex returns the last index that the file records. It returns 0, which every log satisfies, if the record
 // is missing or corrupt.
-func (l *markedLog) readMark() (uint64, error) {
+func (l *lastIndexLog) readRecordedLastIndex() (uint64, error) {
 	var mark [markSize]byte
 	_, err := l.file.ReadAt(mark[:], 0)
 	if errors.Is(err, io.EOF) {
@@ -86,26 +86,26 @@ func (l *markedLog) readMark() (uint64, error) {
 	return binary.BigEndian.Uint64(mark[:]), nil
 }
 
-func (l *markedLog) writeMark(index uint64) error {
+func (l *lastIndexLog) recordLastIndex(index uint64) error {
 	mark := binary.BigEndian.AppendUint64(make([]byte, 0, markSize), index)
 	mark = binary.BigEndian.AppendUint32(mark, crc32.ChecksumIEEE(mark))
 	_, err := l.file.WriteAt(mark, 0)
 	return err
 }
 
-// lowerMarkAndSync writes a lower last index to the file, and syncs the file.
-func (l *markedLog) lowerMarkAndSync(index uint64) error {
-	if err := l.writeMark(index); err != nil {
+// lowerLastIndexAndSync writes a lower last index to the file, and syncs the file.
+func (l *lastIndexLog) lowerLastIndexAndSync(index uint64) error {
+	if err := l.recordLastIndex(index); err != nil {
 		return err
 	}
 	return l.file.Sync()
 }
 
 // StoreLog implements raft.LogStore.
-func (l *markedLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
+func (l *lastIndexLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
 
 // StoreLogs implements raft.LogStore.
-func (l *markedLog) StoreLogs(logs []*raft.Log) error {
+func (l *lastIndexLog) StoreLogs(logs []*raft.Log) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.LogStore.StoreLogs(logs); err != nil || len(logs) == 0 {
@@ -113,12 +113,12 @@ func (l *markedLog) StoreLogs(logs []*raft.Log) error {
 	}
 	// Ignore a failure to record the new last index. The entries are already durable, and a recorded index
 	// that is too low is harmless.
-	_ = l.writeMark(logs[len(logs)-1].Index)
+	_ = l.recordLastIndex(logs[len(logs)-1].Index)
 	return nil
 }
 
 // DeleteRange implements raft.LogStore.
-func (l *markedLog) DeleteRange(from, to uint64) error {
+func (l *lastIndexLog) DeleteRange(from, to uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	last, err := l.LastIndex()
@@ -128,7 +128,7 @@ func (l *markedLog) DeleteRange(from, to uint64) error {
 	if to >= last {
 		// Reset the recorded last index to 0 before deleting the end of the log. The log may have gaps, so
 		// its new last index is not known yet. The next append records it again.
-		if err := l.lowerMarkAndSync(0); err != nil {
+		if err := l.lowerLastIndexAndSync(0); err != nil {
 			return err
 		}
 	}
@@ -136,4 +136,4 @@ func (l *markedLog) DeleteRange(from, to uint64) error {
 }
 
 // Close implements io.Closer.
-func (l *markedLog) Close() error { return errors.Join(l.LogStore.Close(), l.file.Close()) }
+func (l *lastIndexLog) Close() error { return errors.Join(l.LogStore.Close(), l.file.Close()) }

@@ -108,7 +108,7 @@ func (n *Node) checkNewPeer(ctx context.Context, id, address string) error {
 		return fmt.Errorf("%w: node %s doesn't answer at %s: %w", ErrUnreachable, id, address, err)
 	case found.GetId() != id:
 		return fmt.Errorf("%w: the node at %s is %s, not %s", ErrRefused, address, found.GetId(), id)
-	case !n.mayShareCluster(found):
+	case !n.mayBeInSameCluster(found):
 		return fmt.Errorf(
 			"%w: node %s has the data of another cluster, with %s. Stop it, delete its directory (nodes/%s in its --data), and start it with --join",
 			ErrRefused, id, strings.Join(found.GetMembers(), ", "), id)
@@ -120,9 +120,9 @@ func (n *Node) checkNewPeer(ctx context.Context, id, address string) error {
 	return err
 }
 
-// mayShareCluster reports whether a responding node can belong to the same cluster as this node. That is the case
+// mayBeInSameCluster reports whether a responding node can belong to the same cluster as this node. That is the case
 // if either node has no data yet or knows the other.
-func (n *Node) mayShareCluster(found *clusterv1.IntroduceResponse) bool {
+func (n *Node) mayBeInSameCluster(found *clusterv1.IntroduceResponse) bool {
 	own := n.memberIDs()
 	return len(own) == 0 ||
 		len(found.GetMembers()) == 0 ||
@@ -140,9 +140,9 @@ func (n *Node) memberIDs() (ids []string) {
 	return ids
 }
 
-// CheckCluster returns an error that wraps ErrRefused if the node at an address belongs to a different
+// CheckSameCluster returns an error that wraps ErrRefused if the node at an address belongs to a different
 // cluster. Two nodes with data from different clusters cannot join.
-func (n *Node) CheckCluster(ctx context.Context, address string) error {
+func (n *Node) CheckSameCluster(ctx context.Context, address string) error {
 	for n.raft.Load() == nil {
 		select {
 		case <-ctx.Done():
@@ -153,7 +153,7 @@ func (n *Node) CheckCluster(ctx context.Context, address string) error {
 		}
 	}
 	found, err := n.sendIntroduce(ctx, address)
-	if err == nil && !n.mayShareCluster(found) {
+	if err == nil && !n.mayBeInSameCluster(found) {
 		return fmt.Errorf("%w: this node has the data of another cluster, with %s. To join that of %s, delete the directory %s first",
 			ErrRefused, strings.Join(n.memberIDs(), ", "), found.GetId(), n.cfg.Dir)
 	}

@@ -73,7 +73,7 @@ func newMetrics(reg prometheus.Registerer, n *Node) (*metrics, error) {
 		gauge("postern_cluster_diverged_state",
 			"1 while this node's state differs from the leader's at the same index, otherwise 0.",
 			func() float64 {
-				if n.Divergence() != "" {
+				if n.DescribeDivergence() != "" {
 					return 1
 				}
 				return 0

@@ -21,14 +21,14 @@ type Node struct {
 	cfg      Config
 	store    *state.Store
 	fsm      *guardedFSM
-	gate     *gate
+	gate     *gatedStreamLayer
 	identity *identityFile
 	metrics  *metrics
 	disk     *diskHealth
 
 	proposals *proposalQueue
 	// entrySem is a semaphore of capacity 1 that allows one log entry in flight. The proposing goroutine holds
-	// it while an entry is being committed. HandOver holds it to block new entries during a leadership
+	// it while an entry is being committed. HandOverLeadership holds it to block new entries during a leadership
 	// transfer.
 	entrySem   chan struct{}
 	reads      *readBatcher
@@ -81,7 +81,7 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cluster configuration: %w", err)
 	}
-	if err := makeDir(cfg.Dir); err != nil {
+	if err := createDataDir(cfg.Dir); err != nil {
 		return nil, err
 	}
 	id, err := openIdentity(cfg.Dir, cfg.ID, cfg.Rand)
@@ -91,7 +91,7 @@ func New(cfg Config) (*Node, error) {
 	n := &Node{
 		cfg:        cfg,
 		store:      state.NewWithKeyring(cfg.Keyring),
-		gate:       newGate(cfg.Stream, cfg.ID, cfg.Address),
+		gate:       newGatedStreamLayer(cfg.Stream, cfg.ID, cfg.Address),
 		identity:   id,
 		disk:       &diskHealth{dir: cfg.Dir, space: cfg.Room},
 		proposals:  newProposalQueue(),
@@ -116,8 +116,8 @@ func (n *Node) Store() *state.Store { return n.store }
 // ID returns the node's id.
 func (n *Node) ID() string { return n.cfg.ID }
 
-// Instance returns the random ID of the node's data directory.
-func (n *Node) Instance() string { return n.identity.instance() }
+// InstanceID returns the random ID of the node's data directory.
+func (n *Node) InstanceID() string { return n.identity.instanceID() }
 
 // HeartbeatTimeout returns the time without contact after which followers start an
 // election.
@@ -195,10 +195,10 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	}
 	n.transport.Store(t)
 	n.raft.Store(r)
-	n.cfg.Logger.Info("node started", "address", n.cfg.Address, "instance", n.identity.instance(),
+	n.cfg.Logger.Info("node started", "address", n.cfg.Address, "instance", n.identity.instanceID(),
 		"index", n.store.View().Index(), "last_log_index", r.LastIndex())
 	others := []func(context.Context){
-		func(ctx context.Context) { n.watchDisk(ctx, r, log) },
+		func(ctx context.Context) { n.isolateLeaderWhileDiskHangs(ctx, r, log) },
 		func(ctx context.Context) { n.runSnapshotLoop(ctx, r, bounded) },
 		func(ctx context.Context) { n.runPurgeLoop(ctx, r, inner, kept) },
 		n.runDivergenceCheckLoop,
@@ -232,7 +232,7 @@ func (n *Node) runUntilShutdown(
 	others.Go(func() { n.watchLeadership(inner, r, changes) })
 	others.Go(func() { n.announceCommits(inner, r, t) })
 	others.Go(func() { n.runCatchUpLoop(inner) })
-	others.Go(func() { n.runIntroduceLoop(inner, r) })
+	others.Go(func() { n.runIdentityExchangeLoop(inner, r) })
 	others.Go(func() { n.runFailoverLoop(inner, r, t) })
 
 	var failed error
@@ -245,7 +245,7 @@ func (n *Node) runUntilShutdown(
 	stopAsking()
 	runWithTimeout(2*n.cfg.ElectionTimeout, func() {
 		askers.Wait()
-		if err := n.HandOver(context.WithoutCancel(ctx)); err != nil {
+		if err := n.HandOverLeadership(context.WithoutCancel(ctx)); err != nil {
 			n.cfg.Logger.Debug("leadership was not transferred", "error", err)
 		}
 		n.futures.close()
@@ -270,13 +270,13 @@ func (n *Node) runUntilShutdown(
 	return err
 }
 
-// HandOver transfers the leadership to another node before this node stops. Otherwise the other nodes would
-// elect a leader only after noticing that this node is gone. HandOver does nothing if this node is not the
+// HandOverLeadership transfers the leadership to another node before this node stops. Otherwise the other nodes would
+// elect a leader only after noticing that this node is gone. HandOverLeadership does nothing if this node is not the
 // leader or Config.KeepLeadership is set.
 //
 // The entry in flight is committed first, because raft would leave its outcome unknown. Later writes get
 // ErrNotLeader, so they can be retried on the next leader.
-func (n *Node) HandOver(ctx context.Context) error {
+func (n *Node) HandOverLeadership(ctx context.Context) error {
 	if n.cfg.KeepLeadership || !n.IsLeader() {
 		return nil
 	}

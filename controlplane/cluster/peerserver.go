@@ -90,7 +90,7 @@ func (s *PeerServer) Introduce(_ context.Context, req *clusterv1.IntroduceReques
 	}
 	return &clusterv1.IntroduceResponse{
 		Id:       s.node.cfg.ID,
-		Instance: s.node.identity.instance(),
+		Instance: s.node.identity.instanceID(),
 		Address:  s.node.cfg.Address,
 		Members:  s.node.memberIDs(),
 	}, nil
@@ -100,7 +100,7 @@ func (s *PeerServer) checkAndRecordInstance(id, instance string) error {
 	if id == "" || instance == "" {
 		return status.Error(codes.InvalidArgument, "a node must introduce itself with its id and instance")
 	}
-	if id == s.node.cfg.ID && instance != s.node.identity.instance() {
+	if id == s.node.cfg.ID && instance != s.node.identity.instanceID() {
 		return status.Errorf(codes.FailedPrecondition, "id %s is this node's own", id)
 	}
 	switch known, err := s.node.recordPeerInstance(id, instance); {

@@ -75,7 +75,7 @@ func (q *proposalQueue) add(p *proposal) bool {
 	}
 	q.items = append(q.items, p)
 	q.mu.Unlock()
-	signal(q.wake)
+	trySignal(q.wake)
 	return true
 }
 
@@ -99,7 +99,7 @@ func (q *proposalQueue) takeBatch() []*proposal {
 		q.items = nil
 	} else {
 		q.items = q.items[n:]
-		signal(q.wake)
+		trySignal(q.wake)
 	}
 	return batch
 }
@@ -120,7 +120,7 @@ func (q *proposalQueue) close() []*proposal {
 	return left
 }
 
-func signal(c chan struct{}) {
+func trySignal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
@@ -141,7 +141,7 @@ func (n *Node) Propose(ctx context.Context, txn *statev1.Txn) (state.Result, err
 		return state.Result{}, err
 	}
 	// A Txn that the state can't apply would stop every replica, so it must not enter the log.
-	if err := state.Check(txn); err != nil {
+	if err := state.ValidateTxn(txn); err != nil {
 		return state.Result{}, err
 	}
 	data, err := proto.Marshal(txn)
@@ -220,7 +220,7 @@ func (n *Node) proposeNextBatch(r *raft.Raft, down <-chan struct{}) {
 	}
 	n.deliverResults(batch, results, err)
 	if n.proposals.empty() {
-		signal(n.committed)
+		trySignal(n.committed)
 	}
 }
 

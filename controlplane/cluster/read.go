@@ -43,7 +43,7 @@ func (r *readBatcher) joinNextBatch() (*readBatch, error) {
 	}
 	if r.next == nil {
 		r.next = &readBatch{done: make(chan struct{})}
-		signal(r.wake)
+		trySignal(r.wake)
 	}
 	return r.next, nil
 }
@@ -116,7 +116,7 @@ func (n *Node) LatestIndex(ctx context.Context) (uint64, error) {
 		if errors.Is(err, ErrStopped) {
 			return 0, err
 		}
-		if blocked := n.Blocked(); blocked != nil {
+		if blocked := n.WritesBlockedError(); blocked != nil {
 			return 0, fmt.Errorf("%w: %w", ErrNoLeader, blocked)
 		}
 		select {

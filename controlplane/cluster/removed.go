@@ -44,10 +44,10 @@ func (s *PeerServer) IsMember(ctx context.Context, req *clusterv1.IsMemberReques
 	return &clusterv1.IsMemberResponse{Member: member}, nil
 }
 
-// CheckRemoval returns an error if the cluster has removed this node. Raft does not notify a removed node:
+// CheckNotRemoved returns an error if the cluster has removed this node. Raft does not notify a removed node:
 // its leader just falls silent, as if the network had failed. A node without a leader therefore asks the
 // other nodes. The removal is recorded in the node's directory, so that the node cannot rejoin by itself.
-func (n *Node) CheckRemoval(ctx context.Context) error {
+func (n *Node) CheckNotRemoved(ctx context.Context) error {
 	r := n.raft.Load()
 	if id, _ := n.Leader(); r == nil || id != "" || r.LastIndex() == 0 || n.cfg.PeerConn == nil {
 		return nil

@@ -28,8 +28,8 @@ type rewritableLog struct {
 	inner LogStore
 }
 
-// openRewritable opens the log in a file, or creates it.
-func openRewritable(path string, disk *fault.Set) (LogStore, error) {
+// openRewritableLog opens the log in a file, or creates it.
+func openRewritableLog(path string, disk *fault.Set) (LogStore, error) {
 	if err := os.RemoveAll(path + rewritingSuffix); err != nil {
 		return nil, err
 	}

@@ -35,7 +35,7 @@ func (s *peerSender) maybeSend(to raft.Server, f func()) bool {
 		s.mu.Lock()
 		delete(s.busy, to.ID)
 		s.mu.Unlock()
-		signal(s.answered)
+		trySignal(s.answered)
 	})
 	return true
 }

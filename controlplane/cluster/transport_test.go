@@ -61,7 +61,7 @@ func TestGate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := newGate(tcp{ln}, "n1", "n1:4781")
+	g := newGatedStreamLayer(tcp{ln}, "n1", "n1:4781")
 	defer func() { _ = g.Close() }()
 	if g.Addr().String() != "n1:4781" {
 		t.Errorf("address %s", g.Addr())
@@ -199,7 +199,7 @@ func TestPreamble(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := newGate(tcp{ln}, "n1", "n1:4781")
+	g := newGatedStreamLayer(tcp{ln}, "n1", "n1:4781")
 	defer func() { _ = g.Close() }()
 	for _, test := range []struct {
 		to   string

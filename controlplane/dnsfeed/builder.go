@@ -35,7 +35,7 @@ const (
 
 // Builder builds the resources that DNS servers receive. It implements snapshot.Source.
 type Builder struct {
-	snapshot.Offers
+	snapshot.ResourceSet
 	// regions counts the records in each region; located maps each counted record to its region.
 	regions map[string]int
 	located map[state.Key]string
@@ -48,7 +48,7 @@ func NewBuilder() *Builder { return &Builder{} }
 
 // Update implements snapshot.Source.
 func (b *Builder) Update(v *state.View) (changed []*snapshot.Resource, removed []string, full bool) {
-	return b.Follow(v, func() { b.all(v) }, func(changes []state.Change) { b.some(v, changes) })
+	return b.AdvanceTo(v, func() { b.all(v) }, func(changes []state.Change) { b.some(v, changes) })
 }
 
 func (b *Builder) all(v *state.View) {
@@ -113,7 +113,7 @@ func (b *Builder) settings(v *state.View) {
 		}
 	}
 	history := v.Get(state.DNSHistoryKey()).GetDnsHistory()
-	b.Offer(settingsName, "", &dnsv1.Settings{
+	b.SetResource(settingsName, "", &dnsv1.Settings{
 		Clock:   s.GetDnsClock(),
 		Profile: s.GetDnsProfile(),
 		Seed:    s.GetDnsSeed(),

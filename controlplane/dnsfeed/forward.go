@@ -50,7 +50,7 @@ func locateTarget(v *state.View, rule state.Key, ip string, port int32) (vpc str
 		vpc      string
 		assigned bool
 	}
-	found := state.Stable(v, key{rule, ip, port}, func(v *state.View) location {
+	found := state.MemoizeStable(v, key{rule, ip, port}, func(v *state.View) location {
 		way := reach.Forwards(v, v.Get(rule), ip, port)
 		switch {
 		case way.Blocked != nil && v.Settings().GetStrict():

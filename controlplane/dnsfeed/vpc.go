@@ -21,17 +21,17 @@ func (b *Builder) change(k state.Key, r *statev1.Record) {
 	}
 	b.locate(k, c.GetRegion())
 	if c == nil {
-		b.Offer(name, "", nil)
+		b.SetResource(name, "", nil)
 		return
 	}
-	b.Offer(name, "", &dnsv1.Change{Change: c, Index: r.GetCreateIndex(), ModifyIndex: r.GetModifyIndex()})
+	b.SetResource(name, "", &dnsv1.Change{Change: c, Index: r.GetCreateIndex(), ModifyIndex: r.GetModifyIndex()})
 }
 
 // vpcs publishes, for each VPC that the changes affect, the resource that configures its resolvers.
 func (b *Builder) vpcs(v *state.View, changes []state.Change) {
-	b.Derive(v, changes, snapshot.Derivations{statev1.Type_TYPE_VPC: func(v *state.View, r *statev1.Record) {
+	b.UpdateDerived(v, changes, snapshot.Derivations{statev1.Type_TYPE_VPC: func(v *state.View, r *statev1.Record) {
 		id := r.GetKey().GetId()
-		b.Offer(vpcPrefix+id, id, b.vpc(v, r))
+		b.SetResource(vpcPrefix+id, id, b.vpc(v, r))
 	}})
 }
 

@@ -56,7 +56,7 @@ func write(w io.Writer, v *state.View, header *statev1.RaftSnapshotHeader) error
 	}
 	var count uint64
 	size := 0
-	for r := range v.Encoded() {
+	for r := range v.EncodedRecords() {
 		batch.Records = append(batch.GetRecords(), r)
 		count++
 		if size += len(r); size >= batchBytes {

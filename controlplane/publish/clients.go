@@ -17,9 +17,9 @@ type clientRegistry struct {
 	wake chan struct{}
 
 	mu       sync.Mutex
-	carriers map[carrierKey]*carrier
-	byPlace  map[string]*carrier
-	dirty    map[*carrier]bool
+	carriers map[carrierKey]*clientProcess
+	byPlace  map[string]*clientProcess
+	dirty    map[*clientProcess]bool
 }
 
 type carrierKey struct {
@@ -27,9 +27,9 @@ type carrierKey struct {
 	id     string
 }
 
-// carrier is a connected edge or DNS server process. It hosts one or more places: an edge, or name servers
+// clientProcess is a connected edge or DNS server process. It hosts one or more places: an edge, or name servers
 // and resolvers.
-type carrier struct {
+type clientProcess struct {
 	key    carrierKey
 	places map[string]*place
 	// stream is nil if the process is not connected.
@@ -72,15 +72,15 @@ func newClientRegistry(on sched.Scheduler) *clientRegistry {
 	return &clientRegistry{
 		sched:    on,
 		wake:     make(chan struct{}, 1),
-		carriers: map[carrierKey]*carrier{},
-		byPlace:  map[string]*carrier{},
-		dirty:    map[*carrier]bool{},
+		carriers: map[carrierKey]*clientProcess{},
+		byPlace:  map[string]*clientProcess{},
+		dirty:    map[*clientProcess]bool{},
 	}
 }
 
 // markDirty marks a client process as changed, so that the next report to the leader includes it. The caller
 // holds c.mu.
-func (c *clientRegistry) markDirty(ca *carrier) {
+func (c *clientRegistry) markDirty(ca *clientProcess) {
 	c.dirty[ca] = true
 	sched.Signal(c.wake)
 }
@@ -94,7 +94,7 @@ func (c *clientRegistry) attachStream(s *subscription, hello *syncv1.Hello) (rep
 	defer c.mu.Unlock()
 	ca := c.carriers[key]
 	if ca == nil {
-		ca = &carrier{key: key}
+		ca = &clientProcess{key: key}
 		c.carriers[key] = ca
 	}
 	before := ca.places
@@ -138,7 +138,7 @@ func (c *clientRegistry) detachStream(s *subscription) {
 // recordContact records that a message has arrived from the client. Only heartbeats are counted for the leader to
 // confirm. If acknowledgments of snapshots were counted too, each change would cause a second message to
 // the client.
-func (ca *carrier) recordContact(now time.Time, sentAt uint64, degraded string, heartbeat bool) {
+func (ca *clientProcess) recordContact(now time.Time, sentAt uint64, degraded string, heartbeat bool) {
 	ca.lastContact, ca.degraded = now, degraded
 	if heartbeat {
 		ca.heartbeatSeq++
@@ -219,7 +219,7 @@ func (p *place) advanceIndex(index uint64) {
 func (c *clientRegistry) removeStalePlaces(ids map[string]bool, stale func(id, instance string) bool) (streams []*subscription) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	one := func(id string, ca *carrier) {
+	one := func(id string, ca *clientProcess) {
 		if p := ca.places[id]; p == nil || !stale(id, p.instance) {
 			return
 		}
@@ -247,7 +247,7 @@ func (c *clientRegistry) removeStalePlaces(ids map[string]bool, stale func(id, i
 }
 
 // unindexPlace stops tracking the edge, name server or resolver with this ID.
-func (c *clientRegistry) unindexPlace(ca *carrier, id string) {
+func (c *clientRegistry) unindexPlace(ca *clientProcess, id string) {
 	if c.byPlace[id] == ca {
 		delete(c.byPlace, id)
 	}
@@ -255,7 +255,7 @@ func (c *clientRegistry) unindexPlace(ca *carrier, id string) {
 
 // reportedHeartbeats records which heartbeat of each client process a report to the leader covers. The leader's response
 // to the report confirms those heartbeats.
-type reportedHeartbeats map[*carrier]heartbeatConfirmation
+type reportedHeartbeats map[*clientProcess]heartbeatConfirmation
 
 // collectReports builds the reports for the leader. They cover the client processes that have changed since the
 // last report, or all of them if all is true.
@@ -265,7 +265,7 @@ func (c *clientRegistry) collectReports(all bool) ([]*clusterv1.PlaceReport, rep
 	now := c.sched.Now()
 	m := reportedHeartbeats{}
 	var reports []*clusterv1.PlaceReport
-	add := func(ca *carrier) {
+	add := func(ca *clientProcess) {
 		m[ca] = heartbeatConfirmation{seq: ca.heartbeatSeq, sentAt: ca.sentAt}
 		for _, p := range ca.places {
 			reports = append(reports, &clusterv1.PlaceReport{
@@ -306,7 +306,7 @@ func (c *clientRegistry) confirmHeartbeats(m reportedHeartbeats, index uint64) {
 	}
 }
 
-func (c *clientRegistry) lastConfirmation(ca *carrier) heartbeatConfirmation {
+func (c *clientRegistry) lastConfirmation(ca *clientProcess) heartbeatConfirmation {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return ca.confirmation

@@ -20,9 +20,9 @@ const (
 	minCompressSize = 16 << 10
 )
 
-// content holds the resources of a snapshot, split into parts that each fit into one message. All streams
+// snapshotContent holds the resources of a snapshot, split into parts that each fit into one message. All streams
 // send the same parts, which are built and compressed when a stream first needs them.
-type content struct {
+type snapshotContent struct {
 	empty bool
 	size  int
 	plain func() []*syncv1.Snapshot
@@ -30,8 +30,8 @@ type content struct {
 	compressed func() []*syncv1.Snapshot
 }
 
-func newContent(resources []*snapshot.Resource) *content {
-	c := &content{empty: len(resources) == 0}
+func newSnapshotContent(resources []*snapshot.Resource) *snapshotContent {
+	c := &snapshotContent{empty: len(resources) == 0}
 	for _, r := range resources {
 		c.size += resourceSize(r)
 	}
@@ -42,7 +42,7 @@ func newContent(resources []*snapshot.Resource) *content {
 
 // parts returns the content as one or more Snapshot messages. If packed is true, large content is
 // compressed.
-func (c *content) parts(packed bool) []*syncv1.Snapshot {
+func (c *snapshotContent) parts(packed bool) []*syncv1.Snapshot {
 	if packed && c.size >= minCompressSize {
 		return c.compressed()
 	}

@@ -50,7 +50,7 @@ type feed struct {
 	// with an older version needs a full snapshot.
 	compactedIndex uint64
 	tombstones     []tombstone
-	scopes         map[string]*scope
+	scopes         map[string]*resourceScope
 	streams        map[*subscription]struct{}
 	// joinCount is the number of streams that have ever joined.
 	joinCount uint64
@@ -106,7 +106,7 @@ func newFeed(domain syncv1.Domain, source snapshot.Source, sign Signer, sent *pr
 		domain: domain, name: name, source: source, signer: sign, sched: on,
 		fullsSent: sent.WithLabelValues(name, "full"), deltasSent: sent.WithLabelValues(name, "delta"),
 		entries: map[string]*entry{}, advanced: make(chan struct{}),
-		scopes: map[string]*scope{}, streams: map[*subscription]struct{}{}, firstJoined: make(chan struct{}, 1),
+		scopes: map[string]*resourceScope{}, streams: map[*subscription]struct{}{}, firstJoined: make(chan struct{}, 1),
 	}
 }
 
@@ -126,7 +126,7 @@ func (f *feed) run(ctx context.Context, store Store) {
 			news = f.update(v)
 		}
 		left := sched.Forever
-		if index, due, _ := f.versions(); due < index {
+		if index, due, _ := f.currentAndDueIndex(); due < index {
 			pause := min(time.Duration(f.streamCount())*noopDelayPerStream, maxNoopDelay)
 			left = max(pause-f.sched.Now().Sub(released), 0)
 			if news || left == 0 {
@@ -224,7 +224,7 @@ func (f *feed) put(name string, r *snapshot.Resource, index uint64) {
 		e = &entry{name: name}
 		f.entries[name] = e
 	} else {
-		f.unlink(e)
+		f.unlinkEntry(e)
 	}
 	if e.resource != nil {
 		f.updateScopeHashes(e.audience, name, e.resource, (*sethash.Hash).Remove)
@@ -242,7 +242,7 @@ func (f *feed) put(name string, r *snapshot.Resource, index uint64) {
 	f.newest = e
 }
 
-func (f *feed) unlink(e *entry) {
+func (f *feed) unlinkEntry(e *entry) {
 	if e.newer != nil {
 		e.newer.older = e.older
 	} else {
@@ -279,7 +279,7 @@ func (f *feed) compactTombstones() {
 	for _, t := range f.tombstones[:drop] {
 		// Skip a resource that was added again, or removed again later.
 		if e := f.entries[t.name]; e != nil && e.resource == nil && e.index == t.index {
-			f.unlink(e)
+			f.unlinkEntry(e)
 			delete(f.entries, t.name)
 		}
 		f.compactedIndex = t.index
@@ -294,9 +294,9 @@ func (f *feed) processedIndex() uint64 {
 	return f.index
 }
 
-// versions returns the newest version that the feed has processed, the version that streams should send, and a
+// currentAndDueIndex returns the newest version that the feed has processed, the version that streams should send, and a
 // channel that is closed when the feed processes a newer version.
-func (f *feed) versions() (index, due uint64, moved <-chan struct{}) {
+func (f *feed) currentAndDueIndex() (index, due uint64, moved <-chan struct{}) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return f.index, f.dueIndex, f.advanced
@@ -321,7 +321,7 @@ func (f *feed) publishedAt(index uint64) (time.Time, bool) {
 
 // addStream adds a client's stream to the feed. It returns the stream's scope: the set of resources selected by
 // the given VPCs and resource kinds. It ignores kinds that this node does not know.
-func (f *feed) addStream(s *subscription, vpcs, kinds []string) *scope {
+func (f *feed) addStream(s *subscription, vpcs, kinds []string) *resourceScope {
 	vpcs = slices.Compact(slices.Sorted(slices.Values(vpcs)))
 	kinds = slices.DeleteFunc(slices.Clone(snapshot.LaterKinds), func(kind string) bool { return !slices.Contains(kinds, kind) })
 	key := strings.Join(vpcs, ",") + ";" + strings.Join(kinds, ",")
@@ -335,7 +335,7 @@ func (f *feed) addStream(s *subscription, vpcs, kinds []string) *scope {
 	s.seq = f.joinCount
 	sc := f.scopes[key]
 	if sc == nil {
-		sc = newScope(f, key, vpcs, kinds)
+		sc = newResourceScope(f, key, vpcs, kinds)
 		for name, e := range f.entries {
 			if e.resource != nil && sc.includes(e.audience) {
 				sc.hash.Add(sethash.ElementOf(name, e.resource.Hash))
@@ -347,7 +347,7 @@ func (f *feed) addStream(s *subscription, vpcs, kinds []string) *scope {
 	return sc
 }
 
-func (f *feed) removeStream(s *subscription, sc *scope) {
+func (f *feed) removeStream(s *subscription, sc *resourceScope) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delete(f.streams, s)

@@ -74,7 +74,7 @@ type Publisher struct {
 	metrics *metrics
 	// stopped is closed when Run returns.
 	stopped chan struct{}
-	// cutOff is true while this node has lost contact with the leader. SetCutOff sets it.
+	// cutOff is true while this node has lost contact with the leader. SetLeaderContactLost sets it.
 	cutOff atomic.Bool
 	// edges is the number of edges that share the rate limits, as last reported by the leader, or 0 if
 	// unknown.
@@ -118,7 +118,7 @@ func (p *Publisher) Run(ctx context.Context) error {
 	for _, domain := range slices.Sorted(maps.Keys(p.feeds)) {
 		wg.Go(func() { p.feeds[domain].run(ctx, p.cfg.Store) })
 	}
-	wg.Go(func() { p.watchPlaces(ctx) })
+	wg.Go(func() { p.disconnectRemovedPlacesLoop(ctx) })
 	wg.Go(func() { p.runReportLoop(ctx) })
 	if p.cfg.Record != nil {
 		wg.Go(func() { p.runUsageCommitLoop(ctx) })
@@ -129,9 +129,9 @@ func (p *Publisher) Run(ctx context.Context) error {
 	return nil
 }
 
-// SetCutOff records whether this node has lost contact with the leader. All clients are notified, so that
+// SetLeaderContactLost records whether this node has lost contact with the leader. All clients are notified, so that
 // they can move to another node.
-func (p *Publisher) SetCutOff(cutOff bool) {
+func (p *Publisher) SetLeaderContactLost(cutOff bool) {
 	if p.cutOff.Swap(cutOff) == cutOff {
 		return
 	}
@@ -140,8 +140,8 @@ func (p *Publisher) SetCutOff(cutOff bool) {
 	}
 }
 
-// Streams returns the number of open streams.
-func (p *Publisher) Streams() int {
+// StreamCount returns the number of open streams.
+func (p *Publisher) StreamCount() int {
 	n := 0
 	for _, f := range p.feeds {
 		n += f.streamCount()
@@ -165,9 +165,9 @@ func placeRecord(v *state.View, id string) *statev1.Place {
 	return v.Get(state.Key{Type: statev1.Type_TYPE_PLACE, ID: id}).GetPlace()
 }
 
-// watchPlaces ends the stream of an edge or DNS server that was removed from the cluster, or whose ID
+// disconnectRemovedPlacesLoop ends the stream of an edge or DNS server that was removed from the cluster, or whose ID
 // another process has taken over.
-func (p *Publisher) watchPlaces(ctx context.Context) {
+func (p *Publisher) disconnectRemovedPlacesLoop(ctx context.Context) {
 	var at uint64
 	for {
 		v, err := waitForView(ctx, p.cfg.Sched, p.cfg.Store, func(v *state.View) bool { return v.Index() > at })

@@ -29,13 +29,13 @@ var (
 	errTooLarge    = errors.New("its answer is too large")
 )
 
-// Ask sends a query to all edges or all DNS servers (selected by domain) that are connected to this node.
+// QueryClients sends a query to all edges or all DNS servers (selected by domain) that are connected to this node.
 // It returns one reply per client, with its answer or the reason why there is none. If an answer makes the
-// others unnecessary (see Conclusive), Ask returns that answer alone, at once.
-func (p *Publisher) Ask(ctx context.Context, domain syncv1.Domain, q *syncv1.Query) []*clusterv1.Reply {
+// others unnecessary (see IsConclusiveAnswer), QueryClients returns that answer alone, at once.
+func (p *Publisher) QueryClients(ctx context.Context, domain syncv1.Domain, q *syncv1.Query) []*clusterv1.Reply {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	streams := p.clients.streamsByCarrier(domain)
+	streams := p.clients.streamsByProcessID(domain)
 	replies := make(chan *clusterv1.Reply, len(streams))
 	for carrier, s := range streams {
 		go func() {
@@ -50,7 +50,7 @@ func (p *Publisher) Ask(ctx context.Context, domain syncv1.Domain, q *syncv1.Que
 	var all []*clusterv1.Reply
 	for range streams {
 		r := <-replies
-		if Conclusive(r.GetAnswer()) {
+		if IsConclusiveAnswer(r.GetAnswer()) {
 			return []*clusterv1.Reply{r}
 		}
 		all = append(all, r)
@@ -59,14 +59,14 @@ func (p *Publisher) Ask(ctx context.Context, domain syncv1.Domain, q *syncv1.Que
 	return all
 }
 
-// Conclusive reports whether an answer makes it unnecessary to wait for the other clients. That is true if
+// IsConclusiveAnswer reports whether an answer makes it unnecessary to wait for the other clients. That is true if
 // the answer explains why a request was denied, because only the edge that handled the request can explain
 // it.
-func Conclusive(a *syncv1.Answer) bool { return a.GetDecision() != nil }
+func IsConclusiveAnswer(a *syncv1.Answer) bool { return a.GetDecision() != nil }
 
-// streamsByCarrier returns the streams of the connected edges or DNS servers (selected by domain), keyed by process
+// streamsByProcessID returns the streams of the connected edges or DNS servers (selected by domain), keyed by process
 // ID.
-func (c *clientRegistry) streamsByCarrier(domain syncv1.Domain) map[string]*subscription {
+func (c *clientRegistry) streamsByProcessID(domain syncv1.Domain) map[string]*subscription {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	streams := map[string]*subscription{}

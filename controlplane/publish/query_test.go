@@ -35,7 +35,7 @@ func (h holding) Probe(*edgev1.Probe) (*edgev1.ProbeResult, error) { return nil,
 func (h holding) CanaryCounts(*edgev1.CanaryQuery) *edgev1.CanaryCounts { return nil }
 
 func askFor(ctx context.Context, n *node, decision string) []*clusterv1.Reply {
-	return n.pub.Ask(ctx, syncv1.Domain_DOMAIN_EDGE, &syncv1.Query{Question: &syncv1.Query_Decision{Decision: decision}})
+	return n.pub.QueryClients(ctx, syncv1.Domain_DOMAIN_EDGE, &syncv1.Query{Question: &syncv1.Query_Decision{Decision: decision}})
 }
 
 func TestAsk(t *testing.T) {
@@ -67,7 +67,7 @@ func TestAsk(t *testing.T) {
 	if r := askFor(ctx, l.nodes[1], "dddddddddd"); len(r) != 1 || r[0].GetAnswer().GetDecision() == nil {
 		t.Errorf("the other node does not find it: %v", r)
 	}
-	if r := l.nodes[0].pub.Ask(ctx, syncv1.Domain_DOMAIN_DNS, &syncv1.Query{}); len(r) != 0 {
+	if r := l.nodes[0].pub.QueryClients(ctx, syncv1.Domain_DOMAIN_DNS, &syncv1.Query{}); len(r) != 0 {
 		t.Errorf("edges are asked what is for DNS servers: %v", r)
 	}
 	brief, stop := context.WithTimeout(ctx, 50*time.Millisecond)

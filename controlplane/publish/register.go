@@ -24,8 +24,8 @@ type refusedError struct {
 
 func (r *refusedError) Error() string { return r.reason }
 
-// Removed returns an error for Config.Authorize that makes the client stop serving its data.
-func Removed(reason string) error { return &refusedError{reason, true} }
+// NewRemovedError returns an error for Config.Authorize that makes the client stop serving its data.
+func NewRemovedError(reason string) error { return &refusedError{reason, true} }
 
 var errRemoved = &refusedError{"removed by an operator", true}
 
@@ -177,7 +177,7 @@ func hasUnlistedPlaces(v *state.View, h *syncv1.Hello) bool {
 func (p *Publisher) waitForFeedIndex(ctx context.Context, s *subscription, index uint64) error {
 	on := p.cfg.Sched
 	for deadline := on.Now().Add(catchUpTimeout); ; {
-		at, _, moved := s.feed.versions()
+		at, _, moved := s.feed.currentAndDueIndex()
 		if at >= index {
 			return nil
 		}

@@ -21,7 +21,7 @@ func (p *Publisher) runReportLoop(ctx context.Context) {
 			return
 		}
 		began := on.Now()
-		if err := p.reportOnce(ctx, &to); err != nil {
+		if err := p.reportToLeaderOnce(ctx, &to); err != nil {
 			to.close()
 			if ctx.Err() == nil {
 				p.cfg.Logger.Debug("can't report to the leader", "error", err)
@@ -49,7 +49,7 @@ func (l *leaderConn) close() {
 	*l = leaderConn{}
 }
 
-func (p *Publisher) reportOnce(ctx context.Context, to *leaderConn) error {
+func (p *Publisher) reportToLeaderOnce(ctx context.Context, to *leaderConn) error {
 	conn, self := p.cfg.Leader()
 	if self {
 		return p.reportToLocalBarrier(ctx, to)

@@ -11,9 +11,9 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// scope is the set of resources visible to streams with the same selection of
+// resourceScope is the set of resources visible to streams with the same selection of
 // VPCs and of kinds. It has its own hash and signature.
-type scope struct {
+type resourceScope struct {
 	feed *feed
 	key  string
 	// vpcs is the set of selected VPCs, or nil for all VPCs.
@@ -34,7 +34,7 @@ type scope struct {
 	deliveries map[uint64]*delivery
 	// fullContent caches the content of a full snapshot, and fullContentIndex is the version at which that content last
 	// changed. Most versions change no resource, so they reuse it.
-	fullContent      *content
+	fullContent      *snapshotContent
 	fullContentIndex uint64
 }
 
@@ -45,13 +45,13 @@ type signedHash struct{ sum, signature, signer []byte }
 type delivery struct {
 	index      uint64
 	full       bool
-	content    *content
+	content    *snapshotContent
 	removed    []string
 	signedHash signedHash
 }
 
-func newScope(f *feed, key string, vpcs, kinds []string) *scope {
-	s := &scope{feed: f, key: key, kinds: kinds}
+func newResourceScope(f *feed, key string, vpcs, kinds []string) *resourceScope {
+	s := &resourceScope{feed: f, key: key, kinds: kinds}
 	if len(vpcs) > 0 {
 		s.vpcs = make(map[string]bool, len(vpcs))
 		for _, id := range vpcs {
@@ -61,13 +61,13 @@ func newScope(f *feed, key string, vpcs, kinds []string) *scope {
 	return s
 }
 
-func (s *scope) includes(to audience) bool {
+func (s *resourceScope) includes(to audience) bool {
 	return (s.vpcs == nil || to.vpc == "" || s.vpcs[to.vpc]) && (to.kind == "" || slices.Contains(s.kinds, to.kind))
 }
 
 // deliverySince returns the snapshot that updates a client from the version from to the newest version. If from is
 // 0, the client has no data and gets a full snapshot.
-func (s *scope) deliverySince(from uint64) (*delivery, error) {
+func (s *resourceScope) deliverySince(from uint64) (*delivery, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.feed.mu.RLock()
@@ -86,7 +86,7 @@ func (s *scope) deliverySince(from uint64) (*delivery, error) {
 	return d, nil
 }
 
-func (s *scope) buildDelivery(from uint64) *delivery {
+func (s *resourceScope) buildDelivery(from uint64) *delivery {
 	f := s.feed
 	d := &delivery{index: f.index, full: from == 0, signedHash: s.signedHash}
 	if d.full && s.fullContent != nil && s.fullContentIndex == f.changedIndex {
@@ -103,7 +103,7 @@ func (s *scope) buildDelivery(from uint64) *delivery {
 			d.removed = append(d.removed, e.name)
 		}
 	}
-	d.content = newContent(resources)
+	d.content = newSnapshotContent(resources)
 	if d.full {
 		s.fullContent, s.fullContentIndex = d.content, f.changedIndex
 	}
@@ -112,7 +112,7 @@ func (s *scope) buildDelivery(from uint64) *delivery {
 
 // deliveryForHashes returns the snapshot that updates a client to the newest version, given the hashes of the resources
 // that the client has.
-func (s *scope) deliveryForHashes(hashes map[string][]byte) (*delivery, error) {
+func (s *resourceScope) deliveryForHashes(hashes map[string][]byte) (*delivery, error) {
 	if len(hashes) == 0 {
 		return s.deliverySince(0)
 	}
@@ -136,14 +136,14 @@ func (s *scope) deliveryForHashes(hashes map[string][]byte) (*delivery, error) {
 			d.removed = append(d.removed, name)
 		}
 	}
-	d.content = newContent(resources)
+	d.content = newSnapshotContent(resources)
 	return d, nil
 }
 
 // advanceToFeedIndex updates the scope (a subscribed set of resources) to the newest version, if it is behind. It
 // signs the hash of the resources again, and drops the cached snapshots. The caller holds the locks of the
 // scope and the feed.
-func (s *scope) advanceToFeedIndex() error {
+func (s *resourceScope) advanceToFeedIndex() error {
 	f := s.feed
 	if s.deliveries != nil && s.index == f.index {
 		return nil

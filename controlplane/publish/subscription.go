@@ -26,7 +26,7 @@ var (
 type subscription struct {
 	p     *Publisher
 	feed  *feed
-	scope *scope
+	scope *resourceScope
 	rpc   syncv1.EdgeSync_SubscribeServer
 	// wake signals the sending goroutine that it may have something to send. It has capacity 1.
 	wake chan struct{}
@@ -39,7 +39,7 @@ type subscription struct {
 	acceptsCompression bool
 
 	// carrier is the client process at the other end of the stream. clientRegistry.attachStream sets it.
-	carrier *carrier
+	carrier *clientProcess
 	// helloSeq is the sequence number that this stream's Hello message has among all messages from the
 	// client process. Lower numbers belong to earlier streams.
 	helloSeq uint64
@@ -147,7 +147,7 @@ func (s *subscription) serve(ctx context.Context, hello *syncv1.Hello) error {
 	}
 	defer p.clients.detachStream(s)
 	defer p.usage.removeStream(s)
-	// Check the registration again. If an operator removed the edge just before attachStream, watchPlaces could
+	// Check the registration again. If an operator removed the edge just before attachStream, disconnectRemovedPlacesLoop could
 	// not find this stream to end it.
 	if s.feed.domain == syncv1.Domain_DOMAIN_EDGE && !p.instancesStillRegistered(hello) {
 		return errRemoved
@@ -174,7 +174,7 @@ func (s *subscription) serve(ctx context.Context, hello *syncv1.Hello) error {
 func (s *subscription) waitForHelloConfirmation(ctx context.Context) error {
 	on := s.p.cfg.Sched
 	for deadline := on.Now().Add(catchUpTimeout); ; {
-		at, _, moved := s.feed.versions()
+		at, _, moved := s.feed.currentAndDueIndex()
 		if proof := s.p.clients.lastConfirmation(s.carrier); proof.seq >= s.helloSeq && at >= proof.requiredIndex {
 			return nil
 		}
@@ -225,7 +225,7 @@ func (s *subscription) sendLoop(ctx context.Context, hashes map[string][]byte) e
 		if pending.seq == proven.seq {
 			pending = s.p.clients.lastConfirmation(s.carrier)
 		}
-		index, due, moved := s.feed.versions()
+		index, due, moved := s.feed.currentAndDueIndex()
 		if sent := s.sent.Load(); s.readyForSnapshot() && (due > sent || pending.requiredIndex > sent && index >= pending.requiredIndex) {
 			d, err := s.scope.deliverySince(sent)
 			if err == nil {

@@ -14,7 +14,7 @@ func traceparentsSince(v *state.View, since uint64) (traced []string) {
 	if !tracing.On() || since == 0 {
 		return nil
 	}
-	for r := range v.After(state.Key{Type: statev1.Type_TYPE_AUDIT_EVENT, ID: fmt.Sprintf("%020d.", since+1)}) {
+	for r := range v.RecordsAfter(state.Key{Type: statev1.Type_TYPE_AUDIT_EVENT, ID: fmt.Sprintf("%020d.", since+1)}) {
 		if parent := r.GetAuditEvent().GetTraceparent(); parent != "" {
 			traced = append(traced, parent)
 		}

@@ -22,9 +22,9 @@ const (
 	maxAuditText = 256
 )
 
-// AuditOf returns the audit log entry for a transaction: who made the call, and which records txn changes.
+// AuditEventFor returns the audit log entry for a transaction: who made the call, and which records txn changes.
 // v is the state before the transaction, from which the hashes of the old values are computed.
-func AuditOf(ctx context.Context, cfg Config, v *state.View, txn *statev1.Txn) *statev1.AuditEvent {
+func AuditEventFor(ctx context.Context, cfg Config, v *state.View, txn *statev1.Txn) *statev1.AuditEvent {
 	return newAuditEvent(ctx, cfg, CallerOf(ctx), v, txn)
 }
 

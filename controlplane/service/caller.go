@@ -116,10 +116,10 @@ func unknownKeyErrorCode(ctx context.Context) string {
 	return "UnrecognizedClientException"
 }
 
-// CheckKey returns an error if the access key of a call is no longer valid in v. View, Change and Commit
-// check this themselves. CheckKey is for long-running reads that fetch newer Views while they wait, because
+// CheckAccessKey returns an error if the access key of a call is no longer valid in v. View, Change and Commit
+// check this themselves. CheckAccessKey is for long-running reads that fetch newer Views while they wait, because
 // the key may be deleted in the meantime.
-func CheckKey(ctx context.Context, cfg Config, v *state.View) error {
+func CheckAccessKey(ctx context.Context, cfg Config, v *state.View) error {
 	_, err := activeAccessKeyRecord(ctx, cfg, v)
 	return err
 }

@@ -50,7 +50,7 @@ func WithClientToken[A proto.Message](cfg Config, req proto.Message, decide Deci
 			if err := proto.Unmarshal(first.GetResponse(), answer); err != nil {
 				return nil, fmt.Errorf("answer kept for %v: %w", key, err)
 			}
-			return Decided(nil, answer, first.GetWarnings()...), nil
+			return NewDecision(nil, answer, first.GetWarnings()...), nil
 		}
 		d, err := decide(v, c)
 		if err != nil || d.Txn == nil {

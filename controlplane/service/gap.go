@@ -86,16 +86,16 @@ func (g *Gaps) canContainGaps(fd protoreflect.FieldDescriptor, seen map[protoref
 	return false
 }
 
-// Gap returns an entry for the table of unimplemented fields (GapRows). says receives the message that
+// GapFunc returns an entry for the table of unimplemented fields (GapRows). says receives the message that
 // contains the field, and returns the warning.
-func Gap[M proto.Message](says func(M) string) func(proto.Message) string {
+func GapFunc[M proto.Message](says func(M) string) func(proto.Message) string {
 	return func(owner proto.Message) string { return says(owner.(M)) }
 }
 
 // GapIf returns an entry for the table of unimplemented fields (GapRows). The entry produces the warning
 // text if asks returns true for the message that contains the field.
 func GapIf[M proto.Message](asks func(M) bool, text string) func(proto.Message) string {
-	return Gap(func(m M) string {
+	return GapFunc(func(m M) string {
 		if asks(m) {
 			return text
 		}
@@ -118,11 +118,11 @@ func (g *Gaps) In(m proto.Message) []string {
 
 // Find starts a search for unimplemented fields in several messages. Call Add on the result for each
 // message, and then Warnings.
-func (g *Gaps) Find() *FoundGaps { return &FoundGaps{gaps: g} }
+func (g *Gaps) Find() *GapSearch { return &GapSearch{gaps: g} }
 
-// FoundGaps collects the gaps (fields that Postern stores but does not implement) that a search has found.
+// GapSearch collects the gaps (fields that Postern stores but does not implement) that a search has found.
 // It lists each gap once, with all the locations where it occurs.
-type FoundGaps struct {
+type GapSearch struct {
 	gaps *Gaps
 	// texts holds the warning for each unimplemented field, in the order in which the fields were found.
 	texts     []string
@@ -134,13 +134,13 @@ type FoundGaps struct {
 
 // Add searches m and all messages nested in it for fields that Postern does not implement. place identifies
 // m in warnings, such as "GET /pets". It may be "" if the location is obvious to the client.
-func (f *FoundGaps) Add(place string, m proto.Message) {
+func (f *GapSearch) Add(place string, m proto.Message) {
 	if r := m.ProtoReflect(); r.IsValid() {
 		f.searchMessage(place, r)
 	}
 }
 
-func (f *FoundGaps) searchMessage(place string, m protoreflect.Message) {
+func (f *GapSearch) searchMessage(place string, m protoreflect.Message) {
 	for _, way := range f.gaps.fieldsToVisit(m.Descriptor()) {
 		fd := way.field
 		if !m.Has(fd) {
@@ -174,7 +174,7 @@ func (f *FoundGaps) searchMessage(place string, m protoreflect.Message) {
 	}
 }
 
-func (f *FoundGaps) addWarning(text, place string) {
+func (f *GapSearch) addWarning(text, place string) {
 	places, known := f.locations[text]
 	if !known {
 		f.texts = append(f.texts, text)
@@ -192,7 +192,7 @@ func (f *FoundGaps) addWarning(text, place string) {
 const maxWarningLocations = 3
 
 // Warnings returns one warning for each unimplemented field that the search has found.
-func (f *FoundGaps) Warnings() []string {
+func (f *GapSearch) Warnings() []string {
 	var out []string
 	for _, text := range f.texts {
 		places := f.locations[text]

@@ -31,8 +31,8 @@ type NewInterface struct {
 // applies the changes. Package ec2 implements it.
 type Interfaces func(cfg Config, v *state.View, c Caller, plan InterfacePlan) ([]*ec2v1.NetworkInterface, *statev1.Txn, error)
 
-// Subnet returns the caller's subnet with the given id, or nil if there is none.
-func Subnet(v *state.View, c Caller, id string) *ec2v1.Subnet {
+// FindSubnet returns the caller's subnet with the given id, or nil if there is none.
+func FindSubnet(v *state.View, c Caller, id string) *ec2v1.Subnet {
 	for r := range v.List(statev1.Type_TYPE_SUBNET, c.Account, c.Region, "") {
 		if r.GetSubnet().GetSubnetId() == id {
 			return r.GetSubnet()

@@ -6,18 +6,18 @@ import (
 	"github.com/posternhq/postern/dnsprop/propagation"
 )
 
-// Unnameable checks the principals in a policy document of the account. It returns the users and roles that
+// InvalidPrincipals checks the principals in a policy document of the account. It returns the users and roles that
 // are not valid as principals, each with the reason. For example, a role is invalid if it was created so
-// recently that it has not propagated yet (see KnownAt).
-func Unnameable(cfg Config, v *state.View, account, document string) []string {
+// recently that it has not propagated yet (see NewPrincipalUsableAt).
+func InvalidPrincipals(cfg Config, v *state.View, account, document string) []string {
 	now := propagation.ClockOf(v.Settings().GetDnsClock()).Now(cfg.Now())
 	return identity.Unnameable(v, "", account, []byte(document), now)
 }
 
-// KnownAt simulates IAM's propagation delay. For a user or role that is created now, it returns the time
+// NewPrincipalUsableAt simulates IAM's propagation delay. For a user or role that is created now, it returns the time
 // from which policies may name it as a principal. The time is in Unix nanoseconds on the simulated clock
 // that also times DNS propagation. 0 means immediately, even on a node whose clock is behind.
-func KnownAt(cfg Config, v *state.View, id string) (int64, error) {
+func NewPrincipalUsableAt(cfg Config, v *state.View, id string) (int64, error) {
 	settings := v.Settings()
 	profile, err := propagation.Resolve(settings.GetDnsProfile(), settings.GetCustomDnsProfile())
 	if err != nil {

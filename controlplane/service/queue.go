@@ -10,20 +10,20 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// rootQueues makes concurrent writes to the same resource take turns, so that they do not conflict. It
+// writeQueues makes concurrent writes to the same resource take turns, so that they do not conflict. It
 // holds one queue for each root record (such as an API's or a VPC's record) that is being written. A queue
 // is deleted when it is empty.
-type rootQueues struct {
+type writeQueues struct {
 	sched  sched.Scheduler
 	mu     sync.Mutex
-	queues map[state.Key]*rootQueue
+	queues map[state.Key]*writeQueue
 	// free holds at most maxFreeQueues empty queues for reuse.
-	free []*rootQueue
+	free []*writeQueue
 }
 
 const maxFreeQueues = 256
 
-type rootQueue struct {
+type writeQueue struct {
 	root state.Key
 	// turn acts as a lock. It has capacity 1 and is empty while a writer holds the lock.
 	turn    chan struct{}
@@ -40,18 +40,18 @@ const maxQueueWait = 3 * time.Second
 
 // acquire waits until it is the caller's turn to write to a resource, such as an API or a VPC. root is the
 // key of that resource's record. Calling leave ends the turn.
-func (q *rootQueues) acquire(ctx context.Context, root state.Key) (leave func(), err error) {
+func (q *writeQueues) acquire(ctx context.Context, root state.Key) (leave func(), err error) {
 	q.mu.Lock()
 	queue := q.queues[root]
 	if queue == nil {
 		if n := len(q.free); n > 0 {
 			queue, q.free = q.free[n-1], q.free[:n-1]
 		} else {
-			queue = &rootQueue{turn: make(chan struct{}, 1)}
+			queue = &writeQueue{turn: make(chan struct{}, 1)}
 			queue.turn <- struct{}{}
 		}
 		if q.queues == nil {
-			q.queues = make(map[state.Key]*rootQueue)
+			q.queues = make(map[state.Key]*writeQueue)
 		}
 		queue.root, q.queues[root] = root, queue
 	}
@@ -86,7 +86,7 @@ func (q *rootQueues) acquire(ctx context.Context, root state.Key) (leave func(),
 }
 
 // removeWriter removes one writer from a queue. The caller must hold the lock.
-func (q *rootQueues) removeWriter(queue *rootQueue) {
+func (q *writeQueues) removeWriter(queue *writeQueue) {
 	if queue.writers--; queue.writers == 0 {
 		delete(q.queues, queue.root)
 		if queue.avgHoldTime = 0; len(q.free) < maxFreeQueues {

@@ -42,9 +42,9 @@ func Read(ctx context.Context, cfg Config, find Finder, name string) (*state.Vie
 	return v, c, r, err
 }
 
-// On returns a Decide function for an operation on one existing record. That function looks up the record
+// WithRecord returns a Decide function for an operation on one existing record. That function looks up the record
 // with find before it runs the operation.
-func On[A proto.Message](
+func WithRecord[A proto.Message](
 	find Finder, name string, decide func(v *state.View, c Caller, r *statev1.Record) (*Decision[A], error),
 ) Decide[A] {
 	return func(v *state.View, c Caller) (*Decision[A], error) {
@@ -66,9 +66,9 @@ func Edit[A proto.Message](
 	name string,
 	edit func(v *state.View, c Caller, r *statev1.Record) (A, error),
 ) (A, error) {
-	return Change(ctx, cfg, req, On(find, name, func(v *state.View, c Caller, r *statev1.Record) (*Decision[A], error) {
+	return Change(ctx, cfg, req, WithRecord(find, name, func(v *state.View, c Caller, r *statev1.Record) (*Decision[A], error) {
 		after := &statev1.Record{Key: r.GetKey(), Value: proto.CloneOf(r).GetValue()}
 		answer, err := edit(v, c, after)
-		return Decided(&statev1.Txn{Guards: []*statev1.Guard{Guard(r)}, Puts: []*statev1.Record{after}}, answer), err
+		return NewDecision(&statev1.Txn{Guards: []*statev1.Guard{Guard(r)}, Puts: []*statev1.Record{after}}, answer), err
 	}))
 }

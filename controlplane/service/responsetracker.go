@@ -43,7 +43,7 @@ const (
 )
 
 // responseTracker tracks the responses that are stored for retried calls, oldest first. Only the leader's list
-// matters, because the leader uses it to decide what to delete. ClearTokens rebuilds the list.
+// matters, because the leader uses it to decide what to delete. DeleteExpiredResponses rebuilds the list.
 type responseTracker struct {
 	mu    sync.Mutex
 	queue []storedResponse
@@ -106,9 +106,9 @@ func (a *responseTracker) reset(queue []storedResponse) {
 	}
 }
 
-// ClearTokens deletes the outdated responses for client tokens and invocations, and the oldest responses
+// DeleteExpiredResponses deletes the outdated responses for client tokens and invocations, and the oldest responses
 // beyond the limits. The leader calls it periodically, so that responses also expire in an idle cluster.
-func ClearTokens(ctx context.Context, cfg Config) error {
+func DeleteExpiredResponses(ctx context.Context, cfg Config) error {
 	cfg.responses.clearMu.Lock()
 	defer cfg.responses.clearMu.Unlock()
 	expired := cfg.responses.rebuildAndListExpired(cfg.Cluster.StaleView(), cfg.Now(), cfg.Sched.Now())

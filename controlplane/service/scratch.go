@@ -44,11 +44,11 @@ func (s *Scratch) applyWrite(ctx context.Context, w *write) (*attempt, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := w.decideOn(ctx, v)
+	a := w.computeAttempt(ctx, v)
 	if !a.hasTxn() {
 		return a, nil
 	}
-	after, err := v.Applying(a.Txn)
+	after, err := v.WithTxnApplied(a.Txn)
 	if err != nil {
 		return nil, err
 	}

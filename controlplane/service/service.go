@@ -63,7 +63,7 @@ type Config struct {
 	// FaultHit, if set, is called for each DNS change or network interface that an injected fault affects.
 	FaultHit func(*statev1.DnsFault)
 
-	roots     *rootQueues
+	roots     *writeQueues
 	responses *responseTracker
 }
 
@@ -91,7 +91,7 @@ func (cfg Config) WithDefaults() Config {
 	}
 	cfg.Sched = sched.Or(cfg.Sched)
 	if cfg.roots == nil {
-		cfg.roots = &rootQueues{sched: cfg.Sched}
+		cfg.roots = &writeQueues{sched: cfg.Sched}
 	}
 	if cfg.responses == nil {
 		cfg.responses = &responseTracker{}

@@ -176,7 +176,7 @@ func testRivals(t *testing.T, rivals int, refusal string) {
 	cfg := service.Config{Cluster: cluster}.WithDefaults()
 	ctx, headers := servicetest.WithHeaders(context.Background())
 	answer, err := service.Change(ctx, cfg, &apigatewayv1.Empty{}, func(v *state.View, _ service.Caller) (*service.Decision[*apigatewayv1.Empty], error) {
-		return service.Decided(addOne(v), &apigatewayv1.Empty{}), nil
+		return service.NewDecision(addOne(v), &apigatewayv1.Empty{}), nil
 	})
 	_, n := counter(cluster.Store.View())
 	if refusal != "" {
@@ -298,7 +298,7 @@ func TestWarnings(t *testing.T) {
 		many = append(many, fmt.Sprintf("%d: a\nb \u00e9 %s", i, strings.Repeat("x", 400)))
 	}
 	warned := func(*state.View, service.Caller) (*service.Decision[*apigatewayv1.Empty], error) {
-		return service.Decided(nil, &apigatewayv1.Empty{}, many...), nil
+		return service.NewDecision(nil, &apigatewayv1.Empty{}, many...), nil
 	}
 	if _, err := service.Change(ctx, service.Config{Cluster: servicetest.NewCluster()}.WithDefaults(), &apigatewayv1.Empty{}, warned); err != nil {
 		t.Fatal(err)

@@ -135,7 +135,7 @@ func decodeStoredResponse(cfg Config, call string, token *statev1.Token) (*Decis
 	if err != nil {
 		return nil, fmt.Errorf("answer kept for call %s: %w", call, err)
 	}
-	return Decided(nil, answer, token.GetWarnings()...), nil
+	return NewDecision(nil, answer, token.GetWarnings()...), nil
 }
 
 // responseSealLabel returns the label that is passed along when the stored response to a call is encrypted and

@@ -64,7 +64,7 @@ func (a *attempts) count(t statev1.Type, prefix string) (n int) {
 
 func (a *attempts) clear() {
 	a.t.Helper()
-	if err := service.ClearTokens(a.t.Context(), a.cfg); err != nil {
+	if err := service.DeleteExpiredResponses(a.t.Context(), a.cfg); err != nil {
 		a.t.Fatal(err)
 	}
 }

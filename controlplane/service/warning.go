@@ -35,8 +35,8 @@ func SetVersion(ctx context.Context, index uint64) {
 // Explained attaches warnings to an error. They supply the details that AWS's message omits.
 func Explained(err error, warnings ...string) error { return &explainedError{err, warnings} }
 
-// Explanation returns the warnings that Explained attached to err.
-func Explanation(err error) []string {
+// WarningsOf returns the warnings that Explained attached to err.
+func WarningsOf(err error) []string {
 	if e, ok := errors.AsType[*explainedError](err); ok {
 		return e.warnings
 	}

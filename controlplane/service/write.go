@@ -23,9 +23,9 @@ type Decision[A proto.Message] struct {
 	Warnings []string
 }
 
-// Decided returns the outcome of an operation: commit txn, and then send answer and the warnings to the
+// NewDecision returns the outcome of an operation: commit txn, and then send answer and the warnings to the
 // client.
-func Decided[A proto.Message](txn *statev1.Txn, answer A, warnings ...string) *Decision[A] {
+func NewDecision[A proto.Message](txn *statev1.Txn, answer A, warnings ...string) *Decision[A] {
 	return &Decision[A]{txn, answer, warnings}
 }
 
@@ -47,7 +47,7 @@ func Change[A proto.Message](ctx context.Context, cfg Config, req proto.Message,
 		if err != nil {
 			return nil, err
 		}
-		return Decided[proto.Message](d.Txn, d.Answer, append(violations, d.Warnings...)...), nil
+		return NewDecision[proto.Message](d.Txn, d.Answer, append(violations, d.Warnings...)...), nil
 	}}
 	done, err := w.run(ctx)
 	if err != nil {
@@ -90,7 +90,7 @@ func Write[Q, A proto.Message](
 func Commit(ctx context.Context, cfg Config, decide func(*state.View) (*statev1.Txn, error)) (uint64, error) {
 	w := &write{cfg: cfg, caller: CallerOf(ctx), decide: func(v *state.View) (*Decision[proto.Message], error) {
 		txn, err := decide(v)
-		return Decided[proto.Message](txn, nil), err
+		return NewDecision[proto.Message](txn, nil), err
 	}}
 	done, err := w.run(ctx)
 	if err != nil {
@@ -132,7 +132,7 @@ type attempt struct {
 func (a *attempt) hasTxn() bool { return a.refusal == nil && a.Txn != nil }
 
 // These constants limit the retries of a write. Writers of the same record queue within this process (see
-// rootQueues), so conflicts occur only during a change of leader. If a handful of attempts is not enough,
+// writeQueues), so conflicts occur only during a change of leader. If a handful of attempts is not enough,
 // something is badly wrong.
 const (
 	maxAttempts    = 8
@@ -188,7 +188,7 @@ func (w *write) tryOnce(ctx context.Context) (*attempt, error) {
 
 // decideAndPropose runs the operation on v, and commits its Txn if there is something to write.
 func (w *write) decideAndPropose(ctx context.Context, v *state.View) (*attempt, error) {
-	a := w.decideOn(ctx, v)
+	a := w.computeAttempt(ctx, v)
 	if !a.hasTxn() {
 		return a, nil
 	}
@@ -202,7 +202,7 @@ func (w *write) decideAndPropose(ctx context.Context, v *state.View) (*attempt, 
 		// depends on. If so, run the operation again on this node's newest View, which contains that
 		// change.
 		if newest := w.cfg.Cluster.StaleView(); newest.Index() > v.Index() && !guardsHold(newest, a.Txn.Guards) {
-			if a = w.decideOn(ctx, newest); !a.hasTxn() {
+			if a = w.computeAttempt(ctx, newest); !a.hasTxn() {
 				return a, nil
 			}
 		}
@@ -223,9 +223,9 @@ func (w *write) decideAndPropose(ctx context.Context, v *state.View) (*attempt, 
 	return a, nil
 }
 
-// decideOn runs the operation on v to compute its transaction and response. If the client is retrying a
+// computeAttempt runs the operation on v to compute its transaction and response. If the client is retrying a
 // call whose response is already stored, it uses that response instead.
-func (w *write) decideOn(ctx context.Context, v *state.View) *attempt {
+func (w *write) computeAttempt(ctx context.Context, v *state.View) *attempt {
 	a := &attempt{view: v, index: v.Index()}
 	key, err := activeAccessKeyRecord(ctx, w.cfg, v)
 	if err != nil {

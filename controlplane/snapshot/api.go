@@ -17,11 +17,11 @@ import (
 
 func apiResourceName(id string) string { return "api/" + id }
 
-// offerAPI publishes to edges the settings of an API that take effect without a deployment: its endpoint type and its
+// updateAPIResource publishes to edges the settings of an API that take effect without a deployment: its endpoint type and its
 // TLS settings.
-func (b *Builder) offerAPI(k state.Key, r *statev1.Record) {
+func (b *Builder) updateAPIResource(k state.Key, r *statev1.Record) {
 	types := r.GetRestApi().GetEndpointConfiguration().GetTypes().GetValues()
-	was := b.Offered(apiResourceName(k.ID)) != nil
+	was := b.Resource(apiResourceName(k.ID)) != nil
 	switch is := len(types) > 0; {
 	case is && !was:
 		b.adjustRegionAPICount(k.Region, 1)
@@ -29,10 +29,10 @@ func (b *Builder) offerAPI(k state.Key, r *statev1.Record) {
 		b.adjustRegionAPICount(k.Region, -1)
 	}
 	if len(types) == 0 {
-		b.Offer(apiResourceName(k.ID), "", nil)
+		b.SetResource(apiResourceName(k.ID), "", nil)
 		return
 	}
-	b.Offer(apiResourceName(k.ID), "", &edgev1.Api{
+	b.SetResource(apiResourceName(k.ID), "", &edgev1.Api{
 		Id: k.ID, Account: k.Account, Region: k.Region, EndpointType: types[0],
 		SecurityPolicy: enhancedPolicyOrEmpty(r.GetRestApi().GetSecurityPolicy()),
 		StrictAccess:   r.GetRestApi().GetEndpointAccessMode() == "STRICT",
@@ -47,18 +47,18 @@ func enhancedPolicyOrEmpty(name string) string {
 	return ""
 }
 
-func (b *Builder) offerStage(v *state.View, k state.Key, r *statev1.Record) {
+func (b *Builder) updateStageResource(v *state.View, k state.Key, r *statev1.Record) {
 	apiID, name, _ := strings.Cut(k.ID, "/")
 	resource := apiResourceName(apiID) + "/stage/" + name
 	m := buildStage(v, k, apiID, r.GetStage())
 	delete(b.crossAccountStages, k)
 	delete(b.ownFunctions, k)
 	if m == nil || v.Get(state.Key{Type: statev1.Type_TYPE_REST_API, Account: k.Account, Region: k.Region, ID: apiID}) == nil {
-		b.Offer(resource, "", nil)
+		b.SetResource(resource, "", nil)
 		return
 	}
 	if id := r.GetStage().GetClientCertificateId(); id != "" {
-		m.ClientCertificate = b.openClientCertificate(v, state.Key{
+		m.ClientCertificate = b.decryptClientCertificate(v, state.Key{
 			Type:    statev1.Type_TYPE_CLIENT_CERTIFICATE,
 			Account: k.Account,
 			Region:  k.Region,
@@ -69,13 +69,13 @@ func (b *Builder) offerStage(v *state.View, k state.Key, r *statev1.Record) {
 		}
 	}
 	b.attachFunctionPermissions(v, k, m)
-	b.Offer(resource, "", m)
+	b.SetResource(resource, "", m)
 }
 
-// openClientCertificate returns a client certificate with its private key, or nil if there is none. The stages
+// decryptClientCertificate returns a client certificate with its private key, or nil if there is none. The stages
 // that use it need no rebuild later, because a certificate never changes and cannot be deleted while in
 // use.
-func (b *Builder) openClientCertificate(v *state.View, k state.Key) *edgev1.ClientCertificate {
+func (b *Builder) decryptClientCertificate(v *state.View, k state.Key) *edgev1.ClientCertificate {
 	r := v.Get(k)
 	if r == nil || b.cfg.Keyring == nil {
 		return nil

@@ -14,8 +14,8 @@ import (
 
 const kindBalancer = "balancer"
 
-// offerBalancer publishes a load balancer with its target groups and certificates.
-func (b *Builder) offerBalancer(v *state.View, r *statev1.Record) {
+// updateBalancerResource publishes a load balancer with its target groups and certificates.
+func (b *Builder) updateBalancerResource(v *state.View, r *statev1.Record) {
 	lb := reach.BalancerOf(v, r)
 	if lb == nil {
 		return
@@ -37,7 +37,7 @@ func (b *Builder) offerBalancer(v *state.View, r *statev1.Record) {
 		listener := &edgev1.BalancerListener{
 			Port:       uint32(l.GetListener().GetPort()),
 			Protocol:   l.GetListener().GetProtocol(),
-			Entrances:  b.buildEntrances(v, lb, l.GetListener().GetPort()),
+			Entrances:  b.buildListenerSockets(v, lb, l.GetListener().GetPort()),
 			Rules:      balancing.Rules(l),
 			SslPolicy:  l.GetListener().GetSslPolicy(),
 			Attributes: l.GetAttributes(),
@@ -46,7 +46,7 @@ func (b *Builder) offerBalancer(v *state.View, r *statev1.Record) {
 			listener.AlpnPolicy = policy
 		}
 		for _, arn := range balancing.Certificates(l) {
-			if c := b.openListenerCertificate(balancing.Beside(v, r, arn)); c != nil {
+			if c := b.decryptListenerCertificate(balancing.Beside(v, r, arn)); c != nil {
 				listener.Certificates = append(listener.Certificates, c)
 			}
 		}
@@ -55,11 +55,11 @@ func (b *Builder) offerBalancer(v *state.View, r *statev1.Record) {
 	for _, arn := range balancing.Groups(lb.LoadBalancer) {
 		m.Groups = append(m.Groups, buildTargetGroup(v, lb, balancing.Beside(v, r, arn)))
 	}
-	b.Offer(kindBalancer+"/"+m.Id, lb.GetBalancer().GetVpcId(), m)
+	b.SetResource(kindBalancer+"/"+m.Id, lb.GetBalancer().GetVpcId(), m)
 }
 
-// buildEntrances returns the sockets of a listener.
-func (b *Builder) buildEntrances(v *state.View, lb *reach.Balancer, port int32) []*edgev1.Entrance {
+// buildListenerSockets returns the sockets of a listener.
+func (b *Builder) buildListenerSockets(v *state.View, lb *reach.Balancer, port int32) []*edgev1.Entrance {
 	var all []*edgev1.Entrance
 	for i, node := range lb.Nodes {
 		eni := lb.GetInterfaces()[i]
@@ -78,8 +78,8 @@ func (b *Builder) buildEntrances(v *state.View, lb *reach.Balancer, port int32) 
 	return all
 }
 
-// openListenerCertificate returns a listener's certificate, or nil if it cannot be served.
-func (b *Builder) openListenerCertificate(r *statev1.Record) *edgev1.BalancerCertificate {
+// decryptListenerCertificate returns a listener's certificate, or nil if it cannot be served.
+func (b *Builder) decryptListenerCertificate(r *statev1.Record) *edgev1.BalancerCertificate {
 	c := r.GetAcmCertificate()
 	m := &edgev1.BalancerCertificate{Names: c.GetDetail().GetSubjectAlternativeNames()}
 	switch {

@@ -22,7 +22,7 @@ type Config struct {
 
 // Builder builds the resources that edges receive. It implements Source.
 type Builder struct {
-	Offers
+	ResourceSet
 	cfg     Config
 	callers *callerIndex
 	// crossAccountStages holds the stages that refer to a Lambda function in another account.
@@ -45,7 +45,7 @@ func NewBuilder(cfg Config) *Builder {
 
 // Update implements Source.
 func (b *Builder) Update(v *state.View) (changed []*Resource, removed []string, full bool) {
-	return b.Follow(v, func() { b.rebuildAll(v) }, func(changes []state.Change) { b.rebuildChanged(v, changes) })
+	return b.AdvanceTo(v, func() { b.rebuildAll(v) }, func(changes []state.Change) { b.rebuildChanged(v, changes) })
 }
 
 func (b *Builder) rebuildAll(v *state.View) {
@@ -54,25 +54,25 @@ func (b *Builder) rebuildAll(v *state.View) {
 	b.ownFunctions = map[state.Key][]state.Key{}
 	b.strict = v.Settings().GetStrict()
 	for r := range v.All(statev1.Type_TYPE_REST_API) {
-		b.offerAPI(state.KeyOf(r.GetKey()), r)
+		b.updateAPIResource(state.KeyOf(r.GetKey()), r)
 	}
 	for r := range v.All(statev1.Type_TYPE_STAGE) {
-		b.offerStage(v, state.KeyOf(r.GetKey()), r)
+		b.updateStageResource(v, state.KeyOf(r.GetKey()), r)
 	}
-	b.offerNetworkResources(v, nil)
+	b.updateNetworkResources(v, nil)
 	for r := range v.All(statev1.Type_TYPE_USAGE_PLAN) {
-		b.offerUsagePlan(v, state.KeyOf(r.GetKey()), r)
+		b.updateUsagePlanResource(v, state.KeyOf(r.GetKey()), r)
 	}
 	for r := range v.All(statev1.Type_TYPE_DOMAIN_NAME) {
-		b.offerDomain(v, state.KeyOf(r.GetKey()), r)
+		b.updateDomainResource(v, state.KeyOf(r.GetKey()), r)
 	}
-	callers := &touchedCallers{principals: map[state.Key]bool{}, keys: map[string]bool{}, allKeys: true}
+	callers := &affectedCallers{principals: map[state.Key]bool{}, keys: map[string]bool{}, allKeys: true}
 	for _, kind := range []statev1.Type{statev1.Type_TYPE_USER, statev1.Type_TYPE_ROLE} {
 		for r := range v.All(kind) {
 			callers.principals[state.KeyOf(r.GetKey())] = true
 		}
 	}
-	b.offerTouchedCallers(v, callers)
+	b.updateAffectedCallers(v, callers)
 }
 
 // rebuildChanged rebuilds the resources that the changes affect. It follows references
@@ -82,7 +82,7 @@ func (b *Builder) rebuildAll(v *state.View) {
 func (b *Builder) rebuildChanged(v *state.View, changes []state.Change) {
 	stages := map[state.Key]bool{}
 	permissions := false
-	callers := &touchedCallers{principals: map[state.Key]bool{}, keys: map[string]bool{}}
+	callers := &affectedCallers{principals: map[state.Key]bool{}, keys: map[string]bool{}}
 	stagesOf := func(k state.Key, apiID string) {
 		for r := range v.List(statev1.Type_TYPE_STAGE, k.Account, k.Region, apiID+"/") {
 			stages[state.KeyOf(r.GetKey())] = true
@@ -98,8 +98,8 @@ func (b *Builder) rebuildChanged(v *state.View, changes []state.Change) {
 		case statev1.Type_TYPE_REST_API:
 			// Check the API's stages only when the API is created or deleted. Its record changes far more
 			// often, because every change inside the API rewrites it.
-			was := b.Offered(apiResourceName(c.Key.ID)) != nil
-			b.offerAPI(c.Key, r)
+			was := b.Resource(apiResourceName(c.Key.ID)) != nil
+			b.updateAPIResource(c.Key, r)
 			if was != (r != nil) {
 				stagesOf(c.Key, c.Key.ID)
 			}
@@ -109,13 +109,13 @@ func (b *Builder) rebuildChanged(v *state.View, changes []state.Change) {
 			apiID, _, _ := strings.Cut(c.Key.ID, "/")
 			stagesOf(c.Key, apiID)
 		case statev1.Type_TYPE_USAGE_PLAN:
-			b.offerUsagePlan(v, c.Key, r)
+			b.updateUsagePlanResource(v, c.Key, r)
 		case statev1.Type_TYPE_USAGE_PLAN_KEY:
-			b.offerUsagePlanKey(v, c.Key)
+			b.updateUsagePlanKeyResource(v, c.Key)
 		case statev1.Type_TYPE_USAGE:
 			// A usage record without an account only tracks an edge's last report.
 			if c.Key.Account != "" {
-				b.offerUsagePlanKey(v, state.Key{
+				b.updateUsagePlanKeyResource(v, state.Key{
 					Type:    statev1.Type_TYPE_USAGE_PLAN_KEY,
 					Account: c.Key.Account,
 					Region:  c.Key.Region,
@@ -124,10 +124,10 @@ func (b *Builder) rebuildChanged(v *state.View, changes []state.Change) {
 			}
 		case statev1.Type_TYPE_DOMAIN_NAME:
 			// A domain name's record is rewritten by every change to its mappings and associations.
-			b.offerDomain(v, c.Key, r)
+			b.updateDomainResource(v, c.Key, r)
 		case statev1.Type_TYPE_API_KEY:
 			for _, k := range usagePlanLinksOfKey(v, c.Key) {
-				b.offerUsagePlanKey(v, k)
+				b.updateUsagePlanKeyResource(v, k)
 			}
 		default:
 			callers.addAffectedBy(b.callers, c.Key)
@@ -138,10 +138,10 @@ func (b *Builder) rebuildChanged(v *state.View, changes []state.Change) {
 	}
 	b.addStagesWithChangedPermissions(v, changes, stages)
 	for k := range stages {
-		b.offerStage(v, k, v.Get(k))
+		b.updateStageResource(v, k, v.Get(k))
 	}
-	b.offerNetworkResources(v, changes)
-	b.offerTouchedCallers(v, callers)
+	b.updateNetworkResources(v, changes)
+	b.updateAffectedCallers(v, callers)
 }
 
 // awsAccountLimit is the rate and burst that AWS allows an account by default.
@@ -159,11 +159,11 @@ func effectiveAccountLimit(s *statev1.Settings) string {
 	return ""
 }
 
-func (b *Builder) offerSettings(v *state.View) {
+func (b *Builder) updateSettingsResource(v *state.View) {
 	s := v.Settings()
-	b.Offer("settings", "", &edgev1.Settings{
+	b.SetResource("settings", "", &edgev1.Settings{
 		TlsMax: s.GetTlsMax(), DenyDetail: s.GetDenyDetail(), SourceIpOnPrivate: s.GetSourceIpOnPrivate(),
-		Functions: state.Functions(s), Issuers: s.GetIssuers(), AccountLimit: effectiveAccountLimit(s),
+		Functions: state.FunctionURLs(s), Issuers: s.GetIssuers(), AccountLimit: effectiveAccountLimit(s),
 		Organizations: s.GetOrganizations(),
 		LoadBalancers: s.GetLoadBalancers(), AssignedAddresses: state.AssignedAddresses(v),
 		Strict: s.GetStrict(), OfflineClients: legacyEgressRestrictedClients(v),

@@ -49,8 +49,8 @@ func newCallerIndex() *callerIndex {
 	}
 }
 
-// touchedCallers holds the principals and keys that the changes may affect.
-type touchedCallers struct {
+// affectedCallers holds the principals and keys that the changes may affect.
+type affectedCallers struct {
 	// principals are users and roles. The value is true if the record itself
 	// changed, which affects the user's or role's keys too.
 	principals map[state.Key]bool
@@ -60,7 +60,7 @@ type touchedCallers struct {
 }
 
 // addAffectedBy adds the principals and keys that the change of one record affects.
-func (t *touchedCallers) addAffectedBy(c *callerIndex, k state.Key) {
+func (t *affectedCallers) addAffectedBy(c *callerIndex, k state.Key) {
 	switch k.Type {
 	case statev1.Type_TYPE_USER, statev1.Type_TYPE_ROLE:
 		t.principals[k] = true
@@ -77,17 +77,17 @@ func (t *touchedCallers) addAffectedBy(c *callerIndex, k state.Key) {
 	}
 }
 
-// offerTouchedCallers republishes the users, roles and access keys that t lists as affected by a change.
-func (b *Builder) offerTouchedCallers(v *state.View, t *touchedCallers) {
+// updateAffectedCallers republishes the users, roles and access keys that t lists as affected by a change.
+func (b *Builder) updateAffectedCallers(v *state.View, t *affectedCallers) {
 	c := b.callers
 	c.day = v.Get(identity.SigningDayKey()).GetSigningDay().GetDay()
 	// Remove outdated resources before publishing new ones. A renamed user or role keeps its resource name,
 	// so removing the old record's resource last would delete the new one.
 	for k := range t.principals {
-		b.withdrawStalePrincipal(v, k)
+		b.removeStalePrincipal(v, k)
 	}
 	for k, other := range t.principals {
-		b.offerPrincipal(v, k)
+		b.updatePrincipalResource(v, k)
 		if other {
 			for id := range c.keys[k] {
 				t.keys[id] = true
@@ -104,7 +104,7 @@ func (b *Builder) offerTouchedCallers(v *state.View, t *touchedCallers) {
 	b.regionsChanged = false
 	regions := slices.Sorted(maps.Keys(c.regions))
 	for id := range t.keys {
-		b.offerAccessKey(v, id, regions)
+		b.updateAccessKeyResource(v, id, regions)
 	}
 }
 
@@ -129,9 +129,9 @@ func principalOfRecord(r *statev1.Record) (*identity.Holder, string) {
 	return h, h.User.GetId()
 }
 
-// withdrawStalePrincipal removes the resource of a user or role that was deleted or replaced. A principal that was
+// removeStalePrincipal removes the resource of a user or role that was deleted or replaced. A principal that was
 // deleted and created again has a new ID.
-func (b *Builder) withdrawStalePrincipal(v *state.View, k state.Key) {
+func (b *Builder) removeStalePrincipal(v *state.View, k state.Key) {
 	c := b.callers
 	for _, from := range c.policySources[k] {
 		delete(c.principalsBySource[from], k)
@@ -142,13 +142,13 @@ func (b *Builder) withdrawStalePrincipal(v *state.View, k state.Key) {
 	delete(c.policySources, k)
 	_, id := principalOfRecord(v.Get(k))
 	if old := c.names[k]; old != "" && old != principalResourceName(id) {
-		b.Offer(old, "", nil)
+		b.SetResource(old, "", nil)
 		delete(c.names, k)
 	}
 }
 
-// offerPrincipal publishes the resource with the policies of a user or role.
-func (b *Builder) offerPrincipal(v *state.View, k state.Key) {
+// updatePrincipalResource publishes the resource with the policies of a user or role.
+func (b *Builder) updatePrincipalResource(v *state.View, k state.Key) {
 	h, id := principalOfRecord(v.Get(k))
 	if id == "" {
 		return
@@ -171,20 +171,20 @@ func (b *Builder) offerPrincipal(v *state.View, k state.Key) {
 		m.Boundary = &edgev1.NamedPolicy{Name: p.Name, Document: p.Document}
 	}
 	c.names[k] = principalResourceName(id)
-	b.Offer(c.names[k], "", m)
+	b.SetResource(c.names[k], "", m)
 }
 
-// offerAccessKey publishes the resource for a valid access key, long-term or temporary, and removes that of an
+// updateAccessKeyResource publishes the resource for a valid access key, long-term or temporary, and removes that of an
 // invalid key.
-func (b *Builder) offerAccessKey(v *state.View, id string, regions []string) {
+func (b *Builder) updateAccessKeyResource(v *state.View, id string, regions []string) {
 	b.indexKeyOwner(v, id)
 	m := b.buildAccessKey(v, id, regions)
 	if m == nil {
 		// Pass a literal nil, because a nil *AccessKey would be a non-nil proto.Message.
-		b.Offer("key/"+id, "", nil)
+		b.SetResource("key/"+id, "", nil)
 		return
 	}
-	b.Offer("key/"+id, "", m)
+	b.SetResource("key/"+id, "", m)
 }
 
 // indexKeyOwner updates the indexes that map an access key to its user or role, and back.

@@ -12,10 +12,10 @@ type Derivations map[statev1.Type]func(*state.View, *statev1.Record)
 // derivation is the key under which the cache tracks the reads for one record's resources.
 type derivation state.Key
 
-// Derive keeps the resources of all records with a derivation up to date. It runs a derivation again only if a record
-// that it has read has changed. Both callbacks of Follow must call Derive once, with the changes if there are any.
-// On the returned View, state.Memo keeps its results across versions.
-func (o *Offers) Derive(v *state.View, changes []state.Change, derivations Derivations) *state.View {
+// UpdateDerived keeps the resources of all records with a derivation up to date. It runs a derivation again only if a record
+// that it has read has changed. Both callbacks of AdvanceTo must call UpdateDerived once, with the changes if there are any.
+// On the returned View, state.Memoize keeps its results across versions.
+func (o *ResourceSet) UpdateDerived(v *state.View, changes []state.Change, derivations Derivations) *state.View {
 	v, discarded := o.cache.Advance(v)
 	if o.derived == nil {
 		o.derived = map[state.Key]map[string]bool{}
@@ -38,13 +38,13 @@ func (o *Offers) Derive(v *state.View, changes []state.Change, derivations Deriv
 	return v
 }
 
-func (o *Offers) deriveRecord(v *state.View, k state.Key, derive func(*state.View, *statev1.Record)) {
+func (o *ResourceSet) deriveRecord(v *state.View, k state.Key, derive func(*state.View, *statev1.Record)) {
 	if v.Get(k) == nil {
-		o.Remake(o.derived[k], func() {})
+		o.RebuildGroup(o.derived[k], func() {})
 		delete(o.derived, k)
 		return
 	}
-	o.derived[k] = state.Memo(v, derivation(k), func(v *state.View) map[string]bool {
-		return o.Remake(o.derived[k], func() { derive(v, v.Get(k)) })
+	o.derived[k] = state.Memoize(v, derivation(k), func(v *state.View) map[string]bool {
+		return o.RebuildGroup(o.derived[k], func() { derive(v, v.Get(k)) })
 	})
 }

@@ -12,9 +12,9 @@ import (
 
 const kindDomain = "domain"
 
-// offerDomain publishes the resource for a custom domain name with its mappings. r is nil if the domain name was
+// updateDomainResource publishes the resource for a custom domain name with its mappings. r is nil if the domain name was
 // deleted.
-func (b *Builder) offerDomain(v *state.View, k state.Key, r *statev1.Record) {
+func (b *Builder) updateDomainResource(v *state.View, k state.Key, r *statev1.Record) {
 	if k.Account == "" {
 		// A record without an account only reserves the domain name, so edges need nothing from it.
 		return
@@ -22,7 +22,7 @@ func (b *Builder) offerDomain(v *state.View, k state.Key, r *statev1.Record) {
 	id := k.Region + ":" + k.ID
 	d := r.GetDomainName().GetDomain()
 	if d == nil {
-		b.Offer(kindDomain+"/"+id, "", nil)
+		b.SetResource(kindDomain+"/"+id, "", nil)
 		return
 	}
 	m := &edgev1.Domain{
@@ -50,5 +50,5 @@ func (b *Builder) offerDomain(v *state.View, k state.Key, r *statev1.Record) {
 			m.Certificate, m.PrivateKey = c.GetChain(), key
 		}
 	}
-	b.Offer(kindDomain+"/"+id, "", m)
+	b.SetResource(kindDomain+"/"+id, "", m)
 }

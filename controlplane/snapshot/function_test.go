@@ -109,7 +109,7 @@ func TestPermissionsOfFunctions(t *testing.T) {
 		put(identity.NamedKey(statev1.Type_TYPE_ROLE, account, "caller"), r)
 
 		var stage edgev1.Stage
-		if err := proto.Unmarshal(builder.Offered("api/a1/stage/prod").Body, &stage); err != nil {
+		if err := proto.Unmarshal(builder.Resource("api/a1/stage/prod").Body, &stage); err != nil {
 			t.Fatal(err)
 		}
 		route := stage.GetRoutes()[0]

@@ -24,7 +24,7 @@ import (
 
 func hasLegacyEdges(v *state.View) bool {
 	type key struct{}
-	return state.Memo(v, key{}, func(v *state.View) bool {
+	return state.Memoize(v, key{}, func(v *state.View) bool {
 		return len(v.Where(statev1.Type_TYPE_PLACE, func(r *statev1.Record) bool {
 			return r.GetPlace().GetKind() == "edge" && !r.GetPlace().GetReadsNetworks()
 		})) > 0

@@ -26,21 +26,21 @@ const (
 	httpsPort = 443
 )
 
-// offerNetworkResources publishes the settings, and the resources of the VPCs, transit gateways, endpoints, load
+// updateNetworkResources publishes the settings, and the resources of the VPCs, transit gateways, endpoints, load
 // balancers and VPC links that the changes affect.
-func (b *Builder) offerNetworkResources(v *state.View, changes []state.Change) {
-	v = b.Derive(v, changes, Derivations{
-		statev1.Type_TYPE_VPC:             b.offerVPC,
-		statev1.Type_TYPE_TRANSIT_GATEWAY: b.offerTransitGateway,
-		statev1.Type_TYPE_VPC_ENDPOINT:    b.offerVPCEndpoint,
-		statev1.Type_TYPE_LOAD_BALANCER:   b.offerBalancer,
-		statev1.Type_TYPE_VPC_LINK:        b.offerVPCLink,
-		statev1.Type_TYPE_VPC_LINK_V2:     b.offerVPCLink,
+func (b *Builder) updateNetworkResources(v *state.View, changes []state.Change) {
+	v = b.UpdateDerived(v, changes, Derivations{
+		statev1.Type_TYPE_VPC:             b.updateVPCResource,
+		statev1.Type_TYPE_TRANSIT_GATEWAY: b.updateTransitGatewayResource,
+		statev1.Type_TYPE_VPC_ENDPOINT:    b.updateVPCEndpointResource,
+		statev1.Type_TYPE_LOAD_BALANCER:   b.updateBalancerResource,
+		statev1.Type_TYPE_VPC_LINK:        b.updateVPCLinkResource,
+		statev1.Type_TYPE_VPC_LINK_V2:     b.updateVPCLinkResource,
 	})
 	// The settings include the assigned addresses, so they depend on many records too.
 	type settingsKey struct{}
-	state.Memo(v, settingsKey{}, func(v *state.View) struct{} {
-		b.offerSettings(v)
+	state.Memoize(v, settingsKey{}, func(v *state.View) struct{} {
+		b.updateSettingsResource(v)
 		return struct{}{}
 	})
 }
@@ -58,7 +58,7 @@ func (b *Builder) hostBindAddress(octet uint32, address string) string {
 	return netx.ToLoopback(octet, a).String()
 }
 
-func (b *Builder) offerVPC(v *state.View, r *statev1.Record) {
+func (b *Builder) updateVPCResource(v *state.View, r *statev1.Record) {
 	k := state.KeyOf(r.GetKey())
 	facts := reach.VPCFacts(v, k.ID)
 	m := &edgev1.Vpc{
@@ -82,18 +82,18 @@ func (b *Builder) offerVPC(v *state.View, r *statev1.Record) {
 		m.Servers = append(m.Servers, server)
 	}
 	slices.SortFunc(m.Servers, func(a, b *edgev1.Server) int { return strings.Compare(a.GetAddress(), b.GetAddress()) })
-	b.Offer("vpc/"+k.ID, "", m)
+	b.SetResource("vpc/"+k.ID, "", m)
 }
 
-func (b *Builder) offerTransitGateway(v *state.View, r *statev1.Record) {
+func (b *Builder) updateTransitGatewayResource(v *state.View, r *statev1.Record) {
 	id := r.GetKey().GetId()
-	b.Offer(KindGateway+"/"+id, "", reach.GatewayFacts(v, id))
+	b.SetResource(KindGateway+"/"+id, "", reach.GatewayFacts(v, id))
 }
 
-// offerVPCEndpoint publishes a VPC endpoint to edges once its VPC, interfaces and security groups all exist. A
+// updateVPCEndpointResource publishes a VPC endpoint to edges once its VPC, interfaces and security groups all exist. A
 // deleted endpoint is withdrawn at once, even though the EC2 API still shows it as "deleting" for a
 // simulated delay.
-func (b *Builder) offerVPCEndpoint(v *state.View, r *statev1.Record) {
+func (b *Builder) updateVPCEndpointResource(v *state.View, r *statev1.Record) {
 	k, e := state.KeyOf(r.GetKey()), r.GetVpcEndpoint()
 	if e.GetDeletedAt() != 0 ||
 		e.GetEndpoint().GetVpcEndpointType() != "Interface" ||
@@ -129,7 +129,7 @@ func (b *Builder) offerVPCEndpoint(v *state.View, r *statev1.Record) {
 	}
 	slices.SortFunc(m.Enis, func(a, b *edgev1.Eni) int { return strings.Compare(a.GetId(), b.GetId()) })
 	setLegacyEndpointFilters(v, m)
-	b.Offer("vpce/"+k.ID, vpcID, m)
+	b.SetResource("vpce/"+k.ID, vpcID, m)
 }
 
 // interfaceReadyTime returns the wall time, in Unix nanoseconds, at which an endpoint's interface in a zone starts
@@ -142,7 +142,7 @@ func interfaceReadyTime(v *state.View, e *statev1.VpcEndpoint, zone string) int6
 		if l.GetAvailabilityZone() != zone || !at.After(clock.DNSTime) {
 			continue
 		}
-		if wall, ok := clock.Wall(at); ok {
+		if wall, ok := clock.WallTimeOf(at); ok {
 			return wall.UnixNano()
 		}
 		// The simulated DNS clock is frozen, so the interface's start time never arrives.

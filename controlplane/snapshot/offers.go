@@ -10,9 +10,9 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 )
 
-// Offers holds the resources that a Source currently publishes ("offers") to its clients, and tracks which
+// ResourceSet holds the resources that a Source currently publishes ("offers") to its clients, and tracks which
 // of them a new View changes or removes.
-type Offers struct {
+type ResourceSet struct {
 	// AsIs is true if VPC addresses are used as they are, instead of being translated to loopback
 	// addresses.
 	AsIs bool
@@ -22,16 +22,16 @@ type Offers struct {
 	all     map[string]*Resource
 	changed map[string]*Resource
 	removed map[string]bool
-	// offeredInRemake is the set of names offered during Remake. It is nil outside Remake.
-	offeredInRemake map[string]bool
-	// derived holds the names that Derive has offered for each record, and cache the records that it has read.
+	// setDuringRebuild is the set of names set during RebuildGroup. It is nil outside RebuildGroup.
+	setDuringRebuild map[string]bool
+	// derived holds the names that UpdateDerived has set for each record, and cache the records that it has read.
 	derived map[state.Key]map[string]bool
 	cache   state.Cache
 }
 
-// Follow implements Source.Update. If all resources must be rebuilt, it calls the callback all. Otherwise
+// AdvanceTo implements Source.Update. If all resources must be rebuilt, it calls the callback all. Otherwise
 // it passes the changes since the last call to the callback some.
-func (o *Offers) Follow(v *state.View, all func(), some func([]state.Change)) (changed []*Resource, removed []string, full bool) {
+func (o *ResourceSet) AdvanceTo(v *state.View, all func(), some func([]state.Change)) (changed []*Resource, removed []string, full bool) {
 	changes, ok := v.Changed(o.index)
 	o.changed, o.removed = map[string]*Resource{}, map[string]bool{}
 	asIs := v.Settings().GetAddresses() == "as-is"
@@ -51,11 +51,11 @@ func (o *Offers) Follow(v *state.View, all func(), some func([]state.Change)) (c
 	return changed, slices.Sorted(maps.Keys(o.removed)), full
 }
 
-// Offered returns the current resource with the given name, or nil if there is none.
-func (o *Offers) Offered(name string) *Resource { return o.all[name] }
+// Resource returns the current resource with the given name, or nil if there is none.
+func (o *ResourceSet) Resource(name string) *Resource { return o.all[name] }
 
-// Offer sets the content of a resource to m; a nil m withdraws the resource.
-func (o *Offers) Offer(name, vpc string, m proto.Message) {
+// SetResource sets the content of a resource to m; a nil m withdraws the resource.
+func (o *ResourceSet) SetResource(name, vpc string, m proto.Message) {
 	old := o.all[name]
 	if m == nil {
 		if old != nil {
@@ -65,8 +65,8 @@ func (o *Offers) Offer(name, vpc string, m proto.Message) {
 		}
 		return
 	}
-	if o.offeredInRemake != nil {
-		o.offeredInRemake[name] = true
+	if o.setDuringRebuild != nil {
+		o.setDuringRebuild[name] = true
 	}
 	r := NewResource(name, vpc, m)
 	if kind, _, _ := strings.Cut(name, "/"); slices.Contains(LaterKinds, kind) {
@@ -79,15 +79,15 @@ func (o *Offers) Offer(name, vpc string, m proto.Message) {
 	delete(o.removed, name)
 }
 
-// Remake rebuilds a group of resources. It calls offer, which publishes them, and then removes every
+// RebuildGroup rebuilds a group of resources. It calls offer, which publishes them, and then removes every
 // resource in names that was not published again. It returns the names of the published resources.
-func (o *Offers) Remake(names map[string]bool, offer func()) (made map[string]bool) {
-	o.offeredInRemake = map[string]bool{}
+func (o *ResourceSet) RebuildGroup(names map[string]bool, offer func()) (made map[string]bool) {
+	o.setDuringRebuild = map[string]bool{}
 	offer()
-	made, o.offeredInRemake = o.offeredInRemake, nil
+	made, o.setDuringRebuild = o.setDuringRebuild, nil
 	for name := range names {
 		if !made[name] {
-			o.Offer(name, "", nil)
+			o.SetResource(name, "", nil)
 		}
 	}
 	return made

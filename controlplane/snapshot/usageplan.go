@@ -13,39 +13,39 @@ const kindUsagePlan = "usageplan"
 
 func usagePlanResourceName(id string) string { return kindUsagePlan + "/" + id }
 
-// offerUsagePlan publishes the limits of a usage plan to edges. It also republishes the plan's API keys, because
+// updateUsagePlanResource publishes the limits of a usage plan to edges. It also republishes the plan's API keys, because
 // their allowances depend on the plan's quota, and they must be withdrawn when the plan is deleted.
-func (b *Builder) offerUsagePlan(v *state.View, k state.Key, r *statev1.Record) {
+func (b *Builder) updateUsagePlanResource(v *state.View, k state.Key, r *statev1.Record) {
 	name := usagePlanResourceName(k.ID)
-	was := b.Offered(name)
+	was := b.Resource(name)
 	if m := r.GetUsagePlan(); m == nil {
-		b.Offer(name, "", nil)
+		b.SetResource(name, "", nil)
 	} else {
-		b.Offer(name, "", &edgev1.UsagePlan{
+		b.SetResource(name, "", &edgev1.UsagePlan{
 			Id: k.ID, Account: k.Account, Region: k.Region, ApiStages: m.GetApiStages(), Throttle: m.GetThrottle(), Quota: m.GetQuota(),
 		})
 	}
-	if b.Offered(name) == was {
+	if b.Resource(name) == was {
 		return
 	}
 	for key := range v.List(statev1.Type_TYPE_USAGE_PLAN_KEY, k.Account, k.Region, k.ID+"/") {
-		b.offerUsagePlanKey(v, state.KeyOf(key.GetKey()))
+		b.updateUsagePlanKeyResource(v, state.KeyOf(key.GetKey()))
 	}
 }
 
-// offerUsagePlanKey publishes one API key of a usage plan to edges, unless the key is disabled. Edges identify
+// updateUsagePlanKeyResource publishes one API key of a usage plan to edges, unless the key is disabled. Edges identify
 // the API key by its hash. k identifies the record that links the API key to the plan.
-func (b *Builder) offerUsagePlanKey(v *state.View, k state.Key) {
+func (b *Builder) updateUsagePlanKeyResource(v *state.View, k state.Key) {
 	planID, id, _ := strings.Cut(k.ID, "/")
 	name := usagePlanResourceName(planID) + "/key/" + id
 	key := v.Get(state.Key{Type: statev1.Type_TYPE_API_KEY, Account: k.Account, Region: k.Region, ID: id}).GetApiKey()
 	plan := v.Get(state.Key{Type: statev1.Type_TYPE_USAGE_PLAN, Account: k.Account, Region: k.Region, ID: planID})
 	if v.Get(k) == nil || plan == nil || !key.GetKey().GetEnabled() {
-		b.Offer(name, "", nil)
+		b.SetResource(name, "", nil)
 		return
 	}
 	counted := v.Get(state.Key{Type: statev1.Type_TYPE_USAGE, Account: k.Account, Region: k.Region, ID: k.ID}).GetUsage()
-	b.Offer(name, "", &edgev1.UsagePlanKey{
+	b.SetResource(name, "", &edgev1.UsagePlanKey{
 		UsagePlanId: planID, Id: id, Account: k.Account, Region: k.Region, ValueHash: key.GetValueHash(),
 		QuotaUse: usage.Record{Usage: counted, Quota: plan.GetUsagePlan().GetQuota()}.Use(),
 	})

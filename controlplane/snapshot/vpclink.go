@@ -8,8 +8,8 @@ import (
 
 const kindVPCLink = "vpclink"
 
-// offerVPCLink publishes a VPC link of either version. Edges send the requests of integrations that use the
+// updateVPCLinkResource publishes a VPC link of either version. Edges send the requests of integrations that use the
 // link to its load balancer.
-func (b *Builder) offerVPCLink(v *state.View, r *statev1.Record) {
-	b.Offer(kindVPCLink+"/"+r.GetKey().GetId(), "", reach.Link(v, r))
+func (b *Builder) updateVPCLinkResource(v *state.View, r *statev1.Record) {
+	b.SetResource(kindVPCLink+"/"+r.GetKey().GetId(), "", reach.Link(v, r))
 }

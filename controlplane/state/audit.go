@@ -52,18 +52,18 @@ func (l auditLog) scan(matches func(key string) bool) iter.Seq[*statev1.Record] 
 }
 
 // appendAuditEvent stores the encoded event of a transaction.
-func (w *writer) appendAuditEvent(event []byte) {
+func (w *entryApplier) appendAuditEvent(event []byte) {
 	w.auditCount++
 	key := Key{Type: statev1.Type_TYPE_AUDIT_EVENT, ID: fmt.Sprintf("%020d.%06d", w.index, w.auditCount)}
 	b := protowire.AppendTag(mustMarshal(&statev1.Record{Key: key.Proto()}), recordAuditEvent, protowire.BytesType)
 	b = protowire.AppendBytes(b, event)
-	w.audits = w.audits.withEvent(auditEvent{slotOf(key).key, &record{created: w.index, modified: w.index, encoded: b}})
+	w.audits = w.audits.withEvent(auditEvent{tableKeyOf(key).key, &record{created: w.index, modified: w.index, encoded: b}})
 }
 
-// BeforeAudits returns the ID of the audit event just before the newest n events, or "" if there is none.
-func (v *View) BeforeAudits(n int) string {
+// AuditIDBeforeNewest returns the ID of the audit event just before the newest n events, or "" if there is none.
+func (v *View) AuditIDBeforeNewest(n int) string {
 	if i := len(v.audits) - n - 1; i >= 0 {
-		return slot{statev1.Type_TYPE_AUDIT_EVENT, v.audits[i].key}.Key().ID
+		return tableKey{statev1.Type_TYPE_AUDIT_EVENT, v.audits[i].key}.Key().ID
 	}
 	return ""
 }

@@ -13,7 +13,7 @@ func event(operation string) *statev1.Txn {
 }
 
 func operations(v *state.View, after string) (all, ids []string) {
-	for r := range v.After(state.Key{Type: statev1.Type_TYPE_AUDIT_EVENT, ID: after}) {
+	for r := range v.RecordsAfter(state.Key{Type: statev1.Type_TYPE_AUDIT_EVENT, ID: after}) {
 		all, ids = append(all, r.GetAuditEvent().GetOperation()), append(ids, r.GetKey().GetId())
 	}
 	return all, ids

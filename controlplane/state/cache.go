@@ -11,7 +11,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Cache keeps the results of Memo from one version to the next. It records which records each computation has read, and
+// Cache keeps the results of Memoize from one version to the next. It records which records each computation has read, and
 // discards a result when the value of such a record changes. A result must therefore not depend on the indexes of
 // records or Views.
 //
@@ -20,7 +20,7 @@ type Cache struct {
 	view    *View
 	results map[any]*memoResult
 	readers map[topic]map[*memoResult]bool
-	// needRecompute holds the discarded results of Stable whose dependents remain until the new values are known.
+	// needRecompute holds the discarded results of MemoizeStable whose dependents remain until the new values are known.
 	needRecompute []*memoResult
 }
 
@@ -30,18 +30,18 @@ type topic struct {
 	segment string
 }
 
-// memoResult is a value that Memo has computed.
+// memoResult is a value that Memoize has computed.
 type memoResult struct {
 	key, value any
 	// reads holds the conditions that select the records on which the value depends.
 	reads map[topic][]func(*statev1.Record) bool
 	// inputs holds the results from which the value was computed, and dependents those that were computed from it.
 	inputs, dependents map[*memoResult]bool
-	// recompute is set for a result of Stable.
+	// recompute is set for a result of MemoizeStable.
 	recompute func(*View) any
 }
 
-// Advance moves the cache to the version of v. It returns a View of that version on which Memo uses the cache, and the
+// Advance moves the cache to the version of v. It returns a View of that version on which Memoize uses the cache, and the
 // keys of the discarded results in no particular order.
 func (c *Cache) Advance(v *View) (cached *View, discarded []any) {
 	var changes []Change
@@ -139,10 +139,10 @@ func (c *Cache) discard(r *memoResult, keys []any) []any {
 	return append(keys, r.key)
 }
 
-// Memo returns the result of compute, which must read the state only through its argument. The result is stored under
+// Memoize returns the result of compute, which must read the state only through its argument. The result is stored under
 // key for the life of v or, if v comes from a Cache, until a record that compute has read changes. As with the keys of
 // a context, each caller declares its own type for key. Callers must not modify the result.
-func Memo[K comparable, V any](v *View, key K, compute func(*View) V) V {
+func Memoize[K comparable, V any](v *View, key K, compute func(*View) V) V {
 	var stored any
 	if v.cache != nil {
 		stored = v.getOrCompute(key, func(v *View) any { return compute(v) })
@@ -155,12 +155,12 @@ func Memo[K comparable, V any](v *View, key K, compute func(*View) V) V {
 	return value
 }
 
-// Stable is like Memo, for a small value that depends on many records but rarely changes. The results that use the value
+// MemoizeStable is like Memoize, for a small value that depends on many records but rarely changes. The results that use the value
 // stay in a Cache while the value stays the same. compute may be called on later Views, so it must not capture records.
-func Stable[K, V comparable](v *View, key K, compute func(*View) V) V {
-	value := Memo(v, key, compute)
+func MemoizeStable[K, V comparable](v *View, key K, compute func(*View) V) V {
+	value := Memoize(v, key, compute)
 	if v.cache != nil {
-		v.cache.results[key].recompute = func(v *View) any { return Stable(v, key, compute) }
+		v.cache.results[key].recompute = func(v *View) any { return MemoizeStable(v, key, compute) }
 	}
 	return value
 }

@@ -16,8 +16,8 @@ func TestCache(t *testing.T) {
 	readers := map[string]func(*View){
 		"get":    func(v *View) { zone(v) },
 		"list":   func(v *View) { v.List(place, "", "", "a/") },
-		"nested": func(v *View) { Memo(v, 1, zone) },
-		"stable": func(v *View) { Stable(v, 2, zone) },
+		"nested": func(v *View) { Memoize(v, 1, zone) },
+		"stable": func(v *View) { MemoizeStable(v, 2, zone) },
 		"where":  func(v *View) { v.Where(place, func(r *statev1.Record) bool { return r.GetPlace().GetAz() == "east" }) },
 	}
 	var cache Cache
@@ -38,7 +38,7 @@ func TestCache(t *testing.T) {
 		v, _ := cache.Advance(store.View())
 		var computed []string
 		for _, name := range slices.Sorted(maps.Keys(readers)) {
-			Memo(v, name, func(v *View) bool {
+			Memoize(v, name, func(v *View) bool {
 				computed = append(computed, name)
 				readers[name](v)
 				return true

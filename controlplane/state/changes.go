@@ -52,13 +52,13 @@ func (l changeLog) withChanges(more []change) changeLog {
 	return l
 }
 
-func (c change) slot() slot { return slot{typ: c.typ, key: c.key} }
+func (c change) tableKey() tableKey { return tableKey{typ: c.typ, key: c.key} }
 
 // lastChangePerRecord keeps the last change of each record.
 func lastChangePerRecord(changes []change) (kept []change) {
-	seen := make(map[slot]bool, len(changes))
+	seen := make(map[tableKey]bool, len(changes))
 	for _, c := range slices.Backward(changes) {
-		if s := c.slot(); !seen[s] {
+		if s := c.tableKey(); !seen[s] {
 			seen[s] = true
 			kept = append(kept, c)
 		}
@@ -77,12 +77,12 @@ func (v *View) Changed(since uint64, of ...statev1.Type) (changes []Change, ok b
 	}
 	entries := v.changes.entries
 	entries = entries[sort.Search(len(entries), func(i int) bool { return entries[i].index > since }):]
-	var gone map[slot]bool
+	var gone map[tableKey]bool
 	for _, e := range slices.Backward(entries) {
 		if len(of) > 0 && !slices.Contains(of, e.typ) || len(of) == 0 && isLookupOnlyType(e.typ) {
 			continue
 		}
-		s := e.slot()
+		s := e.tableKey()
 		r := v.tables.lookup(s)
 		switch {
 		case e.deleted && (r != nil || gone[s]), !e.deleted && r.modifyIndex() != e.index:
@@ -90,7 +90,7 @@ func (v *View) Changed(since uint64, of ...statev1.Type) (changes []Change, ok b
 			continue
 		case e.deleted:
 			if gone == nil {
-				gone = map[slot]bool{}
+				gone = map[tableKey]bool{}
 			}
 			gone[s] = true
 		}

@@ -14,7 +14,7 @@ func TestChangeLogIsBounded(t *testing.T) {
 	for index := uint64(1); index <= entries; index++ {
 		var more []change
 		for n := range each {
-			s := slotOf(Key{Type: statev1.Type_TYPE_REST_API, ID: fmt.Sprint(index, "-", n)})
+			s := tableKeyOf(Key{Type: statev1.Type_TYPE_REST_API, ID: fmt.Sprint(index, "-", n)})
 			more = append(more, change{index: index, key: s.key, typ: s.typ, deleted: true})
 		}
 		log = log.withChanges(more)

@@ -61,7 +61,7 @@ func (e *Entry) Len() int { return len(e.txns) }
 type txn struct {
 	guards  []guard
 	puts    []put
-	deletes []slot
+	deletes []tableKey
 	// otherFields holds the transaction's remaining fields, such as a request to erase the state. It is nil if
 	// there are none.
 	otherFields *statev1.Txn
@@ -74,17 +74,17 @@ type txn struct {
 }
 
 type guard struct {
-	slot
+	tableKey
 	modified uint64
 }
 
 type put struct {
-	slot
+	tableKey
 	// encoded is the whole encoded record.
 	encoded []byte
 }
 
-// decode replaces t with the transaction in data. It returns an error if Check would reject that
+// decode replaces t with the transaction in data. It returns an error if ValidateTxn would reject that
 // transaction.
 func (t *txn) decode(data []byte) (err error) {
 	*t = txn{guards: t.guards[:0], puts: t.puts[:0], deletes: t.deletes[:0]}
@@ -98,17 +98,17 @@ func (t *txn) decode(data []byte) (err error) {
 			others = concatBytes(others, whole)
 		case f.number == txnGuards:
 			var g guard
-			g.slot, g.modified, err = t.decodeKeyAndIndex(f.bytes)
+			g.tableKey, g.modified, err = t.decodeKeyAndIndex(f.bytes)
 			t.guards = append(t.guards, g)
 		case f.number == txnPuts:
 			p := put{encoded: f.bytes}
-			p.slot, _, err = t.decodeKeyAndIndex(f.bytes)
+			p.tableKey, _, err = t.decodeKeyAndIndex(f.bytes)
 			t.puts = append(t.puts, p)
 		case f.number == txnDeletes:
 			var k keyParts
 			k.mergeEncoded(f.bytes)
-			var s slot
-			s, err = t.slotForKey(&k)
+			var s tableKey
+			s, err = t.tableKeyFor(&k)
 			t.deletes = append(t.deletes, s)
 		case f.number == txnAudit:
 			t.auditEvent = concatBytes(t.auditEvent, f.bytes)
@@ -121,7 +121,7 @@ func (t *txn) decode(data []byte) (err error) {
 	if others != nil && err == nil {
 		t.otherFields = &statev1.Txn{}
 		if err = proto.Unmarshal(others, t.otherFields); err == nil {
-			err = Check(t.otherFields)
+			err = ValidateTxn(t.otherFields)
 		}
 	}
 	return err
@@ -129,7 +129,7 @@ func (t *txn) decode(data []byte) (err error) {
 
 // decodeKeyAndIndex decodes the key of an encoded record or guard (a precondition on a record), and returns the
 // record's location in the tables. For a guard, it also returns the modify index that the record must have.
-func (t *txn) decodeKeyAndIndex(data []byte) (s slot, modified uint64, err error) {
+func (t *txn) decodeKeyAndIndex(data []byte) (s tableKey, modified uint64, err error) {
 	var k keyParts
 	for len(data) > 0 {
 		var f wireField
@@ -141,20 +141,20 @@ func (t *txn) decodeKeyAndIndex(data []byte) (s slot, modified uint64, err error
 			modified = f.value
 		}
 	}
-	s, err = t.slotForKey(&k)
+	s, err = t.tableKeyFor(&k)
 	return s, modified, err
 }
 
-func (t *txn) slotForKey(k *keyParts) (slot, error) {
+func (t *txn) tableKeyFor(k *keyParts) (tableKey, error) {
 	if err := checkType(k.typ, len(k.parts[2]) > 0); err != nil {
-		return slot{}, err
+		return tableKey{}, err
 	}
 	var buffer [128]byte
 	key := k.appendEncoded(buffer[:0])
 	if string(key) != t.lastKey {
 		t.lastKey = string(key)
 	}
-	return slot{typ: k.typ, key: t.lastKey}, nil
+	return tableKey{typ: k.typ, key: t.lastKey}, nil
 }
 
 // keyParts holds the fields of an encoded Key.

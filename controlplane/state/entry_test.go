@@ -70,7 +70,7 @@ func FuzzDecodeEntry(f *testing.F) {
 		if (err == nil) != (proto.Unmarshal(data, want) == nil) {
 			t.Fatalf("error %v", err)
 		}
-		if err != nil || slices.ContainsFunc(want.GetTxns(), func(txn *statev1.Txn) bool { return state.Check(txn) != nil }) {
+		if err != nil || slices.ContainsFunc(want.GetTxns(), func(txn *statev1.Txn) bool { return state.ValidateTxn(txn) != nil }) {
 			return
 		}
 		one, other := state.New(), state.New()

@@ -47,16 +47,18 @@ const (
 	escapedNUL = "\x00\xff"
 )
 
-// slot locates a record by its type and its key in that type's table.
-type slot struct {
+// tableKey locates a record by its type and its key in that type's table.
+type tableKey struct {
 	typ statev1.Type
 	key string
 }
 
-func slotOf(k Key) slot { return slot{typ: k.Type, key: encodeKey(k.Account, k.Region, k.ID)} }
+func tableKeyOf(k Key) tableKey {
+	return tableKey{typ: k.Type, key: encodeKey(k.Account, k.Region, k.ID)}
+}
 
 // parts splits the slot's key into account, region and ID. The parts stay escaped.
-func (s slot) parts() (account, region, id string) {
+func (s tableKey) parts() (account, region, id string) {
 	account, rest, _ := strings.Cut(s.key, terminator)
 	region, id, _ = strings.Cut(rest, terminator)
 	return account, region, strings.TrimSuffix(id, terminator)
@@ -64,13 +66,13 @@ func (s slot) parts() (account, region, id string) {
 
 // idIndexKey returns the record's key in the secondary index table.byID, which is ordered by ID, region and
 // account.
-func (s slot) idIndexKey() string {
+func (s tableKey) idIndexKey() string {
 	account, region, id := s.parts()
 	return id + terminator + region + terminator + account + terminator
 }
 
 // Key decodes the record's table location into a Key.
-func (s slot) Key() Key {
+func (s tableKey) Key() Key {
 	account, region, id := s.parts()
 	return Key{Type: s.typ, Account: unescapeKeyPart(account), Region: unescapeKeyPart(region), ID: unescapeKeyPart(id)}
 }

@@ -38,7 +38,7 @@ const largeRecordBytes = 8 << 10
 
 // parseRestoredRecord converts an encoded record from a raft snapshot or backup to a table entry. It also returns the
 // record's location: its type and table key.
-func parseRestoredRecord(keys Keyring, encoded []byte) (slot, *record, error) {
+func parseRestoredRecord(keys Keyring, encoded []byte) (tableKey, *record, error) {
 	var k keyParts
 	// Copy the bytes, because they may be part of a larger buffer.
 	r := &record{encoded: bytes.Clone(encoded)}
@@ -55,9 +55,9 @@ func parseRestoredRecord(keys Keyring, encoded []byte) (slot, *record, error) {
 		}
 	}
 	if !isKnownType(k.typ) || len(k.parts[2]) == 0 {
-		return slot{}, nil, fmt.Errorf("%w: unknown record type %d, or no id", ErrMalformed, k.typ)
+		return tableKey{}, nil, fmt.Errorf("%w: unknown record type %d, or no id", ErrMalformed, k.typ)
 	}
-	at := slot{k.typ, string(k.appendEncoded(nil))}
+	at := tableKey{k.typ, string(k.appendEncoded(nil))}
 	var err error
 	r.seal, err = verifySeal(keys, at, r.encoded)
 	return at, r, err
@@ -98,7 +98,7 @@ func (r *record) decode() *statev1.Record {
 		panic(fmt.Sprintf("state: decode a record of entry %d: %v", r.modified, err))
 	}
 	if r.seal != nil {
-		if err := r.seal.open(decoded); err != nil {
+		if err := r.seal.decrypt(decoded); err != nil {
 			// This cannot happen, because verifySeal decrypted the record successfully when it was stored.
 			panic(fmt.Sprintf("state: open a record of entry %d: %v", r.modified, err))
 		}

@@ -59,7 +59,7 @@ func newTables() tables {
 }
 
 // lookup returns the record with the type and key in s, or nil if there is none.
-func (t tables) lookup(s slot) *record {
+func (t tables) lookup(s tableKey) *record {
 	r, _ := t[s.typ].records.Get(s.key)
 	return r
 }

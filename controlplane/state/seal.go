@@ -56,7 +56,7 @@ func isSealableType(t statev1.Type) bool {
 
 // sealLabel returns the label with which a record's value is encrypted, which binds the ciphertext to that
 // record. The format must never change.
-func (s slot) sealLabel() string {
+func (s tableKey) sealLabel() string {
 	k := s.Key()
 	return fmt.Sprintf("record/%d/%q/%q/%q", k.Type, k.Account, k.Region, k.ID)
 }
@@ -81,8 +81,8 @@ func Seal(keys Keyring, txn *statev1.Txn) (*statev1.Txn, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%w: %v: %w", ErrMalformed, key, err)
 		}
-		keyID, box := keys.Seal(plain, slotOf(key).sealLabel())
-		stored := contentHashes(r)
+		keyID, box := keys.Seal(plain, tableKeyOf(key).sealLabel())
+		stored := contentHashesOnly(r)
 		stored.Key = r.GetKey()
 		stored.Sealed = &statev1.Sealed{KeyId: keyID, Box: box}
 		sealed.Puts = append(sealed.Puts, stored)
@@ -90,10 +90,10 @@ func Seal(keys Keyring, txn *statev1.Txn) (*statev1.Txn, error) {
 	return sealed, nil
 }
 
-// contentHashes returns the part of a record that stays unencrypted: the hashes of the files that it refers
+// contentHashesOnly returns the part of a record that stays unencrypted: the hashes of the files that it refers
 // to, such as an S3 object's content or a function's code. With these hashes readable, a backup can be
 // saved, checked and restored without the encryption key.
-func contentHashes(r *statev1.Record) *statev1.Record {
+func contentHashesOnly(r *statev1.Record) *statev1.Record {
 	part := &statev1.Record{}
 	switch v := r.GetValue().(type) {
 	case *statev1.Record_Object:
@@ -105,16 +105,16 @@ func contentHashes(r *statev1.Record) *statev1.Record {
 		}
 		part.Value = &statev1.Record_Upload{Upload: upload}
 	case *statev1.Record_Function:
-		part.Value = &statev1.Record_Function{Function: functionHashes(v.Function)}
+		part.Value = &statev1.Record_Function{Function: functionHashesOnly(v.Function)}
 	case *statev1.Record_LayerVersion:
 		part.Value = &statev1.Record_LayerVersion{LayerVersion: &lambdav1.LayerVersion{Content: v.LayerVersion.GetContent()}}
 	}
 	return part
 }
 
-// functionHashes returns the hashes of a function's code and layers. The layers' ARNs stay encrypted, so each
+// functionHashesOnly returns the hashes of a function's code and layers. The layers' ARNs stay encrypted, so each
 // layer is listed under its own hash.
-func functionHashes(f *statev1.Function) *statev1.Function {
+func functionHashesOnly(f *statev1.Function) *statev1.Function {
 	hashes := &statev1.Function{Code: f.GetCode(), LayerCode: map[string][]byte{}}
 	for _, sum := range f.GetLayerCode() {
 		hashes.LayerCode[hex.EncodeToString(sum)] = sum
@@ -131,7 +131,7 @@ type sealInfo struct {
 // verifySeal returns the data needed to decrypt an encoded record, or nil if the record is in clear text or
 // keys is nil. It decrypts the record once as a test, so that a missing key stops the node now instead of
 // at a later read.
-func verifySeal(keys Keyring, at slot, encoded []byte) (*sealInfo, error) {
+func verifySeal(keys Keyring, at tableKey, encoded []byte) (*sealInfo, error) {
 	for keys != nil && len(encoded) > 0 {
 		var f wireField
 		f, encoded = consumeField(encoded)
@@ -150,9 +150,9 @@ func verifySeal(keys Keyring, at slot, encoded []byte) (*sealInfo, error) {
 	return nil, nil
 }
 
-// open replaces the sealed value of a decoded record with the value in clear text.
-func (s *sealInfo) open(r *statev1.Record) error {
-	plain, err := s.keys.Open(s.keyID, r.GetSealed().GetBox(), slotOf(KeyOf(r.GetKey())).sealLabel())
+// decrypt replaces the sealed value of a decoded record with the value in clear text.
+func (s *sealInfo) decrypt(r *statev1.Record) error {
+	plain, err := s.keys.Open(s.keyID, r.GetSealed().GetBox(), tableKeyOf(KeyOf(r.GetKey())).sealLabel())
 	if err != nil {
 		return err
 	}
@@ -161,9 +161,9 @@ func (s *sealInfo) open(r *statev1.Record) error {
 	return proto.UnmarshalOptions{Merge: true}.Unmarshal(plain, r)
 }
 
-// NotSealedWith returns the records that still have to be encrypted with the key keyID: those in clear text
+// RecordsNotSealedWith returns the records that still have to be encrypted with the key keyID: those in clear text
 // and those encrypted with another key. It skips the record types that are never encrypted.
-func (v *View) NotSealedWith(keyID string) iter.Seq[*statev1.Record] {
+func (v *View) RecordsNotSealedWith(keyID string) iter.Seq[*statev1.Record] {
 	return func(yield func(*statev1.Record) bool) {
 		more := true
 		for _, t := range recordTypes {

@@ -42,7 +42,7 @@ func withDescription(id, description string) *statev1.Record {
 
 func copyInto(to *state.Store, from *state.View) error {
 	return to.Restore(from.Index(), func(yield func([]byte, error) bool) {
-		for encoded := range from.Encoded() {
+		for encoded := range from.EncodedRecords() {
 			if !yield(encoded, nil) {
 				return
 			}
@@ -57,7 +57,7 @@ func sameRecords(a, b *state.View) bool {
 }
 
 func revealsSecret(v *state.View) bool {
-	return bytes.Contains(bytes.Join(slices.Collect(v.Encoded()), nil), []byte(secret))
+	return bytes.Contains(bytes.Join(slices.Collect(v.EncodedRecords()), nil), []byte(secret))
 }
 
 func TestSealedRecordsStaySealed(t *testing.T) {
@@ -112,7 +112,7 @@ func TestResealingChangesNothingForReaders(t *testing.T) {
 	s := state.NewWithKeyring(keys)
 	s.Apply(3, []*statev1.Txn{{Puts: []*statev1.Record{withDescription("a", secret)}}})
 	before := s.View()
-	s.Apply(4, sealed(t, keys, &statev1.Txn{Reseals: true, Puts: slices.Collect(before.NotSealedWith(keys.KeyID()))}))
+	s.Apply(4, sealed(t, keys, &statev1.Txn{Reseals: true, Puts: slices.Collect(before.RecordsNotSealedWith(keys.KeyID()))}))
 	after := s.View()
 	if changes, _ := after.Changed(3); len(changes) > 0 || !sameRecords(after, before) {
 		t.Errorf("the records or their indexes have changed: %v", changes)
@@ -120,10 +120,10 @@ func TestResealingChangesNothingForReaders(t *testing.T) {
 	if !revealsSecret(before) || revealsSecret(after) {
 		t.Error("the secret must be stored in clear text before, and not after")
 	}
-	if left := ids(after.NotSealedWith(keys.KeyID())); left != nil {
+	if left := ids(after.RecordsNotSealedWith(keys.KeyID())); left != nil {
 		t.Errorf("not sealed: %v", left)
 	}
-	if got := ids(after.NotSealedWith("next")); !slices.Equal(got, []string{"a"}) {
+	if got := ids(after.RecordsNotSealedWith("next")); !slices.Equal(got, []string{"a"}) {
 		t.Errorf("to seal with the next key: %v", got)
 	}
 }

@@ -29,7 +29,7 @@ func (v *View) Settings() *statev1.Settings {
 
 // settings returns the settings in the tables, with defaults.
 func (t tables) settings() *statev1.Settings {
-	r, _ := t[statev1.Type_TYPE_SETTINGS].records.Get(slotOf(SettingsKey()).key)
+	r, _ := t[statev1.Type_TYPE_SETTINGS].records.Get(tableKeyOf(SettingsKey()).key)
 	return settingsWithDefaults(r.read().GetSettings())
 }
 
@@ -64,10 +64,10 @@ func settingsWithDefaults(s *statev1.Settings) *statev1.Settings {
 	return filled
 }
 
-// Functions returns a map from Lambda function names, or patterns, to the URLs of the servers that run
+// FunctionURLs returns a map from Lambda function names, or patterns, to the URLs of the servers that run
 // them. It contains the functions that an operator has registered. Unless one of them is "*", it also maps
 // "*" to the server that runs the functions deployed through the Lambda API, if there is one.
-func Functions(s *statev1.Settings) map[string]string {
+func FunctionURLs(s *statev1.Settings) map[string]string {
 	const others = "*"
 	if s.GetDeployedFunctions() == "" || s.GetFunctions()[others] != "" {
 		return s.GetFunctions()

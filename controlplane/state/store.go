@@ -58,13 +58,13 @@ type Result struct {
 	Refused *Key
 }
 
-// ErrMalformed is wrapped by the errors of Check: no replica can apply the Txn,
+// ErrMalformed is wrapped by the errors of ValidateTxn: no replica can apply the Txn,
 // and it must not enter the log.
 var ErrMalformed = errors.New("malformed transaction")
 
-// Check returns an error if Apply can't apply the Txn. The result depends on
+// ValidateTxn returns an error if Apply can't apply the Txn. The result depends on
 // the Txn alone, so it is the same on every replica.
-func Check(txn *statev1.Txn) error {
+func ValidateTxn(txn *statev1.Txn) error {
 	if txn == nil {
 		return fmt.Errorf("%w: none given", ErrMalformed)
 	}
@@ -111,13 +111,13 @@ func checkType(t statev1.Type, hasID bool) error {
 // puts, in that order, so a put wins over a delete of the same key. A guard fails if an earlier transaction
 // in the same entry changed its record.
 //
-// Apply panics if Check would reject a transaction, or if the index does not increase. A replica that
+// Apply panics if ValidateTxn would reject a transaction, or if the index does not increase. A replica that
 // continued would diverge from the others.
 func (s *Store) Apply(index uint64, txns []*statev1.Txn) []Result {
 	e := &Entry{}
 	for i, txn := range txns {
 		encoded, err := proto.Marshal(txn)
-		if err = errors.Join(Check(txn), err); err != nil {
+		if err = errors.Join(ValidateTxn(txn), err); err != nil {
 			panic(fmt.Sprintf("state: entry %d, transaction %d: %v", index, i, err))
 		}
 		e.txns = append(e.txns, encoded)
@@ -131,7 +131,7 @@ func (s *Store) ApplyEntry(index uint64, e *Entry) []Result {
 	if index <= old.index {
 		panic(fmt.Sprintf("state: entry %d applied after entry %d", index, old.index))
 	}
-	w := writer{index: index, tables: slices.Clone(old.tables), before: old.tables, audits: old.audits, keys: s.keys}
+	w := entryApplier{index: index, tables: slices.Clone(old.tables), before: old.tables, audits: old.audits, keys: s.keys}
 	w.changes = make([]change, 0, len(e.txns))
 	results := make([]Result, len(e.txns))
 	var t txn
@@ -156,7 +156,7 @@ func (s *Store) ApplyEntry(index uint64, e *Entry) []Result {
 }
 
 // Restore replaces all records with the given encoded records, and wakes the watchers. The records must be
-// in the order that View.Encoded yields. On an error nothing changes. The store's index never decreases,
+// in the order that View.EncodedRecords yields. On an error nothing changes. The store's index never decreases,
 // even when an older state is restored. View.Changed cannot list changes from before a restore.
 func (s *Store) Restore(index uint64, records iter.Seq2[[]byte, error]) error {
 	all := newTables()

@@ -339,7 +339,7 @@ func TestMalformed(t *testing.T) {
 		"wipe":          {Wipe: true, WipeKeeps: []statev1.Type{9999}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if err := state.Check(txn); !errors.Is(err, state.ErrMalformed) {
+			if err := state.ValidateTxn(txn); !errors.Is(err, state.ErrMalformed) {
 				t.Errorf("error = %v", err)
 			}
 			defer func() {
@@ -371,7 +371,7 @@ func TestSettings(t *testing.T) {
 // stream returns all records of a store in the form that a raft snapshot contains.
 func stream(s *state.Store) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
-		for r := range s.View().Encoded() {
+		for r := range s.View().EncodedRecords() {
 			if !yield(r, nil) {
 				return
 			}

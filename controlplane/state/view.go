@@ -22,7 +22,7 @@ type View struct {
 	audits   auditLog
 	settings *statev1.Settings
 	hash     func() [32]byte
-	// memos holds the results of Memo, unless cache is set. reader is the result that is being computed for cache.
+	// memos holds the results of Memoize, unless cache is set. reader is the result that is being computed for cache.
 	memos  *sync.Map
 	cache  *Cache
 	reader *memoResult
@@ -43,7 +43,7 @@ func (v *View) Get(k Key) *statev1.Record {
 		return nil
 	}
 	v.trackReadByID(k.Type, k.ID)
-	return v.tables.lookup(slotOf(k)).read()
+	return v.tables.lookup(tableKeyOf(k)).read()
 }
 
 // List returns the records of one account and region whose id begins with the
@@ -63,9 +63,9 @@ type Ref struct {
 // Read returns the record.
 func (r Ref) Read() *statev1.Record { return r.record.read() }
 
-// Refs is like List, but does not decode the records. It is for callers that read only a few of many
+// ListRefs is like List, but does not decode the records. It is for callers that read only a few of many
 // possibly large records. If account is empty, it covers all accounts. It returns no audit events.
-func (v *View) Refs(t statev1.Type, account, region, idPrefix string) iter.Seq[Ref] {
+func (v *View) ListRefs(t statev1.Type, account, region, idPrefix string) iter.Seq[Ref] {
 	v.trackReadByPrefix(t, "")
 	return func(yield func(Ref) bool) {
 		if !isKnownType(t) {
@@ -76,7 +76,7 @@ func (v *View) Refs(t statev1.Type, account, region, idPrefix string) iter.Seq[R
 			prefix = escapeKeyPart(account) + terminator + escapeKeyPart(region) + terminator + escapeKeyPart(idPrefix)
 		}
 		v.tables[t].records.Ascend(prefix, func(key string, r *record) bool {
-			return strings.HasPrefix(key, prefix) && yield(Ref{slot{t, key}.Key(), r.created, r.modified, r})
+			return strings.HasPrefix(key, prefix) && yield(Ref{tableKey{t, key}.Key(), r.created, r.modified, r})
 		})
 	}
 }
@@ -118,14 +118,14 @@ func (v *View) All(t statev1.Type) iter.Seq[*statev1.Record] {
 	return v.scanByKey(t, "")
 }
 
-// After returns the records of k's type that follow k, by account, region and id.
-func (v *View) After(k Key) iter.Seq[*statev1.Record] {
+// RecordsAfter returns the records of k's type that follow k, by account, region and id.
+func (v *View) RecordsAfter(k Key) iter.Seq[*statev1.Record] {
 	v.trackReadByPrefix(k.Type, "")
 	return func(yield func(*statev1.Record) bool) {
 		if !isKnownType(k.Type) {
 			return
 		}
-		at := slotOf(k).key
+		at := tableKeyOf(k).key
 		if k.Type == statev1.Type_TYPE_AUDIT_EVENT {
 			v.audits.eventsFrom(at).scan(func(key string) bool { return key != at })(yield)
 			return
@@ -150,8 +150,8 @@ func (v *View) Records() iter.Seq[*statev1.Record] {
 	}
 }
 
-// Encoded returns the records in the order of Records, each as an encoded statev1.Record.
-func (v *View) Encoded() iter.Seq[[]byte] {
+// EncodedRecords returns the records in the order of Records, each as an encoded statev1.Record.
+func (v *View) EncodedRecords() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for _, t := range recordTypes {
 			if t == statev1.Type_TYPE_AUDIT_EVENT {
@@ -185,7 +185,7 @@ func (v *View) computeHash() [32]byte {
 	var b []byte
 	// Hash temporary decoded copies of the records. The stored bytes cannot be hashed, because their
 	// encoding is not canonical. Using Records instead would leave every record decoded in memory.
-	for encoded := range v.Encoded() {
+	for encoded := range v.EncodedRecords() {
 		r := &statev1.Record{}
 		err := proto.Unmarshal(encoded, r)
 		if err == nil {

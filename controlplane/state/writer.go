@@ -8,8 +8,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// writer applies the transactions of one entry and records their changes.
-type writer struct {
+// entryApplier applies the transactions of one entry and records their changes.
+type entryApplier struct {
 	index  uint64
 	tables tables
 	// before holds the tables of the previous View. Tables are copy-on-write: one that is still shared with
@@ -26,14 +26,14 @@ type writer struct {
 
 // The methods mutableRecords and mutableIDIndex return a B-tree of a table that is safe to modify.
 
-func (w *writer) mutableRecords(t statev1.Type) *table {
+func (w *entryApplier) mutableRecords(t statev1.Type) *table {
 	if w.tables[t].records == w.before[t].records {
 		w.tables[t].records = cloneSortedMap(w.before[t].records)
 	}
 	return &w.tables[t]
 }
 
-func (w *writer) mutableIDIndex(t statev1.Type) *table {
+func (w *entryApplier) mutableIDIndex(t statev1.Type) *table {
 	if w.tables[t].byID == w.before[t].byID {
 		w.tables[t].byID = cloneSortedMap(w.before[t].byID)
 	}
@@ -42,9 +42,9 @@ func (w *writer) mutableIDIndex(t statev1.Type) *table {
 
 // firstFailedGuard checks the guards of a transaction, each of which requires a record to have a given modify index.
 // It returns the key of the first record that does not, or nil.
-func (w *writer) firstFailedGuard(t *txn) *Key {
+func (w *entryApplier) firstFailedGuard(t *txn) *Key {
 	for _, g := range t.guards {
-		if w.tables.lookup(g.slot).modifyIndex() != g.modified {
+		if w.tables.lookup(g.tableKey).modifyIndex() != g.modified {
 			k := g.Key()
 			return &k
 		}
@@ -52,9 +52,9 @@ func (w *writer) firstFailedGuard(t *txn) *Key {
 	return nil
 }
 
-func (w *writer) apply(t *txn) {
+func (w *entryApplier) apply(t *txn) {
 	if t.otherFields.GetWipe() {
-		w.wipe(t.otherFields.GetWipeKeeps())
+		w.removeAllExcept(t.otherFields.GetWipeKeeps())
 	}
 	for _, s := range t.deletes {
 		w.remove(s)
@@ -71,11 +71,11 @@ func (w *writer) apply(t *txn) {
 	}
 }
 
-func (w *writer) recordChange(s slot, deleted bool) {
+func (w *entryApplier) recordChange(s tableKey, deleted bool) {
 	w.changes = append(w.changes, change{index: w.index, key: s.key, typ: s.typ, deleted: deleted})
 }
 
-func (w *writer) wipe(keeps []statev1.Type) {
+func (w *entryApplier) removeAllExcept(keeps []statev1.Type) {
 	for _, t := range recordTypes {
 		if slices.Contains(keeps, t) {
 			continue
@@ -85,12 +85,12 @@ func (w *writer) wipe(keeps []statev1.Type) {
 			continue
 		}
 		for _, key := range w.tables[t].records.Keys() {
-			w.remove(slot{typ: t, key: key})
+			w.remove(tableKey{typ: t, key: key})
 		}
 	}
 }
 
-func (w *writer) remove(s slot) {
+func (w *entryApplier) remove(s tableKey) {
 	r, found := w.mutableRecords(s.typ).records.Delete(s.key)
 	if !found {
 		return
@@ -104,8 +104,8 @@ func (w *writer) remove(s slot) {
 
 // newRecord returns the table entry that a put operation stores. It panics if the record is encrypted and
 // cannot be decrypted.
-func (w *writer) newRecord(p put, created, modified uint64) *record {
-	seal, err := verifySeal(w.keys, p.slot, p.encoded)
+func (w *entryApplier) newRecord(p put, created, modified uint64) *record {
+	seal, err := verifySeal(w.keys, p.tableKey, p.encoded)
 	if err != nil {
 		panic(fmt.Sprintf("state: entry %d: %v", w.index, err))
 	}
@@ -116,14 +116,14 @@ func (w *writer) newRecord(p put, created, modified uint64) *record {
 
 // reseal replaces a record's stored bytes with a newly encrypted form of the same value. It keeps the
 // record's indexes and logs no change, so readers notice nothing.
-func (w *writer) reseal(p put) {
-	if before := w.tables.lookup(p.slot); before != nil {
+func (w *entryApplier) reseal(p put) {
+	if before := w.tables.lookup(p.tableKey); before != nil {
 		w.mutableRecords(p.typ).records.Set(p.key, w.newRecord(p, before.created, before.modified))
 	}
 }
 
 // put stores a record with the entry's index.
-func (w *writer) put(p put) {
+func (w *entryApplier) put(p put) {
 	r := w.newRecord(p, w.index, w.index)
 	before, _ := w.mutableRecords(p.typ).records.Set(p.key, r)
 	if before != nil {
@@ -132,5 +132,5 @@ func (w *writer) put(p put) {
 		w.mutableIDIndex(p.typ).byID.Set(p.idIndexKey(), p.key)
 	}
 	w.hasRepeatedWrites = w.hasRepeatedWrites || before.modifyIndex() == w.index
-	w.recordChange(p.slot, false)
+	w.recordChange(p.tableKey, false)
 }

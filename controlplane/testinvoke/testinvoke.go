@@ -147,7 +147,7 @@ func request(ctx context.Context, in *mapping.Input) *http.Request {
 
 func function(invocation service.TestInvocation, trace *integration.Trace) integration.Function {
 	return integration.Function{
-		Endpoints:  lambda.CompileEndpoints(state.Functions(invocation.Settings)),
+		Endpoints:  lambda.CompileEndpoints(state.FunctionURLs(invocation.Settings)),
 		Permission: permission.Compile(invocation.Permission, invocation.Credentials),
 		SourceARN:  invocation.SourceARN,
 		RequestID:  invocation.ID,
@@ -294,7 +294,7 @@ const longest = 15 * time.Minute
 
 // Function implements service.TestInvoker.
 func (t *Invoker) Function(ctx context.Context, s *statev1.Settings, call lambda.Call) (lambda.Answer, error) {
-	f := integration.Function{Endpoints: lambda.CompileEndpoints(state.Functions(s)), Time: call.Time}
+	f := integration.Function{Endpoints: lambda.CompileEndpoints(state.FunctionURLs(s)), Time: call.Time}
 	answer, fault, err := t.configured.Invoke(ctx, longest, f, call)
 	if refusal, ok := errors.AsType[*lambda.Refusal](err); ok {
 		switch refusal.Type {

@@ -22,7 +22,7 @@ func (s *Servers) addAdmission(response *adminv1.KeepServerResponse, server stat
 	s.cacheMu.Lock()
 	defer s.cacheMu.Unlock()
 	v, _ := s.cache.Advance(s.cfg.Cluster.StaleView())
-	proto.Merge(response, state.Memo(v, key(server), func(v *state.View) *adminv1.KeepServerResponse {
+	proto.Merge(response, state.Memoize(v, key(server), func(v *state.View) *adminv1.KeepServerResponse {
 		return admission(v, v.Get(server).GetServer())
 	}))
 }

@@ -28,8 +28,8 @@ func authenticate(_ *Edge, q *request, r *http.Request) verdict {
 // verifySignature determines who signed the request. The signature also covers the body, but verifySignature does not
 // read the body until all checks on the request line and headers have passed.
 func (q *request) verifySignature(r *http.Request) verdict {
-	if q.hasAssumedSigner() {
-		return q.assumeSigner()
+	if q.hasProbeSigner() {
+		return q.setCallerFromProbe()
 	}
 	q.verifier.Routed = true
 	claim, err := q.verifier.Parse(q.withOriginalMethod(r))
@@ -80,11 +80,11 @@ func (q *request) verifySignature(r *http.Request) verdict {
 	return allowed
 }
 
-// hasAssumedSigner reports whether the request is a dry run that names its signer instead of carrying a signature.
-func (q *request) hasAssumedSigner() bool { return q.probe != nil && q.probe.signer != nil }
+// hasProbeSigner reports whether the request is a dry run that names its signer instead of carrying a signature.
+func (q *request) hasProbeSigner() bool { return q.probe != nil && q.probe.signer != nil }
 
-// assumeSigner stands in for the verification of a signature.
-func (q *request) assumeSigner() verdict {
+// setCallerFromProbe stands in for the verification of a signature.
+func (q *request) setCallerFromProbe() verdict {
 	principal := q.snapshot.PrincipalOf(q.probe.signer)
 	if principal == nil {
 		q.reason = "the snapshot does not have the caller's policies"

@@ -7,12 +7,12 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// checkGatePolicies evaluates the policies that can refuse a request before the caller's own policies or an authorizer
+// checkResourceAndEndpointPolicies evaluates the policies that can refuse a request before the caller's own policies or an authorizer
 // are consulted: the API's resource policy, the VPC endpoint's policy, and the policy of a private domain name. See
 // dataplane/policy/DESIGN.md, "Combining policies".
-func checkGatePolicies(_ *Edge, q *request, r *http.Request) verdict {
+func checkResourceAndEndpointPolicies(_ *Edge, q *request, r *http.Request) verdict {
 	signed := q.method.Auth == policy.AuthIAM
-	by := q.gatePolicies()
+	by := q.resourceAndEndpointPolicies()
 	c := &q.policies
 	c.Private, c.Resource = q.arrival.Private(), by.Resource.Verdict(&q.policy)
 	q.evaluated = true
@@ -22,12 +22,12 @@ func checkGatePolicies(_ *Edge, q *request, r *http.Request) verdict {
 		// bearer token, leaves the caller anonymous (API Gateway Developer Guide, "Use VPC endpoint
 		// policies for private APIs in API Gateway"). The API's resource policy still treats all these
 		// callers as anonymous.
-		if !signed && (hasSignature(r) || q.hasAssumedSigner()) {
+		if !signed && (hasSignature(r) || q.hasProbeSigner()) {
 			if v := q.verifySignature(r); v != allowed {
 				q.evaluated = false
 				return v
 			}
-			by = q.gatePolicies()
+			by = q.resourceAndEndpointPolicies()
 		}
 		c.Endpoint = by.Endpoint.Verdict(&q.policy)
 	}
@@ -92,8 +92,8 @@ var denialsBySource = map[policy.Source]struct{ deny, silent verdict }{
 	policy.SourceSession:    {sessionDeny, sessionSilent},
 }
 
-// gatePolicies returns the compiled resource policy and VPC endpoint policy that apply to the request.
-func (q *request) gatePolicies() compile.Policies {
+// resourceAndEndpointPolicies returns the compiled resource policy and VPC endpoint policy that apply to the request.
+func (q *request) resourceAndEndpointPolicies() compile.Policies {
 	if q.policy.Principal == nil {
 		return q.stage.PoliciesFor(q.api, q.endpoint, q.vpc)
 	}

@@ -32,9 +32,9 @@ func callAuthorizer(e *Edge, q *request, r *http.Request) verdict {
 	return authorizerBroken
 }
 
-// assumeAuthorizer stands in for callAuthorizer in a dry run. It makes the checks that precede the call, and then
+// previewAuthorizer stands in for callAuthorizer in a dry run. It makes the checks that precede the call, and then
 // assumes that the authorizer allows the request.
-func assumeAuthorizer(e *Edge, q *request, r *http.Request) verdict {
+func previewAuthorizer(e *Edge, q *request, r *http.Request) verdict {
 	if q.method.Auth != policy.AuthCustom && q.method.Auth != policy.AuthCognito {
 		return callAuthorizer(e, q, r)
 	}
@@ -66,15 +66,15 @@ func assumeAuthorizer(e *Edge, q *request, r *http.Request) verdict {
 // predictAuthorizerFailure returns why a call of the authorizer's function would fail, or "" if a dry run knows no reason.
 func (q *request) predictAuthorizerFailure(r *http.Request) string {
 	arn := q.method.Authorizer.Function
-	function := q.authorizerFunction(r)
+	function := q.authorizerCallInput(r)
 	if _, err := function.Locate(arn); err != nil {
 		return err.Error()
 	}
 	return q.probe.failingAuthorizers[arn]
 }
 
-// authorizerFunction returns the inputs for the call of the authorizer's function.
-func (q *request) authorizerFunction(r *http.Request) integration.Function {
+// authorizerCallInput returns the inputs for the call of the authorizer's function.
+func (q *request) authorizerCallInput(r *http.Request) integration.Function {
 	return integration.Function{
 		Endpoints:  q.snapshot.Settings().Functions,
 		SourceARN:  q.authorizerARN(q.method.Authorizer),
@@ -135,7 +135,7 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 		client := context.WithoutCancel(r.Context())
 		asked := time.Now()
 		call := lambda.Call{ARN: plan.Function, Payload: event}
-		said, fault, err := e.cfg.Backends.Invoke(client, authorizer.Timeout, q.authorizerFunction(r), call)
+		said, fault, err := e.cfg.Backends.Invoke(client, authorizer.Timeout, q.authorizerCallInput(r), call)
 		q.authorizerLatency = time.Since(asked)
 		if fault != integration.None {
 			return nil, err
@@ -190,8 +190,8 @@ func (e *Edge) verifyCognitoToken(q *request, r *http.Request, c *policy.Combina
 	return allowed
 }
 
-// Authorized returns the values of $context.authorizer, nil without an authorizer.
-func (q *request) Authorized() map[string]string {
+// AuthorizerContext returns the values of $context.authorizer, nil without an authorizer.
+func (q *request) AuthorizerContext() map[string]string {
 	if q.probe != nil && q.probe.authorizerSkipped {
 		q.probe.readAuthorizerContext = true
 	}

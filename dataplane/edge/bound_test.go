@@ -239,7 +239,7 @@ func TestBoundIsForAnonymousCallers(t *testing.T) {
 		t.Fatal(err)
 	}
 	q.policy.SetPrincipal(p)
-	if v := checkGatePolicies(e, q, r); v != policyDeny {
+	if v := checkResourceAndEndpointPolicies(e, q, r); v != policyDeny {
 		t.Errorf("bob is answered %q", refusals[v].reason)
 	}
 }

@@ -5,9 +5,9 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// CallerPolicies implements permission.Caller. It evaluates the policies of the request's signer for r. It returns
+// EvalCallerPolicies implements permission.Caller. It evaluates the policies of the request's signer for r. It returns
 // false if the method did not authenticate the request with a signature.
-func (q *request) CallerPolicies(r *policy.Request) (policy.Combination, bool) {
+func (q *request) EvalCallerPolicies(r *policy.Request) (policy.Combination, bool) {
 	if q.caller == nil || q.method.Auth != policy.AuthIAM {
 		return policy.Combination{}, false
 	}

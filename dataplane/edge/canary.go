@@ -118,8 +118,8 @@ func lookupStage(t *compile.Table, api, stage string) *compile.Stage {
 	return nil
 }
 
-// canaryTicket is the place where a request is counted. It is zero if the request's stage has no canary.
-type canaryTicket struct {
+// pendingCanaryRequest is the place where a request is counted. It is zero if the request's stage has no canary.
+type pendingCanaryRequest struct {
 	stats  *splitStats
 	counts *deploymentCounts
 	pair   routePair
@@ -134,7 +134,7 @@ func (c *canaryStats) beginRequest(q *request, r *http.Request) {
 	stage := q.api.Stage(q.stage.Name)
 	t := c.statsFor(stage, q.time)
 	pair := routePair{matchRoute(stage, r.Method, q.pathAfterStage), matchRoute(stage.Canary.Stage, r.Method, q.pathAfterStage)}
-	q.canaryTicket = canaryTicket{stats: t, counts: &t.stage, pair: pair}
+	q.canaryTicket = pendingCanaryRequest{stats: t, counts: &t.stage, pair: pair}
 	own := pair.stage
 	if q.stage.IsCanary {
 		q.canaryTicket.counts = &t.canary
@@ -157,7 +157,7 @@ func (c *deploymentCounts) addPending(pair routePair, own routeKey) {
 }
 
 // cancel undoes begin, for a request that is about to be routed again.
-func (c canaryTicket) cancel() {
+func (c pendingCanaryRequest) cancel() {
 	if c.counts == nil {
 		return
 	}
@@ -166,7 +166,7 @@ func (c canaryTicket) cancel() {
 	c.counts.routes[c.pair].Pending--
 }
 
-func (c canaryTicket) countResult(q *request) {
+func (c pendingCanaryRequest) countResult(q *request) {
 	if c.counts == nil {
 		return
 	}

@@ -31,14 +31,14 @@ func (q *request) ContextValue(name string) (string, bool) {
 	v := ""
 	switch group {
 	case "authorizer":
-		v, ok := q.Authorized()[rest]
+		v, ok := q.AuthorizerContext()[rest]
 		return v, ok
 	case "requestOverride", "responseOverride":
 		return q.outgoing.Input.Override(name)
 	case "error":
-		v = q.errorValue(rest)
+		v = q.errorContextValue(rest)
 	case "identity":
-		v = q.identityValue(rest)
+		v = q.identityContextValue(rest)
 	case "resourceId", "resourcePath":
 		if q.method == nil {
 			return "", false
@@ -48,7 +48,7 @@ func (q *request) ContextValue(name string) (string, bool) {
 		}
 	case "deploymentId", "isCanaryRequest", "stage":
 		if q.stage != nil {
-			v = q.stageValue(name)
+			v = q.stageContextValue(name)
 		}
 	case "accountId", "apiId":
 		if q.api == nil {
@@ -87,7 +87,7 @@ func (q *request) ContextValue(name string) (string, bool) {
 	return v, v != ""
 }
 
-func (q *request) stageValue(name string) string {
+func (q *request) stageContextValue(name string) string {
 	switch name {
 	case "deploymentId":
 		return q.stage.DeploymentID
@@ -101,9 +101,9 @@ func (q *request) stageValue(name string) string {
 	return ""
 }
 
-// identityValue returns a value of $context.identity. The values that describe the caller are set only for
+// identityContextValue returns a value of $context.identity. The values that describe the caller are set only for
 // AWS_IAM methods, and the endpoint and its VPC only for private APIs.
-func (q *request) identityValue(name string) string {
+func (q *request) identityContextValue(name string) string {
 	switch name {
 	case "apiKey":
 		return q.apiKey
@@ -136,8 +136,8 @@ func (q *request) identityValue(name string) string {
 	return ""
 }
 
-// errorValue returns a value of $context.error, which is set only when the gateway itself responds.
-func (q *request) errorValue(name string) string {
+// errorContextValue returns a value of $context.error, which is set only when the gateway itself responds.
+func (q *request) errorContextValue(name string) string {
 	if q.refused == allowed {
 		return ""
 	}
@@ -211,9 +211,9 @@ func (q *request) LogValue(name string) (string, bool) {
 		group, rest, _ := strings.Cut(name, ".")
 		switch group {
 		case "authenticate", "authorize", "authorizer":
-			v = q.record.phaseValue(q, group, rest)
+			v = q.record.phaseContextValue(q, group, rest)
 		case "integration":
-			v = q.integrationValue(rest)
+			v = q.integrationContextValue(rest)
 		}
 	}
 	if v != "" {
@@ -222,7 +222,7 @@ func (q *request) LogValue(name string) (string, bool) {
 	return q.ContextValue(name)
 }
 
-func (q *request) integrationValue(name string) string {
+func (q *request) integrationContextValue(name string) string {
 	b := &q.record.backend
 	switch name {
 	case "error":

@@ -104,7 +104,7 @@ func newDenial(id string, q *request, r *http.Request, v verdict) *denial {
 	if q.method != nil {
 		d.resourcePath = q.method.ResourcePath
 	}
-	if d.policies = q.collectEvidence(); d.policies == nil {
+	if d.policies = q.collectPolicyEvidence(); d.policies == nil {
 		return d
 	}
 	d.request = q.policy.Clone()
@@ -130,8 +130,8 @@ func (q *request) refusalDetail() string {
 	return q.reason
 }
 
-// collectEvidence lists the policies that were evaluated, nil for none.
-func (q *request) collectEvidence() (list []policyEvidence) {
+// collectPolicyEvidence lists the policies that were evaluated, nil for none.
+func (q *request) collectPolicyEvidence() (list []policyEvidence) {
 	if q.stage == nil || !q.evaluated {
 		return nil
 	}

@@ -234,8 +234,8 @@ func (e *Edge) Table() *compile.Table {
 // ReadLogs returns the recent log entries of a stage.
 func (e *Edge) ReadLogs(q *edgev1.LogQuery) *edgev1.LogPage { return e.logs.Read(e.cfg.ID, q) }
 
-// Usage returns the meter that enforces the edge's rate limits and quotas.
-func (e *Edge) Usage() *usage.Meter { return &e.usage }
+// UsageMeter returns the meter that enforces the edge's rate limits and quotas.
+func (e *Edge) UsageMeter() *usage.Meter { return &e.usage }
 
 // Ready returns nil if the edge is serving, and otherwise the reason why it is not.
 func (e *Edge) Ready() error {
@@ -245,12 +245,12 @@ func (e *Edge) Ready() error {
 	return e.listen.Ready()
 }
 
-// Unbound returns the VPC endpoint addresses on which the edge failed to listen.
-func (e *Edge) Unbound() []listen.Unbound { return e.listen.Unbound() }
+// UnboundAddresses returns the VPC endpoint addresses on which the edge failed to listen.
+func (e *Edge) UnboundAddresses() []listen.Unbound { return e.listen.Unbound() }
 
-// Degraded describes what is not working although the edge is serving, namely the VPC endpoint addresses
+// DegradedReason describes what is not working although the edge is serving, namely the VPC endpoint addresses
 // that it can't listen on. It is empty if the edge is healthy.
-func (e *Edge) Degraded() string { return e.listen.Degraded() }
+func (e *Edge) DegradedReason() string { return e.listen.Degraded() }
 
 // Run serves requests until ctx is done. It then finishes the pending connections and requests, closes the
 // listeners, and returns once all its goroutines have exited.

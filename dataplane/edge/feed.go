@@ -6,8 +6,8 @@ import (
 	"github.com/posternhq/postern/internal/requestfeed"
 )
 
-// Feed returns the handler from which chaos experiments read the edge's requests.
-func (e *Edge) Feed() http.Handler { return &e.feed }
+// RequestFeedHandler returns the handler from which chaos experiments read the edge's requests.
+func (e *Edge) RequestFeedHandler() http.Handler { return &e.feed }
 
 // feedEntry describes a finished request for the feed.
 func (q *request) feedEntry() requestfeed.Request {

@@ -54,21 +54,23 @@ func (q *request) addForwardedHeaders(r *http.Request) {
 	}
 }
 
-// AddHeaders adds X-Forwarded-For and the other headers that describe the connection. It is called on
+// AddForwardedHeaders adds X-Forwarded-For and the other headers that describe the connection. It is called on
 // demand, just before a mapping template reads one of them.
-func (q *request) AddHeaders() { q.addForwardedHeaders(q.httpRequest) }
+func (q *request) AddForwardedHeaders() { q.addForwardedHeaders(q.httpRequest) }
 
-// WrittenNames returns the header names as the client spelled them, for use in events and templates.
-func (q *request) WrittenNames() map[string]string {
+// OriginalHeaderNames returns the header names as the client spelled them, for use in events and templates.
+func (q *request) OriginalHeaderNames() map[string]string {
 	if q.probe != nil {
 		return q.probe.writtenNames
 	}
 	return http1.WrittenNames(q.httpRequest)
 }
 
-// Known implements mapping.Spelling. It reports whether the client's own capitalization of header names is
+// HasOriginalHeaderNames implements mapping.Spelling. It reports whether the client's own capitalization of header names is
 // known.
-func (q *request) Known() bool { return q.probe != nil || http1.NamesKnown(q.httpRequest) }
+func (q *request) HasOriginalHeaderNames() bool {
+	return q.probe != nil || http1.NamesKnown(q.httpRequest)
+}
 
 // methodARN returns the source ARN that is checked against a Lambda function's permissions. It contains the
 // request's verb and the resource's configured path. A permission for the verb ANY therefore matches no request, as on
@@ -84,14 +86,14 @@ var (
 	cipherNames = func() map[uint16][]string {
 		all := map[uint16][]string{}
 		for _, suite := range append(tls.CipherSuites(), tls.InsecureCipherSuites()...) {
-			all[suite.ID] = []string{cipherName(suite.Name)}
+			all[suite.ID] = []string{opensslCipherName(suite.Name)}
 		}
 		return all
 	}()
 )
 
-// cipherName returns a cipher suite's name as OpenSSL and AWS write it. TLS 1.3 suites need no conversion.
-func cipherName(name string) string {
+// opensslCipherName returns a cipher suite's name as OpenSSL and AWS write it. TLS 1.3 suites need no conversion.
+func opensslCipherName(name string) string {
 	if !strings.Contains(name, "_WITH_") {
 		return name
 	}

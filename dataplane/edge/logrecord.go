@@ -94,9 +94,9 @@ const (
 	numPhases
 )
 
-// phaseValue returns a value of $context.authenticate (set only for AWS_IAM methods), a value of
+// phaseContextValue returns a value of $context.authenticate (set only for AWS_IAM methods), a value of
 // $context.authorize, or a value that describes the authorizer's result.
-func (r *logRecord) phaseValue(q *request, phase, name string) string {
+func (r *logRecord) phaseContextValue(q *request, phase, name string) string {
 	var v verdict
 	var took time.Duration
 	switch phase {

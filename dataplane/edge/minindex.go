@@ -66,8 +66,8 @@ func (in *servingSnapshot) completeVersion() uint64 {
 	return in.complete
 }
 
-// checkVersion refuses a request that demands a newer version than the table in q.snapshot has.
-func checkVersion(_ *Edge, q *request, _ *http.Request) verdict {
+// checkMinVersion refuses a request that demands a newer version than the table in q.snapshot has.
+func checkMinVersion(_ *Edge, q *request, _ *http.Request) verdict {
 	if len(q.minIndexValues) == 0 {
 		return allowed
 	}
@@ -83,9 +83,9 @@ func checkVersion(_ *Edge, q *request, _ *http.Request) verdict {
 	return allowed
 }
 
-// requireVersion is like checkVersion, but waits briefly for the version.
-func requireVersion(e *Edge, q *request, r *http.Request) verdict {
-	if v := checkVersion(e, q, r); v != versionBehind {
+// waitAndCheckMinVersion is like checkMinVersion, but waits briefly for the version.
+func waitAndCheckMinVersion(e *Edge, q *request, r *http.Request) verdict {
+	if v := checkMinVersion(e, q, r); v != versionBehind {
 		return v
 	}
 	v := e.awaitVersion(r.Context(), q)

@@ -204,7 +204,7 @@ func BenchmarkRequireVersion(b *testing.B) {
 			checkSize(e, q, r)
 			b.ReportAllocs()
 			for b.Loop() {
-				if v := requireVersion(e, q, r); v != allowed {
+				if v := waitAndCheckMinVersion(e, q, r); v != allowed {
 					b.Fatal(refusals[v].reason)
 				}
 			}
@@ -215,7 +215,7 @@ func BenchmarkRequireVersion(b *testing.B) {
 func TestRequireVersionDoesNotAllocate(t *testing.T) {
 	e, q, _ := decision(t, newWorld())
 	for _, r := range []*http.Request{demanding(), demanding("1")} {
-		if n := testing.AllocsPerRun(100, func() { checkSize(e, q, r); requireVersion(e, q, r) }); n != 0 {
+		if n := testing.AllocsPerRun(100, func() { checkSize(e, q, r); waitAndCheckMinVersion(e, q, r) }); n != 0 {
 			t.Errorf("%v: %v allocations", r.Header, n)
 		}
 	}

@@ -40,7 +40,7 @@ type probe struct {
 	unchecked string
 	// authorizerSkipped is set if the outcome depends on an authorizer.
 	authorizerSkipped bool
-	// authorizerFunction is the ARN of the skipped authorizer's function, or "".
+	// authorizerCallInput is the ARN of the skipped authorizer's function, or "".
 	authorizerFunction string
 	// readAuthorizerContext is set if a mapping has read a value that the skipped authorizer would supply.
 	readAuthorizerContext bool
@@ -57,7 +57,7 @@ func (e *Edge) Probe(m *edgev1.Probe) (*edgev1.ProbeResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	result := probeHandshake(q.snapshot.Table, m)
+	result := probeTLSHandshake(q.snapshot.Table, m)
 	if e.probeEndpointInterface(q, result); result.GetNotServed() || result.GetNoConnection() != "" {
 		result.Decision = &edgev1.Decision{Edge: e.cfg.ID, Version: q.snapshot.Index()}
 		result.RefusedAt = edgev1.ProbeStep_PROBE_STEP_API
@@ -171,7 +171,7 @@ func (e *Edge) newProbeRequest(m *edgev1.Probe) (*request, *http.Request, error)
 	if in == nil || in.Table == nil {
 		return nil, nil, errors.New("the edge has no snapshot")
 	}
-	arrival, err := probeArrival(in.Table, m)
+	arrival, err := arrivalFromProbe(in.Table, m)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -234,7 +234,7 @@ func addSignatureHeaders(h http.Header, signer *edgev1.AccessKey, now time.Time)
 	}
 }
 
-func probeArrival(t *compile.Table, m *edgev1.Probe) (*vpce.Arrival, error) {
+func arrivalFromProbe(t *compile.Table, m *edgev1.Probe) (*vpce.Arrival, error) {
 	source, err := netip.ParseAddr(m.GetSource())
 	if err != nil {
 		return nil, fmt.Errorf("source: %w", err)
@@ -259,8 +259,8 @@ func (d discardedResponse) Header() http.Header       { return http.Header(d) }
 func (discardedResponse) Write(p []byte) (int, error) { return len(p), nil }
 func (discardedResponse) WriteHeader(int)             {}
 
-// probeHandshake describes the TLS handshake of a probe.
-func probeHandshake(t *compile.Table, m *edgev1.Probe) *edgev1.ProbeResult {
+// probeTLSHandshake describes the TLS handshake of a probe.
+func probeTLSHandshake(t *compile.Table, m *edgev1.Probe) *edgev1.ProbeResult {
 	h := t.Handshake(m.GetEndpoint(), m.GetServerName())
 	result := &edgev1.ProbeResult{
 		TlsMin:             tlspolicy.Name(h.Versions.Min),

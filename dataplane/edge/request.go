@@ -87,8 +87,8 @@ type request struct {
 	decisionID string
 	// completed is true once the whole response has been written.
 	completed bool
-	// canaryTicket is where the request is counted if its stage has a canary.
-	canaryTicket canaryTicket
+	// pendingCanaryRequest is where the request is counted if its stage has a canary.
+	canaryTicket pendingCanaryRequest
 	// record collects the data for the stage's logs. It is nil if the stage has logging disabled.
 	record *logRecord
 	// hasForwardedHeaders is true once addForwardedHeaders has added its headers.

@@ -9,10 +9,10 @@ import (
 	"github.com/posternhq/postern/dataplane/integration"
 )
 
-// Server implements integration.Servers. It finds the backend server in a VPC that has the given host name
+// FindServer implements integration.Servers. It finds the backend server in a VPC that has the given host name
 // or address. An API can reach only servers in its own account and region. On AWS, a VPC link would select
 // the VPC. Without --strict, Postern needs no link, and prefers the VPC through which the API was called.
-func (q *request) Server(host string, port uint16) (integration.Server, bool, error) {
+func (q *request) FindServer(host string, port uint16) (integration.Server, bool, error) {
 	host = strings.ToLower(strings.TrimSuffix(host, "."))
 	all := q.snapshot.Servers(q.api.Account, q.api.Region, host)
 	if len(all) == 0 {

@@ -14,21 +14,21 @@ type limiter interface {
 	Take(client usage.Client, q *usage.Quota, use *edgev1.QuotaUse, now time.Time) bool
 }
 
-// consumeLimits counts the request against its rate limits and its quota.
-func consumeLimits(e *Edge, q *request, _ *http.Request) verdict {
-	return q.checkLimits(&e.usage, q.time)
+// consumeRateAndQuota counts the request against its rate limits and its quota.
+func consumeRateAndQuota(e *Edge, q *request, _ *http.Request) verdict {
+	return q.checkRateAndQuota(&e.usage, q.time)
 }
 
 // transientThrottleWindow is the time within which a rate limit must recover for a dry run not to report it as a refusal.
 const transientThrottleWindow = time.Second
 
-// previewLimits decides as consumeLimits does, without counting the request.
-func previewLimits(e *Edge, q *request, _ *http.Request) verdict {
+// previewRateAndQuota decides as consumeRateAndQuota does, without counting the request.
+func previewRateAndQuota(e *Edge, q *request, _ *http.Request) verdict {
 	preview := usage.Preview{Meter: &e.usage}
-	if q.checkLimits(preview, q.time) == allowed {
+	if q.checkRateAndQuota(preview, q.time) == allowed {
 		return allowed
 	}
-	v := q.checkLimits(preview, q.time.Add(transientThrottleWindow))
+	v := q.checkRateAndQuota(preview, q.time.Add(transientThrottleWindow))
 	if v == allowed {
 		q.reason = ""
 		q.probe.unchecked = "other requests have used up a rate limit for the moment, so this request may get 429"
@@ -36,9 +36,9 @@ func previewLimits(e *Edge, q *request, _ *http.Request) verdict {
 	return v
 }
 
-// checkLimits applies the limits of the client's usage plan, then the method's and the account's limits, and finally
+// checkRateAndQuota applies the limits of the client's usage plan, then the method's and the account's limits, and finally
 // the client's quota.
-func (q *request) checkLimits(limits limiter, now time.Time) verdict {
+func (q *request) checkRateAndQuota(limits limiter, now time.Time) verdict {
 	known := q.client.Plan != nil
 	if known {
 		if key, limit := q.client.Limit(q.stage, q.method); limit != nil && !limits.Allow(key, *limit, now) {

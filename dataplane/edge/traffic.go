@@ -145,7 +145,7 @@ func (t *trafficCounter) report(query *edgev1.TrafficQuery, now time.Time) *edge
 	return report
 }
 
-// Traffic returns how many requests the edge has answered in the last minutes.
-func (e *Edge) Traffic(query *edgev1.TrafficQuery) *edgev1.Traffic {
+// TrafficCounts returns how many requests the edge has answered in the last minutes.
+func (e *Edge) TrafficCounts(query *edgev1.TrafficQuery) *edgev1.Traffic {
 	return e.traffic.report(query, e.cfg.Now())
 }

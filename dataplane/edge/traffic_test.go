@@ -68,7 +68,7 @@ func TestTrafficTellsDenialsFromFailures(t *testing.T) {
 			tt.change(serving)
 			e := w.edge(t)
 			getPets(e)
-			got := e.Traffic(&edgev1.TrafficQuery{Account: e.Table().API(privateAPI).Account}).GetIntervals()
+			got := e.TrafficCounts(&edgev1.TrafficQuery{Account: e.Table().API(privateAPI).Account}).GetIntervals()
 			if len(got) != 1 || got[0].Requests != 1 || got[0].Denied != tt.denied || got[0].Failed != tt.failed {
 				t.Errorf("got %v, want 1 request, %d denied and %d failed", got, tt.denied, tt.failed)
 			}

@@ -43,7 +43,7 @@ var errLink = errors.New("no connection through the VPC link")
 type hop struct {
 	address string
 	// from is the source address to connect from, if the load balancer's address belongs to a local program
-	// that acts as a server in a VPC (see Server).
+	// that acts as a server in a VPC (see FindServer).
 	from netip.Addr
 }
 
@@ -71,7 +71,7 @@ func toLink(out *http.Request, c *Call) (*http.Request, error) {
 		}
 		h := hop{address: net.JoinHostPort(a.Host, strconv.Itoa(int(port)))}
 		if servers != nil {
-			s, ok, err := servers.Server(a.Host, port)
+			s, ok, err := servers.FindServer(a.Host, port)
 			if err != nil {
 				refused = err
 				continue

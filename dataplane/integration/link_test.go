@@ -102,7 +102,7 @@ func TestLinkVerifiesTheHostOfTheURI(t *testing.T) {
 // oneServer is a server that listens on port 8080.
 type oneServer struct{ is Server }
 
-func (s oneServer) Server(host string, port uint16) (Server, bool, error) {
+func (s oneServer) FindServer(host string, port uint16) (Server, bool, error) {
 	switch {
 	case host != s.is.Name:
 		return Server{}, false, nil

@@ -14,9 +14,9 @@ import (
 // Servers looks up backends that run as local programs with a simulated address in a VPC. Their names exist
 // only in the VPC, so this machine's resolver does not know them.
 type Servers interface {
-	// Server returns the server for the host and port of a URI. ok is false if the host is not a server.
+	// FindServer returns the server for the host and port of a URI. ok is false if the host is not a server.
 	// The error is ErrNotListening if the server does not listen on the port.
-	Server(host string, port uint16) (s Server, ok bool, err error)
+	FindServer(host string, port uint16) (s Server, ok bool, err error)
 }
 
 // Server is a server in a VPC.
@@ -39,7 +39,7 @@ func toServer(out *http.Request, servers Servers) (*http.Request, error) {
 	if servers == nil {
 		return out, nil
 	}
-	s, ok, err := servers.Server(out.URL.Hostname(), portOf(out.URL))
+	s, ok, err := servers.FindServer(out.URL.Hostname(), portOf(out.URL))
 	if !ok || err != nil {
 		return out, err
 	}

@@ -53,15 +53,15 @@ type Context interface {
 
 // Late adds the gateway's own headers, such as X-Forwarded-For, to a request on demand. This saves the work
 // for requests whose templates never read those headers.
-type Late interface{ AddHeaders() }
+type Late interface{ AddForwardedHeaders() }
 
 // Spelling knows how the client wrote the names of headers.
 type Spelling interface {
-	// WrittenNames maps canonical names to the client's spelling. Some names may be missing.
-	WrittenNames() map[string]string
-	// Known reports whether the client could choose the case of header names and WrittenNames reflects that
+	// OriginalHeaderNames maps canonical names to the client's spelling. Some names may be missing.
+	OriginalHeaderNames() map[string]string
+	// HasOriginalHeaderNames reports whether the client could choose the case of header names and OriginalHeaderNames reflects that
 	// choice. HTTP/2 names are always lower case.
-	Known() bool
+	HasOriginalHeaderNames() bool
 }
 
 // written returns the client's spelling of the header names, if it is known.
@@ -69,7 +69,7 @@ func (in *Input) written() map[string]string {
 	if in.Spelling == nil {
 		return nil
 	}
-	return in.Spelling.WrittenNames()
+	return in.Spelling.OriginalHeaderNames()
 }
 
 // Wrote reports whether the client capitalized a header's name exactly as in name. AWS's check for required
@@ -77,10 +77,10 @@ func (in *Input) written() map[string]string {
 // Gateway important notes"). Case is ignored for the headers that the gateway itself writes.
 func (in *Input) Wrote(name string) bool {
 	canonical := textproto.CanonicalMIMEHeaderKey(name)
-	if in.Spelling == nil || !in.Spelling.Known() || writtenByGateway[canonical] || tellsEndpoint(canonical) {
+	if in.Spelling == nil || !in.Spelling.HasOriginalHeaderNames() || writtenByGateway[canonical] || tellsEndpoint(canonical) {
 		return true
 	}
-	if written, ok := in.Spelling.WrittenNames()[canonical]; ok {
+	if written, ok := in.Spelling.OriginalHeaderNames()[canonical]; ok {
 		return name == written
 	}
 	return name == canonical
@@ -91,7 +91,7 @@ func (in *Input) Wrote(name string) bool {
 // about to be read.
 func (in *Input) complete(name string) {
 	if in.Late != nil && (len(name) < 2 || name[0]|0x20 == 'x' && name[1] == '-') {
-		in.Late.AddHeaders()
+		in.Late.AddForwardedHeaders()
 		in.Late = nil
 	}
 }

@@ -21,9 +21,9 @@ type Function struct {
 
 // Caller is the client of an API, for integrations that invoke a function with the client's own credentials.
 type Caller interface {
-	// CallerPolicies sets the principal of r and evaluates the client's own policies. It returns false if the client
+	// EvalCallerPolicies sets the principal of r and evaluates the client's own policies. It returns false if the client
 	// is anonymous.
-	CallerPolicies(r *policy.Request) (policy.Combination, bool)
+	EvalCallerPolicies(r *policy.Request) (policy.Combination, bool)
 }
 
 // UsesCaller reports whether the credentials of an integration are arn:aws:iam::*:user/*, which stands for the
@@ -83,7 +83,7 @@ func (f *Function) allowsCaller(r *policy.Request, owner string, caller Caller) 
 	}
 	r.Set(policy.KeySecureTransport, "true")
 	r.Set(policy.KeyResourceAccount, owner)
-	all, ok := caller.CallerPolicies(r)
+	all, ok := caller.EvalCallerPolicies(r)
 	if !ok {
 		return false
 	}

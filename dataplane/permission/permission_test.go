@@ -14,7 +14,7 @@ type client struct {
 	allowed bool
 }
 
-func (c client) CallerPolicies(r *policy.Request) (policy.Combination, bool) {
+func (c client) EvalCallerPolicies(r *policy.Request) (policy.Combination, bool) {
 	principal, err := policy.ParsePrincipal("arn:aws:iam::" + c.account + ":user/alice")
 	if err != nil {
 		return policy.Combination{}, false

@@ -10,11 +10,11 @@ import (
 // batchSize is the maximum number of rules in a batch. Each rule is represented by one bit of a uint64.
 const batchSize = 64
 
-// batch evaluates up to 64 rules (compiled policy statements) together, using bit masks in which bit i
+// ruleBatch evaluates up to 64 rules (compiled policy statements) together, using bit masks in which bit i
 // stands for rule i. Looking up one condition key yields the mask of the rules whose conditions on that key
 // are satisfied. The masks of all keys are ANDed. Only the rules that remain are then tested one by one,
 // for any conditions that the masks could not express.
-type batch struct {
+type ruleBatch struct {
 	// rules holds copies of the rules, without the conditions that were moved into the bit masks below.
 	rules []rule
 	all   uint64
@@ -70,10 +70,10 @@ type headMask struct {
 	rules uint64
 }
 
-// newBatch builds a batch of at most batchSize rules. It moves conditions out of the rules and into the
+// newRuleBatch builds a batch of at most batchSize rules. It moves conditions out of the rules and into the
 // batch's bit masks where it can, so it works on a copy of the rules.
-func newBatch(rules []rule) batch {
-	b := batch{rules: slices.Clone(rules), all: ^uint64(0) >> (batchSize - len(rules))}
+func newRuleBatch(rules []rule) ruleBatch {
+	b := ruleBatch{rules: slices.Clone(rules), all: ^uint64(0) >> (batchSize - len(rules))}
 	for i := range b.rules {
 		ru, bit := &b.rules[i], uint64(1)<<i
 		if ru.actions == nil || ru.actions.invoke {
@@ -120,7 +120,7 @@ func newBatch(rules []rule) batch {
 	return b
 }
 
-func (b *batch) addAction(set *actionSet, bit uint64) {
+func (b *ruleBatch) addAction(set *actionSet, bit uint64) {
 	for i := range b.actions {
 		if b.actions[i].set == set {
 			b.actions[i].rules |= bit
@@ -133,7 +133,7 @@ func (b *batch) addAction(set *actionSet, bit uint64) {
 // addResources moves resource tests from the rules to the batch, so that they run once per request. If all
 // rules have the same resources, it moves the whole test. Otherwise it groups the rules by the first five
 // parts of their ARNs, and builds filters for the paths.
-func (b *batch) addResources() {
+func (b *ruleBatch) addResources() {
 	first := b.rules[0].resources
 	if !slices.ContainsFunc(b.rules, func(ru rule) bool { return ru.resources != first }) {
 		b.resources = first
@@ -165,7 +165,7 @@ func (b *batch) addResources() {
 
 // matchAction returns a bit mask of the rules that match the request's action. invoke is true if that action is
 // DefaultAction.
-func (b *batch) matchAction(r *Request, invoke bool) uint64 {
+func (b *ruleBatch) matchAction(r *Request, invoke bool) uint64 {
 	if invoke {
 		return b.invoke
 	}
@@ -181,7 +181,7 @@ func (b *batch) matchAction(r *Request, invoke bool) uint64 {
 // filterByConditions tests the request's condition keys against the batch's precomputed bit masks. alive has one bit
 // set for each rule that may still apply. The result is alive with the bits cleared for the rules that fail
 // a condition. Keys that none of the alive rules tests are skipped.
-func (b *batch) filterByConditions(r *Request, alive uint64) uint64 {
+func (b *ruleBatch) filterByConditions(r *Request, alive uint64) uint64 {
 	for i := range b.bools {
 		m := &b.bools[i]
 		switch {
@@ -197,7 +197,7 @@ func (b *batch) filterByConditions(r *Request, alive uint64) uint64 {
 		switch {
 		case alive&k.tested == 0:
 		case r.present&k.presentBit != 0:
-			alive &= k.values.rulesListing(r.values[k.slot]) ^ k.flip
+			alive &= k.values.rulesWithValue(r.values[k.slot]) ^ k.flip
 		default:
 			alive &= k.satisfiedRulesSlow(r)
 		}
@@ -212,7 +212,7 @@ func (b *batch) filterByConditions(r *Request, alive uint64) uint64 {
 
 // findBestMatch returns the highest-ranking rule of the batch that applies to the request (see ruleMatch), or best
 // if no rule outranks it.
-func (b *batch) findBestMatch(r *Request, invoke bool, best ruleMatch) ruleMatch {
+func (b *ruleBatch) findBestMatch(r *Request, invoke bool, best ruleMatch) ruleMatch {
 	alive := b.matchAction(r, invoke)
 	arn := unsafeString(r.Resource)
 	if !hasPrefix(arn, b.arnPrefix) {

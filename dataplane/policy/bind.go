@@ -126,7 +126,7 @@ func (p *Program) Bind(k *Known) *Program {
 
 type binder struct {
 	Known
-	// These maps cache the results of bindHead and bindResources. Rules that pointed to the same ARN prefix
+	// These maps cache the results of bindARNHead and bindResources. Rules that pointed to the same ARN prefix
 	// or resource set before Bind therefore still share one object afterward.
 	heads     map[*arnHead]boundHead
 	resources map[*resourceSet]boundSet
@@ -285,7 +285,7 @@ func (b *binder) bindResource(p *resourcePattern) truth {
 	}
 	bound, ok := b.heads[p.head]
 	if !ok {
-		bound = b.bindHead(p.head)
+		bound = b.bindARNHead(p.head)
 		b.heads[p.head] = bound
 	}
 	p.head = bound.head
@@ -298,9 +298,9 @@ func (b *binder) bindResource(p *resourcePattern) truth {
 	return unknown
 }
 
-// bindHead evaluates the first five parts of an ARN pattern against the known prefix of the requests' ARNs.
+// bindARNHead evaluates the first five parts of an ARN pattern against the known prefix of the requests' ARNs.
 // If they match, it replaces them with b.provenHead, a placeholder that skips the comparison.
-func (b *binder) bindHead(h *arnHead) boundHead {
+func (b *binder) bindARNHead(h *arnHead) boundHead {
 	for i := range min(b.completeParts, arnColon) {
 		if !h.parts[i].match(b.parts[i], nil) {
 			return boundHead{h, no}

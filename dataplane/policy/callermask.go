@@ -71,16 +71,16 @@ func (m *principalMasks) matchCaller(p *Principal, rules []rule) (speaking, dele
 		}
 	} else {
 		if m.sessions || !p.isSession() {
-			direct |= m.exact.rulesListing(p.ARN)
+			direct |= m.exact.rulesWithValue(p.ARN)
 		}
 		if p.RoleARN != "" {
 			if p.RolePathUnknown {
-				direct |= m.roles.rulesListing(p.RoleARN)
+				direct |= m.roles.rulesWithValue(p.RoleARN)
 			} else {
-				direct |= m.exact.rulesListing(p.RoleARN)
+				direct |= m.exact.rulesWithValue(p.RoleARN)
 			}
 		}
-		delegated = m.accounts.rulesListing(p.Account) &^ direct
+		delegated = m.accounts.rulesWithValue(p.Account) &^ direct
 	}
 	for rest := m.testedSingly; rest != 0; rest &= rest - 1 {
 		i := bits.TrailingZeros64(rest)

@@ -182,7 +182,7 @@ func (c *Combination) Outcome() Outcome {
 	switch {
 	case !c.Resource.Attached && !c.Private:
 		return Outcome{Effect: Allow, Statement: -1}
-	case c.resourceGrants(false):
+	case c.resourcePolicyGrants(false):
 		return c.Resource.toOutcome(SourceResource)
 	}
 	return implicitDeny(SourceResource)
@@ -197,7 +197,7 @@ func (c *Combination) authorizerOutcome() Outcome {
 		return c.Identity.toOutcome(SourceAuthorizer)
 	case c.Private && !c.Resource.Attached:
 		return implicitDeny(SourceResource)
-	case c.resourceGrants(authorized):
+	case c.resourcePolicyGrants(authorized):
 		return c.Resource.toOutcome(SourceResource)
 	case authorized:
 		return c.Identity.toOutcome(SourceAuthorizer)
@@ -218,7 +218,7 @@ func (c *Combination) iamOutcome() Outcome {
 		return implicitDeny(SourceResource)
 	}
 	source := SourceResource
-	switch granted := c.resourceGrants(own); {
+	switch granted := c.resourcePolicyGrants(own); {
 	case !c.SameAccount:
 		// Cross-account: both the caller's and the resource policy must allow. Here
 		// an Allow that names the account is as good as one that names the caller.
@@ -249,10 +249,10 @@ func (c *Combination) iamOutcome() Outcome {
 	return c.Resource.toOutcome(SourceResource)
 }
 
-// resourceGrants reports whether the resource policy alone allows a caller of
+// resourcePolicyGrants reports whether the resource policy alone allows a caller of
 // the API's account. An Allow for the whole account does so only if the
 // caller's own policies allow, too, or the caller is the root user.
-func (c *Combination) resourceGrants(own bool) bool {
+func (c *Combination) resourcePolicyGrants(own bool) bool {
 	return c.Resource.allows() && (!c.Resource.Delegated || own || c.Root || c.AccountGrants)
 }
 

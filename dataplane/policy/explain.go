@@ -224,22 +224,22 @@ func (x *explainer) explainTest(s *statement, t *elementTest) ElementTest {
 		p := t.principal
 		out.Element, out.plain = p.name, p.compiled.anyone && !p.negated
 		out.Wanted, out.More = truncateEntries(p.entries())
-		out.Text = principalText(s, t.principalMatch, x.req.Principal)
+		out.Text = describePrincipalTest(s, t.principalMatch, x.req.Principal)
 	case t.condition != nil:
 		out.Element = "Condition"
 		out.Operator = t.block.name
 		out.Key = truncateForDisplay(t.key.name)
 		out.Wanted, out.More = truncateEntries(t.key.values)
-		out.Text = x.conditionText(t)
+		out.Text = x.describeConditionTest(t)
 	default:
 		out.Element = t.element.name
 		out.Wanted, out.More = truncateEntries(t.element.values)
 		if strings.HasSuffix(t.element.name, "Action") {
 			out.plain = !t.element.negated
-			out.Text = elementText(t.element, x.req.Action)
+			out.Text = describeElementTest(t.element, x.req.Action)
 		} else {
 			out.plain = coversWholeAPI(t.element)
-			out.Text = elementText(t.element, string(x.req.Resource)) + x.resourceHint(t)
+			out.Text = describeElementTest(t.element, string(x.req.Resource)) + x.explainResourceMismatch(t)
 		}
 	}
 	return out

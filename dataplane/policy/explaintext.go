@@ -14,7 +14,7 @@ func sortByOffset(tests []elementTest) {
 	slices.SortStableFunc(tests, func(a, b elementTest) int { return a.offset - b.offset })
 }
 
-func (x *explainer) conditionText(t *elementTest) string {
+func (x *explainer) describeConditionTest(t *elementTest) string {
 	f := x.req.lookup(&t.condition.key)
 	op, name := t.block.op, t.block.name
 	verb := "fails"
@@ -142,7 +142,7 @@ func describeNullRequirement(c *condition, values entries) string {
 
 // expectedTypeIfInvalid returns the name of the expected type if v is not a valid value of it, and otherwise "". For
 // addresses, a value in the policy may be a range, but a value in a request may not.
-func (f family) expectedTypeIfInvalid(v string, inPolicy bool) string {
+func (f operandType) expectedTypeIfInvalid(v string, inPolicy bool) string {
 	ok, kind := true, ""
 	switch f {
 	case familyNumeric:
@@ -205,9 +205,9 @@ func variableTokens(d *Document, op operator, text string) []token {
 	return variablesOf(text)
 }
 
-// elementText builds the explanation of an Action or Resource test, in the form "is X; the policy requires
+// describeElementTest builds the explanation of an Action or Resource test, in the form "is X; the policy requires
 // Y". had is the request's value.
-func elementText(e *element, had string) string {
+func describeElementTest(e *element, had string) string {
 	list := make([]string, 0, maxShownValues)
 	for _, v := range e.values[:min(len(e.values), maxShownValues)] {
 		list = append(list, quoteIfNeeded(v.text))
@@ -222,8 +222,8 @@ func elementText(e *element, had string) string {
 	return "is " + quoteIfNeeded(had) + "; the policy requires " + want
 }
 
-// resourceHint says why a Resource that lists one pattern does not match.
-func (x *explainer) resourceHint(t *elementTest) string {
+// explainResourceMismatch says why a Resource that lists one pattern does not match.
+func (x *explainer) explainResourceMismatch(t *elementTest) string {
 	e := t.element
 	if t.holds || e.negated || len(e.values) != 1 {
 		return ""
@@ -271,7 +271,7 @@ func coversWholeAPI(e *element) bool {
 	})
 }
 
-func principalText(s *statement, g principalMatch, p *Principal) string {
+func describePrincipalTest(s *statement, g principalMatch, p *Principal) string {
 	set, who := &s.principal.compiled, "the caller is anonymous"
 	if p != nil {
 		who = "the caller is " + quoteIfNeeded(p.ARN)
@@ -304,7 +304,7 @@ func principalText(s *statement, g principalMatch, p *Principal) string {
 	case g == matchAccount:
 		return who + "; the policy names its account " + quoteIfNeeded(p.Account) +
 			", so the caller's own policies must also allow the call"
-	case set.namesSelf(p) || p.isExternal():
+	case set.namesCallerARN(p) || p.isExternal():
 		return who + "; the policy names it"
 	}
 	return who + "; the policy names its role " + quoteIfNeeded(p.RoleARN)

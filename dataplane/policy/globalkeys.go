@@ -26,15 +26,15 @@ var unsetKeys = map[string]bool{
 	"lambda:sourcefunctionarn":         true,
 }
 
-// unsetByPostern reports whether the key is one that AWS may set in API calls but Postern does not.
-func (k *keyRef) unsetByPostern() bool {
+// isNeverSetByPostern reports whether the key is one that AWS may set in API calls but Postern does not.
+func (k *keyRef) isNeverSetByPostern() bool {
 	return unsetKeys[k.name] || strings.HasPrefix(k.name, "aws:resourcetag/")
 }
 
 // absentFromAPICalls reports whether the key is known to be absent from every API request, both in Postern and on
 // AWS.
 func (k *keyRef) absentFromAPICalls() bool {
-	if k.key != keyExtra || k.unsetByPostern() {
+	if k.key != keyExtra || k.isNeverSetByPostern() {
 		return false
 	}
 	// API requests can have these keys even though they have no Key constant. The edge stores them in

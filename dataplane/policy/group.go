@@ -2,12 +2,12 @@ package policy
 
 import "slices"
 
-// group evaluates any number of rules. Up to 64 rules are evaluated together as a single batch. In a larger
+// ruleGroup evaluates any number of rules. Up to 64 rules are evaluated together as a single batch. In a larger
 // group, each rule that requires a condition key to have one of several exact values is indexed under those
 // values. A request is then tested only against the rules indexed under its own values, and against batches
 // of the rules that could not be indexed.
-type group struct {
-	batches   []batch
+type ruleGroup struct {
+	batches   []ruleBatch
 	index     []keyIndex
 	callers   *callerIndex
 	onlyIndex *keyIndex
@@ -41,7 +41,7 @@ type rulesByValue struct {
 	// few maps a value to the rules that require it, which are tested in order. If a value has more than
 	// fewRules rules, its list here is empty, and the field many holds the rules in batches instead.
 	few  map[string][]rule
-	many map[string][]batch
+	many map[string][]ruleBatch
 }
 
 // prefixRule is an index entry for a rule whose only remaining test is a prefix of the resource ARN. It
@@ -56,13 +56,13 @@ type prefixRule struct {
 
 const fewRules = 8
 
-func newGroup(rules []rule) group {
+func newRuleGroup(rules []rule) ruleGroup {
 	if len(rules) <= batchSize {
-		return group{batches: []batch{newBatch(rules)}}
+		return ruleGroup{batches: []ruleBatch{newRuleBatch(rules)}}
 	}
-	var g group
+	var g ruleGroup
 	c := newIndexBuilder(rules)
-	g.batches = newBatches(c.unindexed)
+	g.batches = newRuleBatches(c.unindexed)
 	for i := range c.keys {
 		k := &c.keys[i]
 		if len(k.byValue) > 0 {
@@ -83,10 +83,10 @@ func newGroup(rules []rule) group {
 	return g
 }
 
-func newBatches(rules []rule) []batch {
-	var out []batch
+func newRuleBatches(rules []rule) []ruleBatch {
+	var out []ruleBatch
 	for part := range slices.Chunk(rules, batchSize) {
-		out = append(out, newBatch(part))
+		out = append(out, newRuleBatch(part))
 	}
 	return out
 }
@@ -108,7 +108,7 @@ func newRulesByValue(byValue map[string][]rule) rulesByValue {
 			putInMap(&f.few, v, rules)
 		default:
 			putInMap(&f.few, v, nil)
-			putInMap(&f.many, v, newBatches(rules))
+			putInMap(&f.many, v, newRuleBatches(rules))
 		}
 	}
 	return f
@@ -250,7 +250,7 @@ func (c *indexBuilder) indexByCaller(ru *rule) {
 
 // findBestMatch returns the highest-ranking rule of the group that applies to the request (see ruleMatch), or best
 // if no rule outranks it.
-func (g *group) findBestMatch(r *Request, invoke bool, best ruleMatch) ruleMatch {
+func (g *ruleGroup) findBestMatch(r *Request, invoke bool, best ruleMatch) ruleMatch {
 	if g.onlyIndex != nil && r.present&g.onlyIndex.presentBit != 0 {
 		return g.onlyIndex.findBestMatchForValue(r.values[g.onlyIndex.slot], r, invoke, best)
 	}

@@ -22,7 +22,7 @@ type keyMask struct {
 	// tested is a bit mask of the rules that have a condition on the key.
 	tested uint64
 	key    keyRef
-	// lists collects each condition's values while the batch is being built. newBatch merges them into
+	// lists collects each condition's values while the batch is being built. newRuleBatch merges them into
 	// values and then clears lists.
 	lists []valueList
 }
@@ -46,7 +46,7 @@ type boolMask struct {
 // tryAddKeyCondition moves a rule's condition into the batch's lookup table for its key (a keyMask); bit identifies the
 // rule. It returns false if the table can't express the condition, or already contains another condition of
 // the same rule.
-func (b *batch) tryAddKeyCondition(c *condition, bit uint64) bool {
+func (b *ruleBatch) tryAddKeyCondition(c *condition, bit uint64) bool {
 	if !c.isExactStringMatch() && c.op.family != familyNull {
 		return false
 	}
@@ -79,7 +79,7 @@ func (b *batch) tryAddKeyCondition(c *condition, bit uint64) bool {
 // tryAddBoolCondition moves a rule's Bool condition into the batch's lookup table for its key (a boolMask); bit
 // identifies the rule. It returns false if the table can't express the condition, or already contains
 // another condition of the same rule.
-func (b *batch) tryAddBoolCondition(c *condition, bit uint64) bool {
+func (b *ruleBatch) tryAddBoolCondition(c *condition, bit uint64) bool {
 	if c.op.family != familyBool || c.op.set != noSet || len(c.patterns) > 0 {
 		return false
 	}
@@ -114,7 +114,7 @@ func (k *keyMask) satisfiedRulesSlow(r *Request) uint64 {
 	// matches, and a negated operator is true if none matches.
 	var hits uint64
 	for i := range f.n {
-		hits |= k.values.rulesListing(f.at(i))
+		hits |= k.values.rulesWithValue(f.at(i))
 	}
 	return hits ^ k.flip
 }

@@ -31,7 +31,7 @@ func TestMaskSet(t *testing.T) {
 			s := newMaskSet(lists)
 			for i := range 2 * fewMasks {
 				want := uint64(1) << i & (1<<n - 1)
-				if got := s.rulesListing(fmt.Sprintf(format, i)); got != want || s.rulesListing("") != 0 {
+				if got := s.rulesWithValue(fmt.Sprintf(format, i)); got != want || s.rulesWithValue("") != 0 {
 					t.Fatalf("%s with %d values: value %d has the rules %b, want %b", format, n, i, got, want)
 				}
 			}

@@ -59,14 +59,14 @@ func newMaskSet(lists []valueList) maskSet {
 	for v, rules := range many {
 		s.few = append(s.few, valueMask{v, rules})
 	}
-	if len(s.few) > 1 && !s.fillSlots() {
+	if len(s.few) > 1 && !s.tryBuildPerfectHash() {
 		return maskSet{many: many}
 	}
 	return s
 }
 
-// fillSlots searches for a multiplier that gives each value its own slot, and reports whether it found one.
-func (s *maskSet) fillSlots() bool {
+// tryBuildPerfectHash searches for a multiplier that gives each value its own slot, and reports whether it found one.
+func (s *maskSet) tryBuildPerfectHash() bool {
 	s.slots = new([1 << slotBits]uint8)
 	s.multiplier = 1
 	for range maxMultipliers {
@@ -85,7 +85,7 @@ func (s *maskSet) fillSlots() bool {
 func (s *maskSet) hashSlot(v string) uint64 {
 	var end uint64
 	if len(v) >= wordSize {
-		end = loadWord(v, len(v)-wordSize)
+		end = loadUint64(v, len(v)-wordSize)
 	} else {
 		for i := range len(v) {
 			end = end<<8 | uint64(v[i])
@@ -96,8 +96,8 @@ func (s *maskSet) hashSlot(v string) uint64 {
 
 func (s *maskSet) len() int { return len(s.few) + len(s.many) + len(s.sole) }
 
-// rulesListing returns a bit mask of the rules whose condition lists the value v.
-func (s *maskSet) rulesListing(v string) uint64 {
+// rulesContaining returns a bit mask of the rules whose condition lists the value v.
+func (s *maskSet) rulesWithValue(v string) uint64 {
 	if len(s.few) > 0 {
 		entry := &s.few[0]
 		if s.slots != nil {

@@ -13,16 +13,16 @@ func CompileNamed(d *Document) (*Program, error) {
 	for i := range d.statements {
 		s := d.statements[i]
 		if s.principal != nil {
-			s.principal = s.principal.onlyIndividualCallers(s.deny)
+			s.principal = s.principal.withOnlyIndividualCallers(s.deny)
 		}
 		part.statements[i] = s
 	}
 	return Compile(&part)
 }
 
-// onlyIndividualCallers returns a copy of the Principal element that keeps only the ARNs of individual callers: users, role
+// withOnlyIndividualCallers returns a copy of the Principal element that keeps only the ARNs of individual callers: users, role
 // sessions and federated users. For a Deny or a NotPrincipal, the copy is empty and matches nobody.
-func (p *principals) onlyIndividualCallers(deny bool) *principals {
+func (p *principals) withOnlyIndividualCallers(deny bool) *principals {
 	out := &principals{name: "Principal", offset: p.offset}
 	if deny || p.negated {
 		return out

@@ -54,7 +54,7 @@ type prefixMask struct {
 // tryAddIPCondition moves a rule's IpAddress or NotIpAddress condition into the batch's lookup table for its key
 // (a networkMask); bit identifies the rule. It returns false if the table can't express the condition, or
 // already contains another condition of the same rule.
-func (b *batch) tryAddIPCondition(c *condition, bit uint64) bool {
+func (b *ruleBatch) tryAddIPCondition(c *condition, bit uint64) bool {
 	if c.op.family != familyIP || c.op.set != noSet {
 		return false
 	}
@@ -167,7 +167,7 @@ func (n *networkMask) satisfiedRules(r *Request) uint64 {
 		return n.satisfiedRulesSlow(r)
 	}
 	a := r.addrs[n.slot]
-	// These are the two usual cases of rulesListing. Handling them here saves a call.
+	// These are the two usual cases of rulesContaining. Handling them here saves a call.
 	switch {
 	case n.ranges4 != nil && a.Is4():
 		return rulesForIPv4(n.ranges4, ipv4ToUint32(a)) ^ n.flip
@@ -177,7 +177,7 @@ func (n *networkMask) satisfiedRules(r *Request) uint64 {
 		}
 		return n.flip
 	}
-	return n.rulesListing(a) ^ n.flip
+	return n.rulesContaining(a) ^ n.flip
 }
 
 // satisfiedRulesSlow is the slow path of satisfiedRules, for a key whose value is not in Request.addrs.
@@ -189,15 +189,15 @@ func (n *networkMask) satisfiedRulesSlow(r *Request) uint64 {
 	var hits uint64
 	for i := range f.n {
 		if a, ok := parseAddr(f.at(i)); ok {
-			hits |= n.rulesListing(a)
+			hits |= n.rulesContaining(a)
 		}
 	}
 	return hits ^ n.flip
 }
 
-// rulesListing returns a bit mask of the rules that list a prefix containing a. An IPv4 address never matches an
+// rulesContaining returns a bit mask of the rules that list a prefix containing a. An IPv4 address never matches an
 // IPv6 prefix, nor the reverse, and the zero Addr matches nothing.
-func (n *networkMask) rulesListing(a netip.Addr) (rules uint64) {
+func (n *networkMask) rulesContaining(a netip.Addr) (rules uint64) {
 	switch {
 	case n.sole != nil:
 		if a.IsValid() && n.sole.Contains(a) {

@@ -2,11 +2,11 @@ package policy
 
 import "strings"
 
-// family is the type of value that a condition operator compares.
-type family uint8
+// operandType is the type of value that a condition operator compares.
+type operandType uint8
 
 const (
-	familyString family = iota
+	familyString operandType = iota
 	familyStringFold
 	familyStringLike
 	familyNumeric
@@ -19,7 +19,7 @@ const (
 )
 
 // takesVariables reports whether values of the family can contain ${...} variables.
-func (f family) takesVariables() bool {
+func (f operandType) takesVariables() bool {
 	switch f {
 	case familyString, familyStringFold, familyStringLike, familyARN, familyBool:
 		return true
@@ -66,7 +66,7 @@ const (
 
 // operator is a parsed condition operator with its prefix and suffix.
 type operator struct {
-	family     family
+	family     operandType
 	comparison comparison
 	negated    bool
 	ifExists   bool

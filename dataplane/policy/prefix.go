@@ -7,8 +7,8 @@ import (
 
 const wordSize = 8
 
-// loadWord returns the eight bytes of s that begin at offset i. The caller must ensure that s contains them.
-func loadWord(s string, i int) uint64 {
+// loadUint64 returns the eight bytes of s that begin at offset i. The caller must ensure that s contains them.
+func loadUint64(s string, i int) uint64 {
 	return binary.LittleEndian.Uint64((*[wordSize]byte)(unsafe.Add(unsafe.Pointer(unsafe.StringData(s)), i))[:])
 }
 
@@ -29,13 +29,13 @@ func hasPrefix(s, prefix string) bool {
 	}
 	// Begin at the end, where ARNs and paths differ.
 	for ; n > 2*wordSize; n -= 2 * wordSize {
-		if loadWord(s, n-wordSize) != loadWord(prefix, n-wordSize) || loadWord(s, n-2*wordSize) != loadWord(prefix, n-2*wordSize) {
+		if loadUint64(s, n-wordSize) != loadUint64(prefix, n-wordSize) || loadUint64(s, n-2*wordSize) != loadUint64(prefix, n-2*wordSize) {
 			return false
 		}
 	}
 	// At most two words remain. They may overlap each other and the bytes that were already compared.
 	second := max(n-wordSize, 0)
-	return loadWord(s, second) == loadWord(prefix, second) && loadWord(s, 0) == loadWord(prefix, 0)
+	return loadUint64(s, second) == loadUint64(prefix, second) && loadUint64(s, 0) == loadUint64(prefix, 0)
 }
 
 // sameString reports whether a and b are equal.

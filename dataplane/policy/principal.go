@@ -25,12 +25,12 @@ const (
 // isExternal reports whether the caller is a service or an identity provider.
 func (p *Principal) isExternal() bool { return p.Type == TypeService || p.Type == TypeFederated }
 
-// externalName returns the string that identifies an AWS service or identity provider in place of an ARN,
+// externalPrincipalName returns the string that identifies an AWS service or identity provider in place of an ARN,
 // such as "Service:lambda.amazonaws.com".
-func externalName(t PrincipalType, name string) string { return string(t) + ":" + name }
+func externalPrincipalName(t PrincipalType, name string) string { return string(t) + ":" + name }
 
-// parseExternal is the inverse of externalName. It returns nil for any other string.
-func parseExternal(s string) *Principal {
+// parseExternalPrincipal is the inverse of externalPrincipalName. It returns nil for any other string.
+func parseExternalPrincipal(s string) *Principal {
 	kind, name, _ := strings.Cut(s, ":")
 	p := &Principal{Type: PrincipalType(kind), ARN: s}
 	if !p.isExternal() || name == "" || strings.ContainsAny(name, "*?") {
@@ -70,7 +70,7 @@ type Principal struct {
 // federated user or account root, with all fields that follow from the ARN. It also accepts
 // "Service:NAME" and "Federated:NAME", where NAME is written as in a Principal element.
 func ParsePrincipal(arn string) (*Principal, error) {
-	if p := parseExternal(arn); p != nil {
+	if p := parseExternalPrincipal(arn); p != nil {
 		return p, nil
 	}
 	id, problem := parseIdentity(arn)
@@ -193,7 +193,7 @@ type principalSet struct {
 	anyFederated bool
 	accounts     stringSet
 	// exact holds the ARNs of users, roles, sessions and federated users as written, and the names of AWS
-	// services and identity providers (see externalName).
+	// services and identity providers (see externalPrincipalName).
 	exact stringSet
 	// sessions is true if exact contains the ARN of a role session.
 	sessions bool
@@ -239,7 +239,7 @@ func (s *principalSet) match(p *Principal) principalMatch {
 		return matchDirect
 	case p == nil:
 		return matchNone
-	case s.namesSelf(p) || s.namesRole(p) || s.anyFederated && p.Type == TypeFederated:
+	case s.namesCallerARN(p) || s.namesRole(p) || s.anyFederated && p.Type == TypeFederated:
 		return matchDirect
 	case s.accounts.has(p.Account):
 		return matchAccount
@@ -247,9 +247,9 @@ func (s *principalSet) match(p *Principal) principalMatch {
 	return matchNone
 }
 
-// namesSelf reports whether the set names the caller's own ARN. For role sessions
+// namesCallerARN reports whether the set names the caller's own ARN. For role sessions
 // it skips the lookup if the set names no sessions, as most policies name roles.
-func (s *principalSet) namesSelf(p *Principal) bool {
+func (s *principalSet) namesCallerARN(p *Principal) bool {
 	return (s.sessions || !p.isSession()) && s.exact.has(p.ARN)
 }
 
@@ -257,7 +257,7 @@ func (s *principalSet) namesSelf(p *Principal) bool {
 // to only AWS services and identity providers.
 func (s *principalSet) namesIdentities() bool {
 	for name := range s.exact.all() {
-		if parseExternal(name) == nil {
+		if parseExternalPrincipal(name) == nil {
 			return true
 		}
 	}
@@ -293,9 +293,9 @@ func (s *principalSet) exempts(p *Principal) bool {
 	case p.Type == TypeAssumedRole && p.ARN == p.RoleARN:
 		return s.namesRole(p)
 	case p.Type == TypeAssumedRole:
-		return s.namesSelf(p) && s.namesRole(p)
+		return s.namesCallerARN(p) && s.namesRole(p)
 	}
-	return s.namesSelf(p)
+	return s.namesCallerARN(p)
 }
 
 func (p *parser) parsePrincipals(path string, m *jsonMember) (*principals, *Error) {
@@ -336,7 +336,7 @@ func (p *parser) parsePrincipals(path string, m *jsonMember) (*principals, *Erro
 					return nil, p.src.errorf(indexedPath(at, values, j), v.offset,
 						"%q: a %s principal must be a name without wildcards", v.text, tm.name)
 				default:
-					out.compiled.exact.add(externalName(PrincipalType(tm.name), v.text))
+					out.compiled.exact.add(externalPrincipalName(PrincipalType(tm.name), v.text))
 				}
 			}
 		case "CanonicalUser":

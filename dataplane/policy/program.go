@@ -11,11 +11,11 @@ type Program struct {
 	// constant is true if every request gets the same decision.
 	constant bool
 	decision Decision
-	root     group
+	root     ruleGroup
 	// onlyBatch and masksOnlyBatch select fast paths in Eval. onlyBatch is set if the policy has at most 64 rules, and points
 	// to the single batch that holds them. masksOnlyBatch points to the same batch if none of its rules has to be
 	// tested individually (see batch.masksOnly), and is nil otherwise.
-	onlyBatch, masksOnlyBatch *batch
+	onlyBatch, masksOnlyBatch *ruleBatch
 }
 
 // Effect is the decision of one policy.
@@ -84,7 +84,7 @@ func newProgram(d *Document, rules []rule) *Program {
 	case p.rules[0].alwaysApplies():
 		p.constant, p.decision = true, ruleMatch{ru: &p.rules[0]}.decision()
 	default:
-		p.root = newGroup(p.rules)
+		p.root = newRuleGroup(p.rules)
 		if len(p.rules) <= batchSize {
 			p.onlyBatch = &p.root.batches[0]
 			if p.onlyBatch.masksOnly {
@@ -141,7 +141,7 @@ func (p *Program) Eval(r *Request) Decision {
 	var alive uint64
 	switch k := b.singleKey; {
 	case k != nil && invoke && r.present&k.presentBit != 0:
-		alive = b.invoke & (k.values.rulesListing(r.values[k.slot]) ^ k.flip)
+		alive = b.invoke & (k.values.rulesWithValue(r.values[k.slot]) ^ k.flip)
 	case b.singleNetwork != nil && invoke:
 		alive = b.invoke & b.singleNetwork.satisfiedRules(r)
 	default:

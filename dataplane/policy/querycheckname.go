@@ -82,7 +82,7 @@ func (c *QueryChecker) examineKeyName(name string) keyNameCheck {
 	}
 	var found keyNameCheck
 	for _, tested := range slices.Sorted(maps.Keys(c.tested)) {
-		if resembles(lower, tested) {
+		if isLikelyTypoOf(lower, tested) {
 			found.resembles = append(found.resembles, tested)
 		}
 	}
@@ -109,8 +109,8 @@ func closestKey(name string, candidates []string) string {
 	return best
 }
 
-// resembles reports whether a name may be a mistake for the tested name. Both are in lower case.
-func resembles(name, tested string) bool {
+// isLikelyTypoOf reports whether a name may be a mistake for the tested name. Both are in lower case.
+func isLikelyTypoOf(name, tested string) bool {
 	if editDistance(name, tested) <= maxTypos {
 		return true
 	}

@@ -19,7 +19,7 @@ func (k *queryCheck) checkValues(key Key, values Values) {
 		k.report("%s has %d values, but a request has only one", key, len(values))
 	}
 	for _, v := range values {
-		if ok, want := validValue(key, v); !ok {
+		if ok, want := isPossibleKeyValue(key, v); !ok {
 			k.report("%s: %q is not %s", key, v, want)
 		} else if key == KeySourceVpc || key == KeySourceVpce {
 			k.checkID(key, v)
@@ -44,7 +44,7 @@ func (k *queryCheck) checkOtherValues(name string, values Values) {
 	for _, v := range values {
 		if !hasFormat {
 			k.checkMisplacedID(name, v)
-		} else if ok, want := validValue(like, v); !ok {
+		} else if ok, want := isPossibleKeyValue(like, v); !ok {
 			k.report("%s: %q is not %s", name, v, want)
 		}
 	}
@@ -58,14 +58,14 @@ func (k *queryCheck) checkMisplacedID(name, v string) {
 		return
 	}
 	for _, key := range []Key{KeySourceVpc, KeySourceVpce, KeyPrincipalOrgID} {
-		if ok, _ := validValue(key, v); ok && k.policyTestsKey(key) && !k.queryHasKey(key) {
+		if ok, _ := isPossibleKeyValue(key, v); ok && k.policyTestsKey(key) && !k.queryHasKey(key) {
 			k.report("the policy does not test %q, but tests such IDs in %s; correct the name, or give that key an empty list", name, key)
 		}
 	}
 }
 
-// validValue reports whether a request can have a value for a key. want describes the possible values.
-func validValue(key Key, v string) (ok bool, want string) {
+// isPossibleKeyValue reports whether a request can have a value for a key. want describes the possible values.
+func isPossibleKeyValue(key Key, v string) (ok bool, want string) {
 	switch key {
 	case KeySourceVpc:
 		return isID(v, "vpc-"), "a VPC ID such as vpc-0123456789abcdef0"
@@ -191,12 +191,12 @@ func (k *queryCheck) checkResource() {
 		k.report("no request has the resource %q: %s", resource, why)
 		return
 	}
-	k.checkDerived(KeyRequestedRegion, parts[regionPart], "resource")
-	k.checkDerived(KeyResourceAccount, parts[accountPart], "resource")
+	k.checkKeyMatchesDerived(KeyRequestedRegion, parts[regionPart], "resource")
+	k.checkKeyMatchesDerived(KeyResourceAccount, parts[accountPart], "resource")
 }
 
-// checkDerived reports a key whose value differs from the value that follows from another member of the query.
-func (k *queryCheck) checkDerived(key Key, derived, member string) {
+// checkKeyMatchesDerived reports a key whose value differs from the value that follows from another member of the query.
+func (k *queryCheck) checkKeyMatchesDerived(key Key, derived, member string) {
 	if v := k.firstValue(key); v != "" && v != derived {
 		k.report("%s %q contradicts the %s, which implies %q", key, v, member, derived)
 	}
@@ -251,12 +251,12 @@ func (k *queryCheck) checkPrincipal() {
 	case !isAccount(p.Account):
 		k.report("principal %q needs an account ID of 12 digits", p.ARN)
 	default:
-		k.checkDerived(KeyPrincipalAccount, p.Account, "principal")
-		k.checkDerived(KeyPrincipalType, string(p.Type), "principal")
+		k.checkKeyMatchesDerived(KeyPrincipalAccount, p.Account, "principal")
+		k.checkKeyMatchesDerived(KeyPrincipalType, string(p.Type), "principal")
 		// The ARN of a session lacks the role's path, which aws:PrincipalArn can add.
 		given, _ := parseIdentity(k.firstValue(KeyPrincipalARN))
 		if !p.RolePathUnknown || given.roleWithoutPath() != p.RoleARN {
-			k.checkDerived(KeyPrincipalARN, cmp.Or(p.RoleARN, p.ARN), "principal")
+			k.checkKeyMatchesDerived(KeyPrincipalARN, cmp.Or(p.RoleARN, p.ARN), "principal")
 		}
 	}
 }

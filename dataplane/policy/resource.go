@@ -252,9 +252,9 @@ func (h *arnHead) matchAndCut(arn string) (path string, ok bool) {
 	return parts[arnColon], true
 }
 
-// variableBeforeResource reports whether an ARN pattern contains "${" before its fifth colon. IAM allows
+// hasVariableInARNHead reports whether an ARN pattern contains "${" before its fifth colon. IAM allows
 // policy variables only after that colon.
-func variableBeforeResource(text string) bool {
+func hasVariableInARNHead(text string) bool {
 	head, _, _ := splitARNHead(text)
 	return !isShortFormResource(text) && strings.Contains(head, "${")
 }

@@ -74,11 +74,11 @@ type validator struct {
 	namesSource bool
 }
 
-func (v *validator) fail(path string, offset int, format string, args ...any) {
+func (v *validator) addProblem(path string, offset int, format string, args ...any) {
 	v.problems = append(v.problems, v.doc.src.problemAt(path, offset, format, args...))
 }
 
-func (v *validator) warn(path string, offset int, format string, args ...any) {
+func (v *validator) addWarning(path string, offset int, format string, args ...any) {
 	v.warnings = append(v.warnings, v.doc.src.problemAt(path, offset, format, args...))
 }
 
@@ -97,7 +97,7 @@ func (v *validator) checkSize() {
 func (v *validator) checkStatement(s *statement) {
 	switch {
 	case s.principal == nil && v.kind != IdentityPolicy:
-		v.fail(s.path, s.offset, missingPrincipal)
+		v.addProblem(s.path, s.offset, missingPrincipal)
 	case s.principal != nil:
 		v.checkPrincipal(s)
 	}
@@ -109,11 +109,11 @@ func (v *validator) checkStatement(s *statement) {
 	if k := v.doc.findUnsatisfiableKey(s, v.isKeyAlwaysAbsent); k != nil {
 		switch {
 		case v.isKeyAlwaysAbsent(&k.list[0].key):
-			v.warn(k.path, k.offset, "the statement can never match: it needs a value of %s", k.name)
+			v.addWarning(k.path, k.offset, "the statement can never match: it needs a value of %s", k.name)
 		case len(k.list) == 1:
-			v.warn(k.path, k.offset, "the statement can never match: this condition on %s never holds", k.name)
+			v.addWarning(k.path, k.offset, "the statement can never match: this condition on %s never holds", k.name)
 		default:
-			v.warn(k.path, k.offset, "the statement can never match: its conditions on %s exclude each other", k.name)
+			v.addWarning(k.path, k.offset, "the statement can never match: its conditions on %s exclude each other", k.name)
 		}
 	}
 }
@@ -144,25 +144,25 @@ func isEndpointOnlyKey(k Key) bool {
 // checkIdentityPolicy checks the rules that are specific to policies of users and roles.
 func (v *validator) checkIdentityPolicy() {
 	if id := v.doc.id; id != nil {
-		v.fail("Id", id.offset, "an identity policy has no Id; leave it out")
+		v.addProblem("Id", id.offset, "an identity policy has no Id; leave it out")
 	}
 	seen := make(map[string]string)
 	for i := range v.doc.statements {
 		s := &v.doc.statements[i]
 		if p := s.principal; p != nil {
-			v.fail(s.path+"."+p.name, p.offset, "an identity policy applies to the users and roles that it is attached to; leave %s out", p.name)
+			v.addProblem(s.path+"."+p.name, p.offset, "an identity policy applies to the users and roles that it is attached to; leave %s out", p.name)
 		}
 		if s.sid == nil {
 			continue
 		}
 		at := s.path + ".Sid"
 		if first, again := seen[s.sid.text]; again {
-			v.fail(at, s.sid.offset, "%q is also the Sid of %s; a Sid must be unique", s.sid.text, first)
+			v.addProblem(at, s.sid.offset, "%q is also the Sid of %s; a Sid must be unique", s.sid.text, first)
 		} else {
 			seen[s.sid.text] = s.path
 		}
 		if !isAlphanumeric(s.sid.text) {
-			v.fail(at, s.sid.offset, "%q: the Sid of an identity policy can contain only letters and digits", s.sid.text)
+			v.addProblem(at, s.sid.offset, "%q: the Sid of an identity policy can contain only letters and digits", s.sid.text)
 		}
 	}
 }
@@ -189,13 +189,13 @@ func (v *validator) checkPrincipal(s *statement) {
 			}
 			id, _ := parseIdentity(e.text)
 			if id.account != "" && len(id.account) != 12 {
-				v.fail(indexedPath(at, t.values, i), e.offset, "account id %q must have 12 digits", id.account)
+				v.addProblem(indexedPath(at, t.values, i), e.offset, "account id %q must have 12 digits", id.account)
 			}
 			if hasSpaceOrNonASCII(e.text) {
-				v.fail(indexedPath(at, t.values, i), e.offset, "%q contains %s, which no ARN of a caller has", e.text, oddCharacters)
+				v.addProblem(indexedPath(at, t.values, i), e.offset, "%q contains %s, which no ARN of a caller has", e.text, oddCharacters)
 			}
 			if id.kind == identityDeleted {
-				v.warn(indexedPath(at, t.values, i), e.offset, "%q is the id of a deleted user or role and matches nobody", e.text)
+				v.addWarning(indexedPath(at, t.values, i), e.offset, "%q is the id of a deleted user or role and matches nobody", e.text)
 				continue
 			}
 			canCall = true
@@ -203,14 +203,14 @@ func (v *validator) checkPrincipal(s *statement) {
 	}
 	switch {
 	case p.negated && p.compiled.anyone:
-		v.warn(path, p.offset, "the statement can never match: NotPrincipal excludes everyone")
+		v.addWarning(path, p.offset, "the statement can never match: NotPrincipal excludes everyone")
 	case p.negated && !s.deny:
-		v.warn(path, p.offset,
+		v.addWarning(path, p.offset,
 			"NotPrincipal with Allow admits everyone who is not listed, including anonymous callers; list the callers to allow in Principal")
 	case p.negated:
 		v.checkNotPrincipalExemptions(path, p)
 	case !canCall:
-		v.warn(path, p.offset, "the statement can never match: none of its principals can call an API")
+		v.addWarning(path, p.offset, "the statement can never match: none of its principals can call an API")
 	}
 }
 
@@ -245,18 +245,18 @@ func (v *validator) checkNotPrincipalExemptions(path string, p *principals) {
 		case identityAnyone, identityDeleted:
 		case identityAccount:
 			if !named[id.account] {
-				v.warn(at, e.offset,
+				v.addWarning(at, e.offset,
 					"%q exempts only the account's root user; to exempt others, also list the users, or the roles and their sessions",
 					e.text)
 			}
 		default:
 			switch {
 			case !set.accounts.has(id.account):
-				v.warn(at, e.offset, "%q exempts nobody unless the account %q is also listed", e.text, id.account)
+				v.addWarning(at, e.offset, "%q exempts nobody unless the account %q is also listed", e.text, id.account)
 			case id.kind == identitySession && !set.roles.has(id.roleWithoutPath()):
-				v.warn(at, e.offset, "%q exempts nobody unless its role %q is also listed", e.text, id.roleWithoutPath())
+				v.addWarning(at, e.offset, "%q exempts nobody unless its role %q is also listed", e.text, id.roleWithoutPath())
 			case id.kind == identityRole && !sessions[id.roleWithoutPath()]:
-				v.warn(at, e.offset, "%q exempts nobody unless sessions of the role are also listed", e.text)
+				v.addWarning(at, e.offset, "%q exempts nobody unless sessions of the role are also listed", e.text)
 			}
 		}
 	})
@@ -268,11 +268,11 @@ func (v *validator) checkAction(s *statement) {
 		at := indexedPath(path, s.action.values, i)
 		service, _, _ := strings.Cut(e.text, ":")
 		if strings.ContainsAny(service, "*?") && service != "*" && e.text != "*" {
-			v.fail(at, e.offset, "%q: the service before the colon can't contain wildcards; write execute-api", e.text)
+			v.addProblem(at, e.offset, "%q: the service before the colon can't contain wildcards; write execute-api", e.text)
 		} else if hasSpaceOrNonASCII(e.text) {
-			v.warn(at, e.offset, "%q can never match: it contains %s", e.text, oddCharacters)
+			v.addWarning(at, e.offset, "%q can never match: it contains %s", e.text, oddCharacters)
 		} else if why := explainUnknownAction(e.text); why != "" {
-			v.warn(at, e.offset, "%q: %s", e.text, why)
+			v.addWarning(at, e.offset, "%q: %s", e.text, why)
 		}
 	}
 	if v.kind == IdentityPolicy {
@@ -286,9 +286,9 @@ func (v *validator) checkAction(s *statement) {
 	switch {
 	case matches:
 	case s.action.negated:
-		v.warn(path, s.action.offset, "the statement can never match: NotAction excludes every action of execute-api")
+		v.addWarning(path, s.action.offset, "the statement can never match: NotAction excludes every action of execute-api")
 	default:
-		v.warn(path, s.action.offset,
+		v.addWarning(path, s.action.offset,
 			"the statement can never match: none of its actions belongs to execute-api, which has Invoke, InvalidateCache and ManageConnections")
 	}
 }
@@ -307,16 +307,16 @@ func (v *validator) checkResource(s *statement) {
 			everything = true
 			continue
 		case v.kind == IdentityPolicy && isShortFormResource(e.text):
-			v.fail(at, e.offset, "%q: an identity policy is not attached to an API; write the full ARN", e.text)
+			v.addProblem(at, e.offset, "%q: an identity policy is not attached to an API; write the full ARN", e.text)
 			continue
 		case v.kind == IdentityPolicy && !isCompleteARNPattern(e.text):
-			v.fail(at, e.offset, `%q is not a resource; write a full ARN, with six parts, or "*"`, e.text)
+			v.addProblem(at, e.offset, `%q is not a resource; write a full ARN, with six parts, or "*"`, e.text)
 			continue
 		case !strings.HasPrefix(e.text, "arn:") && !isShortFormResource(e.text):
-			v.fail(at, e.offset, `%q is not a resource; write execute-api:/stage/METHOD/path, a full ARN, or "*"`, e.text)
+			v.addProblem(at, e.offset, `%q is not a resource; write execute-api:/stage/METHOD/path, a full ARN, or "*"`, e.text)
 			continue
-		case v.doc.supportsVariables() && variableBeforeResource(e.text):
-			v.fail(at, e.offset, "%q: variables are allowed only after the fifth colon", e.text)
+		case v.doc.supportsVariables() && hasVariableInARNHead(e.text):
+			v.addProblem(at, e.offset, "%q: variables are allowed only after the fifth colon", e.text)
 			continue
 		}
 		v.checkVariableNames(at, e)
@@ -336,14 +336,14 @@ func (v *validator) checkResource(s *statement) {
 		}
 		if why != "" {
 			never++
-			v.warn(at, e.offset, "%q can never match: %s", e.text, why)
+			v.addWarning(at, e.offset, "%q can never match: %s", e.text, why)
 		}
 	}
 	switch {
 	case s.resource.negated && everything:
-		v.warn(path, s.resource.offset, "the statement can never match: NotResource excludes everything")
+		v.addWarning(path, s.resource.offset, "the statement can never match: NotResource excludes everything")
 	case never == len(s.resource.values) && never > 1 && !s.resource.negated:
-		v.warn(path, s.resource.offset, "the statement can never match: none of its resources can match")
+		v.addWarning(path, s.resource.offset, "the statement can never match: none of its resources can match")
 	}
 }
 
@@ -438,23 +438,23 @@ func (v *validator) checkOperatorBlock(path string, b *operatorBlock) {
 func (v *validator) checkConditionKey(path string, b *operatorBlock, kv *keyValues) {
 	ref := newKeyRef(kv.name)
 	if ref.list && b.op.set == noSet && b.op.family != familyNull {
-		v.warn(path, kv.offset, "%s is a multivalued key; write ForAnyValue:%s or ForAllValues:%s", kv.name, b.name, b.name)
+		v.addWarning(path, kv.offset, "%s is a multivalued key; write ForAnyValue:%s or ForAllValues:%s", kv.name, b.name, b.name)
 	}
 	switch {
 	case hasSpaceOrNonASCII(kv.name) && v.kind == IdentityPolicy && !strings.Contains(kv.name, "/"):
 		// In an identity policy, skip keys with a slash. They name tags, and tag names may contain spaces.
-		v.warn(path, kv.offset, "no request has the key %q: it contains %s", kv.name, oddCharacters)
-	case ref.unsetByPostern() && v.kind != IdentityPolicy:
-		v.warn(path, kv.offset, "Postern does not set %s in calls of APIs, and AWS may lack it there, too", kv.name)
+		v.addWarning(path, kv.offset, "no request has the key %q: it contains %s", kv.name, oddCharacters)
+	case ref.isNeverSetByPostern() && v.kind != IdentityPolicy:
+		v.addWarning(path, kv.offset, "Postern does not set %s in calls of APIs, and AWS may lack it there, too", kv.name)
 	case ref.absentFromAPICalls() && v.kind != IdentityPolicy:
-		v.warn(path, kv.offset, "no request to an API has the key %s%s", kv.name, suggestKey(ref.name))
+		v.addWarning(path, kv.offset, "no request to an API has the key %s%s", kv.name, suggestKey(ref.name))
 	case isEndpointOnlyKey(ref.key):
 		v.namesSource = true
 		if v.kind == ResourcePolicy {
-			v.warn(path, kv.offset, "%s is absent in calls to a public API", kv.name)
+			v.addWarning(path, kv.offset, "%s is absent in calls to a public API", kv.name)
 		}
 	case ref.key == KeySourceIP && v.kind == PrivateResourcePolicy:
-		v.warn(path, kv.offset, "aws:SourceIp is absent in calls to a private API; use aws:VpcSourceIp")
+		v.addWarning(path, kv.offset, "aws:SourceIp is absent in calls to a private API; use aws:VpcSourceIp")
 	}
 }
 
@@ -464,9 +464,9 @@ func (v *validator) checkSurroundingSpace(path string, b *operatorBlock, kv *key
 	switch b.op.family {
 	case familyString, familyStringFold, familyStringLike, familyARN:
 		if ref := newKeyRef(kv.name); ref.key < numKeys && strings.TrimSpace(e.text) != e.text {
-			v.warn(path, e.offset, "%q begins or ends with white space, which no value of %s does", e.text, kv.name)
+			v.addWarning(path, e.offset, "%q begins or ends with white space, which no value of %s does", e.text, kv.name)
 		} else if _, pasted := lookalike.Misplaced(e.text); pasted {
-			v.warn(path, e.offset, "%q is unlikely to be a value of %s", e.text, kv.name)
+			v.addWarning(path, e.offset, "%q is unlikely to be a value of %s", e.text, kv.name)
 		}
 	}
 }
@@ -493,15 +493,15 @@ func (v *validator) checkVPCIDMixup(path, key string, e entry) {
 	switch k, ok := LookupKey(key); {
 	case !ok:
 	case k == KeySourceVpc && strings.HasPrefix(e.text, "vpce-"):
-		v.warn(path, e.offset, "%q is an endpoint id; use aws:SourceVpce, or write a VPC id", e.text)
+		v.addWarning(path, e.offset, "%q is an endpoint id; use aws:SourceVpce, or write a VPC id", e.text)
 	case k == KeySourceVpce && strings.HasPrefix(e.text, "vpc-"):
-		v.warn(path, e.offset, "%q is a VPC id; use aws:SourceVpc, or write an endpoint id", e.text)
+		v.addWarning(path, e.offset, "%q is a VPC id; use aws:SourceVpc, or write an endpoint id", e.text)
 	}
 }
 
 // checkValueType reports a condition value that is invalid for the operator's type, such as a malformed CIDR. Such
 // a value matches nothing, so it would satisfy a negated operator such as NotIpAddress.
-func (v *validator) checkValueType(path string, f family, e entry) {
+func (v *validator) checkValueType(path string, f operandType, e entry) {
 	ok, want := true, ""
 	switch f {
 	case familyNumeric:
@@ -524,11 +524,11 @@ func (v *validator) checkValueType(path string, f family, e entry) {
 		want = "an address or range; write 192.0.2.7, 192.0.2.0/24 or 2001:db8::/32"
 	case familyARN:
 		if _, n := splitARNTokens(tokenize(e.text, true, v.doc.supportsVariables())); n < arnParts {
-			v.warn(path, e.offset, "%q can never match: an ARN has six parts", e.text)
+			v.addWarning(path, e.offset, "%q can never match: an ARN has six parts", e.text)
 		}
 	}
 	if !ok {
-		v.fail(path, e.offset, "%q is not %s", e.text, want)
+		v.addProblem(path, e.offset, "%q is not %s", e.text, want)
 	}
 }
 
@@ -536,7 +536,7 @@ func (v *validator) checkValueType(path string, f family, e entry) {
 func (v *validator) checkPlaceholder(path string, e entry) {
 	_, rest, ok := strings.Cut(e.text, "{{")
 	if name, _, closed := strings.Cut(rest, "}}"); ok && closed {
-		v.warn(path, e.offset, "replace the placeholder {{%s}} with your own value", name)
+		v.addWarning(path, e.offset, "replace the placeholder {{%s}} with your own value", name)
 	}
 }
 
@@ -545,7 +545,7 @@ func (v *validator) checkPlaceholder(path string, e entry) {
 func (v *validator) checkVariableNames(path string, e entry) {
 	if !v.doc.supportsVariables() {
 		if strings.Contains(e.text, "${") {
-			v.warn(path, e.offset, `%q: ${ is literal text unless the document says "Version": %q`, e.text, version2012)
+			v.addWarning(path, e.offset, `%q: ${ is literal text unless the document says "Version": %q`, e.text, version2012)
 		}
 		return
 	}
@@ -555,9 +555,9 @@ func (v *validator) checkVariableNames(path string, e entry) {
 		}
 		switch {
 		case t.key.name == "" || strings.ContainsAny(t.key.name, " ,'\"{$"):
-			v.warn(path, e.offset, "${%s} never has a value; write ${key} or ${key, 'default'}", t.key.name)
+			v.addWarning(path, e.offset, "${%s} never has a value; write ${key} or ${key, 'default'}", t.key.name)
 		case t.key.list && !t.hasDefault:
-			v.warn(path, e.offset, "${%s} never has a value: the key is multivalued", t.key.name)
+			v.addWarning(path, e.offset, "${%s} never has a value: the key is multivalued", t.key.name)
 		}
 	}
 }

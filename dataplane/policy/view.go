@@ -78,7 +78,7 @@ func (d *Document) View(i int) StatementView {
 			Roles:        slices.Sorted(p.compiled.roles.all()),
 		}
 		for _, name := range slices.Sorted(p.compiled.exact.all()) {
-			if parseExternal(name) != nil {
+			if parseExternalPrincipal(name) != nil {
 				v.Principal.External = append(v.Principal.External, name)
 			} else {
 				v.Principal.Exact = append(v.Principal.Exact, name)
@@ -235,7 +235,7 @@ func resourcePatternView(text string, variables bool) ResourcePattern {
 	}
 	parts, n := splitARNTokens(tokenize(text, true, variables))
 	if last := parts[n-1]; n < arnParts && (len(last) == 0 || last[len(last)-1].kind != tokenAny) ||
-		variables && variableBeforeResource(text) {
+		variables && hasVariableInARNHead(text) {
 		return ResourcePattern{Never: true}
 	}
 	p := ResourcePattern{Parts: make([][]Piece, n)}

@@ -141,7 +141,7 @@ func New(cfg Config) (_ *Cluster, err error) {
 	if err := c.openData(); err != nil {
 		return nil, err
 	}
-	if nodes, err := controlplane.NodesIn(c.addresses.Data); err != nil {
+	if nodes, err := controlplane.NodeIDsInDataDir(c.addresses.Data); err != nil {
 		return nil, err
 	} else if len(nodes) > 0 && len(nodes) != cfg.Nodes {
 		// Refuse to start. The missing nodes would start without data, and could elect a leader that lacks

@@ -28,7 +28,7 @@ func (a *Authority) Explain(set *zone.Set, q message.Query, at int64, visit func
 		visit(link)
 	})
 	if !visited {
-		link := &dnsv1.Link{Name: q.Key, Source: dnsv1.Source_SOURCE_FOREIGN, Authority: propagation.PlaceOf(a.cfg.Number)}
+		link := &dnsv1.Link{Name: q.Key, Source: dnsv1.Source_SOURCE_FOREIGN, Authority: propagation.AuthorityName(a.cfg.Number)}
 		if link.Faults = set.FaultsOf(q.Key, a.cfg.Number, at); link.Faults != nil {
 			link.Source = dnsv1.Source_SOURCE_NONE
 		} else if z := set.Public(q.Key); z != nil {
@@ -44,7 +44,7 @@ func (a *Authority) Explain(set *zone.Set, q message.Query, at int64, visit func
 // Describe explains which name server and zone an answer came from. It writes the explanation into the
 // argument link.
 func (a *Answer) Describe(link *dnsv1.Link, number int, qtype uint16, at int64) {
-	link.Authority = propagation.PlaceOf(number)
+	link.Authority = propagation.AuthorityName(number)
 	link.Zone = a.Zone.Apex()
 	link.ZoneId = a.Zone.ID()
 	link.Private = a.Zone.Private()

@@ -38,7 +38,7 @@ func (a *Authority) chain(
 		if visit != nil {
 			visit(q.Key, &answer)
 		}
-		facts := answer.Facts(set.Clock.TTL(answer.TTL), set.Clock.TTL(answer.NegativeTTL))
+		facts := answer.Facts(set.Clock.WallTTLSeconds(answer.TTL), set.Clock.WallTTLSeconds(answer.NegativeTTL))
 		if answer.Cut != "" {
 			// The name is delegated, so respond with a referral (RFC 1034, 4.3.2, 3b). The reply is
 			// authoritative only if it already contains a CNAME from this zone.
@@ -72,7 +72,7 @@ func (a *Authority) glue(set *zone.Set, answer *Answer, at int64) (out []dns.RR)
 		}
 		for _, rtype := range []uint16{dns.TypeA, dns.TypeAAAA} {
 			found := answer.Zone.Glue(dns.CanonicalName(ns.Ns), rtype, a.cfg.Number, at)
-			facts := message.Facts{Addresses: found.Addresses, Data: found.Data, TTL: set.Clock.TTL(set.TTL(answer.Zone, found))}
+			facts := message.Facts{Addresses: found.Addresses, Data: found.Data, TTL: set.Clock.WallTTLSeconds(set.TTL(answer.Zone, found))}
 			out = append(out, facts.Records(ns.Ns)...)
 		}
 	}

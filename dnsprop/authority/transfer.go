@@ -151,11 +151,13 @@ func (g *given) fingerprint(seed maphash.Seed) uint64 {
 	return h.Sum64()
 }
 
-func (g *given) ttl(s zone.RRset) uint32 { return g.set.Clock.TTL(min(s.TTL, g.set.PositiveTTL)) }
+func (g *given) ttl(s zone.RRset) uint32 {
+	return g.set.Clock.WallTTLSeconds(min(s.TTL, g.set.PositiveTTL))
+}
 
 // facts returns the data for the zone's apex records, with TTLs converted to the client's wall time.
 func (g *given) facts() message.Facts {
-	negative := g.set.Clock.TTL(g.set.NegativeTTL)
+	negative := g.set.Clock.WallTTLSeconds(g.set.NegativeTTL)
 	return message.Facts{Apex: g.view.Apex(), Exists: true, Serial: g.serial, SOATTL: negative, Minimum: negative}
 }
 

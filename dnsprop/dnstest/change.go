@@ -117,7 +117,7 @@ func (l *Lab) lost() (out []*Change) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, c := range l.changes {
-		if propagation.Lost(c.msg.GetChange()) {
+		if propagation.IsLost(c.msg.GetChange()) {
 			out = append(out, c)
 		}
 	}
@@ -136,7 +136,7 @@ func (c *Change) Arrives(at Place) (time.Time, bool) {
 	}
 	c.lab.mu.Lock()
 	defer c.lab.mu.Unlock()
-	return propagation.Instant(c.msg.GetChange(), n)
+	return propagation.VisibleAt(c.msg.GetChange(), n)
 }
 
 // Insync returns the time from which all authorities serve the change, which is when Route 53 would report
@@ -144,7 +144,7 @@ func (c *Change) Arrives(at Place) (time.Time, bool) {
 func (c *Change) Insync() (time.Time, bool) {
 	c.lab.mu.Lock()
 	defer c.lab.mu.Unlock()
-	return propagation.Insync(c.msg.GetChange())
+	return propagation.InSyncAt(c.msg.GetChange())
 }
 
 // maxAttempts limits how often one change can be sent.

@@ -77,7 +77,7 @@ type options struct {
 // Profile selects the profile instant, fast, aws or hostile. The default is aws.
 func Profile(name string) Option {
 	return func(o *options) error {
-		_, err := propagation.Lookup(name)
+		_, err := propagation.LookupProfile(name)
 		o.profile, o.custom = name, nil
 		return err
 	}
@@ -273,7 +273,7 @@ func (l *Lab) update(u delivery.Update) error {
 func (l *Lab) UseProfile(name string) { l.must(l.useProfile(name)) }
 
 func (l *Lab) useProfile(name string) error {
-	if _, err := propagation.Lookup(name); err != nil {
+	if _, err := propagation.LookupProfile(name); err != nil {
 		return err
 	}
 	l.mu.Lock()

@@ -79,7 +79,7 @@ func (p *player) commit(s statement) error {
 		return err
 	}
 	if profile := set["profile"]; profile != "" {
-		if _, err := propagation.Lookup(profile); err != nil {
+		if _, err := propagation.LookupProfile(profile); err != nil {
 			return err
 		}
 	}

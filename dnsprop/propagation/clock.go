@@ -53,9 +53,9 @@ func clampToMaxDNSTime(t time.Time) time.Time {
 	return t.UTC()
 }
 
-// Wall returns the wall time at which the clock, at its current speed, reaches
+// WallTimeOf returns the wall time at which the clock, at its current speed, reaches
 // a DNS instant. It returns false if a frozen clock never reaches it.
-func (c Clock) Wall(instant time.Time) (time.Time, bool) {
+func (c Clock) WallTimeOf(instant time.Time) (time.Time, bool) {
 	d := instant.Sub(c.DNSTime)
 	switch {
 	case d <= 0:
@@ -86,9 +86,9 @@ func (c Clock) wallTimeToRecord(wall time.Time) time.Time {
 	return wall.Round(0).UTC()
 }
 
-// TTL converts a remaining DNS duration to the seconds of wall time for which a
+// WallTTLSeconds converts a remaining DNS duration to the seconds of wall time for which a
 // client may cache an answer, rounded down. It is 0 if the clock is frozen.
-func (c Clock) TTL(remaining time.Duration) uint32 {
+func (c Clock) WallTTLSeconds(remaining time.Duration) uint32 {
 	if c.Speed <= 0 || remaining <= 0 {
 		return 0
 	}

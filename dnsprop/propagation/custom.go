@@ -17,7 +17,7 @@ const maxTTL = 7 * 24 * time.Hour
 // resolver validates.
 func Resolve(name string, content *statev1.DnsProfile) (Profile, error) {
 	if content == nil {
-		return Lookup(name)
+		return LookupProfile(name)
 	}
 	p := Profile{
 		Name:     name,

@@ -95,8 +95,8 @@ func TestCustomProfiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		for a := range Authorities {
-			at, ok := Instant(c, a)
-			again, okAgain := Instant(read, a)
+			at, ok := VisibleAt(c, a)
+			again, okAgain := VisibleAt(read, a)
 			d := at.Sub(time.Unix(0, c.Attempts[0]))
 			if !ok || !okAgain || !at.Equal(again) || d < 0 || d > p.MaxDelay() {
 				t.Fatalf("authority %d: %v, read again %v, bound %v", a, d, again, p.MaxDelay())

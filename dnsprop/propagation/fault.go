@@ -99,11 +99,11 @@ func authorityNumber(place string) int {
 	return int(place[2] - '1')
 }
 
-// PlaceOf returns the name of an authority in faults and traces: ns1 to ns4.
-func PlaceOf(authority int) string { return fmt.Sprintf("ns%d", authority+1) }
+// AuthorityName returns the name of an authority in faults and traces: ns1 to ns4.
+func AuthorityName(authority int) string { return fmt.Sprintf("ns%d", authority+1) }
 
-// InForce reports whether a fault is still active at a DNS clock time, given in Unix nanoseconds.
-func InForce(f *statev1.DnsFault, at int64) bool {
+// IsFaultActive reports whether a fault is still active at a DNS clock time, given in Unix nanoseconds.
+func IsFaultActive(f *statev1.DnsFault, at int64) bool {
 	return f.GetEndsAt() == 0 || at < f.GetEndsAt()
 }
 
@@ -137,7 +137,7 @@ func ApplyFaults(change *statev1.DnsChange, faults []*statev1.DnsFault) (applied
 		lag[p.laggingAuthority(change.GetSeed())] = int64(p.Lag)
 	}
 	for _, f := range faults {
-		if !InForce(f, committed) || !slices.ContainsFunc(change.GetRecords(), func(r *statev1.RecordChange) bool {
+		if !IsFaultActive(f, committed) || !slices.ContainsFunc(change.GetRecords(), func(r *statev1.RecordChange) bool {
 			return AppliesToName(f, r.GetName())
 		}) {
 			continue
@@ -171,7 +171,7 @@ func ApplyFaults(change *statev1.DnsChange, faults []*statev1.DnsFault) (applied
 // execute-api.REGION.amazonaws.com in most partitions. InterfaceDelay also returns the faults that match.
 func InterfaceDelay(faults []*statev1.DnsFault, at int64, region, zone string) (late time.Duration, applied []*statev1.DnsFault) {
 	for _, f := range faults {
-		if f.GetKind() == FaultENILate && InForce(f, at) &&
+		if f.GetKind() == FaultENILate && IsFaultActive(f, at) &&
 			AppliesToName(f, partition.APIDomain(region)+".") &&
 			(f.GetPlace() == "" || f.GetPlace() == zone) {
 			late = max(late, time.Duration(f.GetLag()))

@@ -54,8 +54,8 @@ func TestFaultsOfARecord(t *testing.T) {
 	c := befallen("a.", &statev1.DnsFault{Kind: FaultLag, Place: "ns2", Lag: int64(time.Minute)})
 	plain := befallen("a.")
 	for a := range Authorities {
-		got, _ := Instant(c, a)
-		want, _ := Instant(plain, a)
+		got, _ := VisibleAt(c, a)
+		want, _ := VisibleAt(plain, a)
 		if a == 1 {
 			want = want.Add(time.Minute)
 		}
@@ -65,27 +65,27 @@ func TestFaultsOfARecord(t *testing.T) {
 	}
 
 	c = befallen("a.", &statev1.DnsFault{Kind: FaultLost, Place: "ns3"})
-	if _, ok := Instant(c, 2); ok {
+	if _, ok := VisibleAt(c, 2); ok {
 		t.Error("ns3 shows what was lost there")
 	}
-	if _, ok := Instant(c, 0); !ok || !Lost(c) {
+	if _, ok := VisibleAt(c, 0); !ok || !IsLost(c) {
 		t.Error("ns1 lacks what was lost at ns3, or it does not count as lost")
 	}
 	c.Attempts = append(c.Attempts, int64(2*time.Hour))
-	if at, ok := Instant(c, 2); !ok || at.Before(time.Unix(7200, 0)) || Lost(c) {
+	if at, ok := VisibleAt(c, 2); !ok || at.Before(time.Unix(7200, 0)) || IsLost(c) {
 		t.Errorf("after the second attempt ns3 has it at %v, %v", at, ok)
 	}
 
 	c = befallen("a.", &statev1.DnsFault{Kind: FaultReorder, Place: "ns4"})
 	late := time.Unix(1<<32, 0)
-	if _, ok := Settled(c, 3); ok || AllSettled(c, late) || Lost(c) {
+	if _, ok := SettledAt(c, 3); ok || IsSettledEverywhere(c, late) || IsLost(c) {
 		t.Error("a reordered change is settled, or lost")
 	}
-	if at, ok := Settled(c, 0); !ok || !at.Equal(mustInstant(t, c, 0)) {
+	if at, ok := SettledAt(c, 0); !ok || !at.Equal(mustInstant(t, c, 0)) {
 		t.Error("elsewhere it is not settled once it shows")
 	}
 	c.Attempts = append(c.Attempts, int64(2*time.Hour))
-	if at, ok := Settled(c, 3); !ok || at.Before(time.Unix(7200, 0)) || !AllSettled(c, late) || AllSettled(c, at.Add(-1)) {
+	if at, ok := SettledAt(c, 3); !ok || at.Before(time.Unix(7200, 0)) || !IsSettledEverywhere(c, late) || IsSettledEverywhere(c, at.Add(-1)) {
 		t.Errorf("after the second attempt: %v, %v", at, ok)
 	}
 	if first := mustInstant(t, c, 3); !first.Equal(mustInstant(t, befallen("a."), 3)) {
@@ -95,7 +95,7 @@ func TestFaultsOfARecord(t *testing.T) {
 
 func mustInstant(t *testing.T, c *statev1.DnsChange, a int) time.Time {
 	t.Helper()
-	at, ok := Instant(c, a)
+	at, ok := VisibleAt(c, a)
 	if !ok {
 		t.Fatalf("authority %d has no instant", a)
 	}
@@ -162,14 +162,14 @@ func TestScheduleComesFromTheRecordAlone(t *testing.T) {
 		c := anyChange(t)
 		ApplyFaults(c, faults)
 		for a := range Authorities {
-			shown, visible := Instant(c, a)
-			settled, ok := Settled(c, a)
+			shown, visible := VisibleAt(c, a)
+			settled, ok := SettledAt(c, a)
 			switch {
 			case ok && (!visible || settled.Before(shown)):
 				t.Fatalf("authority %d settles at %v, shows at %v", a, settled, shown)
 			case visible && shown.Before(time.Unix(0, c.Attempts[0])):
 				t.Fatalf("authority %d shows it before its commit", a)
-			case visible && !Reordered(c, a) && !settled.Equal(shown):
+			case visible && !IsReordered(c, a) && !settled.Equal(shown):
 				t.Fatalf("authority %d in order: settles at %v, shows at %v", a, settled, shown)
 			}
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 // MaxInstants is how many times, at most, one change can alter a zone at a name server: once when it
-// becomes visible, and once when it becomes permanent (see Settled).
+// becomes visible, and once when it becomes permanent (see SettledAt).
 const MaxInstants = 2
 
 // Committed is a change with the index of its commit.
@@ -40,8 +40,8 @@ func recordSetKeyOf(change *statev1.DnsChange, r *statev1.RecordChange) recordSe
 	return s
 }
 
-// Spent returns the DNS changes that can be deleted, because they affect no name server's answer from the
-// time at onward. changes must contain every change that is not yet marked as spent; Spent sorts it by
+// ObsoleteChanges returns the DNS changes that can be deleted, because they affect no name server's answer from the
+// time at onward. changes must contain every change that is not yet marked as spent; ObsoleteChanges sorts it by
 // commit.
 //
 // A change is spent once newer changes have permanently replaced all its record sets at every name server.
@@ -50,7 +50,7 @@ func recordSetKeyOf(change *statev1.DnsChange, r *statev1.RecordChange) recordSe
 //
 // The newest change of each region is never spent, because a region's zones exist only while they contain a
 // change.
-func Spent(changes []Committed, at time.Time) []Committed {
+func ObsoleteChanges(changes []Committed, at time.Time) []Committed {
 	slices.SortFunc(changes, func(a, b Committed) int {
 		return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Change.GetId(), b.Change.GetId()))
 	})
@@ -129,7 +129,7 @@ func (s *settledCache) settledMask(i int) uint8 {
 	if s.masks[i] == 0 {
 		s.masks[i] = maskComputed
 		for a := range Authorities {
-			if settledBy(s.changes[i].Change, a, s.at) {
+			if isSettledBy(s.changes[i].Change, a, s.at) {
 				s.masks[i] |= 1 << a
 			}
 		}

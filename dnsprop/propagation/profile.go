@@ -86,8 +86,8 @@ var builtinProfiles = []Profile{
 	},
 }
 
-// Lookup finds a profile by its name.
-func Lookup(name string) (Profile, error) {
+// LookupProfile finds a profile by its name.
+func LookupProfile(name string) (Profile, error) {
 	for _, p := range builtinProfiles {
 		if p.Name == name {
 			return p, nil

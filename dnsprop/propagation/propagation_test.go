@@ -12,7 +12,7 @@ import (
 
 func mustLookup(t *testing.T, name string) Profile {
 	t.Helper()
-	p, err := Lookup(name)
+	p, err := LookupProfile(name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -20,7 +20,7 @@ func mustLookup(t *testing.T, name string) Profile {
 }
 
 func TestLookupUnknown(t *testing.T) {
-	if _, err := Lookup("slow"); err == nil {
+	if _, err := LookupProfile("slow"); err == nil {
 		t.Fatal("an unknown profile was found")
 	}
 }
@@ -103,18 +103,18 @@ func anyChange(t *rapid.T) *statev1.DnsChange {
 func TestAttemptsNeverDelay(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := anyChange(t)
-		p, _ := Lookup(c.Profile)
+		p, _ := LookupProfile(c.Profile)
 		for range rapid.IntRange(1, 4).Draw(t, "kicks") {
 			before := make([]time.Time, Authorities)
 			visible := make([]bool, Authorities)
 			for a := range Authorities {
-				before[a], visible[a] = Instant(c, a)
+				before[a], visible[a] = VisibleAt(c, a)
 			}
 			gap := rapid.Int64Range(0, int64(10*time.Minute)).Draw(t, "gap")
 			c.Attempts = append(c.Attempts, c.Attempts[len(c.Attempts)-1]+gap)
 			kicked := len(c.Attempts) - 1
 			for a := range Authorities {
-				after, ok := Instant(c, a)
+				after, ok := VisibleAt(c, a)
 				switch {
 				case visible[a] && (!ok || after.After(before[a])):
 					t.Fatalf("authority %d: %v became %v", a, before[a], after)
@@ -131,13 +131,13 @@ func TestAttemptsNeverDelay(t *testing.T) {
 func TestInsyncIsTheLastInstant(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := anyChange(t)
-		sync, ok := Insync(c)
-		if ok == Lost(c) {
-			t.Fatalf("insync %v, lost %v", ok, Lost(c))
+		sync, ok := InSyncAt(c)
+		if ok == IsLost(c) {
+			t.Fatalf("insync %v, lost %v", ok, IsLost(c))
 		}
 		reached := false
 		for a := range Authorities {
-			at, visible := Instant(c, a)
+			at, visible := VisibleAt(c, a)
 			if visible != ok {
 				t.Fatalf("authority %d visible %v, insync %v", a, visible, ok)
 			}
@@ -154,14 +154,14 @@ func TestInsyncIsTheLastInstant(t *testing.T) {
 
 func TestLostChange(t *testing.T) {
 	c := &statev1.DnsChange{Id: "CA", Profile: "aws", Lost: true, Attempts: []int64{1000}}
-	if _, ok := Insync(c); ok {
+	if _, ok := InSyncAt(c); ok {
 		t.Fatal("a lost change is INSYNC")
 	}
 	c.Attempts = append(c.Attempts, 2000)
-	if _, ok := Insync(c); !ok {
+	if _, ok := InSyncAt(c); !ok {
 		t.Fatal("its second attempt was lost too")
 	}
-	if c.Profile = "unheard-of"; !Lost(c) {
+	if c.Profile = "unheard-of"; !IsLost(c) {
 		t.Fatal("a change of an unknown profile has instants")
 	}
 }
@@ -202,13 +202,13 @@ func TestClock(t *testing.T) {
 	if got, want := fast.Now(wall.Add(time.Second)), wall.Add(time.Minute); !got.Equal(want) {
 		t.Errorf("60 x shows %v, want %v", got, want)
 	}
-	if got, ok := fast.Wall(wall.Add(time.Hour)); !ok || !got.Equal(wall.Add(time.Minute)) {
+	if got, ok := fast.WallTimeOf(wall.Add(time.Hour)); !ok || !got.Equal(wall.Add(time.Minute)) {
 		t.Errorf("an hour is over at %v, %v", got, ok)
 	}
 	if got := fast.Now(wall.Add(-time.Hour)); !got.Equal(wall) {
 		t.Errorf("a late wall clock shows %v, before what was recorded", got)
 	}
-	if got := fast.TTL(90 * time.Second); got != 1 {
+	if got := fast.WallTTLSeconds(90 * time.Second); got != 1 {
 		t.Errorf("90 s at 60 x are %d s", got)
 	}
 
@@ -216,10 +216,10 @@ func TestClock(t *testing.T) {
 	if got := frozen.Now(wall.Add(time.Hour)); !got.Equal(wall) {
 		t.Errorf("a frozen clock moved to %v", got)
 	}
-	if _, ok := frozen.Wall(wall.Add(1)); ok {
+	if _, ok := frozen.WallTimeOf(wall.Add(1)); ok {
 		t.Error("a frozen clock gets there")
 	}
-	if got := frozen.TTL(time.Hour); got != 0 {
+	if got := frozen.WallTTLSeconds(time.Hour); got != 0 {
 		t.Errorf("a frozen TTL is %d", got)
 	}
 	ahead := frozen.Advance(wall.Add(time.Hour), 4*time.Minute)

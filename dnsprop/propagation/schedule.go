@@ -7,26 +7,26 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Instant returns the DNS time at which a change becomes visible on a name server, which is the earliest
+// VisibleAt returns the DNS time at which a change becomes visible on a name server, which is the earliest
 // arrival of any of its attempts. It returns false if no attempt takes effect, because all were lost or
 // because this binary does not know the recorded profile.
-func Instant(change *statev1.DnsChange, authority int) (time.Time, bool) {
+func VisibleAt(change *statev1.DnsChange, authority int) (time.Time, bool) {
 	return earliestArrival(change, authority, 0)
 }
 
-// Settled returns the time from which a change is permanent on a name server, so that no older change can
+// SettledAt returns the time from which a change is permanent on a name server, so that no older change can
 // overwrite it. Normally that is when the change becomes visible. Under the dns-reorder fault, it is when a
-// resent copy of the change arrives. Settled returns false in the same cases as Instant.
-func Settled(change *statev1.DnsChange, authority int) (time.Time, bool) {
-	if !Reordered(change, authority) {
+// resent copy of the change arrives. SettledAt returns false in the same cases as VisibleAt.
+func SettledAt(change *statev1.DnsChange, authority int) (time.Time, bool) {
+	if !IsReordered(change, authority) {
 		return earliestArrival(change, authority, 0)
 	}
 	return earliestArrival(change, authority, 1)
 }
 
-// Reordered reports whether the dns-reorder fault applies to this change at a name server, so that an older
+// IsReordered reports whether the dns-reorder fault applies to this change at a name server, so that an older
 // change that arrives later overwrites it.
-func Reordered(change *statev1.DnsChange, authority int) bool {
+func IsReordered(change *statev1.DnsChange, authority int) bool {
 	return change.GetReorderedAt()&(1<<authority) != 0
 }
 
@@ -40,7 +40,7 @@ func earliestArrival(change *statev1.DnsChange, authority, from int) (time.Time,
 	var first time.Time
 	found := false
 	for i, at := range change.GetAttempts() {
-		if i < from || attemptLost(p, change, i, authority) {
+		if i < from || isAttemptLost(p, change, i, authority) {
 			continue
 		}
 		t := time.Unix(0, at).Add(p.Delay(change.GetSeed(), change.GetId(), i, authority) + lagOf(change, authority)).UTC()
@@ -58,12 +58,12 @@ func lagOf(change *statev1.DnsChange, authority int) time.Duration {
 	return 0
 }
 
-// Insync returns the time at which a change becomes visible on the last name server. It returns false in
-// the same cases as Instant.
-func Insync(change *statev1.DnsChange) (time.Time, bool) {
+// InSyncAt returns the time at which a change becomes visible on the last name server. It returns false in
+// the same cases as VisibleAt.
+func InSyncAt(change *statev1.DnsChange) (time.Time, bool) {
 	var last time.Time
 	for a := range Authorities {
-		t, ok := Instant(change, a)
+		t, ok := VisibleAt(change, a)
 		if !ok {
 			return time.Time{}, false
 		}
@@ -74,41 +74,41 @@ func Insync(change *statev1.DnsChange) (time.Time, bool) {
 	return last, true
 }
 
-// Lost reports whether a change never takes effect at some name server. It stays invisible there until a
+// IsLost reports whether a change never takes effect at some name server. It stays invisible there until a
 // deployment sends it again.
-func Lost(change *statev1.DnsChange) bool {
-	_, ok := Insync(change)
+func IsLost(change *statev1.DnsChange) bool {
+	_, ok := InSyncAt(change)
 	return !ok
 }
 
-// AllSettled reports whether, at the time at, a change is visible on every name server and no older change
+// IsSettledEverywhere reports whether, at the time at, a change is visible on every name server and no older change
 // can replace it. If not, a deployment can send the change again.
-func AllSettled(change *statev1.DnsChange, at time.Time) bool {
+func IsSettledEverywhere(change *statev1.DnsChange, at time.Time) bool {
 	for a := range Authorities {
-		if !settledBy(change, a, at) {
+		if !isSettledBy(change, a, at) {
 			return false
 		}
 	}
 	return true
 }
 
-func settledBy(change *statev1.DnsChange, authority int, at time.Time) bool {
+func isSettledBy(change *statev1.DnsChange, authority int, at time.Time) bool {
 	if attempts := change.GetAttempts(); len(attempts) > 0 && time.Unix(0, attempts[0]).After(at) {
 		// Delays are never negative, so there is no need to compute the schedule.
 		return false
 	}
-	t, ok := Settled(change, authority)
+	t, ok := SettledAt(change, authority)
 	return ok && !t.After(at)
 }
 
-// Settles reports whether every name server eventually shows a change permanently.
-func Settles(change *statev1.DnsChange) bool {
-	return AllSettled(change, time.Unix(0, math.MaxInt64))
+// EventuallySettles reports whether every name server eventually shows a change permanently.
+func EventuallySettles(change *statev1.DnsChange) bool {
+	return IsSettledEverywhere(change, time.Unix(0, math.MaxInt64))
 }
 
-// attemptLost reports whether an attempt is lost at an authority. The fault
+// isAttemptLost reports whether an attempt is lost at an authority. The fault
 // dns-lost affects only the first attempt of a change; a profile can lose any.
-func attemptLost(p Profile, change *statev1.DnsChange, attempt, authority int) bool {
+func isAttemptLost(p Profile, change *statev1.DnsChange, attempt, authority int) bool {
 	if attempt == 0 && (change.GetLost() || change.GetLostAt()&(1<<authority) != 0) {
 		return true
 	}

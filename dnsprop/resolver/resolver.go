@@ -195,9 +195,9 @@ func because(code uint16, text string) []message.ExtendedError {
 // facts converts the entry to the input for building a DNS response. left is its remaining lifetime in
 // nanoseconds.
 func (e *entry) facts(set *zone.Set, left int64) message.Facts {
-	remaining := set.Clock.TTL(time.Duration(max(left, 0)))
+	remaining := set.Clock.WallTTLSeconds(time.Duration(max(left, 0)))
 	facts := e.Facts(remaining, remaining)
-	facts.Minimum = set.Clock.TTL(e.NegativeTTL)
+	facts.Minimum = set.Clock.WallTTLSeconds(e.NegativeTTL)
 	return facts
 }
 

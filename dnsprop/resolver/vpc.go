@@ -163,12 +163,12 @@ func (s *rules) private(name string, at int64) *PrivateZone {
 // facts returns the response data for a name in a VPC endpoint's private zone. Every name gets the same
 // addresses, because the zone's apex and its wildcard record both hold them (RFC 4592).
 func (p *PrivateZone) facts(set *zone.Set) message.Facts {
-	negative := set.Clock.TTL(set.NegativeTTL)
+	negative := set.Clock.WallTTLSeconds(set.NegativeTTL)
 	return message.Facts{
 		Apex:      p.Name,
 		Exists:    true,
 		Addresses: p.Addresses,
-		TTL:       set.Clock.TTL(min(p.TTL, set.PositiveTTL)),
+		TTL:       set.Clock.WallTTLSeconds(min(p.TTL, set.PositiveTTL)),
 		Serial:    1,
 		SOATTL:    negative,
 		Minimum:   negative,

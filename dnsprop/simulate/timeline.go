@@ -59,7 +59,7 @@ func (c *Config) Records(n int) []*dnsv1.Change {
 		}
 		propagation.ApplyFaults(change, c.faultsAt(at))
 		for _, d := range slices.Sorted(slices.Values(c.Deployments)) {
-			if deployed := commit.Add(d); !propagation.AllSettled(change, deployed) {
+			if deployed := commit.Add(d); !propagation.IsSettledEverywhere(change, deployed) {
 				change.Attempts = append(change.Attempts, deployed.UnixNano())
 			}
 		}
@@ -92,7 +92,7 @@ func (c *Config) faultsAt(at time.Time) []*statev1.DnsFault {
 		if f.For > 0 {
 			recorded.EndsAt = from.Add(f.For).UnixNano()
 		}
-		if propagation.InForce(recorded, at.UnixNano()) {
+		if propagation.IsFaultActive(recorded, at.UnixNano()) {
 			out = append(out, recorded)
 		}
 	}

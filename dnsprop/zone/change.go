@@ -106,10 +106,10 @@ func NewChange(m *dnsv1.Change) (*Change, error) {
 	}
 	for a := range c.shown {
 		c.shown[a], c.settled[a] = Never, Never
-		if t, ok := propagation.Instant(d, a); ok {
+		if t, ok := propagation.VisibleAt(d, a); ok {
 			c.shown[a] = t.UnixNano()
 		}
-		if t, ok := propagation.Settled(d, a); ok {
+		if t, ok := propagation.SettledAt(d, a); ok {
 			c.settled[a] = t.UnixNano()
 		}
 		c.insync = max(c.insync, c.shown[a])

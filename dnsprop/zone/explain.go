@@ -45,7 +45,7 @@ func Stops(f *statev1.DnsFault, name string, authority int, at int64) bool {
 	if f.GetKind() != propagation.FaultDown && f.GetKind() != propagation.FaultServfail {
 		return false
 	}
-	return propagation.InForce(f, at) && propagation.AppliesToAuthority(f, authority) && propagation.AppliesToName(f, name)
+	return propagation.IsFaultActive(f, at) && propagation.AppliesToAuthority(f, authority) && propagation.AppliesToName(f, name)
 }
 
 // FaultsOf returns the faults that make an authority not answer, or answer
@@ -56,7 +56,7 @@ func (s *Set) FaultsOf(name string, authority int, at int64) []*dnsv1.FaultInFor
 		if Stops(f, name, authority, at) {
 			all = append(all, &dnsv1.FaultInForce{
 				Id:        propagation.FaultID(f),
-				Authority: propagation.PlaceOf(authority),
+				Authority: propagation.AuthorityName(authority),
 				EndsAt:    f.GetEndsAt(),
 			})
 		}

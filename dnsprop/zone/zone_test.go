@@ -278,11 +278,11 @@ func TestNewChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	for a := range propagation.Authorities {
-		if at, _ := propagation.Instant(m.GetChange(), a); c.ShownAt(a) != at.UnixNano() {
+		if at, _ := propagation.VisibleAt(m.GetChange(), a); c.ShownAt(a) != at.UnixNano() {
 			t.Errorf("shown at %d, want %v", c.ShownAt(a), at)
 		}
 	}
-	if at, _ := propagation.Insync(m.GetChange()); c.Insync() != at.UnixNano() {
+	if at, _ := propagation.InSyncAt(m.GetChange()); c.Insync() != at.UnixNano() {
 		t.Errorf("insync at %d, want %v", c.Insync(), at)
 	}
 	m.Change.Lost = true

@@ -22,7 +22,7 @@ func TestExperiment(t *testing.T) {
 		t.Fatal(err)
 	}
 	cluster := filepath.Join(dir, "cluster")
-	end, err := chaos.Throwaway(t.Context(), binary, cluster, processes.Layout{Nodes: 1, Edges: 1}, nil)
+	end, err := chaos.StartTemporaryCluster(t.Context(), binary, cluster, processes.Layout{Nodes: 1, Edges: 1}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -240,7 +240,7 @@ func TestStalenessAsUser(t *testing.T) {
 // firstTime returns the time at which the first matching line of an experiment's history ended.
 func firstTime(t *testing.T, results string, matches func(history.Line) bool) time.Duration {
 	t.Helper()
-	for l, err := range history.File(filepath.Join(results, "history.jsonl")) {
+	for l, err := range history.ReadFile(filepath.Join(results, "history.jsonl")) {
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -131,7 +131,7 @@ func (l *Lab) resolve(name string, authority int) []string {
 	var newest uint64
 	var shown []string
 	for r := range v.All(statev1.Type_TYPE_DNS_CHANGE) {
-		at, ok := propagation.Instant(r.GetDnsChange(), authority)
+		at, ok := propagation.VisibleAt(r.GetDnsChange(), authority)
 		if !ok || at.After(now) || r.GetCreateIndex() < newest {
 			continue
 		}

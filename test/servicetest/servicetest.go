@@ -70,7 +70,7 @@ func (c *Cluster) Propose(_ context.Context, txn *statev1.Txn) (state.Result, er
 	if c.Before != nil {
 		c.Before()
 	}
-	if err := state.Check(txn); err != nil {
+	if err := state.ValidateTxn(txn); err != nil {
 		return state.Result{}, err
 	}
 	b, err := proto.Marshal(txn)

@@ -58,7 +58,7 @@ func (c *snapshotRestoreCmd) Run(_ context.Context, g *cli.Globals) error {
 	if !slices.ContainsFunc(voters, func(s cluster.Server) bool { return s.ID == c.ID }) {
 		return cli.Usagef("--peers: must include node %s (--id)", c.ID)
 	}
-	if nodes, err := controlplane.NodesIn(c.Data); err != nil {
+	if nodes, err := controlplane.NodeIDsInDataDir(c.Data); err != nil {
 		return err
 	} else if len(nodes) > 0 && len(c.Peers) == 0 {
 		return fmt.Errorf("--data %s: has the data of %s already: choose another directory, or move the directory %s away",

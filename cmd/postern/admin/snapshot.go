@@ -69,7 +69,9 @@ func (c *snapshotSaveCmd) Run(ctx context.Context, g *cli.Globals) error {
 		if err != nil {
 			return err
 		}
-		write = func(_ context.Context, w io.Writer) error { return controlplane.SaveStopped(w, v, time.Now(), dirs) }
+		write = func(_ context.Context, w io.Writer) error {
+			return controlplane.BackUpStoppedCluster(w, v, time.Now(), dirs)
+		}
 	}
 	if c.File == standardStream {
 		return saveToStream(ctx, g.Stdout, write)
@@ -152,7 +154,7 @@ func (c *snapshotSaveCmd) fromCluster(ctx context.Context, w io.Writer) error {
 // salvage returns the state of the given node in a data directory or, if id is empty, the newest state of
 // any node there.
 func salvage(data, id string) (newest *state.View, err error) {
-	nodes, err := controlplane.NodesIn(data)
+	nodes, err := controlplane.NodeIDsInDataDir(data)
 	switch {
 	case err != nil:
 		return nil, err
@@ -164,7 +166,7 @@ func salvage(data, id string) (newest *state.View, err error) {
 		nodes = []string{id}
 	}
 	for _, node := range nodes {
-		v, err := cluster.Salvage(controlplane.DataDir(data, node))
+		v, err := cluster.ReadStoppedNodeState(controlplane.DataDir(data, node))
 		if err != nil {
 			return nil, fmt.Errorf("node %s (--id selects another): %w", node, err)
 		}

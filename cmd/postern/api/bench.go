@@ -94,8 +94,8 @@ func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return err
 	}
 	report.Request = client.Request().String()
-	report.expect(client.Edges())
-	report.byAddress = c.hasURL() && len(client.Edges()) == 0
+	report.expect(client.EdgeIDs())
+	report.byAddress = c.hasURL() && len(client.EdgeIDs()) == 0
 	report.addresses = checks
 	report.Evidence = c.judge(report, ctx.Err() != nil)
 	report.Evidence.NotCovered = append(report.Evidence.NotCovered, target.notCovered...)

@@ -101,7 +101,7 @@ func (f *callerFlags) connectURL(ctx context.Context, conn grpc.ClientConnInterf
 		}
 	}
 	client := traffic.New(config)
-	if last := client.Connect(ctx); last.Outcome != history.OK {
+	if last := client.ConnectToAllEdges(ctx); last.Outcome != history.OK {
 		client.Close()
 		return nil, fmt.Errorf("%s does not respond: %s; `postern vpc why %s %s` explains the path", f.Stage, last.Error, from, f.Stage)
 	}

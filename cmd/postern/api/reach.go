@@ -81,7 +81,7 @@ func (f *callerFlags) connect(ctx context.Context, conn grpc.ClientConnInterface
 		return nil, err
 	}
 	r.edges = traffic.New(config)
-	if last := r.edges.Connect(ctx); last.Outcome != history.OK {
+	if last := r.edges.ConnectToAllEdges(ctx); last.Outcome != history.OK {
 		r.edges.Close()
 		hint := "`postern status` shows the edges"
 		if api.private {

@@ -105,7 +105,7 @@ func (c *Staleness) expectation() (staleness.Expectation, error) {
 func (c *Staleness) Run(ctx context.Context, g *cli.Globals) error {
 	result, err := c.measure(ctx, g)
 	if err == nil && c.SVG != "" {
-		err = os.WriteFile(c.SVG, []byte(result.Chart(c.Max)), 0o644) // A chart is meant to be shared.
+		err = os.WriteFile(c.SVG, []byte(result.RenderSVG(c.Max)), 0o644) // A chart is meant to be shared.
 	}
 	if err != nil {
 		return err
@@ -122,7 +122,7 @@ func (c *Staleness) Run(ctx context.Context, g *cli.Globals) error {
 			Evidence evidence.Result    `json:"evidence"`
 			Longest  staleness.Duration `json:"stale_ms"`
 			staleness.Result
-		}{cli.ExitCodeOf(verdict), verdict.Summary(), verdict, result.Longest().Old, result})
+		}{cli.ExitCodeOf(verdict), verdict.Summary(), verdict, result.LongestWindow().Old, result})
 	} else {
 		printWindows(g, result)
 		cli.PrintEvidence(g.Stdout, verdict)
@@ -163,7 +163,7 @@ func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result stalene
 		return result, err
 	}
 	defer r.edges.Close()
-	if r.edges.Anonymous() {
+	if r.edges.SawUnnamedEdge() {
 		return result, errors.New(
 			"an edge does not send the header x-postern-edge: upgrade the edges, and run them with --postern-headers=on")
 	}
@@ -171,7 +171,7 @@ func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result stalene
 	if err != nil {
 		return result, err
 	}
-	change := staleness.NewChange(c.Interval, r.edges.Edges(), expected)
+	change := staleness.NewChangeTracker(c.Interval, r.edges.EdgeIDs(), expected)
 	var record *history.Recorder
 	if record, err = newHistory(c.History, change.Add); err != nil {
 		return result, err
@@ -196,7 +196,7 @@ func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result stalene
 				return
 			}
 			doing := "checking that the answers are stable"
-			if waiting := r.Waiting(); len(waiting) > 0 {
+			if waiting := r.PlacesAwaitingNewAnswer(); len(waiting) > 0 {
 				doing = "waiting for a new answer from " + shortList(waiting)
 			}
 			progress.show(fmt.Sprintf("%v: %s", elapsed.Round(time.Second), doing))
@@ -304,7 +304,7 @@ func printWindows(g *cli.Globals, r staleness.Result) {
 			unchanged = append(unchanged, fmt.Sprintf("%s (%s)", q.Text, cmp.Or(q.Before, "no response")))
 			continue
 		}
-		cli.Fprintf(g.Stdout, "%s\n%s\n", q.Text, q.Cause())
+		cli.Fprintf(g.Stdout, "%s\n%s\n", q.Text, q.DescribeCause())
 		if q.DNS && q.DNSSpeed != 1 {
 			cli.Fprintf(g.Stdout, "times are on the DNS clock, which runs at %g times real time\n", q.DNSSpeed)
 		}

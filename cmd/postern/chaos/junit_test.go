@@ -37,7 +37,7 @@ func TestJUnit(t *testing.T) {
 	has(`tests="1" failures="0" errors="1"`)
 
 	result := &chaos.Result{Journal: &runner.Journal{}, Verdicts: []check.Verdict{{Guarantee: 1, Title: "writes survive", Result: check.NotExercised, Why: "it takes a fault"}}}
-	result.Outcome = verdict.Of(&experiment.Experiment{}, result.Journal, result.Verdicts, verdict.Config{})
+	result.Outcome = verdict.ComputeOutcome(&experiment.Experiment{}, result.Journal, result.Verdicts, verdict.Config{})
 	if err := writeJUnit(file, "t", result); err != nil {
 		t.Fatal(err)
 	}

@@ -38,7 +38,7 @@ func (l *layout) checkLayout() error {
 
 // settings returns the cluster's settings.
 func (l *layout) settings() *adminv1.Settings {
-	s := clients.Settings()
+	s := clients.TemporaryClusterSettings()
 	if l.DNSProfile != "" {
 		s = &adminv1.Settings{DnsProfile: &l.DNSProfile}
 	}

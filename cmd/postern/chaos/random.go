@@ -50,7 +50,7 @@ func (c *randomCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if c.Sim {
 		c.drawn = true
 		return c.simulate(ctx, g, c.simulated, drawn{
-			name: "random", text: func(seed uint64) []byte { return chaos.RandomApart(seed, c.For, c.Apart) },
+			name: "random", text: func(seed uint64) []byte { return chaos.RandomExperimentWithPauses(seed, c.For, c.Apart) },
 			again: func(seed uint64) string {
 				return fmt.Sprintf("postern chaos random%v --for %v%s --seed %d",
 					c.simulationFlags(c.rate(sim.DefaultRate)), c.For, c.apart(), seed)
@@ -58,7 +58,7 @@ func (c *randomCmd) Run(ctx context.Context, g *cli.Globals) error {
 		})
 	}
 	again := fmt.Sprintf("postern chaos random --for %v%s --seed %d --rate %g", c.For, c.apart(), c.Seed, c.rate(usualRate))
-	return c.all(ctx, g, "random", [][]byte{chaos.RandomApart(c.Seed, c.For, c.Apart)}, again)
+	return c.all(ctx, g, "random", [][]byte{chaos.RandomExperimentWithPauses(c.Seed, c.For, c.Apart)}, again)
 }
 
 func (c *randomCmd) apart() string {
@@ -100,12 +100,12 @@ func (c *pairsCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	if c.For > 0 {
 		again := fmt.Sprintf("postern chaos pairs --for %v --seed %d --rate %g", c.For, c.Seed, c.rate(usualRate))
-		return c.all(ctx, g, "pairs", [][]byte{chaos.RandomPairs(c.Seed, c.For)}, again)
+		return c.all(ctx, g, "pairs", [][]byte{chaos.RandomFaultPairExperiment(c.Seed, c.For)}, again)
 	}
 	if c.Out != "" || c.JUnit != "" {
 		return cli.Usagef("--out and --junit: pairs have several results, in directories chaos-pairs-N; with --for they have one")
 	}
-	return c.all(ctx, g, "pairs", chaos.Pairs(pairsAtOnce), "postern chaos pairs")
+	return c.all(ctx, g, "pairs", chaos.FaultPairExperiments(pairsAtOnce), "postern chaos pairs")
 }
 
 // all runs the generated experiments in texts one after another on one cluster, and returns their combined
@@ -177,7 +177,7 @@ func (c *shrinkCmd) Run(ctx context.Context, g *cli.Globals) error {
 		again = append(again, "--dir", c.Dir)
 	}
 	runs := 0
-	shortest, err := chaos.Shrink(ctx, text, func(ctx context.Context, text []byte, steps int) (bool, error) {
+	shortest, err := chaos.ShrinkExperiment(ctx, text, func(ctx context.Context, text []byte, steps int) (bool, error) {
 		runs++
 		failed, err := again.fails(ctx, text)
 		if err == nil {

@@ -42,7 +42,7 @@ func (f flags) keep(out string, experiment []byte) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(chaos.Copy(out, experiment), os.WriteFile(filepath.Join(out, flagsFile), append(text, '\n'), 0o600))
+	return errors.Join(chaos.SaveExperiment(out, experiment), os.WriteFile(filepath.Join(out, flagsFile), append(text, '\n'), 0o600))
 }
 
 // flagsOf returns the flags that repeat the run whose results are in a directory.

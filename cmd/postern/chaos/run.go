@@ -111,7 +111,7 @@ func (c *onCluster) cluster(ctx context.Context, g *cli.Globals) (dir string, en
 	if g.Output != "json" {
 		cli.Fprintf(g.Stderr, "starting a cluster of %s, %s and a DNS server\n", cli.Counted(c.Nodes, "node"), cli.Counted(c.Edges, "edge"))
 	}
-	stop, err := chaos.Throwaway(ctx, binary, dir, processes.Layout{Nodes: c.Nodes, Edges: c.Edges, Settings: c.settings()}, nil)
+	stop, err := chaos.StartTemporaryCluster(ctx, binary, dir, processes.Layout{Nodes: c.Nodes, Edges: c.Edges, Settings: c.settings()}, nil)
 	if err != nil {
 		return "", nil, errors.Join(err, own.Remove())
 	}
@@ -190,7 +190,7 @@ func (c *runCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	command := "postern chaos run" + flags{c.File}.String() + c.again.String()
 	if c.Sim {
-		if err := sim.Check(e); err != nil {
+		if err := sim.CheckSupported(e); err != nil {
 			return err
 		}
 		return c.simulate(ctx, g, c.simulated, drawn{
@@ -217,7 +217,7 @@ func variables(given map[string]string) (map[string]any, error) {
 	out := map[string]any{}
 	for name, text := range given {
 		name, kind, _ := strings.Cut(name, ":")
-		value, err := experiment.Convert(text, kind)
+		value, err := experiment.ParseAsType(text, kind)
 		if err != nil {
 			return nil, cli.Usagef("--var %s: %w", name, err)
 		}
@@ -248,8 +248,8 @@ func (c *onCluster) one(
 		if ended {
 			state = strings.Join(append([]string{r.Status}, r.Exception...), ": ")
 		}
-		if ended && r.Dry() || r.ToleranceMet != nil && !*r.ToleranceMet {
-			state = verdict.Observed(r)
+		if ended && r.IsDry() || r.ToleranceMet != nil && !*r.ToleranceMet {
+			state = verdict.DescribeObserved(r)
 		}
 		shown.say("%-9s  %s: %s", phase, r.Name(), state)
 	}

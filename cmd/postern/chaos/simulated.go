@@ -101,7 +101,7 @@ func (c *onCluster) simulate(ctx context.Context, g *cli.Globals, s simulated, d
 		return err
 	}
 	cfg.Experiment, cfg.Seed = e, c.Seed
-	result, err := sim.RunInto(ctx, cfg, out, d.again(c.Seed))
+	result, err := sim.RunAndWriteResults(ctx, cfg, out, d.again(c.Seed))
 	if err == nil {
 		err = slices.Concat(c.again, c.simulationFlags(cfg.Rate), flags{"--seed", fmt.Sprint(c.Seed)}).keep(out, d.text(c.Seed))
 	}
@@ -123,7 +123,7 @@ func search(ctx context.Context, g *cli.Globals, s sim.Search, again func(seed u
 	began := time.Now()
 	var said time.Time
 	var mu sync.Mutex
-	s.Progress = func(f sim.Found) {
+	s.Progress = func(f sim.SearchResult) {
 		mu.Lock()
 		defer mu.Unlock()
 		if g.Output == "json" || time.Since(said) < progressEvery {
@@ -169,7 +169,7 @@ func search(ctx context.Context, g *cli.Globals, s sim.Search, again func(seed u
 	return cli.ExitCodeOf(result)
 }
 
-func searched(f sim.Found, result evidence.Result, took time.Duration, again func(seed uint64) string) map[string]any {
+func searched(f sim.SearchResult, result evidence.Result, took time.Duration, again func(seed uint64) string) map[string]any {
 	failed := []map[string]any{}
 	for _, one := range f.Failed {
 		failed = append(failed, map[string]any{

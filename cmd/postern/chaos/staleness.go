@@ -23,7 +23,7 @@ func printStaleness(w io.Writer, s staleness.Summary) {
 			copy(row[2:], []string{p.Quantile(0.5).String(), p.Quantile(0.99).String(), p.Quantile(1).String()})
 		}
 		rows = append(rows, row)
-		if p.LowerBound() {
+		if p.IsLowerBound() {
 			open = append(open, p.Name)
 		}
 	}
@@ -33,7 +33,7 @@ func printStaleness(w io.Writer, s staleness.Summary) {
 		cli.Fprintf(w, "The times of %s are lower bounds, because some changes never became visible during the run.\n",
 			strings.Join(open, ", "))
 	}
-	if sentence := s.Sentence(); sentence != "" {
+	if sentence := s.DescribeRevocationDelay(); sentence != "" {
 		cli.Fprintln(w, sentence)
 	}
 }

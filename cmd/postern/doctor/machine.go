@@ -89,7 +89,7 @@ func folder(data string) []finding {
 		return []finding{problem("data folder", err.Error(), "correct --data, or run this command as the user of the service")}
 	}
 	disk := good("disk", "there is room in "+dir)
-	if err := cluster.CheckRoom(dir); err != nil {
+	if err := cluster.CheckFreeSpace(dir); err != nil {
 		disk = problem("disk", err.Error(), "make room: a node goes on by itself then")
 	}
 	if data == "" {

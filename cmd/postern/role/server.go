@@ -82,7 +82,7 @@ func (c *Server) checkNewCluster() error {
 	if len(c.Peers) > 0 || len(c.Join) > 0 {
 		return nil
 	}
-	nodes, err := controlplane.NodesIn(c.Data)
+	nodes, err := controlplane.NodeIDsInDataDir(c.Data)
 	if err != nil || len(nodes) == 0 || slices.Contains(nodes, c.ID) {
 		return err
 	}

@@ -242,13 +242,13 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w = httpguard.Sandbox(w)
 	if r.URL.Path == "/ca.pem" && (r.Method == http.MethodGet || r.Method == http.MethodHead) {
 		if allowOrWriteRefusal(w, g.checkHost(r)) {
-			g.serveCA(w, r)
+			g.serveCACertificate(w, r)
 		}
 		return
 	}
 	for _, e := range g.extra {
 		if strings.HasPrefix(r.URL.Path, e.prefix) || r.URL.Path+"/" == e.prefix {
-			if allowOrWriteRefusal(w, g.checkBrowser(r)) {
+			if allowOrWriteRefusal(w, g.checkNotCrossSite(r)) {
 				e.handler.ServeHTTP(w, r)
 			}
 			return
@@ -270,7 +270,7 @@ func drainBody(w http.ResponseWriter, body io.Reader) {
 // is verified if there is one.
 func (g *Gateway) serveFunctionURL(w http.ResponseWriter, r *http.Request) {
 	protocol := &awsv1.Protocol{Kind: awsv1.Protocol_KIND_REST_JSON, SigningName: "lambda"}
-	c, bad := newCall(r, r.URL.Query())
+	c, bad := newCallInfo(r, r.URL.Query())
 	var data []byte
 	if bad == nil {
 		r, data, bad = g.authenticateAndReadBody(w, r, c, protocol, c.accessKey != "")
@@ -293,8 +293,8 @@ func (g *Gateway) isAWSClientRequest(r *http.Request) bool {
 	if r.Header.Get("Authorization") == "" && r.URL.RawQuery == "" && !strings.Contains(r.Host, "s3") {
 		return false
 	}
-	c, _ := newCall(r, r.URL.Query())
-	return c.service != "" || g.foreignSigningName(r, c) != ""
+	c, _ := newCallInfo(r, r.URL.Query())
+	return c.service != "" || g.foreignServiceSigningName(r, c) != ""
 }
 
 // isBrowserRootRequest reports whether a request comes from a browser that opens the API's address. Browsers accept
@@ -303,7 +303,7 @@ func isBrowserRootRequest(r *http.Request) bool {
 	return r.Method == http.MethodGet && r.URL.Path == "/" && r.URL.RawQuery == "" && strings.Contains(r.Header.Get("Accept"), "text/html")
 }
 
-func (g *Gateway) serveCA(w http.ResponseWriter, r *http.Request) {
+func (g *Gateway) serveCACertificate(w http.ResponseWriter, r *http.Request) {
 	var pem []byte
 	if g.ca != nil {
 		pem = g.ca()
@@ -318,7 +318,7 @@ func (g *Gateway) serveCA(w http.ResponseWriter, r *http.Request) {
 // serveAWS routes a request from an AWS client to its destination.
 func (g *Gateway) serveAWS(w http.ResponseWriter, r *http.Request) {
 	query, badQuery := url.ParseQuery(r.URL.RawQuery)
-	c, badScope := newCall(r, query)
+	c, badScope := newCallInfo(r, query)
 	setExactCaseHeader(w.Header(), "x-amzn-RequestId", c.requestID)
 	to := g.destinationOf(r, c, query)
 	if g.console != nil && isBrowserRootRequest(r) && c.service == "" && to.service == "" {
@@ -342,7 +342,7 @@ func (g *Gateway) serveAWS(w http.ResponseWriter, r *http.Request) {
 	case toOwnService:
 		g.serveOwnService(w, r, c, query)
 	case toLab:
-		g.serveLab(w, r, c)
+		g.serveLabRoute(w, r, c)
 	case toS3:
 		g.serveS3(w, r, c)
 	case toOtherServer:
@@ -357,7 +357,7 @@ func (g *Gateway) serveAWS(w http.ResponseWriter, r *http.Request) {
 
 // writeErrorForDestination responds with an error in the format of the service that the request was addressed to.
 func (g *Gateway) writeErrorForDestination(
-	w http.ResponseWriter, r *http.Request, c *call, query url.Values, to destination, e *apierr.Error,
+	w http.ResponseWriter, r *http.Request, c *callInfo, query url.Values, to destination, e *apierr.Error,
 ) {
 	if g.s3 != nil && to.service == "s3" {
 		g.writeS3Error(w, r, c, e)
@@ -371,7 +371,7 @@ func (g *Gateway) writeErrorForDestination(
 }
 
 // serveOwnService authenticates a request, reads its body, and calls one of Postern's services.
-func (g *Gateway) serveOwnService(w http.ResponseWriter, r *http.Request, c *call, query url.Values) {
+func (g *Gateway) serveOwnService(w http.ResponseWriter, r *http.Request, c *callInfo, query url.Values) {
 	protocol := g.errorProtocol(c, r, query)
 	r, data, bad := g.authenticateAndReadBody(w, r, c, protocol, true)
 	if bad != nil {
@@ -379,7 +379,7 @@ func (g *Gateway) serveOwnService(w http.ResponseWriter, r *http.Request, c *cal
 		return
 	}
 	if r.URL.Path == "/_postern/reset" && r.Method == http.MethodPost {
-		g.serveReset(w, r, c)
+		g.serveStateReset(w, r, c)
 		return
 	}
 	values := query
@@ -394,7 +394,7 @@ func (g *Gateway) serveOwnService(w http.ResponseWriter, r *http.Request, c *cal
 
 // authenticateAndReadBody reads the body of a request, and verifies the signature if one is required.
 func (g *Gateway) authenticateAndReadBody(
-	w http.ResponseWriter, r *http.Request, c *call, protocol *awsv1.Protocol, signed bool,
+	w http.ResponseWriter, r *http.Request, c *callInfo, protocol *awsv1.Protocol, signed bool,
 ) (*http.Request, []byte, *apierr.Error) {
 	in := r
 	body := sync.OnceValues(func() ([]byte, *apierr.Error) { return readBody(w, in, protocol) })
@@ -410,9 +410,9 @@ func (g *Gateway) authenticateAndReadBody(
 
 // authenticate verifies the signature of a request and sets the account of its
 // call. The body function is nil for S3, whose handler verifies the body itself. The credential that
-// newCall parsed must be the one that signed the request.
+// newCallInfo parsed must be the one that signed the request.
 func (g *Gateway) authenticate(
-	r *http.Request, c *call, body func() ([]byte, *apierr.Error), protocol *awsv1.Protocol,
+	r *http.Request, c *callInfo, body func() ([]byte, *apierr.Error), protocol *awsv1.Protocol,
 ) (*http.Request, *apierr.Error) {
 	kind := protocol.GetKind()
 	if kind == awsv1.Protocol_KIND_UNSPECIFIED {
@@ -455,7 +455,7 @@ func (g *Gateway) checkRequest(r *http.Request, badQuery error) *apierr.Error {
 	case badQuery != nil || !utf8.ValidString(r.URL.Path) || !isValidRawQuery(r.URL.RawQuery):
 		return apierr.New(apierr.KindInvalid, "", "The request line is malformed")
 	}
-	if err := g.checkBrowser(r); err != nil {
+	if err := g.checkNotCrossSite(r); err != nil {
 		return apierr.New(apierr.KindAccessDenied, "", "Refused: %v", err)
 	}
 	return nil
@@ -477,13 +477,13 @@ func isValidRawQuery(raw string) bool {
 	return err == nil && utf8.ValidString(text)
 }
 
-// serveReset wipes all state. The service refuses it if callers are authenticated.
-func (g *Gateway) serveReset(w http.ResponseWriter, r *http.Request, c *call) {
+// serveStateReset wipes all state. The service refuses it if callers are authenticated.
+func (g *Gateway) serveStateReset(w http.ResponseWriter, r *http.Request, c *callInfo) {
 	var md metadata.MD
 	out := &adminv1.ResetResponse{}
 	ctx := metadata.NewOutgoingContext(r.Context(), c.metadata())
 	err := g.conn.Invoke(ctx, adminv1.Admin_Reset_FullMethodName, &adminv1.ResetRequest{}, out, grpc.Header(&md))
-	setServerHeaders(w.Header(), md)
+	copyMetadataToHeaders(w.Header(), md)
 	if err != nil {
 		g.writeError(w, r, c, &awsv1.Protocol{Kind: awsv1.Protocol_KIND_REST_JSON}, apierr.FromGRPC(err))
 		return

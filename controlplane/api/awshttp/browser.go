@@ -6,9 +6,9 @@ import (
 	"github.com/posternhq/postern/internal/httpguard"
 )
 
-// checkBrowser returns an error for a cross-site request from a browser. If signatures are verified, it
+// checkNotCrossSite returns an error for a cross-site request from a browser. If signatures are verified, it
 // allows all requests, because another site cannot sign requests and may legitimately use a presigned URL.
-func (g *Gateway) checkBrowser(r *http.Request) error {
+func (g *Gateway) checkNotCrossSite(r *http.Request) error {
 	if g.auth != nil {
 		return nil
 	}

@@ -79,7 +79,7 @@ func protocolOfService(desc protoreflect.ServiceDescriptor) *awsv1.Protocol {
 
 // invoke calls the operation's gRPC method, and copies the response metadata to the HTTP headers.
 func (g *Gateway) invoke(
-	header http.Header, r *http.Request, c *call, op *operation, in protoreflect.Message,
+	header http.Header, r *http.Request, c *callInfo, op *operation, in protoreflect.Message,
 ) (protoreflect.Message, *apierr.Error) {
 	var md metadata.MD
 	out := op.out.New()
@@ -90,9 +90,9 @@ func (g *Gateway) invoke(
 		out.Interface(),
 		grpc.Header(&md),
 	)
-	setServerHeaders(header, md)
+	copyMetadataToHeaders(header, md)
 	if err != nil {
-		return nil, addLookalikeHint(apierr.FromGRPC(err), in)
+		return nil, addLookalikeCharacterHint(apierr.FromGRPC(err), in)
 	}
 	return out, nil
 }

@@ -38,8 +38,8 @@ type destination struct {
 }
 
 // destinationOf classifies a request. A server that replaces S3 takes precedence over Postern's own.
-func (g *Gateway) destinationOf(r *http.Request, c *call, query url.Values) destination {
-	to := destination{service: g.foreignSigningName(r, c)}
+func (g *Gateway) destinationOf(r *http.Request, c *callInfo, query url.Values) destination {
+	to := destination{service: g.foreignServiceSigningName(r, c)}
 	switch {
 	// A request for another service is not meant for these routes. In S3, for example, the path is an object's key.
 	case g.lab != nil && labhttp.Has(r.URL.Path) && (to.service == "" || to.service == ownSigningName):
@@ -57,11 +57,11 @@ func (g *Gateway) destinationOf(r *http.Request, c *call, query url.Values) dest
 	return to
 }
 
-// foreignSigningName returns the signing name of a request's service. It returns "" if the service is unknown
+// foreignServiceSigningName returns the signing name of a request's service. It returns "" if the service is unknown
 // or is one of Postern's gRPC services.
-func (g *Gateway) foreignSigningName(r *http.Request, c *call) string {
+func (g *Gateway) foreignServiceSigningName(r *http.Request, c *callInfo) string {
 	if c.service != "" {
-		if other, _ := g.matchUnimplementedSibling(r, c.service); other == nil && len(g.services[c.service]) > 0 {
+		if other, _ := g.matchUnimplementedService(r, c.service); other == nil && len(g.services[c.service]) > 0 {
 			return ""
 		}
 		return c.service

@@ -33,7 +33,7 @@ func (g *Gateway) warnUnusedForwardTargets() {
 
 // forwardRequest forwards a request to the external server that --other-services names for its service. That server
 // verifies the signature itself, because it may have different access keys than Postern.
-func (g *Gateway) forwardRequest(w http.ResponseWriter, r *http.Request, c *call, query url.Values, service string) {
+func (g *Gateway) forwardRequest(w http.ResponseWriter, r *http.Request, c *callInfo, query url.Values, service string) {
 	// The other server sends its own request ID.
 	w.Header().Del("x-amzn-RequestId")
 	delete(w.Header(), "x-amzn-RequestId")
@@ -52,7 +52,7 @@ func (g *Gateway) forwardRequest(w http.ResponseWriter, r *http.Request, c *call
 }
 
 // accountOf returns the account that a request's access key belongs to. It does not verify the signature.
-func (g *Gateway) accountOf(c *call) string {
+func (g *Gateway) accountOf(c *callInfo) string {
 	if g.keyOwner == nil {
 		return c.account
 	}
@@ -60,7 +60,7 @@ func (g *Gateway) accountOf(c *call) string {
 }
 
 // serveS3 authenticates a request and passes it to the S3 handler, which reads the body.
-func (g *Gateway) serveS3(w http.ResponseWriter, r *http.Request, c *call) {
+func (g *Gateway) serveS3(w http.ResponseWriter, r *http.Request, c *callInfo) {
 	if g.auth != nil {
 		var refusal *apierr.Error
 		r, refusal = g.authenticate(r, c, nil, &awsv1.Protocol{Kind: awsv1.Protocol_KIND_REST_XML})
@@ -80,7 +80,7 @@ func (g *Gateway) serveS3(w http.ResponseWriter, r *http.Request, c *call) {
 }
 
 // checkAnonymousS3Access returns the error for a request to S3 that needs a signature and has none.
-func (g *Gateway) checkAnonymousS3Access(r *http.Request, c *call) *apierr.Error {
+func (g *Gateway) checkAnonymousS3Access(r *http.Request, c *callInfo) *apierr.Error {
 	// SDKs still presign some URLs with Signature Version 2, which names the key in this parameter.
 	if c.accessKey != "" || r.URL.Query().Has("AWSAccessKeyId") || g.anonymousDenial == nil {
 		return nil
@@ -94,7 +94,7 @@ func (g *Gateway) checkAnonymousS3Access(r *http.Request, c *call) *apierr.Error
 	return nil
 }
 
-func (g *Gateway) writeS3Error(w http.ResponseWriter, r *http.Request, c *call, e *apierr.Error) {
+func (g *Gateway) writeS3Error(w http.ResponseWriter, r *http.Request, c *callInfo, e *apierr.Error) {
 	g.writeForeignError(w, r, c, &foreignCall{service: awsmodel.ByID("s3"), protocol: "rest-xml"}, e)
 }
 
@@ -112,7 +112,7 @@ const maxForeignForm = 64 << 10
 
 // identifyForeignCall tells which service and operation a request is for. It returns nil if AWS has no
 // such service.
-func identifyForeignCall(r *http.Request, c *call, query url.Values) *foreignCall {
+func identifyForeignCall(r *http.Request, c *callInfo, query url.Values) *foreignCall {
 	target := r.Header.Get("X-Amz-Target")
 	var candidates []*awsmodel.Service
 	switch {
@@ -155,7 +155,7 @@ func identifyForeignCall(r *http.Request, c *call, query url.Values) *foreignCal
 
 // writeForeignError responds with an error in the protocol of an AWS service that Postern does not implement. f
 // identifies that service, and is nil if it is unknown.
-func (g *Gateway) writeForeignError(w http.ResponseWriter, r *http.Request, c *call, f *foreignCall, e *apierr.Error) {
+func (g *Gateway) writeForeignError(w http.ResponseWriter, r *http.Request, c *callInfo, f *foreignCall, e *apierr.Error) {
 	if f == nil {
 		f = &foreignCall{service: &awsmodel.Service{}}
 	}

@@ -22,12 +22,12 @@ const (
 	maxDepth      = 12
 )
 
-// form holds the parameters of a Query protocol request as a tree. For example, `Filter.1.Value.2=x` stores
+// formTree holds the parameters of a Query protocol request as a tree. For example, `Filter.1.Value.2=x` stores
 // x at the path Filter, 1, Value, 2.
-type form struct {
+type formTree struct {
 	value    string
 	set      bool
-	children map[string]*form
+	children map[string]*formTree
 }
 
 // protocolParameters belong to the protocol or to the signature, not to the
@@ -37,12 +37,12 @@ var protocolParameters = map[string]bool{
 	"SignatureVersion": true, "Timestamp": true, "Expires": true, "SecurityToken": true,
 }
 
-// newForm arranges the parameters of an operation as a tree.
-func newForm(values url.Values) (*form, *apierr.Error) {
+// newFormTree arranges the parameters of an operation as a tree.
+func newFormTree(values url.Values) (*formTree, *apierr.Error) {
 	if len(values) > maxParameters {
 		return nil, apierr.New(apierr.KindInvalid, "InvalidParameterCombination", "The request has more than %d parameters", maxParameters)
 	}
-	root := &form{}
+	root := &formTree{}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if protocolParameters[name] || strings.HasPrefix(strings.ToLower(name), "x-amz-") {
 			continue
@@ -61,11 +61,11 @@ func newForm(values url.Values) (*form, *apierr.Error) {
 		at := root
 		for _, part := range parts {
 			if at.children == nil {
-				at.children = map[string]*form{}
+				at.children = map[string]*formTree{}
 			}
 			next := at.children[part]
 			if next == nil {
-				next = &form{}
+				next = &formTree{}
 				at.children[part] = next
 			}
 			at = next
@@ -80,8 +80,8 @@ func unknownParameterError(name string) *apierr.Error {
 }
 
 // readMessage fills a message from the parameters in f. prefix is the path of f, including a trailing dot.
-func (f *form) readMessage(into protoreflect.Message, prefix string) *apierr.Error {
-	s := shapeOf(into.Descriptor())
+func (f *formTree) readMessage(into protoreflect.Message, prefix string) *apierr.Error {
+	s := messageShapeOf(into.Descriptor())
 	for _, name := range slices.Sorted(maps.Keys(f.children)) {
 		m := s.query[name]
 		if i := slices.IndexFunc(s.unimplemented, func(l *member) bool { return l.query == name }); i >= 0 {
@@ -99,14 +99,14 @@ func (f *form) readMessage(into protoreflect.Message, prefix string) *apierr.Err
 	return nil
 }
 
-func (f *form) readMember(into protoreflect.Message, m *member, path string) *apierr.Error {
+func (f *formTree) readMember(into protoreflect.Message, m *member, path string) *apierr.Error {
 	switch {
 	case m.desc.IsMap():
 		return f.readMap(into.Mutable(m.desc).Map(), path)
 	case m.desc.IsList():
 		return f.readList(into.Mutable(m.desc).List(), m.desc, path)
 	case m.desc.Message() != nil:
-		if inner := shapeOf(m.desc.Message()).inner; inner != nil {
+		if inner := messageShapeOf(m.desc.Message()).inner; inner != nil {
 			return f.readMember(into.Mutable(m.desc).Message(), inner, path)
 		}
 		if f.set {
@@ -123,7 +123,7 @@ func (f *form) readMember(into protoreflect.Message, m *member, path string) *ap
 }
 
 // readJSONMap reads Name.entry.1.key and Name.entry.1.value, and so on.
-func (f *form) readMap(into protoreflect.Map, path string) *apierr.Error {
+func (f *formTree) readMap(into protoreflect.Map, path string) *apierr.Error {
 	entries := f.children["entry"]
 	if f.set || entries == nil {
 		return unknownParameterError(path)
@@ -140,7 +140,7 @@ func (f *form) readMap(into protoreflect.Map, path string) *apierr.Error {
 
 // readJSONList reads Name.1, Name.2 and so on, or Name.member.1 as in the older query
 // services. Numbers may be missing; only their order counts.
-func (f *form) readList(into protoreflect.List, desc protoreflect.FieldDescriptor, path string) *apierr.Error {
+func (f *formTree) readList(into protoreflect.List, desc protoreflect.FieldDescriptor, path string) *apierr.Error {
 	if f.set {
 		// An empty list is sent as the bare name.
 		if f.value == "" && len(f.children) == 0 {
@@ -187,7 +187,7 @@ func (f *form) readList(into protoreflect.List, desc protoreflect.FieldDescripto
 	return nil
 }
 
-func (f *form) readScalar(desc protoreflect.FieldDescriptor, path string) (protoreflect.Value, *apierr.Error) {
+func (f *formTree) readScalar(desc protoreflect.FieldDescriptor, path string) (protoreflect.Value, *apierr.Error) {
 	none := protoreflect.Value{}
 	if len(f.children) > 0 {
 		return none, unknownParameterError(path + "." + slices.Sorted(maps.Keys(f.children))[0])

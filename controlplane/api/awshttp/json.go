@@ -19,7 +19,7 @@ func (s *jsonService) matchesRequest(r *http.Request, _ string) bool {
 	return strings.HasPrefix(r.Header.Get("X-Amz-Target"), s.protocol.GetTarget()+".")
 }
 
-func (s *jsonService) serve(w http.ResponseWriter, r *http.Request, c *call, _ url.Values, data []byte) {
+func (s *jsonService) serve(w http.ResponseWriter, r *http.Request, c *callInfo, _ url.Values, data []byte) {
 	body, err := s.callOperation(w.Header(), r, c, data)
 	if err != nil {
 		s.g.writeError(w, r, c, s.protocol, err)
@@ -28,7 +28,7 @@ func (s *jsonService) serve(w http.ResponseWriter, r *http.Request, c *call, _ u
 	writeResponse(w, http.StatusOK, contentAWSJSON, body)
 }
 
-func (s *jsonService) callOperation(header http.Header, r *http.Request, c *call, data []byte) ([]byte, *apierr.Error) {
+func (s *jsonService) callOperation(header http.Header, r *http.Request, c *callInfo, data []byte) ([]byte, *apierr.Error) {
 	name, ours := strings.CutPrefix(r.Header.Get("X-Amz-Target"), s.protocol.GetTarget()+".")
 	op := s.operations[name]
 	switch {

@@ -26,7 +26,7 @@ func readJSON(data []byte, into protoreflect.Message) *apierr.Error {
 	if len(bytes.TrimSpace(data)) == 0 {
 		return nil
 	}
-	if values := countValues(data); values > maxValues {
+	if values := estimateJSONValueCount(data); values > maxValues {
 		return apierr.New(apierr.KindTooLarge, "", "The request body has more than %d values", maxValues)
 	}
 	// Reject invalid UTF-8, because the decoder would silently replace it.
@@ -55,8 +55,8 @@ func readJSON(data []byte, into protoreflect.Message) *apierr.Error {
 // that once parsed. AWS's own limits on lists and maps are far lower.
 const maxValues = 200_000
 
-// countValues estimates the number of values in a JSON text.
-func countValues(data []byte) int {
+// estimateJSONValueCount estimates the number of values in a JSON text.
+func estimateJSONValueCount(data []byte) int {
 	n, quoted := 1, false
 	for i := 0; i < len(data); i++ {
 		switch c := data[i]; {
@@ -76,7 +76,7 @@ func serializationError(format string, args ...any) *apierr.Error {
 }
 
 func readJSONStructure(into protoreflect.Message, value any) *apierr.Error {
-	s := shapeOf(into.Descriptor())
+	s := messageShapeOf(into.Descriptor())
 	if s.inner != nil {
 		return readJSONMember(into, s.inner, value)
 	}
@@ -162,7 +162,7 @@ func readJSONElement(fresh func() protoreflect.Value, desc protoreflect.FieldDes
 		}
 		return readJSONScalar(desc, value)
 	}
-	if value == nil && !shapeOf(desc.Message()).nullable() {
+	if value == nil && !messageShapeOf(desc.Message()).isNullable() {
 		return protoreflect.Value{}, nil
 	}
 	v := fresh()

@@ -15,10 +15,10 @@ import (
 // maps that are non-empty or have the option "always". Only a wrapper of an optional scalar can be null.
 // Fields are ordered by number and map entries by key, so equal messages have equal bytes.
 func appendJSON(b []byte, msg protoreflect.Message) []byte {
-	s := shapeOf(msg.Descriptor())
+	s := messageShapeOf(msg.Descriptor())
 	if s.inner != nil {
 		fd := s.inner.desc
-		if s.nullable() && !msg.Has(fd) {
+		if s.isNullable() && !msg.Has(fd) {
 			return append(b, "null"...)
 		}
 		return appendJSONField(b, fd, msg.Get(fd))

@@ -15,8 +15,8 @@ import (
 // ownSigningName is the service name with which clients sign requests for Postern's own operations.
 const ownSigningName = "postern"
 
-// serveLab authenticates a request to one of the routes of package labhttp, and serves it.
-func (g *Gateway) serveLab(w http.ResponseWriter, r *http.Request, c *call) {
+// serveLabRoute authenticates a request to one of the routes of package labhttp, and serves it.
+func (g *Gateway) serveLabRoute(w http.ResponseWriter, r *http.Request, c *callInfo) {
 	// The body is JSON regardless of its Content-Type, because `curl -d` labels every body as a form.
 	protocol := &awsv1.Protocol{Kind: awsv1.Protocol_KIND_REST_JSON}
 	r, data, bad := g.authenticateAndReadBody(w, r, c, protocol, true)
@@ -27,7 +27,7 @@ func (g *Gateway) serveLab(w http.ResponseWriter, r *http.Request, c *call) {
 	r = r.WithContext(metadata.NewOutgoingContext(r.Context(), c.metadata()))
 	conn := &headerConn{ClientConnInterface: g.conn}
 	response, err := g.lab.Serve(r, data, conn)
-	setServerHeaders(w.Header(), conn.header)
+	copyMetadataToHeaders(w.Header(), conn.header)
 	var body []byte
 	if err == nil {
 		body, err = json.Marshal(response.Body)

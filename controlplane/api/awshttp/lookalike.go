@@ -14,10 +14,10 @@ import (
 // identifierWords are the last words of the names of fields that identify a resource.
 var identifierWords = []string{"id", "ids", "name", "names", "arn"}
 
-// addLookalikeHint adds a hint to an error if an identifier in the request contains a character that typically
+// addLookalikeCharacterHint adds a hint to an error if an identifier in the request contains a character that typically
 // comes from copy and paste, such as a zero-width space. Without the hint, the error would quote an
 // identifier that looks correct.
-func addLookalikeHint(e *apierr.Error, request protoreflect.Message) *apierr.Error {
+func addLookalikeCharacterHint(e *apierr.Error, request protoreflect.Message) *apierr.Error {
 	fields := request.Descriptor().Fields()
 	for i := range fields.Len() {
 		field := fields.Get(i)

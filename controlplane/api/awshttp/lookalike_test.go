@@ -18,7 +18,7 @@ func TestExplainPasted(t *testing.T) {
 		&apigatewayv1.GetRestApiRequest{RestApiId: "abcde12345"}:                "",
 		&apigatewayv1.CreateRestApiRequest{Description: new("a\u200bsentence")}: "",
 	} {
-		got := addLookalikeHint(apierr.BadRequest("refused"), request.ProtoReflect()).Message
+		got := addLookalikeCharacterHint(apierr.BadRequest("refused"), request.ProtoReflect()).Message
 		if want == "" && got != "refused" || !strings.Contains(got, want) {
 			t.Errorf("%v: the message is %q, want a note about %q", request, got, want)
 		}

@@ -59,7 +59,7 @@ func hasMember(desc protoreflect.MessageDescriptor, path []string) bool {
 	if desc == nil {
 		return false
 	}
-	s := shapeOf(desc)
+	s := messageShapeOf(desc)
 	if s.inner != nil {
 		return hasMember(messageOf(s.inner.desc), path)
 	}

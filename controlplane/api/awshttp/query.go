@@ -24,7 +24,7 @@ func (s *queryService) matchesRequest(r *http.Request, action string) bool {
 	return r.URL.Path == "/" && (s.operations[action] != nil || s.model.Has(action))
 }
 
-func (s *queryService) serve(w http.ResponseWriter, r *http.Request, c *call, values url.Values, data []byte) {
+func (s *queryService) serve(w http.ResponseWriter, r *http.Request, c *callInfo, values url.Values, data []byte) {
 	body, err := s.callOperation(w.Header(), r, c, values)
 	if err != nil {
 		s.g.writeError(w, r, c, s.protocol, err)
@@ -38,7 +38,7 @@ func (s *queryService) serve(w http.ResponseWriter, r *http.Request, c *call, va
 	writeResponse(w, http.StatusOK, contentXML, body)
 }
 
-func (s *queryService) callOperation(header http.Header, r *http.Request, c *call, values url.Values) ([]byte, *apierr.Error) {
+func (s *queryService) callOperation(header http.Header, r *http.Request, c *callInfo, values url.Values) ([]byte, *apierr.Error) {
 	name := values.Get("Action")
 	op := s.operations[name]
 	switch {
@@ -51,7 +51,7 @@ func (s *queryService) callOperation(header http.Header, r *http.Request, c *cal
 	case op == nil:
 		return nil, apierr.New(apierr.KindInvalid, "InvalidAction", "The action %s is not valid for this web service.", name)
 	}
-	tree, bad := newForm(values)
+	tree, bad := newFormTree(values)
 	if bad != nil {
 		return nil, bad
 	}
@@ -68,9 +68,9 @@ func (s *queryService) callOperation(header http.Header, r *http.Request, c *cal
 
 // encodeResponse returns the XML body of a response. In EC2's protocol, the fields follow the request ID directly
 // below the root. The older Query protocol wraps them in an element, and puts the request ID last.
-func (s *queryService) encodeResponse(op *operation, c *call, out protoreflect.Message) []byte {
+func (s *queryService) encodeResponse(op *operation, c *callInfo, out protoreflect.Message) []byte {
 	var b bytes.Buffer
-	root := cmp.Or(shapeOf(out.Descriptor()).xmlRoot, op.name+"Response")
+	root := cmp.Or(messageShapeOf(out.Descriptor()).xmlRoot, op.name+"Response")
 	b.WriteString(xmlHeader)
 	b.WriteString("<" + root + xmlnsAttribute(s.protocol) + ">")
 	if s.protocol.GetKind() == awsv1.Protocol_KIND_EC2_QUERY {

@@ -278,7 +278,7 @@ func FuzzIAMQuery(f *testing.F) {
 			return
 		}
 		for method, m := range methods {
-			tree, bad := newForm(values)
+			tree, bad := newFormTree(values)
 			if bad != nil {
 				return
 			}
@@ -310,7 +310,7 @@ func FuzzEC2Query(f *testing.F) {
 			return
 		}
 		for _, m := range messages {
-			tree, bad := newForm(values)
+			tree, bad := newFormTree(values)
 			if bad != nil {
 				return
 			}

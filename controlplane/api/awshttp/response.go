@@ -33,8 +33,8 @@ func writeResponse(w http.ResponseWriter, status int, contentType string, body [
 	_, _ = w.Write(body)
 }
 
-// setServerHeaders turns header metadata of an RPC into HTTP headers.
-func setServerHeaders(header http.Header, md metadata.MD) {
+// copyMetadataToHeaders turns header metadata of an RPC into HTTP headers.
+func copyMetadataToHeaders(header http.Header, md metadata.MD) {
 	for _, key := range []string{envelope.Version, envelope.Warning} {
 		for _, value := range md.Get(key) {
 			header.Add(key, value)
@@ -44,7 +44,7 @@ func setServerHeaders(header http.Header, md metadata.MD) {
 
 // writeError answers with an error in the format of a protocol. The message of an
 // internal error is not sent: it goes to the log, with the request's id.
-func (g *Gateway) writeError(w http.ResponseWriter, r *http.Request, c *call, protocol *awsv1.Protocol, e *apierr.Error) {
+func (g *Gateway) writeError(w http.ResponseWriter, r *http.Request, c *callInfo, protocol *awsv1.Protocol, e *apierr.Error) {
 	status, code := e.Answer(protocol.GetKind())
 	message := e.Message
 	if e.Kind == apierr.KindInternal {

@@ -69,7 +69,7 @@ func (s *restService) findRoute(r *http.Request, query url.Values) (*route, []st
 
 func (s *restService) isXML() bool { return s.protocol.GetKind() == awsv1.Protocol_KIND_REST_XML }
 
-func (s *restService) serve(w http.ResponseWriter, r *http.Request, c *call, query url.Values, data []byte) {
+func (s *restService) serve(w http.ResponseWriter, r *http.Request, c *callInfo, query url.Values, data []byte) {
 	contentType := contentXML
 	if !s.isXML() {
 		contentType = contentJSON
@@ -80,7 +80,7 @@ func (s *restService) serve(w http.ResponseWriter, r *http.Request, c *call, que
 		s.g.writeError(w, r, c, s.protocol, err)
 		return
 	}
-	shape, status := shapeOf(out.Descriptor()), op.status
+	shape, status := messageShapeOf(out.Descriptor()), op.status
 	for _, m := range shape.headers {
 		if out.Has(m.desc) {
 			w.Header().Set(m.header, out.Get(m.desc).String())
@@ -93,7 +93,7 @@ func (s *restService) serve(w http.ResponseWriter, r *http.Request, c *call, que
 }
 
 func (s *restService) callOperation(
-	header http.Header, r *http.Request, c *call, query url.Values, data []byte,
+	header http.Header, r *http.Request, c *callInfo, query url.Values, data []byte,
 ) (*operation, protoreflect.Message, *apierr.Error) {
 	to, path := s.findRoute(r, query)
 	if to == nil {
@@ -112,7 +112,7 @@ func (s *restService) unmatchedRouteError(r *http.Request) *apierr.Error {
 	if name := s.model.Match(r); name != "" && s.operations[name] == nil {
 		return notImplementedError(name)
 	}
-	if other, name := s.g.matchUnimplementedSibling(r, s.protocol.GetSigningName()); other != nil {
+	if other, name := s.g.matchUnimplementedService(r, s.protocol.GetSigningName()); other != nil {
 		return apierr.Unsupported("Postern does not implement %s of %s%s", name, other.Name, forwardHint)
 	}
 	return s.unknownOperationErr
@@ -141,7 +141,7 @@ func (s *restService) decodeRequest(
 			return nil, err
 		}
 	}
-	for _, m := range shapeOf(in.Descriptor()).headers {
+	for _, m := range messageShapeOf(in.Descriptor()).headers {
 		if value := header.Get(m.header); value != "" {
 			in.Set(m.desc, protoreflect.ValueOfString(value))
 		}
@@ -176,7 +176,7 @@ func readQueryParameter(into protoreflect.Message, m *member, values []string) *
 
 // encodeResponse returns the encoded body of a response.
 func (s *restService) encodeResponse(op *operation, out protoreflect.Message) []byte {
-	shape := shapeOf(out.Descriptor())
+	shape := messageShapeOf(out.Descriptor())
 	switch {
 	case op.empty:
 		return nil

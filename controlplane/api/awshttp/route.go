@@ -37,7 +37,7 @@ func newRoute(m protoreflect.MethodDescriptor, op *operation) (*route, error) {
 			return nil, fmt.Errorf("%s: %s in its path is not a string field of the request", m.FullName(), s.Text)
 		}
 	}
-	in := shapeOf(m.Input())
+	in := messageShapeOf(m.Input())
 	r.query = slices.Clone(in.inQuery)
 	if r.Body != "*" {
 		if r.Body != "" {

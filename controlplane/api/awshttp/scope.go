@@ -15,9 +15,9 @@ import (
 	"github.com/posternhq/postern/internal/tracing"
 )
 
-// call holds what is known about a request before its operation is identified: the caller and the
+// callInfo holds what is known about a request before its operation is identified: the caller and the
 // credential scope.
-type call struct {
+type callInfo struct {
 	// service is the signing name, "" if the request is not signed.
 	service         string
 	accessKey       string
@@ -34,11 +34,11 @@ type call struct {
 	traceparent string
 }
 
-// newCall reads the credential scope of a request. It does not verify the
+// newCallInfo reads the credential scope of a request. It does not verify the
 // signature: that is up to Gateway.authenticate, and under auth "none" every
 // signature is accepted.
-func newCall(r *http.Request, query url.Values) (*call, *apierr.Error) {
-	c := &call{
+func newCallInfo(r *http.Request, query url.Values) (*callInfo, *apierr.Error) {
+	c := &callInfo{
 		account:     envelope.DefaultAccount,
 		region:      envelope.DefaultRegion,
 		requestID:   uuid.NewString(),
@@ -92,7 +92,7 @@ func parseCredentialScope(authorization string, query url.Values) (accessKey, re
 }
 
 // metadata returns the metadata that every RPC carries.
-func (c *call) metadata() metadata.MD {
+func (c *callInfo) metadata() metadata.MD {
 	md := metadata.MD{}
 	for _, pair := range [...][2]string{
 		{envelope.Account, c.account}, {envelope.Region, c.region}, {envelope.RequestID, c.requestID}, {envelope.Source, c.source},

@@ -99,7 +99,7 @@ type service interface {
 	// it. action is the Action parameter of a query protocol, and is "" before the body has been read.
 	matchesRequest(r *http.Request, action string) bool
 	// serve handles a request. values holds the parameters from its query string and its form body.
-	serve(w http.ResponseWriter, r *http.Request, c *call, values url.Values, data []byte)
+	serve(w http.ResponseWriter, r *http.Request, c *callInfo, values url.Values, data []byte)
 }
 
 // registerServices creates the service for each row.
@@ -159,7 +159,7 @@ func (g *Gateway) serviceForSignedRequest(name string, r *http.Request, action s
 		return nil
 	}
 	if len(all) > 1 {
-		if other, _ := g.matchUnimplementedSibling(r, name); other != nil {
+		if other, _ := g.matchUnimplementedService(r, name); other != nil {
 			// The first service reports the missing operations of its siblings.
 			return all[0]
 		}
@@ -170,9 +170,9 @@ func (g *Gateway) serviceForSignedRequest(name string, r *http.Request, action s
 	return all[0]
 }
 
-// matchUnimplementedSibling identifies a REST request for an AWS service that Postern lacks but that shares its signing name
+// matchUnimplementedService identifies a REST request for an AWS service that Postern lacks but that shares its signing name
 // with a service that Postern serves. It returns that service and the operation, or nil.
-func (g *Gateway) matchUnimplementedSibling(r *http.Request, name string) (*awsmodel.Service, string) {
+func (g *Gateway) matchUnimplementedService(r *http.Request, name string) (*awsmodel.Service, string) {
 	for _, s := range g.siblings[name] {
 		if operation := s.Match(r); operation != "" && g.partial[s.ID][operation] == nil {
 			return s, operation
@@ -195,7 +195,7 @@ func (g *Gateway) serviceForUnsignedRequest(r *http.Request, action string) serv
 }
 
 // dispatch hands a request to its service.
-func (g *Gateway) dispatch(w http.ResponseWriter, r *http.Request, c *call, protocol *awsv1.Protocol, values url.Values, data []byte) {
+func (g *Gateway) dispatch(w http.ResponseWriter, r *http.Request, c *callInfo, protocol *awsv1.Protocol, values url.Values, data []byte) {
 	action := values.Get("Action")
 	if c.service == "" {
 		g.serviceForUnsignedRequest(r, action).serve(w, r, c, values, data)
@@ -211,7 +211,7 @@ func (g *Gateway) dispatch(w http.ResponseWriter, r *http.Request, c *call, prot
 
 // errorProtocol returns the protocol in which to report an error for a request that is refused before its
 // service is known, or whose service Postern lacks.
-func (g *Gateway) errorProtocol(c *call, r *http.Request, query url.Values) *awsv1.Protocol {
+func (g *Gateway) errorProtocol(c *callInfo, r *http.Request, query url.Values) *awsv1.Protocol {
 	form := query.Has("Action") || isFormPost(r)
 	switch {
 	case len(g.services[c.service]) > 0:

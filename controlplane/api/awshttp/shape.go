@@ -11,9 +11,9 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// shape describes how a protobuf message is encoded in AWS's JSON, XML and query protocols. It lists the
+// messageShape describes how a protobuf message is encoded in AWS's JSON, XML and query protocols. It lists the
 // message's fields (members) with their names in each protocol.
-type shape struct {
+type messageShape struct {
 	// inner is set for a wrapper message, which has a single field and is encoded as that field alone. It
 	// is nil for other messages.
 	inner *member
@@ -34,7 +34,7 @@ type shape struct {
 
 // xmlMember returns the member with the name of an XML element, or nil if there is
 // none.
-func (s *shape) xmlMember(name string) *member {
+func (s *messageShape) xmlMember(name string) *member {
 	for _, m := range s.members {
 		if m.xml == name {
 			return m
@@ -63,15 +63,15 @@ type member struct {
 // nothing is ever dropped.
 var shapes sync.Map
 
-func shapeOf(desc protoreflect.MessageDescriptor) *shape {
+func messageShapeOf(desc protoreflect.MessageDescriptor) *messageShape {
 	if s, ok := shapes.Load(desc); ok {
-		return s.(*shape)
+		return s.(*messageShape)
 	}
-	s, _ := shapes.LoadOrStore(desc, newShape(desc))
-	return s.(*shape)
+	s, _ := shapes.LoadOrStore(desc, newMessageShape(desc))
+	return s.(*messageShape)
 }
 
-func newShape(desc protoreflect.MessageDescriptor) *shape {
+func newMessageShape(desc protoreflect.MessageDescriptor) *messageShape {
 	options, _ := proto.GetExtension(desc.Options(), awsv1.E_Shape).(*awsv1.Shape)
 	// Services of the Query protocol, such as IAM and STS, capitalize names in responses as they do in
 	// requests. EC2 does not.
@@ -79,7 +79,7 @@ func newShape(desc protoreflect.MessageDescriptor) *shape {
 	kind := protocol.GetKind()
 	older := kind == awsv1.Protocol_KIND_QUERY
 	fields := desc.Fields()
-	s := &shape{query: make(map[string]*member, fields.Len()), xmlRoot: options.GetXmlRoot()}
+	s := &messageShape{query: make(map[string]*member, fields.Len()), xmlRoot: options.GetXmlRoot()}
 	for i := range fields.Len() {
 		fd := fields.Get(i)
 		m, _ := proto.GetExtension(fd.Options(), awsv1.E_Member).(*awsv1.Member)
@@ -144,9 +144,9 @@ func protocolOfMessage(desc protoreflect.MessageDescriptor) *awsv1.Protocol {
 	return nil
 }
 
-// nullable reports whether the message is a wrapper around one optional value, not a list or map. Such a
+// isNullable reports whether the message is a wrapper around one optional value, not a list or map. Such a
 // message is encoded as JSON null when the value is unset.
-func (s *shape) nullable() bool {
+func (s *messageShape) isNullable() bool {
 	return s.inner != nil && !s.inner.desc.IsList() && !s.inner.desc.IsMap()
 }
 

@@ -21,7 +21,7 @@ func (g *Gateway) Forwards(service string) bool { return !g.Serves(service) && g
 // ServeAs serves a request that this node has built for one of Postern's own services. The request needs no
 // signature, because the node vouches for the access key. The key's policies still apply.
 func (g *Gateway) ServeAs(w http.ResponseWriter, r *http.Request, service, account, region, accessKeyID string) {
-	c := &call{
+	c := &callInfo{
 		service:   service,
 		accessKey: accessKeyID,
 		account:   account,

@@ -30,9 +30,9 @@ func TestLackingMembers(t *testing.T) {
 		constraint.SetLacking(owner, l.Field(), "x")
 		l.WantRefused(t, "gRPC", request)
 
-		lacking := shapeOf(owner.Descriptor()).unimplemented
+		lacking := messageShapeOf(owner.Descriptor()).unimplemented
 		m := lacking[slices.IndexFunc(lacking, func(m *member) bool { return m.desc == l.Field() })]
-		query, _ := newForm(url.Values{m.query + ".member.1.Type": {"x"}})
+		query, _ := newFormTree(url.Values{m.query + ".member.1.Type": {"x"}})
 		xml := fmt.Appendf(nil, "<%s><%s><A>x</A></%[2]s></%[1]s>", owner.Descriptor().Name(), m.xml)
 		for via, read := range map[string]func() *apierr.Error{
 			"JSON":    func() *apierr.Error { return readJSON(fmt.Appendf(nil, `{%q: {"A": 1}}`, m.json), owner) },

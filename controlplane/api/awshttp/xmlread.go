@@ -102,7 +102,7 @@ func (r *xmlReader) readStructure(start xml.StartElement, into protoreflect.Mess
 	if err := r.checkElement(start, depth); err != nil {
 		return err
 	}
-	s := shapeOf(into.Descriptor())
+	s := messageShapeOf(into.Descriptor())
 	seen := map[*member]bool{}
 	return r.forEachChild(start.Name.Local, func(t xml.StartElement) error {
 		m := s.xmlMember(t.Name.Local)
@@ -141,7 +141,7 @@ func (r *xmlReader) skipElement(start xml.StartElement, depth int) error {
 	for {
 		token, err := r.decoder.Token()
 		if err != nil {
-			return unexpectedEOF(err)
+			return eofToUnexpectedEOF(err)
 		}
 		switch t := token.(type) {
 		case xml.StartElement:
@@ -184,7 +184,7 @@ func (r *xmlReader) forEachChild(parent string, read func(xml.StartElement) erro
 	for {
 		token, err := r.decoder.Token()
 		if err != nil {
-			return unexpectedEOF(err)
+			return eofToUnexpectedEOF(err)
 		}
 		switch t := token.(type) {
 		case xml.StartElement:
@@ -201,7 +201,7 @@ func (r *xmlReader) forEachChild(parent string, read func(xml.StartElement) erro
 	}
 }
 
-func unexpectedEOF(err error) error {
+func eofToUnexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}
@@ -217,7 +217,7 @@ func (r *xmlReader) readScalar(start xml.StartElement, desc protoreflect.FieldDe
 	for {
 		token, err := r.decoder.Token()
 		if err != nil {
-			return protoreflect.Value{}, unexpectedEOF(err)
+			return protoreflect.Value{}, eofToUnexpectedEOF(err)
 		}
 		switch t := token.(type) {
 		case xml.CharData:

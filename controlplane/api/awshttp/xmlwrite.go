@@ -14,7 +14,7 @@ const xmlHeader = `<?xml version="1.0" encoding="UTF-8"?>` + "\n"
 // set. An empty list is written as an empty element, because EC2's clients treat an empty list differently
 // from a missing one. Lists that are marked as sparse are omitted when empty.
 func writeXML(b *bytes.Buffer, msg protoreflect.Message) {
-	s := shapeOf(msg.Descriptor())
+	s := messageShapeOf(msg.Descriptor())
 	for _, m := range s.members {
 		switch {
 		case m.desc.IsMap():

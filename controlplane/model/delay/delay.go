@@ -137,7 +137,7 @@ func (s Schedule) pending(effects []effect, v *state.View) (list []*adminv1.Pend
 			continue
 		}
 		p.DnsLeftMs = time.Duration(at-now).Milliseconds() + 1
-		if due, running := clock.Wall(time.Unix(0, at)); running {
+		if due, running := clock.WallTimeOf(time.Unix(0, at)); running {
 			p.LeftMs = max(due.Sub(wall), 0).Milliseconds() + 1
 		}
 	}

@@ -64,7 +64,7 @@ func BalancerAt(v *state.View, at Interface) *Balancer {
 
 func balancersIn(v *state.View, vpc string) []*statev1.Record {
 	type key string
-	return state.Memo(v, key(vpc), func(v *state.View) []*statev1.Record {
+	return state.Memoize(v, key(vpc), func(v *state.View) []*statev1.Record {
 		return v.Where(statev1.Type_TYPE_LOAD_BALANCER, func(r *statev1.Record) bool {
 			return r.GetLoadBalancer().GetBalancer().GetVpcId() == vpc
 		})

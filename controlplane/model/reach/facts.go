@@ -31,7 +31,7 @@ func Topology(v *state.View) *topology.Network {
 // VPCFacts returns the facts about a VPC, or nil if it does not exist.
 func VPCFacts(v *state.View, id string) *edgev1.VpcNetwork {
 	type key string
-	return state.Memo(v, key(id), func(v *state.View) *edgev1.VpcNetwork {
+	return state.Memoize(v, key(id), func(v *state.View) *edgev1.VpcNetwork {
 		vpc := v.Find(statev1.Type_TYPE_VPC, "", id)
 		if vpc == nil {
 			return nil
@@ -148,7 +148,7 @@ func addPrefixList(v *state.View, vpc state.Key, id string, lists map[string]*ed
 
 func peeringsOf(v *state.View, vpc state.Key) map[string]*edgev1.Peering {
 	type key state.Key
-	return state.Memo(v, key(vpc), func(v *state.View) map[string]*edgev1.Peering {
+	return state.Memoize(v, key(vpc), func(v *state.View) map[string]*edgev1.Peering {
 		all := map[string]*edgev1.Peering{}
 		for _, r := range v.Where(statev1.Type_TYPE_VPC_PEERING_CONNECTION, func(r *statev1.Record) bool {
 			return r.GetKey().GetAccount() == vpc.Account && otherEnd(r.GetVpcPeeringConnection(), vpc.ID) != ""

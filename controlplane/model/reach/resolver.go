@@ -65,7 +65,7 @@ func isVacant(v *state.View, senders []Interface, target string) bool {
 // IsAssigned reports whether the cluster has assigned an address to a simulated resource.
 func IsAssigned(v *state.View, address netip.Addr) bool {
 	type key struct{}
-	return slices.Contains(state.Memo(v, key{}, state.AssignedAddresses), address.Unmap().WithZone("").String())
+	return slices.Contains(state.Memoize(v, key{}, state.AssignedAddresses), address.Unmap().WithZone("").String())
 }
 
 func beside(k state.Key, t statev1.Type, id string) state.Key {

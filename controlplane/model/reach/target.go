@@ -103,7 +103,7 @@ func (b *Balancer) findTarget(node Interface, address string) (Interface, bool) 
 // interfacesWith returns the network interfaces of all VPCs that have an address.
 func interfacesWith(v *state.View, address string) []*statev1.Record {
 	type key string
-	return state.Memo(v, key(address), func(v *state.View) []*statev1.Record {
+	return state.Memoize(v, key(address), func(v *state.View) []*statev1.Record {
 		return v.Where(statev1.Type_TYPE_NETWORK_INTERFACE, func(r *statev1.Record) bool {
 			return r.GetNetworkInterface().GetPrivateIpAddress() == address
 		})
@@ -153,7 +153,7 @@ func IsStopped(v *state.View, instance string) bool {
 // apiEndpointOf returns the id of the endpoint for execute-api that owns a network interface, or "".
 func apiEndpointOf(v *state.View, eni string) string {
 	type key string
-	return state.Memo(v, key(eni), func(v *state.View) string {
+	return state.Memoize(v, key(eni), func(v *state.View) string {
 		owners := v.Where(statev1.Type_TYPE_VPC_ENDPOINT, func(r *statev1.Record) bool {
 			e := r.GetVpcEndpoint().GetEndpoint()
 			return slices.Contains(e.GetNetworkInterfaceIds(), eni) && strings.HasSuffix(e.GetServiceName(), ".execute-api")

@@ -13,7 +13,7 @@ import (
 // GatewayFacts returns the facts about a transit gateway, or nil if it does not exist.
 func GatewayFacts(v *state.View, id string) *edgev1.TransitGateway {
 	type key string
-	return state.Memo(v, key(id), func(v *state.View) *edgev1.TransitGateway {
+	return state.Memoize(v, key(id), func(v *state.View) *edgev1.TransitGateway {
 		g := FindGateway(v, "", id)
 		if g.Record == nil {
 			return nil
@@ -64,7 +64,7 @@ func (g Gateway) tableFacts(t *statev1.TransitGatewayRouteTable) *edgev1.Transit
 // gatewaysOf returns the sorted IDs of the transit gateways to which a VPC has an available attachment.
 func gatewaysOf(v *state.View, vpc string) []string {
 	type key string
-	return state.Memo(v, key(vpc), func(v *state.View) []string {
+	return state.Memoize(v, key(vpc), func(v *state.View) []string {
 		var ids []string
 		for _, r := range v.Where(statev1.Type_TYPE_TRANSIT_GATEWAY_ATTACHMENT, func(r *statev1.Record) bool {
 			a := r.GetTransitGatewayAttachment()

@@ -165,13 +165,13 @@ func summary(d *acmv1.CertificateDetail) *acmv1.CertificateSummary {
 }
 
 func (s *server) DeleteCertificate(ctx context.Context, req *acmv1.DeleteCertificateRequest) (*acmv1.DeleteCertificateResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(find, req.GetCertificateArn(), func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(find, req.GetCertificateArn(), func(
 		v *state.View, _ service.Caller, r *statev1.Record,
 	) (*service.Decision[*acmv1.DeleteCertificateResponse], error) {
 		if users := s.describe(v, r).GetInUseBy(); len(users) > 0 {
 			return nil, apierr.Conflict("Certificate %s is in use by %s.", req.GetCertificateArn(), strings.Join(users, ", "))
 		}
-		return service.Decided(service.Removed(r), &acmv1.DeleteCertificateResponse{}), nil
+		return service.NewDecision(service.Removed(r), &acmv1.DeleteCertificateResponse{}), nil
 	}))
 }
 

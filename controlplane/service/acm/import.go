@@ -75,7 +75,7 @@ func (s *server) store(
 	if before != nil {
 		txn = service.Replaced(before, stored)
 	}
-	return service.Decided(txn, &acmv1.ImportCertificateResponse{CertificateArn: d.CertificateArn}), nil
+	return service.NewDecision(txn, &acmv1.ImportCertificateResponse{CertificateArn: d.CertificateArn}), nil
 }
 
 // keyAlgorithm returns AWS's name for the type of a certificate's key, or "" if AWS does not accept the type.

@@ -54,7 +54,7 @@ func (s *server) request(
 	key := c.Key(statev1.Type_TYPE_ACM_CERTIFICATE, id)
 	answer := &acmv1.RequestCertificateResponse{CertificateArn: new(arnOf(key))}
 	if v.Get(key) != nil {
-		return service.Decided(nil, answer), nil
+		return service.NewDecision(nil, answer), nil
 	}
 	chain, leaf, err := s.issue(names)
 	if err != nil {
@@ -78,7 +78,7 @@ func (s *server) request(
 		d.Type = new(requested)
 		d.DomainValidationOptions = validations(c.Account, names, cmp.Or(req.GetValidationMethod(), "EMAIL"))
 	}
-	return service.Decided(service.Added(key, &statev1.AcmCertificate{Detail: d, Tags: tags, Chain: chain}), answer, warnings...), nil
+	return service.NewDecision(service.Added(key, &statev1.AcmCertificate{Detail: d, Tags: tags, Chain: chain}), answer, warnings...), nil
 }
 
 func arnOf(key state.Key) string {

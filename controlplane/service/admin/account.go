@@ -47,7 +47,7 @@ func (a *server) CreateAccount(ctx context.Context, req *adminv1.CreateAccountRe
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &adminv1.CreateAccountResponse{
+		return service.NewDecision(txn, &adminv1.CreateAccountResponse{
 			AccessKeyId:     account.GetAccessKeyIds()[0],
 			SecretAccessKey: secret,
 			Account: &adminv1.Account{

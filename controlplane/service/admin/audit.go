@@ -25,7 +25,7 @@ const (
 // it would otherwise have no event. If writing the event fails, note only logs the error.
 func (a *server) note(ctx context.Context) {
 	txn := &statev1.Txn{}
-	txn.Audit = service.AuditOf(ctx, a.cfg.Config, a.cfg.Cluster.StaleView(), txn)
+	txn.Audit = service.AuditEventFor(ctx, a.cfg.Config, a.cfg.Cluster.StaleView(), txn)
 	if _, err := a.cfg.Cluster.Propose(context.WithoutCancel(ctx), txn); err != nil {
 		a.cfg.Logger.Error("can't write the audit event of a membership change",
 			"operation", txn.Audit.GetOperation(), "principal", txn.Audit.GetPrincipal(), "error", err)
@@ -70,7 +70,7 @@ func (a *server) ListAuditEvents(ctx context.Context, req *adminv1.ListAuditEven
 			return nil, err
 		}
 		v = next
-		if err := service.CheckKey(ctx, a.cfg.Config, v); err != nil {
+		if err := service.CheckAccessKey(ctx, a.cfg.Config, v); err != nil {
 			return nil, err
 		}
 	}
@@ -82,9 +82,9 @@ func auditPage(v *state.View, req *adminv1.ListAuditEventsRequest) *adminv1.List
 	answer := &adminv1.ListAuditEventsResponse{}
 	after := req.GetAfter()
 	if req.GetNewest() {
-		after = max(after, v.BeforeAudits(limit))
+		after = max(after, v.AuditIDBeforeNewest(limit))
 	}
-	for r := range v.After(state.Key{Type: statev1.Type_TYPE_AUDIT_EVENT, ID: after}) {
+	for r := range v.RecordsAfter(state.Key{Type: statev1.Type_TYPE_AUDIT_EVENT, ID: after}) {
 		if r.GetAuditEvent().GetTimeUnixNano() < req.GetSinceUnixNano() {
 			continue
 		}

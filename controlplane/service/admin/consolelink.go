@@ -38,7 +38,7 @@ func (a *server) CreateConsoleLink(ctx context.Context, req *adminv1.CreateConso
 		key := linkKey(c.AccessKeyID)
 		token := c.AccessKeyID + "." + rand.Text()
 		end := a.cfg.Now().Add(linkLife).Unix()
-		return service.Decided(&statev1.Txn{
+		return service.NewDecision(&statev1.Txn{
 			Guards: []*statev1.Guard{{Key: key.Proto(), ModifyIndex: v.Get(key).GetModifyIndex()}},
 			Puts: []*statev1.Record{{Key: key.Proto(), Value: &statev1.Record_Token{Token: &statev1.Token{
 				Operation: "console-link", Fingerprint: identity.HashToken(token), ExpiresAt: end,
@@ -58,6 +58,6 @@ func (a *server) UseConsoleLink(ctx context.Context, req *adminv1.UseConsoleLink
 			return nil, apierr.NotFound(
 				"This link has been used, replaced by a newer one, or is older than a minute. `postern console` makes another one")
 		}
-		return service.Decided(service.Removed(link), &adminv1.UseConsoleLinkResponse{}), nil
+		return service.NewDecision(service.Removed(link), &adminv1.UseConsoleLinkResponse{}), nil
 	})
 }

@@ -80,7 +80,7 @@ func (a *server) listChanges(
 		switch change := f.record.GetDnsChange(); {
 		case change.GetSpent():
 			spent[change.GetId()] = true
-		case change.GetReorderedAt() != 0 && !propagation.AllSettled(change, now):
+		case change.GetReorderedAt() != 0 && !propagation.IsSettledEverywhere(change, now):
 			reordered = append(reordered, change)
 		}
 	}
@@ -102,14 +102,14 @@ func changeStatus(r *statev1.Record, clock propagation.Clock, now time.Time) *ad
 			s.Removed = append(s.Removed, record.GetName())
 		}
 	}
-	if insync, ok := propagation.Insync(change); change.GetSpent() || ok && !insync.After(now) {
+	if insync, ok := propagation.InSyncAt(change); change.GetSpent() || ok && !insync.After(now) {
 		s.Status = "INSYNC"
 	}
 	for authority := range propagation.Authorities {
-		i := &adminv1.AuthorityInstant{Place: propagation.PlaceOf(authority)}
-		if instant, ok := propagation.Instant(change, authority); ok {
+		i := &adminv1.AuthorityInstant{Place: propagation.AuthorityName(authority)}
+		if instant, ok := propagation.VisibleAt(change, authority); ok {
 			i.DnsUnixNano, i.Visible = instant.UnixNano(), !instant.After(now)
-			if wall, ok := clock.Wall(instant); ok {
+			if wall, ok := clock.WallTimeOf(instant); ok {
 				i.WallUnixNano = wall.UnixNano()
 			}
 		} else {

@@ -55,7 +55,7 @@ func (a *server) SetDnsFault(ctx context.Context, req *adminv1.SetDnsFaultReques
 		for r := range v.All(statev1.Type_TYPE_DNS_FAULT) {
 			switch {
 			case r.GetDnsFault().GetId() == f.GetId():
-			case propagation.InForce(r.GetDnsFault(), now.UnixNano()):
+			case propagation.IsFaultActive(r.GetDnsFault(), now.UnixNano()):
 				inForce++
 			default:
 				forget(txn, r)
@@ -98,7 +98,7 @@ func (a *server) ClearDnsFaults(ctx context.Context, req *adminv1.ClearDnsFaults
 		txn := &statev1.Txn{}
 		for r := range v.All(statev1.Type_TYPE_DNS_FAULT) {
 			f := r.GetDnsFault()
-			over := !propagation.InForce(f, now)
+			over := !propagation.IsFaultActive(f, now)
 			if !over && !req.GetAll() && !wanted[f.GetId()] {
 				continue
 			}
@@ -147,7 +147,7 @@ func canonical(name string) string {
 func faultsInForce(v *state.View, now time.Time) []*adminv1.DnsFault {
 	var out []*adminv1.DnsFault
 	for _, f := range dnschange.Faults(v) {
-		if propagation.InForce(f, now.UnixNano()) {
+		if propagation.IsFaultActive(f, now.UnixNano()) {
 			out = append(out, faultAnswer(f))
 		}
 	}

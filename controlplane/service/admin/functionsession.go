@@ -29,7 +29,7 @@ func (a *server) EnsureFunctionSession(
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, response), nil
+		return service.NewDecision(txn, response), nil
 	})
 }
 

@@ -28,6 +28,6 @@ func (a *server) CreateInstanceSession(
 			return nil, err
 		}
 		response, txn, err := iam.InstanceSession(a.cfg.Config, v, instance)
-		return service.Decided(txn, response), err
+		return service.NewDecision(txn, response), err
 	})
 }

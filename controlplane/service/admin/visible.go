@@ -73,7 +73,7 @@ func visibleEvents(full *adminv1.ListAuditEventsResponse, account string) *admin
 func visibleChanges(v *state.View, changes []*adminv1.DnsChangeStatus, account string) []*adminv1.DnsChangeStatus {
 	return slices.DeleteFunc(changes, func(change *adminv1.DnsChangeStatus) bool {
 		var writers []string
-		for r := range v.After(state.Key{Type: statev1.Type_TYPE_AUDIT_EVENT, ID: fmt.Sprintf("%020d", change.GetIndex())}) {
+		for r := range v.RecordsAfter(state.Key{Type: statev1.Type_TYPE_AUDIT_EVENT, ID: fmt.Sprintf("%020d", change.GetIndex())}) {
 			if r.GetCreateIndex() != change.GetIndex() {
 				break
 			}

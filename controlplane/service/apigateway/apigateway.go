@@ -45,7 +45,7 @@ const (
 // decided returns a Decision that responds with the saved object m. It adds a warning for each setting in m
 // that has no effect in Postern or is probably an error.
 func decided[M proto.Message](txn *statev1.Txn, m M, warnings ...string) *service.Decision[M] {
-	return service.Decided(txn, m, slices.Concat(gaps.In(m), doubts.In(m), warnings)...)
+	return service.NewDecision(txn, m, slices.Concat(gaps.In(m), doubts.In(m), warnings)...)
 }
 
 // restAPI is a REST API together with its record, the View that it was read from, and the caller.

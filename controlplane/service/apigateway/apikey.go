@@ -197,7 +197,7 @@ func (s *server) GetApiKeys(ctx context.Context, req *apigatewayv1.GetApiKeysReq
 		return nil, err
 	}
 	who := service.CallerOf(ctx)
-	refs := slices.Collect(v.Refs(statev1.Type_TYPE_API_KEY, who.Account, who.Region, ""))
+	refs := slices.Collect(v.ListRefs(statev1.Type_TYPE_API_KEY, who.Account, who.Region, ""))
 	if req.GetName() != "" || req.GetCustomerId() != "" {
 		refs = slices.DeleteFunc(refs, func(r state.Ref) bool {
 			m := r.Read().GetApiKey().GetKey()
@@ -220,7 +220,7 @@ func (s *server) GetApiKeys(ctx context.Context, req *apigatewayv1.GetApiKeysReq
 }
 
 func (s *server) DeleteApiKey(ctx context.Context, req *apigatewayv1.DeleteApiKeyRequest) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findAPIKey, req.GetApiKey(), func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(findAPIKey, req.GetApiKey(), func(
 		v *state.View, who service.Caller, r *statev1.Record,
 	) (*service.Decision[*apigatewayv1.Empty], error) {
 		txn := &statev1.Txn{
@@ -230,12 +230,12 @@ func (s *server) DeleteApiKey(ctx context.Context, req *apigatewayv1.DeleteApiKe
 		for _, plan := range ownedBy(v, who, statev1.Type_TYPE_USAGE_PLAN, "") {
 			txn.Deletes = append(txn.Deletes, planKeyRecords(v, who, plan.GetKey().GetId(), r.GetKey().GetId())...)
 		}
-		return service.Decided(txn, &apigatewayv1.Empty{}), nil
+		return service.NewDecision(txn, &apigatewayv1.Empty{}), nil
 	}))
 }
 
 func (s *server) UpdateApiKey(ctx context.Context, req *apigatewayv1.UpdateApiKeyRequest) (*apigatewayv1.ApiKey, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findAPIKey, req.GetApiKey(), func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(findAPIKey, req.GetApiKey(), func(
 		v *state.View, who service.Caller, r *statev1.Record,
 	) (*service.Decision[*apigatewayv1.ApiKey], error) {
 		before := r.GetApiKey()

@@ -200,7 +200,7 @@ func (s *server) DeleteBasePathMapping(ctx context.Context, req *apigatewayv1.De
 		}
 		txn := d.change()
 		txn.Deletes = append(txn.Deletes, r.Key)
-		return service.Decided(txn, &apigatewayv1.Empty{}), nil
+		return service.NewDecision(txn, &apigatewayv1.Empty{}), nil
 	}))
 }
 

@@ -124,7 +124,7 @@ func (s *server) GetClientCertificates(
 func (s *server) DeleteClientCertificate(
 	ctx context.Context, req *apigatewayv1.DeleteClientCertificateRequest,
 ) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findClientCertificate, req.GetClientCertificateId(), func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(findClientCertificate, req.GetClientCertificateId(), func(
 		v *state.View, who service.Caller, r *statev1.Record,
 	) (*service.Decision[*apigatewayv1.Empty], error) {
 		for _, stage := range ownedBy(v, who, statev1.Type_TYPE_STAGE, "") {
@@ -134,14 +134,14 @@ func (s *server) DeleteClientCertificate(
 					req.GetClientCertificateId(), stage.GetKey().GetId())
 			}
 		}
-		return service.Decided(service.Removed(r), &apigatewayv1.Empty{}), nil
+		return service.NewDecision(service.Removed(r), &apigatewayv1.Empty{}), nil
 	}))
 }
 
 func (s *server) UpdateClientCertificate(
 	ctx context.Context, req *apigatewayv1.UpdateClientCertificateRequest,
 ) (*apigatewayv1.ClientCertificate, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findClientCertificate, req.GetClientCertificateId(), func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(findClientCertificate, req.GetClientCertificateId(), func(
 		v *state.View, who service.Caller, r *statev1.Record,
 	) (*service.Decision[*apigatewayv1.ClientCertificate], error) {
 		after, err := clientCertificatePatch.apply(r.GetClientCertificate().GetCertificate(), req.GetPatchOperations())

@@ -118,6 +118,6 @@ func (c collection[M]) delete(
 		if err := used(a, c.value(r)); err != nil {
 			return nil, err
 		}
-		return service.Decided(a.remove(r), &apigatewayv1.Empty{}), nil
+		return service.NewDecision(a.remove(r), &apigatewayv1.Empty{}), nil
 	}))
 }

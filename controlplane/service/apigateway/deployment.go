@@ -206,7 +206,7 @@ func (s *server) GetDeployments(
 	if err != nil {
 		return nil, err
 	}
-	all := slices.Collect(a.view.Refs(statev1.Type_TYPE_DEPLOYMENT, a.who.Account, a.who.Region, a.GetId()+"/"))
+	all := slices.Collect(a.view.ListRefs(statev1.Type_TYPE_DEPLOYMENT, a.who.Account, a.who.Region, a.GetId()+"/"))
 	refs, position, err := listPage(all, func(r state.Ref) string { return ordinal(r.CreateIndex, r.Key.ID) }, req.Limit, req.Position)
 	if err != nil {
 		return nil, err

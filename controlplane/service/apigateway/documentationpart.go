@@ -116,7 +116,7 @@ func (s *server) DeleteDocumentationPart(
 		if r == nil {
 			return nil, errNoDocumentationPart()
 		}
-		return service.Decided(a.remove(r), &apigatewayv1.Empty{}), nil
+		return service.NewDecision(a.remove(r), &apigatewayv1.Empty{}), nil
 	}))
 }
 

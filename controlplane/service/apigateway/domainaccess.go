@@ -220,7 +220,7 @@ func (s *server) removeAccess(
 		if d, err := domainByARN(v, who.Region, r.GetDomainNameAccessAssociation().GetAssociation().GetDomainNameArn()); err == nil {
 			touch(txn, d.record)
 		}
-		return service.Decided(txn, &apigatewayv1.Empty{}), nil
+		return service.NewDecision(txn, &apigatewayv1.Empty{}), nil
 	})
 }
 

@@ -356,7 +356,7 @@ func (s *server) DeleteDomainName(ctx context.Context, req *apigatewayv1.DeleteD
 			txn.Deletes = append(txn.Deletes, reservation(who.Region, id).Proto())
 		}
 		txn.Puts = append(txn.Puts, s.changes.OfDomain(d.view, d.DomainName, nil, state.KeyOf(d.record.Key))...)
-		return service.Decided(txn, &apigatewayv1.Empty{}), nil
+		return service.NewDecision(txn, &apigatewayv1.Empty{}), nil
 	}))
 }
 

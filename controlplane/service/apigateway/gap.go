@@ -39,14 +39,14 @@ var gaps = service.NewGaps(service.GapRows{
 	},
 		"securityPolicy: "+anyTLS),
 
-	"postern.apigateway.v1.Model.schema": service.Gap(func(m *apigatewayv1.Model) string {
+	"postern.apigateway.v1.Model.schema": service.GapFunc(func(m *apigatewayv1.Model) string {
 		if unknown := schema.Unknown(m.GetSchema()); len(unknown) > 0 {
 			return "schema: draft 4 has no " + strings.Join(unknown, ", ") + ": bodies are not checked for that"
 		}
 		return ""
 	}),
 
-	"postern.apigateway.v1.Integration.type": service.Gap(func(in *apigatewayv1.Integration) string {
+	"postern.apigateway.v1.Integration.type": service.GapFunc(func(in *apigatewayv1.Integration) string {
 		if _, function := lambda.ARNOf(in.GetUri()); !function && in.GetType() == integrationAWSProxy {
 			return "integration type AWS_PROXY: only Lambda functions can be called: calls get 500"
 		}
@@ -83,10 +83,10 @@ var gaps = service.NewGaps(service.GapRows{
 // warnings are returned when a template is saved or imported, but not on deployment, because parsing all of
 // an API's templates again would take too long.
 var doubts = service.NewGaps(service.GapRows{
-	"postern.apigateway.v1.Integration.request_templates": service.Gap(func(in *apigatewayv1.Integration) string {
+	"postern.apigateway.v1.Integration.request_templates": service.GapFunc(func(in *apigatewayv1.Integration) string {
 		return doubtful("requestTemplates", in.GetRequestTemplates().GetEntries())
 	}),
-	"postern.apigateway.v1.IntegrationResponse.response_templates": service.Gap(func(r *apigatewayv1.IntegrationResponse) string {
+	"postern.apigateway.v1.IntegrationResponse.response_templates": service.GapFunc(func(r *apigatewayv1.IntegrationResponse) string {
 		return doubtful("responseTemplates", r.GetResponseTemplates().GetEntries())
 	}),
 })
@@ -162,7 +162,7 @@ func servedSince(a *restAPI, before, after *apigatewayv1.Stage) []*statev1.Deplo
 
 // addResource searches a resource's methods for settings that Postern does not implement, and adds them to
 // f.
-func addResource(f *service.FoundGaps, r *apigatewayv1.Resource) {
+func addResource(f *service.GapSearch, r *apigatewayv1.Resource) {
 	for _, verb := range slices.Sorted(maps.Keys(r.GetResourceMethods())) {
 		f.Add(verb+" "+r.GetPath(), r.GetResourceMethods()[verb])
 	}

@@ -184,7 +184,7 @@ func (s *server) DeleteGatewayResponse(ctx context.Context, req *apigatewayv1.De
 		if record == nil {
 			return nil, apierr.NotFound("Gateway response type not defined on api")
 		}
-		return service.Decided(a.remove(record), &apigatewayv1.Empty{}), nil
+		return service.NewDecision(a.remove(record), &apigatewayv1.Empty{}), nil
 	}))
 }
 

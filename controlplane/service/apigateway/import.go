@@ -53,7 +53,7 @@ func (s *server) ImportRestApi(ctx context.Context, req *apigatewayv1.ImportRest
 			Puts:   append(i.records(id), state.NewRecord(key, a)),
 		}
 		s.rename(txn, v, nil, a, key)
-		return service.Decided(txn, answerAPI(i.answer(a), false), i.warnings()...), nil
+		return service.NewDecision(txn, answerAPI(i.answer(a), false), i.warnings()...), nil
 	})
 }
 
@@ -118,7 +118,7 @@ func (s *server) PutRestApi(ctx context.Context, req *apigatewayv1.PutRestApiReq
 		if err := i.result(req.GetFailOnWarnings()); err != nil {
 			return nil, err
 		}
-		return service.Decided(s.replace(before, a, i.records(a.GetId())), answerAPI(i.answer(a), true), i.warnings()...), nil
+		return service.NewDecision(s.replace(before, a, i.records(a.GetId())), answerAPI(i.answer(a), true), i.warnings()...), nil
 	})
 }
 

@@ -97,7 +97,7 @@ func (i *imported) check(before *apigatewayv1.RestApi) {
 		if !validity.IsModelName(m.GetName()) {
 			i.fail(m, "Unable to create model for '%s': Model name must be alphanumeric: %s", m.GetName(), m.GetName())
 		} else if err := checkSchema(models, m); err != nil {
-			i.fail(m, "Unable to create model for '%s': %s: %s", m.GetName(), reason(err), strings.Join(service.Explanation(err), "; "))
+			i.fail(m, "Unable to create model for '%s': %s: %s", m.GetName(), reason(err), strings.Join(service.WarningsOf(err), "; "))
 		}
 	}
 	for _, m := range read.GetAuthorizers() {
@@ -143,7 +143,7 @@ func (i *imported) checkSettings(a *restAPI, before, read *apigatewayv1.RestApi)
 	}
 	doc, err := setPolicy(i.view, dnschange.Now(i.s.cfg, i.view), a.RestApi, read.GetPolicy(), i.who)
 	if err != nil {
-		i.fail(read, "%s", strings.Join(append([]string{reason(err)}, service.Explanation(err)...), " "))
+		i.fail(read, "%s", strings.Join(append([]string{reason(err)}, service.WarningsOf(err)...), " "))
 	}
 	i.policy = policyWarnings(a.RestApi, doc, i.who)
 }

@@ -71,9 +71,9 @@ type editCandidate struct {
 // to a stage therefore come last.
 func editCandidates(v *state.View, who service.Caller) []editCandidate {
 	var likely, unlikely []editCandidate
-	for api := range v.Refs(statev1.Type_TYPE_REST_API, who.Account, who.Region, "") {
+	for api := range v.ListRefs(statev1.Type_TYPE_REST_API, who.Account, who.Region, "") {
 		id := api.Key.ID
-		stages := slices.Collect(v.Refs(statev1.Type_TYPE_STAGE, who.Account, who.Region, id+"/"))
+		stages := slices.Collect(v.ListRefs(statev1.Type_TYPE_STAGE, who.Account, who.Region, id+"/"))
 		if len(stages) == 0 {
 			likely = append(likely, editCandidate{api: id, written: api.ModifyIndex})
 		}
@@ -83,7 +83,7 @@ func editCandidates(v *state.View, who service.Caller) []editCandidate {
 		}
 		for _, ref := range stages {
 			stage := ref.Read().GetStage()
-			for d := range v.Refs(statev1.Type_TYPE_DEPLOYMENT, who.Account, who.Region, id+"/"+stage.GetDeploymentId()) {
+			for d := range v.ListRefs(statev1.Type_TYPE_DEPLOYMENT, who.Account, who.Region, id+"/"+stage.GetDeploymentId()) {
 				if d.CreateIndex < api.ModifyIndex {
 					*list = append(*list, editCandidate{id, stage.GetStageName(), stage.GetDeploymentId(), api.ModifyIndex})
 				}

@@ -189,7 +189,7 @@ func (s *server) DeleteResource(ctx context.Context, req *apigatewayv1.DeleteRes
 				gone = append(gone, r)
 			}
 		}
-		return service.Decided(a.remove(gone...), &apigatewayv1.Empty{}), nil
+		return service.NewDecision(a.remove(gone...), &apigatewayv1.Empty{}), nil
 	})
 	return service.Change(ctx, s.cfg, req, decide)
 }

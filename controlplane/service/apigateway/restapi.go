@@ -341,7 +341,7 @@ func (s *server) DeleteRestApi(ctx context.Context, req *apigatewayv1.DeleteRest
 		}
 		a.closeStages(txn, "")
 		s.rename(txn, a.view, a.RestApi, nil, state.KeyOf(a.record.Key))
-		return service.Decided(txn, &apigatewayv1.Empty{}), nil
+		return service.NewDecision(txn, &apigatewayv1.Empty{}), nil
 	}))
 }
 

@@ -52,7 +52,7 @@ func ServedDeployments(v *state.View, who service.Caller, apiID string) (served 
 
 // refTo finds a record without decoding it.
 func refTo(v *state.View, key state.Key) (state.Ref, bool) {
-	for r := range v.Refs(key.Type, key.Account, key.Region, key.ID) {
+	for r := range v.ListRefs(key.Type, key.Account, key.Region, key.ID) {
 		if r.Key == key {
 			return r, true
 		}

@@ -208,7 +208,7 @@ func (s *server) DeleteStage(ctx context.Context, req *apigatewayv1.DeleteStageR
 		}
 		txn := a.remove(r)
 		a.closeStages(txn, req.GetStageName())
-		return service.Decided(txn, &apigatewayv1.Empty{}), nil
+		return service.NewDecision(txn, &apigatewayv1.Empty{}), nil
 	}))
 }
 
@@ -220,7 +220,7 @@ func (s *server) FlushStageCache(ctx context.Context, req *apigatewayv1.FlushSta
 	) (*service.Decision[*apigatewayv1.Empty], error) {
 		stage := proto.CloneOf(r.GetStage())
 		stage.CacheFlushes++
-		return service.Decided(a.change(stages.record(a.who, a.GetId(), stage)), &apigatewayv1.Empty{}), nil
+		return service.NewDecision(a.change(stages.record(a.who, a.GetId(), stage)), &apigatewayv1.Empty{}), nil
 	}))
 }
 

@@ -451,10 +451,10 @@ func TestChangesKeepTheirFaults(t *testing.T) {
 	}
 	a.mock(a.root, "GET")
 	a.deploy("prod")
-	if c = find(); len(c.GetAttempts()) != 2 || propagation.Lost(c) {
-		t.Errorf("after a deployment: attempts %v, lost %v", c.GetAttempts(), propagation.Lost(c))
+	if c = find(); len(c.GetAttempts()) != 2 || propagation.IsLost(c) {
+		t.Errorf("after a deployment: attempts %v, lost %v", c.GetAttempts(), propagation.IsLost(c))
 	}
-	if _, ok := propagation.Settled(c, 1); !ok {
+	if _, ok := propagation.SettledAt(c, 1); !ok {
 		t.Error("the deployment leaves a reordered change open")
 	}
 }

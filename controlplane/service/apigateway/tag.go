@@ -147,7 +147,7 @@ func (s *server) UntagResource(ctx context.Context, req *apigatewayv1.UntagResou
 func (s *server) retag(
 	ctx context.Context, req proto.Message, arn string, change func(tags map[string]string),
 ) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findTagged, arn, func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(findTagged, arn, func(
 		v *state.View, who service.Caller, r *statev1.Record,
 	) (*service.Decision[*apigatewayv1.Empty], error) {
 		tags := make(map[string]string)
@@ -162,6 +162,6 @@ func (s *server) retag(
 		if id, _, ok := strings.Cut(r.GetKey().GetId(), "/"); ok && r.GetStage() != nil {
 			touch(txn, v.Get(who.Key(statev1.Type_TYPE_REST_API, id)))
 		}
-		return service.Decided(txn, &apigatewayv1.Empty{}), nil
+		return service.NewDecision(txn, &apigatewayv1.Empty{}), nil
 	}))
 }

@@ -88,6 +88,6 @@ func (s *server) FlushStageAuthorizersCache(
 	) (*service.Decision[*apigatewayv1.Empty], error) {
 		stage := proto.CloneOf(r.GetStage())
 		stage.AuthorizerFlushes++
-		return service.Decided(a.change(stages.record(a.who, a.GetId(), stage)), &apigatewayv1.Empty{}), nil
+		return service.NewDecision(a.change(stages.record(a.who, a.GetId(), stage)), &apigatewayv1.Empty{}), nil
 	}))
 }

@@ -400,11 +400,11 @@ func canonicalHeaders(req invocationRequest) map[string][]string {
 // spelling holds the header names of a test invocation as the caller spelled them.
 type spelling map[string]string
 
-// WrittenNames implements mapping.Spelling.
-func (s spelling) WrittenNames() map[string]string { return s }
+// OriginalHeaderNames implements mapping.Spelling.
+func (s spelling) OriginalHeaderNames() map[string]string { return s }
 
-// Known implements mapping.Spelling.
-func (spelling) Known() bool { return true }
+// HasOriginalHeaderNames implements mapping.Spelling.
+func (spelling) HasOriginalHeaderNames() bool { return true }
 
 // writtenNames returns the header names as the caller spelled them.
 func writtenNames(req invocationRequest) spelling {

@@ -284,7 +284,7 @@ func (s *server) GetUsagePlans(ctx context.Context, req *apigatewayv1.GetUsagePl
 }
 
 func (s *server) DeleteUsagePlan(ctx context.Context, req *apigatewayv1.DeleteUsagePlanRequest) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findUsagePlan, req.GetUsagePlanId(), func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(findUsagePlan, req.GetUsagePlanId(), func(
 		v *state.View, who service.Caller, r *statev1.Record,
 	) (*service.Decision[*apigatewayv1.Empty], error) {
 		id := req.GetUsagePlanId()
@@ -299,12 +299,12 @@ func (s *server) DeleteUsagePlan(ctx context.Context, req *apigatewayv1.DeleteUs
 				txn.Deletes = append(txn.Deletes, child.Key)
 			}
 		}
-		return service.Decided(txn, &apigatewayv1.Empty{}), nil
+		return service.NewDecision(txn, &apigatewayv1.Empty{}), nil
 	}))
 }
 
 func (s *server) UpdateUsagePlan(ctx context.Context, req *apigatewayv1.UpdateUsagePlanRequest) (*apigatewayv1.UsagePlan, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findUsagePlan, req.GetUsagePlanId(), func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(findUsagePlan, req.GetUsagePlanId(), func(
 		v *state.View, who service.Caller, r *statev1.Record,
 	) (*service.Decision[*apigatewayv1.UsagePlan], error) {
 		before := r.GetUsagePlan()

@@ -168,6 +168,6 @@ func (s *server) DeleteUsagePlanKey(ctx context.Context, req *apigatewayv1.Delet
 		}
 		txn := &statev1.Txn{Deletes: planKeyRecords(v, who, planID, keyID)}
 		touch(txn, plan)
-		return service.Decided(txn, &apigatewayv1.Empty{}), nil
+		return service.NewDecision(txn, &apigatewayv1.Empty{}), nil
 	})
 }

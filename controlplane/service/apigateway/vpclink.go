@@ -95,7 +95,7 @@ func (s *server) GetVpcLinks(ctx context.Context, req *apigatewayv1.GetVpcLinksR
 }
 
 func (s *server) UpdateVpcLink(ctx context.Context, req *apigatewayv1.UpdateVpcLinkRequest) (*apigatewayv1.VpcLink, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findVPCLink, req.GetVpcLinkId(), func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(findVPCLink, req.GetVpcLinkId(), func(
 		v *state.View, who service.Caller, r *statev1.Record,
 	) (*service.Decision[*apigatewayv1.VpcLink], error) {
 		after, err := vpcLinkPatch.apply(r.GetVpcLink(), req.GetPatchOperations())
@@ -115,13 +115,13 @@ var vpcLinkPatch = modernTable([]patchRow[*apigatewayv1.VpcLink]{
 })
 
 func (s *server) DeleteVpcLink(ctx context.Context, req *apigatewayv1.DeleteVpcLinkRequest) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findVPCLink, req.GetVpcLinkId(), func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(findVPCLink, req.GetVpcLinkId(), func(
 		v *state.View, who service.Caller, r *statev1.Record,
 	) (*service.Decision[*apigatewayv1.Empty], error) {
 		if err := CheckLinkUnused(v, who, req.GetVpcLinkId()); err != nil {
 			return nil, err
 		}
-		return service.Decided(service.Removed(r), &apigatewayv1.Empty{}), nil
+		return service.NewDecision(service.Removed(r), &apigatewayv1.Empty{}), nil
 	}))
 }
 

@@ -124,7 +124,7 @@ func (s *server) create(
 	answer := proto.CloneOf(link.GetLink())
 	answer.VpcLinkStatus = new("PENDING")
 	answer.VpcLinkStatusMessage = new("VPC link is provisioning ENIs")
-	return service.Decided(txn, answer), nil
+	return service.NewDecision(txn, answer), nil
 }
 
 // planOf returns the network interfaces that a new link needs.
@@ -134,7 +134,7 @@ func planOf(v *state.View, c service.Caller, req *apigatewayv2v1.CreateVpcLinkRe
 		return plan, apierr.BadRequest("SubnetIds must have 1 to %d subnets", maxSubnets)
 	}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(req.GetSubnetIds()))) {
-		subnet := service.Subnet(v, c, id)
+		subnet := service.FindSubnet(v, c, id)
 		switch {
 		case subnet == nil:
 			return plan, apierr.BadRequest("The subnet %s does not exist", id)
@@ -186,7 +186,7 @@ func (s *server) UpdateVpcLink(ctx context.Context, req *apigatewayv2v1.UpdateVp
 }
 
 func (s *server) DeleteVpcLink(ctx context.Context, req *apigatewayv2v1.DeleteVpcLinkRequest) (*apigatewayv2v1.Empty, error) {
-	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetVpcLinkId(), func(
+	return service.Change(ctx, s.cfg.Config, req, service.WithRecord(find, req.GetVpcLinkId(), func(
 		v *state.View, c service.Caller, r *statev1.Record,
 	) (*service.Decision[*apigatewayv2v1.Empty], error) {
 		if err := s.cfg.CheckUnused(v, c, req.GetVpcLinkId()); err != nil {
@@ -199,7 +199,7 @@ func (s *server) DeleteVpcLink(ctx context.Context, req *apigatewayv2v1.DeleteVp
 		}
 		txn.Guards = append(txn.Guards, service.Guard(r))
 		txn.Deletes = append(txn.Deletes, r.GetKey())
-		return service.Decided(txn, &apigatewayv2v1.Empty{}), nil
+		return service.NewDecision(txn, &apigatewayv2v1.Empty{}), nil
 	}))
 }
 

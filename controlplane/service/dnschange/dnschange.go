@@ -104,7 +104,7 @@ func (l *Ledger) Retry(v *state.View, key state.Key) []*statev1.Record {
 	for _, id := range l.underway(v, key, at) {
 		r := v.Get(state.Key{Type: statev1.Type_TYPE_DNS_CHANGE, ID: id})
 		c := r.GetDnsChange()
-		if c == nil || c.GetSpent() || propagation.AllSettled(c, at) || len(c.GetAttempts()) >= maxAttempts {
+		if c == nil || c.GetSpent() || propagation.IsSettledEverywhere(c, at) || len(c.GetAttempts()) >= maxAttempts {
 			continue
 		}
 		kicked := proto.CloneOf(r)

@@ -77,7 +77,7 @@ func orphans(v *state.View, wall time.Time) *statev1.Txn {
 		c := r.GetDnsChange()
 		n := len(c.GetAttempts())
 		if c.GetSpent() || n == 0 || n >= maxAttempts || now-c.GetAttempts()[n-1] < int64(orphanRetry) ||
-			propagation.Settles(c) || subjectExists(v, c) {
+			propagation.EventuallySettles(c) || subjectExists(v, c) {
 			continue
 		}
 		retried := proto.CloneOf(c)
@@ -107,7 +107,7 @@ type forgotten struct {
 }
 
 // forgettable returns the DNS changes that Forget must now garbage-collect, oldest first. No name server
-// will use these changes again (see propagation.Spent). Each is to be either marked as such or deleted.
+// will use these changes again (see propagation.ObsoleteChanges). Each is to be either marked as such or deleted.
 func forgettable(v *state.View, now time.Time) []forgotten {
 	var live []propagation.Committed
 	var spent []*statev1.Record
@@ -123,7 +123,7 @@ func forgettable(v *state.View, now time.Time) []forgotten {
 	// certain is a time on the simulated DNS clock that every machine has reached, even if its own clock is
 	// behind by skew.
 	certain := propagation.ClockOf(v.Settings().GetDnsClock()).Now(now.Add(-skew))
-	for _, c := range propagation.Spent(live, certain) {
+	for _, c := range propagation.ObsoleteChanges(live, certain) {
 		spent = append(spent, records[c.Change.GetId()])
 	}
 	slices.SortFunc(spent, func(a, b *statev1.Record) int {

@@ -53,7 +53,7 @@ func (l *Ledger) underway(v *state.View, api state.Key, now time.Time) (ids []st
 	defer l.mu.Unlock()
 	l.follow(v)
 	for id, c := range l.of[subject{api.Region, api.ID}] {
-		if propagation.AllSettled(c, now) {
+		if propagation.IsSettledEverywhere(c, now) {
 			l.drop(id)
 		} else {
 			ids = append(ids, id)
@@ -68,7 +68,7 @@ func (l *Ledger) underway(v *state.View, api state.Key, now time.Time) (ids []st
 // its amortized cost is O(1) per change.
 func (l *Ledger) tidy(now time.Time) {
 	for id, c := range l.pending {
-		if propagation.AllSettled(c, now) {
+		if propagation.IsSettledEverywhere(c, now) {
 			l.drop(id)
 		}
 	}

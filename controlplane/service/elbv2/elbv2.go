@@ -88,7 +88,7 @@ func change[A proto.Message](ctx context.Context, s *server, req proto.Message, 
 		if len(w.txn.Guards) == 0 {
 			w.txn = nil
 		}
-		return service.Decided(w.txn, answer, w.warnings...), err
+		return service.NewDecision(w.txn, answer, w.warnings...), err
 	})
 }
 

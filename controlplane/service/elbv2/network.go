@@ -54,7 +54,7 @@ func (w *write) subnets(b *statev1.LoadBalancer, ids []string, mappings []*elbv2
 
 func (w *write) subnet(m *elbv2v1.LoadBalancer, mapping *elbv2v1.SubnetMapping) (subnet, error) {
 	id := mapping.GetSubnetId()
-	found := service.Subnet(w.view, w.caller, id)
+	found := service.FindSubnet(w.view, w.caller, id)
 	if found == nil {
 		return subnet{}, refuse("SubnetNotFound", "The subnet ID '%s' is not valid", id)
 	}

@@ -139,7 +139,7 @@ func (s *server) CreateAccessKey(ctx context.Context, req *iamv1.CreateAccessKey
 			Guards: []*statev1.Guard{owner.guard, service.Absent(identity.AccessKeyKey(k.GetId()))},
 			Puts:   []*statev1.Record{owner.put(), accessKeyRecord(k)},
 		}
-		return service.Decided(txn, answer), nil
+		return service.NewDecision(txn, answer), nil
 	})
 }
 
@@ -206,6 +206,6 @@ func (s *server) changeKey(
 		txn := &statev1.Txn{Guards: []*statev1.Guard{owner.guard, service.Guard(r)}}
 		do(txn, owner, r)
 		txn.Puts = append(txn.Puts, owner.put())
-		return service.Decided(txn, &iamv1.EmptyResponse{}), nil
+		return service.NewDecision(txn, &iamv1.EmptyResponse{}), nil
 	})
 }

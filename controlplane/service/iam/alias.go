@@ -60,7 +60,7 @@ func (s *server) changeAlias(
 			return nil, err
 		}
 		txn.Puts = append(txn.Puts, accountRecord(a))
-		return service.Decided(txn, &iamv1.EmptyResponse{}), nil
+		return service.NewDecision(txn, &iamv1.EmptyResponse{}), nil
 	})
 }
 

@@ -79,7 +79,7 @@ func (s *sts) assumeRole(
 	if id := a.session.GetSourceIdentity(); id != "" {
 		answer.SourceIdentity = new(id)
 	}
-	return service.Decided(txn, answer), nil
+	return service.NewDecision(txn, answer), nil
 }
 
 // find looks up the role. If it does not exist, the answer is the same as for a

@@ -57,7 +57,7 @@ func checkTrust(document string) error {
 
 // checkTrusted rejects a trust policy that names a user or role that does not exist in its account.
 func checkTrusted(cfg service.Config, v *state.View, account, document string) error {
-	if unknown := service.Unnameable(cfg, v, account, document); len(unknown) > 0 {
+	if unknown := service.InvalidPrincipals(cfg, v, account, document); len(unknown) > 0 {
 		arn, _, _ := strings.Cut(unknown[0], ": ")
 		return apierr.New(apierr.KindInvalid, "MalformedPolicyDocument", `Invalid principal in policy: "AWS":"%s"`, arn)
 	}

@@ -229,7 +229,7 @@ func (s *server) change(
 			return nil, err
 		}
 		txn.Puts = append(txn.Puts, e.put())
-		return service.Decided(txn, &iamv1.EmptyResponse{}, warnings...), nil
+		return service.NewDecision(txn, &iamv1.EmptyResponse{}, warnings...), nil
 	})
 }
 
@@ -291,7 +291,7 @@ func (s *server) remove(ctx context.Context, req proto.Message, k *entityKind, n
 		if err := useBoundary(v, txn, e.account, e.permissions().GetBoundary(), ""); err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &iamv1.EmptyResponse{}), nil
+		return service.NewDecision(txn, &iamv1.EmptyResponse{}), nil
 	})
 }
 

@@ -24,7 +24,7 @@ func (s *server) CreateGroup(ctx context.Context, req *iamv1.CreateGroupRequest)
 		if err := groups.add(v, txn, e); err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &iamv1.CreateGroupResponse{Group: shownGroup(e)}), nil
+		return service.NewDecision(txn, &iamv1.CreateGroupResponse{Group: shownGroup(e)}), nil
 	})
 }
 

@@ -48,7 +48,7 @@ func (s *server) CreateInstanceProfile(
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &iamv1.CreateInstanceProfileResponse{InstanceProfile: shownProfile(v, c.Account, p)}), nil
+		return service.NewDecision(txn, &iamv1.CreateInstanceProfileResponse{InstanceProfile: shownProfile(v, c.Account, p)}), nil
 	})
 }
 
@@ -120,7 +120,7 @@ func (s *server) ListInstanceProfilesForRole(
 }
 
 func (s *server) AddRoleToInstanceProfile(ctx context.Context, req *iamv1.AddRoleToInstanceProfileRequest) (*iamv1.EmptyResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findProfile, req.GetInstanceProfileName(), func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(findProfile, req.GetInstanceProfileName(), func(
 		v *state.View, c service.Caller, r *statev1.Record,
 	) (*service.Decision[*iamv1.EmptyResponse], error) {
 		e, err := roles.find(v, c.Account, req.GetRoleName())
@@ -135,7 +135,7 @@ func (s *server) AddRoleToInstanceProfile(ctx context.Context, req *iamv1.AddRol
 		txn := service.Replaced(r, p)
 		// Guard the role, so that it cannot be deleted concurrently.
 		txn.Guards = append(txn.Guards, service.Guard(e.record))
-		return service.Decided(txn, &iamv1.EmptyResponse{}), nil
+		return service.NewDecision(txn, &iamv1.EmptyResponse{}), nil
 	}))
 }
 
@@ -155,13 +155,13 @@ func (s *server) RemoveRoleFromInstanceProfile(
 }
 
 func (s *server) DeleteInstanceProfile(ctx context.Context, req *iamv1.DeleteInstanceProfileRequest) (*iamv1.EmptyResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findProfile, req.GetInstanceProfileName(), func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(findProfile, req.GetInstanceProfileName(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*service.Decision[*iamv1.EmptyResponse], error) {
 		if r.GetInstanceProfile().GetRole() != "" {
 			return nil, deleteConflict("Cannot delete entity, must remove roles from instance profile first.")
 		}
-		return service.Decided(service.Removed(r), &iamv1.EmptyResponse{}), nil
+		return service.NewDecision(service.Removed(r), &iamv1.EmptyResponse{}), nil
 	}))
 }
 

@@ -142,20 +142,20 @@ func (s *server) CreateVirtualMFADevice(
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &iamv1.CreateVirtualMFADeviceResponse{VirtualMfaDevice: &iamv1.VirtualMFADevice{
+		return service.NewDecision(txn, &iamv1.CreateVirtualMFADeviceResponse{VirtualMfaDevice: &iamv1.VirtualMFADevice{
 			SerialNumber: new(d.serial()), Base32StringSeed: []byte(seed), Tags: shownTags(d.GetTags()),
 		}}), nil
 	})
 }
 
 func (s *server) DeleteVirtualMFADevice(ctx context.Context, req *iamv1.DeleteVirtualMFADeviceRequest) (*iamv1.EmptyResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findDevice, req.GetSerialNumber(), func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(findDevice, req.GetSerialNumber(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*service.Decision[*iamv1.EmptyResponse], error) {
 		if r.GetMfaDevice().GetUserId() != "" {
 			return nil, deleteConflict("MFA VirtualDevice in use. Must deactivate first.")
 		}
-		return service.Decided(service.Removed(r), &iamv1.EmptyResponse{}), nil
+		return service.NewDecision(service.Removed(r), &iamv1.EmptyResponse{}), nil
 	}))
 }
 

@@ -86,7 +86,7 @@ func (s *server) CreateOpenIDConnectProvider(
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &iamv1.CreateOpenIDConnectProviderResponse{
+		return service.NewDecision(txn, &iamv1.CreateOpenIDConnectProviderResponse{
 			OpenIdConnectProviderArn: new(identity.OIDCProviderARN(c.Account, p.GetUrl())), Tags: shownTags(tags),
 		}), nil
 	})
@@ -178,9 +178,9 @@ func (s *server) DeleteOpenIDConnectProvider(
 	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*iamv1.EmptyResponse], error) {
 		r, err := findProvider(v, c, req.GetOpenIdConnectProviderArn())
 		if err != nil {
-			return service.Decided(nil, &iamv1.EmptyResponse{}), nil
+			return service.NewDecision(nil, &iamv1.EmptyResponse{}), nil
 		}
-		return service.Decided(service.Removed(r), &iamv1.EmptyResponse{}), nil
+		return service.NewDecision(service.Removed(r), &iamv1.EmptyResponse{}), nil
 	})
 }
 

@@ -26,7 +26,7 @@ func (s *server) UpdateAccountPasswordPolicy(
 			AllowChange: req.GetAllowUsersToChangePassword(), MaxAgeDays: req.GetMaxPasswordAge(),
 			ReusePrevention: req.GetPasswordReusePrevention(), HardExpiry: req.GetHardExpiry(),
 		}
-		return service.Decided(&statev1.Txn{
+		return service.NewDecision(&statev1.Txn{
 			Guards: []*statev1.Guard{unchanged},
 			Puts:   []*statev1.Record{accountRecord(a)},
 		}, &iamv1.EmptyResponse{}), nil
@@ -68,7 +68,7 @@ func (s *server) DeleteAccountPasswordPolicy(
 			return nil, noPasswordPolicy(c.Account)
 		}
 		a.PasswordPolicy = nil
-		return service.Decided(&statev1.Txn{
+		return service.NewDecision(&statev1.Txn{
 			Guards: []*statev1.Guard{unchanged},
 			Puts:   []*statev1.Record{accountRecord(a)},
 		}, &iamv1.EmptyResponse{}), nil

@@ -75,7 +75,7 @@ func (s *server) CreatePolicy(ctx context.Context, req *iamv1.CreatePolicyReques
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &iamv1.CreatePolicyResponse{Policy: shownPolicy(account, m)}, warnings...), nil
+		return service.NewDecision(txn, &iamv1.CreatePolicyResponse{Policy: shownPolicy(account, m)}, warnings...), nil
 	})
 }
 
@@ -201,7 +201,7 @@ func (s *server) ListPolicies(ctx context.Context, req *iamv1.ListPoliciesReques
 }
 
 func (s *server) DeletePolicy(ctx context.Context, req *iamv1.DeletePolicyRequest) (*iamv1.EmptyResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(ownPolicy, req.GetPolicyArn(), func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(ownPolicy, req.GetPolicyArn(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*service.Decision[*iamv1.EmptyResponse], error) {
 		switch m := r.GetManagedPolicy(); {
@@ -211,7 +211,7 @@ func (s *server) DeletePolicy(ctx context.Context, req *iamv1.DeletePolicyReques
 			return nil, deleteConflict(
 				"This policy has more than one version. Before you delete a policy, you must delete the policy's versions. The default version is deleted with the policy.")
 		}
-		return service.Decided(service.Removed(r), &iamv1.EmptyResponse{}), nil
+		return service.NewDecision(service.Removed(r), &iamv1.EmptyResponse{}), nil
 	}))
 }
 

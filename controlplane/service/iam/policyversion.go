@@ -49,7 +49,7 @@ func (s *server) CreatePolicyVersion(
 	if err != nil {
 		return nil, err
 	}
-	return service.Change(ctx, s.cfg, req, service.On(ownPolicy, req.GetPolicyArn(), func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(ownPolicy, req.GetPolicyArn(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*service.Decision[*iamv1.CreatePolicyVersionResponse], error) {
 		m := proto.CloneOf(r.GetManagedPolicy())
@@ -65,7 +65,7 @@ func (s *server) CreatePolicyVersion(
 		if req.GetSetAsDefault() {
 			m.DefaultVersion = made.GetNumber()
 		}
-		return service.Decided(service.Replaced(r, m), &iamv1.CreatePolicyVersionResponse{
+		return service.NewDecision(service.Replaced(r, m), &iamv1.CreatePolicyVersionResponse{
 			PolicyVersion: shownVersion(m, made),
 		}, warnings...), nil
 	}))

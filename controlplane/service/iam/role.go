@@ -38,14 +38,14 @@ func (s *server) CreateRole(ctx context.Context, req *iamv1.CreateRoleRequest) (
 		if err := checkTrusted(s.cfg, v, c.Account, req.GetAssumeRolePolicyDocument()); err != nil {
 			return nil, err
 		}
-		e.role.KnownAt, err = service.KnownAt(s.cfg, v, e.id())
+		e.role.KnownAt, err = service.NewPrincipalUsableAt(s.cfg, v, e.id())
 		if err != nil {
 			return nil, err
 		}
 		if err := roles.add(v, txn, e); err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &iamv1.CreateRoleResponse{Role: shownRole(e)}), nil
+		return service.NewDecision(txn, &iamv1.CreateRoleResponse{Role: shownRole(e)}), nil
 	})
 }
 

@@ -61,7 +61,7 @@ func (s *server) CreateSAMLProvider(ctx context.Context, req *iamv1.CreateSAMLPr
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &iamv1.CreateSAMLProviderResponse{
+		return service.NewDecision(txn, &iamv1.CreateSAMLProviderResponse{
 			SamlProviderArn: new(identity.SAMLProviderARN(c.Account, p.GetName())),
 			Tags:            shownTags(tags),
 		}), nil
@@ -87,7 +87,7 @@ func (s *server) DeleteSAMLProvider(ctx context.Context, req *iamv1.DeleteSAMLPr
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(service.Removed(r), &iamv1.EmptyResponse{}), nil
+		return service.NewDecision(service.Removed(r), &iamv1.EmptyResponse{}), nil
 	})
 }
 

@@ -72,7 +72,7 @@ func (s *sts) GetSessionToken(ctx context.Context, req *stsv1.GetSessionTokenReq
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &stsv1.GetSessionTokenResponse{Credentials: made}), nil
+		return service.NewDecision(txn, &stsv1.GetSessionTokenResponse{Credentials: made}), nil
 	})
 }
 

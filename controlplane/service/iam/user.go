@@ -28,14 +28,14 @@ func (s *server) CreateUser(ctx context.Context, req *iamv1.CreateUserRequest) (
 		if err := useBoundary(v, txn, c.Account, "", req.GetPermissionsBoundary()); err != nil {
 			return nil, err
 		}
-		e.user.KnownAt, err = service.KnownAt(s.cfg, v, e.id())
+		e.user.KnownAt, err = service.NewPrincipalUsableAt(s.cfg, v, e.id())
 		if err != nil {
 			return nil, err
 		}
 		if err := users.add(v, txn, e); err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &iamv1.CreateUserResponse{User: shownUser(e)}), nil
+		return service.NewDecision(txn, &iamv1.CreateUserResponse{User: shownUser(e)}), nil
 	})
 }
 

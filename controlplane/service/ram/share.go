@@ -108,7 +108,7 @@ func (s *server) CreateResourceShare(
 			return nil, err
 		}
 		txn := service.Added(c.Key(statev1.Type_TYPE_RESOURCE_SHARE, id), created)
-		return service.Decided(txn, &ramv1.CreateResourceShareResponse{ResourceShare: created.Share, ClientToken: req.ClientToken}), nil
+		return service.NewDecision(txn, &ramv1.CreateResourceShareResponse{ResourceShare: created.Share, ClientToken: req.ClientToken}), nil
 	})
 }
 
@@ -134,10 +134,10 @@ func (s *server) UpdateResourceShare(
 func (s *server) DeleteResourceShare(
 	ctx context.Context, req *ramv1.DeleteResourceShareRequest,
 ) (*ramv1.DeleteResourceShareResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findShare, req.GetResourceShareArn(), func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(findShare, req.GetResourceShareArn(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*service.Decision[*ramv1.DeleteResourceShareResponse], error) {
-		return service.Decided(service.Removed(r), &ramv1.DeleteResourceShareResponse{
+		return service.NewDecision(service.Removed(r), &ramv1.DeleteResourceShareResponse{
 			ReturnValue: new(true), ClientToken: req.ClientToken,
 		}), nil
 	}))

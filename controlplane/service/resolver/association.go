@@ -31,7 +31,7 @@ func (s *server) shownAssociation(v *state.View, a *statev1.ResolverRuleAssociat
 func (s *server) AssociateResolverRule(
 	ctx context.Context, req *resolverv1.AssociateResolverRuleRequest,
 ) (*resolverv1.AssociateResolverRuleResponse, error) {
-	return service.Change(ctx, s.cfg.Config, req, service.On(findUsableRule, req.GetResolverRuleId(), func(
+	return service.Change(ctx, s.cfg.Config, req, service.WithRecord(findUsableRule, req.GetResolverRuleId(), func(
 		v *state.View, c service.Caller, rule *statev1.Record,
 	) (*service.Decision[*resolverv1.AssociateResolverRuleResponse], error) {
 		vpc := v.Get(c.Key(statev1.Type_TYPE_VPC, req.GetVpcId()))
@@ -74,7 +74,7 @@ func (s *server) AssociateResolverRule(
 				state.NewRecord(c.Key(statev1.Type_TYPE_RESOLVER_RULE_ASSOCIATION, req.GetVpcId()+"/"+id), a),
 			},
 		}
-		return service.Decided(txn, &resolverv1.AssociateResolverRuleResponse{ResolverRuleAssociation: s.shownAssociation(v, a)}), nil
+		return service.NewDecision(txn, &resolverv1.AssociateResolverRuleResponse{ResolverRuleAssociation: s.shownAssociation(v, a)}), nil
 	}))
 }
 
@@ -88,7 +88,7 @@ func (s *server) DisassociateResolverRule(
 			if a := r.GetResolverRuleAssociation().GetAssociation(); a.GetResolverRuleId() == req.GetResolverRuleId() {
 				a = proto.CloneOf(a)
 				a.Status, a.StatusMessage = new("DELETING"), new("Deleting the association")
-				return service.Decided(service.Removed(r), &resolverv1.DisassociateResolverRuleResponse{ResolverRuleAssociation: a}), nil
+				return service.NewDecision(service.Removed(r), &resolverv1.DisassociateResolverRuleResponse{ResolverRuleAssociation: a}), nil
 			}
 		}
 		// Look for the rule only now, because an association outlives the share of another account's rule.

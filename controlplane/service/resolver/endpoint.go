@@ -94,7 +94,7 @@ func (s *server) CreateResolverEndpoint(
 		key := c.Key(statev1.Type_TYPE_RESOLVER_ENDPOINT, id)
 		txn.Guards = append(txn.Guards, service.Absent(key))
 		txn.Puts = append(txn.Puts, endpointRecord(key.Proto(), e))
-		return service.Decided(txn, &resolverv1.CreateResolverEndpointResponse{ResolverEndpoint: s.shown(v, e)}), nil
+		return service.NewDecision(txn, &resolverv1.CreateResolverEndpointResponse{ResolverEndpoint: s.shown(v, e)}), nil
 	})
 }
 
@@ -274,7 +274,7 @@ func (s *server) UpdateResolverEndpoint(
 			}
 			return nil, nil
 		})
-		return service.Decided(txn, &resolverv1.UpdateResolverEndpointResponse{ResolverEndpoint: e}), err
+		return service.NewDecision(txn, &resolverv1.UpdateResolverEndpointResponse{ResolverEndpoint: e}), err
 	})
 }
 
@@ -288,7 +288,7 @@ func (s *server) AssociateResolverEndpointIpAddress(
 			a := req.GetIpAddress()
 			return s.place(v, c, e, []*resolverv1.IpAddressRequest{{SubnetId: a.SubnetId, Ip: a.Ip, Ipv6: a.Ipv6}}, nil)
 		})
-		return service.Decided(txn, &resolverv1.AssociateResolverEndpointIpAddressResponse{ResolverEndpoint: e}), err
+		return service.NewDecision(txn, &resolverv1.AssociateResolverEndpointIpAddressResponse{ResolverEndpoint: e}), err
 	})
 }
 
@@ -312,14 +312,14 @@ func (s *server) DisassociateResolverEndpointIpAddress(
 			}
 			return s.place(v, c, e, nil, []string{interfaceOf(e.GetAddresses()[i].GetIpId())})
 		})
-		return service.Decided(txn, &resolverv1.DisassociateResolverEndpointIpAddressResponse{ResolverEndpoint: e}), err
+		return service.NewDecision(txn, &resolverv1.DisassociateResolverEndpointIpAddressResponse{ResolverEndpoint: e}), err
 	})
 }
 
 func (s *server) DeleteResolverEndpoint(
 	ctx context.Context, req *resolverv1.DeleteResolverEndpointRequest,
 ) (*resolverv1.DeleteResolverEndpointResponse, error) {
-	return service.Change(ctx, s.cfg.Config, req, service.On(findEndpoint, req.GetResolverEndpointId(), func(
+	return service.Change(ctx, s.cfg.Config, req, service.WithRecord(findEndpoint, req.GetResolverEndpointId(), func(
 		v *state.View, c service.Caller, r *statev1.Record,
 	) (*service.Decision[*resolverv1.DeleteResolverEndpointResponse], error) {
 		var users []string
@@ -345,6 +345,6 @@ func (s *server) DeleteResolverEndpoint(
 		txn.Guards = append(txn.Guards, service.Guard(r))
 		txn.Deletes = append(txn.Deletes, r.GetKey())
 		e.Endpoint.Status, e.Endpoint.StatusMessage = new("DELETING"), new("Deleting the Resolver Endpoint")
-		return service.Decided(txn, &resolverv1.DeleteResolverEndpointResponse{ResolverEndpoint: e.GetEndpoint()}), nil
+		return service.NewDecision(txn, &resolverv1.DeleteResolverEndpointResponse{ResolverEndpoint: e.GetEndpoint()}), nil
 	}))
 }

@@ -93,7 +93,7 @@ func (s *server) CreateResolverRule(
 		key := c.Key(statev1.Type_TYPE_RESOLVER_RULE, id)
 		txn.Guards = append(txn.Guards, service.Absent(key))
 		txn.Puts = append(txn.Puts, ruleRecord(key.Proto(), &statev1.ResolverRule{Rule: rule, Tags: tags}))
-		return service.Decided(txn, &resolverv1.CreateResolverRuleResponse{ResolverRule: rule}), nil
+		return service.NewDecision(txn, &resolverv1.CreateResolverRuleResponse{ResolverRule: rule}), nil
 	})
 }
 
@@ -184,7 +184,7 @@ func (s *server) ListResolverRules(
 func (s *server) UpdateResolverRule(
 	ctx context.Context, req *resolverv1.UpdateResolverRuleRequest,
 ) (*resolverv1.UpdateResolverRuleResponse, error) {
-	return service.Change(ctx, s.cfg.Config, req, service.On(findRule, req.GetResolverRuleId(), func(
+	return service.Change(ctx, s.cfg.Config, req, service.WithRecord(findRule, req.GetResolverRuleId(), func(
 		v *state.View, c service.Caller, r *statev1.Record,
 	) (*service.Decision[*resolverv1.UpdateResolverRuleResponse], error) {
 		stored := proto.CloneOf(r.GetResolverRule())
@@ -207,14 +207,14 @@ func (s *server) UpdateResolverRule(
 		}
 		rule.ModificationTime = s.now()
 		txn.Puts = append(txn.Puts, ruleRecord(r.GetKey(), stored))
-		return service.Decided(txn, &resolverv1.UpdateResolverRuleResponse{ResolverRule: rule}), nil
+		return service.NewDecision(txn, &resolverv1.UpdateResolverRuleResponse{ResolverRule: rule}), nil
 	}))
 }
 
 func (s *server) DeleteResolverRule(
 	ctx context.Context, req *resolverv1.DeleteResolverRuleRequest,
 ) (*resolverv1.DeleteResolverRuleResponse, error) {
-	return service.Change(ctx, s.cfg.Config, req, service.On(findRule, req.GetResolverRuleId(), func(
+	return service.Change(ctx, s.cfg.Config, req, service.WithRecord(findRule, req.GetResolverRuleId(), func(
 		v *state.View, c service.Caller, r *statev1.Record,
 	) (*service.Decision[*resolverv1.DeleteResolverRuleResponse], error) {
 		for a := range associations(v, c) {
@@ -225,6 +225,6 @@ func (s *server) DeleteResolverRule(
 		}
 		rule := proto.CloneOf(r.GetResolverRule().GetRule())
 		rule.Status, rule.StatusMessage = new("DELETING"), new("Deleting the Resolver Rule")
-		return service.Decided(service.Removed(r), &resolverv1.DeleteResolverRuleResponse{ResolverRule: rule}), nil
+		return service.NewDecision(service.Removed(r), &resolverv1.DeleteResolverRuleResponse{ResolverRule: rule}), nil
 	}))
 }

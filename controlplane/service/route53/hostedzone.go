@@ -136,7 +136,7 @@ func (s *server) createHostedZone(
 	if !z.GetPrivate() {
 		answer.DelegationSet = delegationSet()
 	}
-	return service.Decided(txn, answer), nil
+	return service.NewDecision(txn, answer), nil
 }
 
 // newZoneName validates a request that creates a zone, and returns the zone's name.
@@ -272,7 +272,7 @@ func (s *server) deleteHostedZone(
 		}
 	}
 	txn := &statev1.Txn{}
-	return service.Decided(txn, &route53v1.DeleteHostedZoneResponse{ChangeInfo: changeInfo(s.cfg, v, s.deleteZone(v, c, txn, r))}), nil
+	return service.NewDecision(txn, &route53v1.DeleteHostedZoneResponse{ChangeInfo: changeInfo(s.cfg, v, s.deleteZone(v, c, txn, r))}), nil
 }
 
 // deleteZone adds the deletion of a zone and its sets to a Txn, and returns the DNS change.
@@ -305,7 +305,7 @@ const never = math.MaxInt64
 // nanoseconds on the simulated DNS clock. That is when the DNS change has reached all name servers. If the
 // change is lost, the result is the constant never.
 func associationStart(change *statev1.DnsChange) int64 {
-	if at, ok := propagation.Insync(change); ok {
+	if at, ok := propagation.InSyncAt(change); ok {
 		return at.UnixNano()
 	}
 	return never

@@ -95,7 +95,7 @@ func (s *server) AssociateVPCWithHostedZone(
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &route53v1.AssociateVPCWithHostedZoneResponse{ChangeInfo: info}), nil
+		return service.NewDecision(txn, &route53v1.AssociateVPCWithHostedZoneResponse{ChangeInfo: info}), nil
 	})
 }
 
@@ -131,7 +131,7 @@ func (s *server) DisassociateVPCFromHostedZone(
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &route53v1.DisassociateVPCFromHostedZoneResponse{ChangeInfo: info}), nil
+		return service.NewDecision(txn, &route53v1.DisassociateVPCFromHostedZoneResponse{ChangeInfo: info}), nil
 	})
 }
 

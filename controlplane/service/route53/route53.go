@@ -65,7 +65,7 @@ func bareID(id, kind string) string {
 
 func changeInfo(cfg service.Config, v *state.View, change *statev1.DnsChange) *route53v1.ChangeInfo {
 	status := "PENDING"
-	if insync, ok := propagation.Insync(change); change.GetSpent() || ok && !insync.After(dnschange.Now(cfg, v)) {
+	if insync, ok := propagation.InSyncAt(change); change.GetSpent() || ok && !insync.After(dnschange.Now(cfg, v)) {
 		status = "INSYNC"
 	}
 	info := &route53v1.ChangeInfo{

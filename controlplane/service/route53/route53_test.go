@@ -489,7 +489,7 @@ func TestLostChangesOfZones(t *testing.T) {
 	fault := global(service.Caller{}, statev1.Type_TYPE_DNS_FAULT, "f").Proto()
 	l.Cluster.Put(l.T, &statev1.Record{Key: fault, Value: &statev1.Record_DnsFault{DnsFault: &statev1.DnsFault{Id: "f", Kind: "dns-lost", Zone: "corp.example."}}})
 	id := l.makeZone("corp.example", vpc)
-	if _, ok := propagation.Insync(l.newest()); ok {
+	if _, ok := propagation.InSyncAt(l.newest()); ok {
 		t.Fatal("the change is not lost")
 	}
 	if _, err := l.Cluster.Propose(t.Context(), &statev1.Txn{Deletes: []*statev1.Key{fault}}); err != nil {
@@ -507,7 +507,7 @@ func TestLostChangesOfZones(t *testing.T) {
 		t.Fatal(err)
 	}
 	zone := l.View().Get(global(service.Caller{Account: servicetest.Account}, statev1.Type_TYPE_HOSTED_ZONE, id)).GetHostedZone()
-	if at, _ := propagation.Insync(l.newest()); len(zone.GetVpcs()) != 1 || zone.GetVpcs()[0].GetFrom() != at.UnixNano() {
+	if at, _ := propagation.InSyncAt(l.newest()); len(zone.GetVpcs()) != 1 || zone.GetVpcs()[0].GetFrom() != at.UnixNano() {
 		t.Errorf("zone %v", zone)
 	}
 	servicetest.WantCode(t, associate(), "ConflictingDomainExists")

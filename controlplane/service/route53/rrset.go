@@ -105,7 +105,7 @@ func (s *server) ChangeResourceRecordSets(
 			return nil, err
 		}
 		txn.Puts = append(txn.Puts, zoneRecord(c, b.zone), dnschange.Record(change))
-		return service.Decided(txn, &route53v1.ChangeResourceRecordSetsResponse{ChangeInfo: changeInfo(s.cfg, v, change)}), nil
+		return service.NewDecision(txn, &route53v1.ChangeResourceRecordSetsResponse{ChangeInfo: changeInfo(s.cfg, v, change)}), nil
 	})
 }
 

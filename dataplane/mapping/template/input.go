@@ -57,7 +57,7 @@ type Context interface {
 // Authorized is a Context that can list the authorizer's values, keyed by their names without the prefix
 // "authorizer.".
 type Authorized interface {
-	Authorized() map[string]string
+	AuthorizerContext() map[string]string
 }
 
 // Override is a parameter or a header that templates have set.
@@ -361,7 +361,7 @@ func (c contextObject) names(s *state) []string {
 		return groups[c.group]
 	}
 	names := slices.Clone(groups[c.group])
-	for _, name := range sortedKeys(said.Authorized()) {
+	for _, name := range sortedKeys(said.AuthorizerContext()) {
 		if name, ok := strings.CutPrefix(name, prefix); ok && !strings.HasPrefix(name, "claims.") {
 			names = append(names, name)
 		}

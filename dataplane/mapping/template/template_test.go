@@ -33,7 +33,7 @@ func (v values) ContextValue(name string) (string, bool) {
 	return value, ok
 }
 
-func (v values) Authorized() map[string]string {
+func (v values) AuthorizerContext() map[string]string {
 	return map[string]string{"principalId": "me", "claims.email": "a@b.c", "tenant": "blue"}
 }
 
