@@ -129,8 +129,9 @@ func (s clusterUnderTest) CallStats(of string) calls.Stats {
 	return s.calls.StatsOf(of, s.users.InFlight()...)
 }
 
-// startRecordingUserTraffic starts to record the user's requests. If a probe measures them, startRecordingUserTraffic then waits a moment, so
-// that the first check includes a client that runs beside the experiment.
+// startRecordingUserTraffic starts to record the user's requests. If a probe measures them,
+// startRecordingUserTraffic then waits a moment, so that the first check includes a client that runs beside the
+// experiment.
 func (s clusterUnderTest) startRecordingUserTraffic(ctx context.Context, e *experiment.Experiment) (stop func()) {
 	stop = s.users.Start(ctx)
 	activities := slices.Concat(e.Method, e.Rollbacks)

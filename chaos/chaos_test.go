@@ -129,7 +129,8 @@ func TestShrink(t *testing.T) {
 			t.Errorf("%d steps after %d runs, want %d: %s", len(e.Method), runs, len(needed), text)
 		}
 	}
-	_, err := ShrinkExperiment(t.Context(), RandomExperiment(1, time.Minute), func(context.Context, []byte, int) (bool, error) { return false, nil })
+	_, err := ShrinkExperiment(t.Context(), RandomExperiment(1, time.Minute),
+		func(context.Context, []byte, int) (bool, error) { return false, nil })
 	if err == nil {
 		t.Error("shrank an experiment that passes")
 	}

@@ -117,7 +117,8 @@ func (l *progressReporter) reportLoop(ctx context.Context, over <-chan struct{},
 			all.Calls += own.Calls
 			all.Failed += own.ErrorCount()
 			old := &before[n%windowSeconds]
-			l.cfg.Now(Now{Left: left, Leader: leader, Calls: all.Calls - old.Calls, Failed: all.ErrorCount() - old.ErrorCount(), Outcome: outcome})
+			l.cfg.Now(Now{Left: left, Leader: leader, Calls: all.Calls - old.Calls,
+				Failed: all.ErrorCount() - old.ErrorCount(), Outcome: outcome})
 			*old = all
 		}
 		news := processes.Experiment{Running: true}

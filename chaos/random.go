@@ -176,7 +176,8 @@ func formatExperiment(title, description string, steps []faultStep) []byte {
 		if i == len(steps)-1 {
 			pauses += fmt.Sprintf(", after: %g", (end - now).Seconds())
 		}
-		fmt.Fprintf(&b, "- type: action\n  name: %q\n  pauses: {%s}\n  provider: {type: postern, fault: %q, for: %v}\n", f.String(), pauses, f.String(), s.duration)
+		fmt.Fprintf(&b, "- type: action\n  name: %q\n  pauses: {%s}\n  provider: {type: postern, fault: %q, for: %v}\n",
+			f.String(), pauses, f.String(), s.duration)
 	}
 	return []byte(b.String())
 }

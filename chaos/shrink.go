@@ -18,7 +18,9 @@ var errNotReproducible = errors.New("the experiment does not fail when it is rep
 // ShrinkExperiment removes activities from the method of an experiment as long as it still fails, and returns the
 // text of the shortest failing experiment. The remaining activities keep their start times. The function
 // fails runs a candidate, and receives its number of steps.
-func ShrinkExperiment(ctx context.Context, text []byte, fails func(ctx context.Context, text []byte, steps int) (bool, error)) ([]byte, error) {
+func ShrinkExperiment(
+	ctx context.Context, text []byte, fails func(ctx context.Context, text []byte, steps int) (bool, error),
+) ([]byte, error) {
 	lenient := experiment.Options{SkipControls: true}
 	e, mistakes := lenient.Parse(text)
 	if len(mistakes) > 0 {

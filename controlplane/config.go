@@ -106,7 +106,8 @@ func (cfg Config) validateAndSetDefaults() (Config, error) {
 	case AuthNone:
 		for _, ln := range []net.Listener{cfg.API, cfg.GRPC} {
 			if !isLoopback(ln.Addr()) && !(cfg.Open && ln == cfg.API) {
-				return cfg, fmt.Errorf("listener %s: must be on loopback, because with auth %q everyone who can reach it can change everything", ln.Addr(), AuthNone)
+				return cfg, fmt.Errorf("listener %s: must be on loopback, "+
+					"because with auth %q everyone who can reach it can change everything", ln.Addr(), AuthNone)
 			}
 		}
 	default:

@@ -91,7 +91,8 @@ func (s *Server) monitorLeaderContact(ctx context.Context) error {
 		}
 		if lost := err != nil; s.contact.lost.Swap(lost) != lost {
 			if lost {
-				s.cfg.Logger.Info("no contact with a leader; edges, DNS servers and clients are told to use another node", "component", "contact", "node", s.cfg.ID, "error", err)
+				s.cfg.Logger.Info("no contact with a leader; edges, DNS servers and clients are told to use another node",
+					"component", "contact", "node", s.cfg.ID, "error", err)
 			} else {
 				s.cfg.Logger.Info("in contact with the leader again", "component", "contact", "node", s.cfg.ID)
 			}

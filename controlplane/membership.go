@@ -182,7 +182,8 @@ func checkQuorumAfterRemoval(nodes []*adminv1.Node, id string) error {
 	if !member || voters == 0 || working >= majority {
 		return nil
 	}
-	return apierr.BadRequest("without node %s, %d of %d voting nodes would work, and writes need %d. Not working: %s. Start or remove those first, or repeat the command with --force",
+	return apierr.BadRequest("without node %s, %d of %d voting nodes would work, and writes need %d. Not working: %s. "+
+		"Start or remove those first, or repeat the command with --force",
 		id, working, voters, majority, strings.Join(down, ", "))
 }
 
@@ -384,7 +385,9 @@ func (s *Server) checkPeerKeysMatch(ctx context.Context, address string) (done b
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	differs := func(file string) error {
-		return fmt.Errorf("the node at %s has another %s than this node, %s. All nodes of a cluster need the same ca.pem, pki/ca.key and pki/sealing.key: copy them from the data directory of one node to those of the others, and start again", address, file, s.cfg.ID)
+		return fmt.Errorf("the node at %s has another %s than this node, %s. "+
+			"All nodes of a cluster need the same ca.pem, pki/ca.key and pki/sealing.key: "+
+			"copy them from the data directory of one node to those of the others, and start again", address, file, s.cfg.ID)
 	}
 	switch err := s.cfg.Identity.Probe(ctx, s.cfg.Network, address); {
 	case errors.Is(err, pki.ErrOtherCA):

@@ -51,7 +51,8 @@ func (s *Server) commitSettings(ctx context.Context) error {
 			return nil
 		}
 		if kept := describeSettingDifferences(given, now); len(kept) > 0 {
-			s.cfg.Logger.Warn("the cluster keeps its settings, which differ from this node's startup settings: change them with `postern admin settings`", "node", s.cfg.ID, "settings", strings.Join(kept, "; "))
+			s.cfg.Logger.Warn("the cluster keeps its settings, which differ from this node's startup settings: "+
+				"change them with `postern admin settings`", "node", s.cfg.ID, "settings", strings.Join(kept, "; "))
 		}
 	}
 	s.configured.Store(true)

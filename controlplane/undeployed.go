@@ -22,7 +22,9 @@ func (s *Server) listUndeployedChanges(ctx context.Context, account, region, api
 }
 
 // listAPIsWithUndeployedChanges finds the APIs with undeployed changes. It implements console.Config.PendingEdits.
-func (s *Server) listAPIsWithUndeployedChanges(ctx context.Context, account, region string) (edits []console.PendingEdit, uncompared int, err error) {
+func (s *Server) listAPIsWithUndeployedChanges(
+	ctx context.Context, account, region string,
+) (edits []console.PendingEdit, uncompared int, err error) {
 	v, err := s.node.ReadView(ctx)
 	if err != nil {
 		return nil, 0, err

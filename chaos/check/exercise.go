@@ -27,17 +27,19 @@ var exerciseRequirements = [...]struct {
 	disturbed partSet
 	takes     string
 }{
-	1:  {partNodes, "a fault of a node, and a read of earlier writes after all faults have ended"},
-	2:  {partNodes | partClients, "a fault of a node or of its clients' connections, and reads or writes after it"},
-	3:  {partNodes | partEdges, "a fault of a node or an edge, and calls after it"},
-	4:  {partNodes | partEdges, "a fault of a node or an edge, and calls after it"},
-	5:  {partNodes | partEdges | partDNS, "a fault of a node, an edge or DNS, a wait, and calls or DNS queries after both"},
-	6:  {partEdges, "bad snapshots for an edge that is called"},
-	7:  {partNodes, "a fault that leaves the cluster without a leader, and calls or DNS queries meanwhile"},
-	8:  {partEdges, "an edge with a staleness bound, cut off from all nodes for longer than that, and calls to it"},
-	9:  {partNodes | partDNS, "a fault of a node or of DNS, and DNS queries after it. After a clock fault or a long DNS delay, the deadline for removed names is unknown"},
+	1: {partNodes, "a fault of a node, and a read of earlier writes after all faults have ended"},
+	2: {partNodes | partClients, "a fault of a node or of its clients' connections, and reads or writes after it"},
+	3: {partNodes | partEdges, "a fault of a node or an edge, and calls after it"},
+	4: {partNodes | partEdges, "a fault of a node or an edge, and calls after it"},
+	5: {partNodes | partEdges | partDNS, "a fault of a node, an edge or DNS, a wait, and calls or DNS queries after both"},
+	6: {partEdges, "bad snapshots for an edge that is called"},
+	7: {partNodes, "a fault that leaves the cluster without a leader, and calls or DNS queries meanwhile"},
+	8: {partEdges, "an edge with a staleness bound, cut off from all nodes for longer than that, and calls to it"},
+	9: {partNodes | partDNS, "a fault of a node or of DNS, and DNS queries after it. " +
+		"After a clock fault or a long DNS delay, the deadline for removed names is unknown"},
 	10: {partNodes | partEdges, "a fault of a node or an edge, a new association after it, and calls by other names at the same time"},
-	11: {partNodes | partEdges | partDNS, "a fault that ends, and a wait for all edges and DNS servers after it. If DNS changes propagate slowly, the run does not wait for DNS servers"},
+	11: {partNodes | partEdges | partDNS, "a fault that ends, and a wait for all edges and DNS servers after it. " +
+		"If DNS changes propagate slowly, the run does not wait for DNS servers"},
 	12: {partNodes, "a fault of a node, and two nodes that are seen with the same version after it"},
 	13: {partEdges, "a fault of an edge, and forged calls after it"},
 	14: {partNodes | partClients, "a fault of a node or of its clients' connections, and a repeated create after it"},

@@ -80,22 +80,26 @@ func (c *Checkers) Warnings() (out []string) {
 	w := &c.warnings
 	for _, m := range Measures {
 		if share := 100 * w.overThreshold[m.Key] / max(w.samples[m.Key], 1); share >= overloadPercent {
-			out = append(out, fmt.Sprintf("This machine was too busy in %d %% of the samples (%s: above %g%s). This may have caused elections and slow responses.", share, m.Label, m.Much, m.Unit))
+			out = append(out, fmt.Sprintf("This machine was too busy in %d %% of the samples (%s: above %g%s). "+
+				"This may have caused elections and slow responses.", share, m.Label, m.Much, m.Unit))
 			// One warning is enough, because the other measures have the same cause.
 			break
 		}
 	}
 	if w.largestClockJump != 0 {
-		out = append(out, fmt.Sprintf("This machine's clock jumped by %v. Times in logs, certificates and DNS changes from that moment are unreliable.", w.largestClockJump.Round(100*time.Millisecond)))
+		out = append(out, fmt.Sprintf("This machine's clock jumped by %v. "+
+			"Times in logs, certificates and DNS changes from that moment are unreliable.", w.largestClockJump.Round(100*time.Millisecond)))
 	}
 	if w.foreignWrites > 0 {
-		out = append(out, fmt.Sprintf("The cluster had other users: the load did not make %d of the writes. Those writes may explain the clients' observations.", w.foreignWrites))
+		out = append(out, fmt.Sprintf("The cluster had other users: the load did not make %d of the writes. "+
+			"Those writes may explain the clients' observations.", w.foreignWrites))
 	}
 	for _, text := range c.faults.effective.missed {
 		out = append(out, fmt.Sprintf("The fault %q hit nothing, so it exercises no guarantee.", text))
 	}
 	for _, text := range w.flips {
-		out = append(out, fmt.Sprintf("The fault %q corrupts data permanently. The node keeps running from memory, but will refuse to restart.", text))
+		out = append(out, fmt.Sprintf("The fault %q corrupts data permanently. "+
+			"The node keeps running from memory, but will refuse to restart.", text))
 	}
 	for _, l := range w.unserved {
 		out = append(out, fmt.Sprintf(
@@ -103,7 +107,8 @@ func (c *Checkers) Warnings() (out []string) {
 				"To add an edge, run: postern cluster add edge --azs %[2]s", l.Key, l.Value))
 	}
 	if w.edgesOnly {
-		out = append(out, "DNS changes propagate slowly in this cluster, so the run did not wait for DNS servers at its end. It does not show that they converge (guarantees 9 and 11).")
+		out = append(out, "DNS changes propagate slowly in this cluster, "+
+			"so the run did not wait for DNS servers at its end. It does not show that they converge (guarantees 9 and 11).")
 	}
 	return out
 }

@@ -98,7 +98,8 @@ func TestParse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := s.Substitute(map[string]any{"all": "${url}/$limit for $$5, ${unknown} $", "typed": "${limit}", "list": []any{"${pause}", "$token"}})
+	got := s.Substitute(map[string]any{"all": "${url}/$limit for $$5, ${unknown} $", "typed": "${limit}",
+		"list": []any{"${pause}", "$token"}})
 	want := map[string]any{"all": "http://127.0.0.1:8080/7 for $5, ${unknown} $", "typed": 7, "list": []any{1.5, "given"}}
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("got  %v\nwant %v", got, want)

@@ -143,7 +143,8 @@ func (p *parser) rejectControl(v *document.Value) {
 	case p.SkipControls:
 		p.notef(v, "the control %q is skipped", textOf(v.Get("name")))
 	default:
-		p.errorf(v, "controls are functions in Python, which Postern can't run, but for %s on the whole experiment: remove this one, leave out all by --skip-controls, or run this file with Chaos Toolkit", safeguardsModule)
+		p.errorf(v, "controls are functions in Python, which Postern can't run, but for %s on the whole experiment: "+
+			"remove this one, leave out all by --skip-controls, or run this file with Chaos Toolkit", safeguardsModule)
 	}
 }
 

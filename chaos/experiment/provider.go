@@ -27,7 +27,8 @@ func (p *parser) parseProvider(v *document.Value, a *Activity) {
 	case "postern":
 		a.Provider.Postern = p.parsePosternProvider(v, a)
 	case "python":
-		p.errorf(kind, "Postern can't call %s.%s, a function in Python: call it by a provider of type process, or run this file with Chaos Toolkit",
+		p.errorf(kind, "Postern can't call %s.%s, a function in Python: "+
+			"call it by a provider of type process, or run this file with Chaos Toolkit",
 			cmp.Or(textOf(v.Get("module")), "MODULE"), cmp.Or(textOf(v.Get("func")), "FUNC"))
 	default:
 		p.errorf(kind, "provider %q: must be process, http or postern", kind.Text)

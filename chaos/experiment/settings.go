@@ -21,7 +21,9 @@ type Settings map[string]any
 // which is the environment of the experiment's programs, or else in this process's environment. Once the
 // static values are known, it calls run for the probes that supply dynamic values. Values in more come from
 // the command line, and take precedence.
-func (e *Experiment) ResolveSettings(more map[string]any, run func(*Activity, Settings) (any, error), environment ...string) (Settings, error) {
+func (e *Experiment) ResolveSettings(
+	more map[string]any, run func(*Activity, Settings) (any, error), environment ...string,
+) (Settings, error) {
 	out := Settings{}
 	maps.Copy(out, more)
 	// Dynamic settings are evaluated in order, because a probe may use the settings above it.

@@ -63,7 +63,8 @@ func (p *parser) parseTolerance(v *document.Value) *Tolerance {
 			p.stringParser(&t.Pattern, "the path")(v)
 			p.validateOrDefer(v, func(value any) error { _, err := parsePath(fmt.Sprint(value)); return err })
 			if read, _ := parsePath(t.Pattern); read.filtered != "" {
-				p.notef(v, "the filter looks at %s itself, as in Chaos Toolkit; if that is a list, write %[1]s[*] to look at its members", read.filtered)
+				p.notef(v, "the filter looks at %s itself, as in Chaos Toolkit; "+
+					"if that is a list, write %[1]s[*] to look at its members", read.filtered)
 			}
 		}
 		known["count"] = func(v *document.Value) {
@@ -149,6 +150,7 @@ func (p *parser) warnIfToleranceMismatched(v *document.Value, t *Tolerance, of P
 	if _, err := t.Accepts(result, nil); err != nil {
 		p.notef(v, "nothing can meet this tolerance: %v", err)
 	} else if low, high, ok := asBounds(list); ok && of.Process != nil && high > low+1 {
-		p.notef(v, "these are the two allowed exit codes, not bounds: what a program prints needs a tolerance with type: range and target: stdout")
+		p.notef(v, "these are the two allowed exit codes, not bounds: "+
+			"what a program prints needs a tolerance with type: range and target: stdout")
 	}
 }

@@ -79,7 +79,8 @@ func (l *Load) createResources(ctx context.Context) error {
 		}{
 			{method, map[string]any{"authorizationType": "NONE"}},
 			{method + "/responses/200", map[string]any{"responseParameters": map[string]bool{"method.response.header.x-number": false}}},
-			{method + "/integration", map[string]any{"type": "MOCK", "requestTemplates": map[string]string{"application/json": `{"statusCode":200}`}}},
+			{method + "/integration", map[string]any{"type": "MOCK",
+				"requestTemplates": map[string]string{"application/json": `{"statusCode":200}`}}},
 		} {
 			if _, err := l.callAPIGateway(ctx, nodes[0], "PUT", call.path, "", call.in, nil); err != nil {
 				return fmt.Errorf("PUT %s: %w", call.path, err)
@@ -186,7 +187,8 @@ func (l *Load) getFromEdge(ctx context.Context, host string, dial dialer, header
 }
 
 func (l *Load) invokeShopAPI(ctx context.Context, c *client, _ int) {
-	answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Invoke, Client: c.name, Target: c.target.Name, Key: "deployment/" + l.shop.id})
+	answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Invoke, Client: c.name, Target: c.target.Name,
+		Key: "deployment/" + l.shop.id})
 	resp, body, err := l.getFromEdge(ctx, l.shop.host(), edgeDialer(c.target), nil)
 	answered(func(line *history.Line) {
 		if err != nil {

@@ -170,7 +170,8 @@ func (l *Load) runDNSBarrierChecker(ctx context.Context) {
 		}
 		node = nodes[n%len(nodes)]
 		step, cancel := context.WithTimeout(ctx, requestTimeout)
-		l.rechecker.WriteAndCheck(step, o.conn(node), func() (uint64, error) { return o.waitForNewestVersionAt(step, node, []string{history.DNS}) })
+		l.rechecker.WriteAndCheck(step, o.conn(node),
+			func() (uint64, error) { return o.waitForNewestVersionAt(step, node, []string{history.DNS}) })
 		cancel()
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)

@@ -81,7 +81,8 @@ func (h *stateHasher) hash(store *state.Store) (version uint64, value string) {
 		h.combined.xor(now.sum)
 	}
 	all := h.combined
-	for r := range v.RecordsAfter(state.Key{Type: statev1.Type_TYPE_AUDIT_EVENT, ID: max(h.lastEventID, v.AuditIDBeforeNewest(hashedAuditEvents))}) {
+	for r := range v.RecordsAfter(state.Key{Type: statev1.Type_TYPE_AUDIT_EVENT,
+		ID: max(h.lastEventID, v.AuditIDBeforeNewest(hashedAuditEvents))}) {
 		h.events, h.lastEventID = append(h.events, hashRecord(r)), r.GetKey().GetId()
 	}
 	h.events = h.events[max(0, len(h.events)-hashedAuditEvents):]

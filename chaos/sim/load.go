@@ -320,7 +320,8 @@ func (l *load) getFromEdge(
 }
 
 func (l *load) invokeShopAPI(ctx context.Context, c *client, _ int) {
-	answered := l.recorder.BeginCall(history.Line{Kind: history.Invoke, Client: c.name, Target: c.target.name, Key: "deployment/" + l.shop.id})
+	answered := l.recorder.BeginCall(history.Line{Kind: history.Invoke, Client: c.name, Target: c.target.name,
+		Key: "deployment/" + l.shop.id})
 	resp, err := l.getFromEdge(ctx, c.target, publicClientAddr, netip.Addr{}, l.shop.id+".execute-api."+region+".amazonaws.com", nil)
 	answered(func(line *history.Line) {
 		if err != nil {
@@ -390,7 +391,8 @@ func (l *load) sendForgedRequest(ctx context.Context, c *client, n int) {
 // invokePrivateAPI calls the private API from its VPC. Any edge may respond, because all edges listen on the
 // endpoint's address, and the kernel chooses one.
 func (l *load) invokePrivateAPI(ctx context.Context, c *client, _ int) {
-	answered := l.recorder.BeginCall(history.Line{Kind: history.Invoke, Client: c.name, Target: history.Edges, Key: "private/" + l.private.api})
+	answered := l.recorder.BeginCall(history.Line{Kind: history.Invoke, Client: c.name, Target: history.Edges,
+		Key: "private/" + l.private.api})
 	var listening []*member
 	for _, m := range l.members {
 		if m.edge != nil && m.edge.edge.Table() != nil {

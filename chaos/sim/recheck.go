@@ -20,7 +20,8 @@ func (l *load) runDNSBarrierChecker(ctx context.Context) {
 		node := l.byName[l.nodes[n%len(l.nodes)]]
 		step, cancel := sched.WithTimeout(ctx, l.p, requestTimeout, nil)
 		l.inFlight++
-		l.rechecker.WriteAndCheck(step, l.conn(node), func() (uint64, error) { return l.waitForNewestVersionAt(step, node, []string{history.DNS}) })
+		l.rechecker.WriteAndCheck(step, l.conn(node),
+			func() (uint64, error) { return l.waitForNewestVersionAt(step, node, []string{history.DNS}) })
 		l.inFlight--
 		cancel()
 	}

@@ -121,7 +121,8 @@ func ComputeOutcome(e *experiment.Experiment, j *runner.Journal, guarantees []ch
 		case r.FailedToRun():
 			add("step", r.Name(), NotDone, DescribeObserved(r))
 		case hasUnjudgedError(r) && acts:
-			add("step", r.Name(), NotChecked, "it got "+DescribeObserved(r)+", but has no tolerance; set tolerance to the results that you accept")
+			add("step", r.Name(), NotChecked, "it got "+DescribeObserved(r)+", but has no tolerance; "+
+				"set tolerance to the results that you accept")
 		default:
 			output, _ := r.Output.(map[string]any)
 			if asked, ok := output["guarantee"].(int); ok && !cfg.Running && verdictOf(asked, guarantees).Result == check.NotExercised {

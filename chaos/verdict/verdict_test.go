@@ -149,7 +149,8 @@ func TestInterrupted(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if o := ComputeOutcome(e, j, nil, Config{}); o.ExitCode != 2 || j.Deviated || !strings.Contains(o.Sentence, "was interrupted after 0 s") {
+			if o := ComputeOutcome(e, j, nil, Config{}); o.ExitCode != 2 || j.Deviated ||
+				!strings.Contains(o.Sentence, "was interrupted after 0 s") {
 				t.Errorf("exit code %d, %s: %s", o.ExitCode, o.Headline, o.Sentence)
 			}
 		})

@@ -51,7 +51,8 @@ func TestOlderTreeIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	root := whole[int64(file.root)*file.pageSize:][:file.pageSize]
-	buckets, err := readPageElements(root, file.pageSize, keyRange{}, func(from, n int64) ([]byte, error) { return root[from : from+n], nil })
+	buckets, err := readPageElements(root, file.pageSize, keyRange{},
+		func(from, n int64) ([]byte, error) { return root[from : from+n], nil })
 	if err != nil || string(buckets[1].key) != entriesBucket {
 		t.Fatalf("the buckets are %v: %v", buckets, err)
 	}

@@ -115,7 +115,8 @@ func (e *policyEvidence) explain(d *denial) *edgev1.PolicyEvidence {
 	words := validUTF8(x.String())
 	document := validUTF8(string(program.Document().Text()))
 	if n := len(explanation) + len(words) + len(document); n > maxExplanationBytes {
-		m.Unexplained = fmt.Sprintf("the explanation of %d statements has %d bytes, which is too long to send; run `postern policy explain` with the policy",
+		m.Unexplained = fmt.Sprintf("the explanation of %d statements has %d bytes, which is too long to send; "+
+			"run `postern policy explain` with the policy",
 			e.program.Document().Statements(), n)
 		return m
 	}

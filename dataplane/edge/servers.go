@@ -19,7 +19,8 @@ func (q *request) FindServer(host string, port uint16) (integration.Server, bool
 		return integration.Server{}, false, nil
 	}
 	if q.snapshot.Strict() {
-		return integration.Server{}, true, fmt.Errorf("%s is a server in a VPC, which API Gateway reaches only through a VPC link and a load balancer", host)
+		return integration.Server{}, true, fmt.Errorf("%s is a server in a VPC, "+
+			"which API Gateway reaches only through a VPC link and a load balancer", host)
 	}
 	near := all
 	if vpc := q.arrival.VPC; vpc != "" {

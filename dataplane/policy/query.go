@@ -77,7 +77,8 @@ func readQuery(text []byte, partial bool) (*Query, *Error) {
 			}
 			continue
 		default:
-			return nil, p.src.errorf(m.name, m.offset, "unknown member %q; a request has principal, action, resource, account and context", m.name)
+			return nil, p.src.errorf(m.name, m.offset,
+				"unknown member %q; a request has principal, action, resource, account and context", m.name)
 		}
 		e, err := p.parseString(m.name, m.value)
 		if err != nil {

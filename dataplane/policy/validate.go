@@ -150,7 +150,8 @@ func (v *validator) checkIdentityPolicy() {
 	for i := range v.doc.statements {
 		s := &v.doc.statements[i]
 		if p := s.principal; p != nil {
-			v.addProblem(s.path+"."+p.name, p.offset, "an identity policy applies to the users and roles that it is attached to; leave %s out", p.name)
+			v.addProblem(s.path+"."+p.name, p.offset,
+				"an identity policy applies to the users and roles that it is attached to; leave %s out", p.name)
 		}
 		if s.sid == nil {
 			continue

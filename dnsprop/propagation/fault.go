@@ -44,7 +44,8 @@ func CheckFault(f *statev1.DnsFault) error {
 		return fmt.Errorf("lag %v: must be from 0 to %v", time.Duration(f.GetLag()), maxDelay)
 	}
 	for _, name := range []string{f.GetName(), f.GetZone()} {
-		if name != "" && (len(name) > 254 || strings.ToLower(name) != name || !strings.HasSuffix(name, ".") || strings.ContainsFunc(name, notPrintable)) {
+		if name != "" && (len(name) > 254 || strings.ToLower(name) != name || !strings.HasSuffix(name, ".") ||
+			strings.ContainsFunc(name, notPrintable)) {
 			return fmt.Errorf("%q is not a lower-case name with a trailing dot", name)
 		}
 	}

@@ -85,7 +85,8 @@ func TestFaultsOfARecord(t *testing.T) {
 		t.Error("elsewhere it is not settled once it shows")
 	}
 	c.Attempts = append(c.Attempts, int64(2*time.Hour))
-	if at, ok := SettledAt(c, 3); !ok || at.Before(time.Unix(7200, 0)) || !IsSettledEverywhere(c, late) || IsSettledEverywhere(c, at.Add(-1)) {
+	if at, ok := SettledAt(c, 3); !ok || at.Before(time.Unix(7200, 0)) || !IsSettledEverywhere(c, late) ||
+		IsSettledEverywhere(c, at.Add(-1)) {
 		t.Errorf("after the second attempt: %v, %v", at, ok)
 	}
 	if first := mustInstant(t, c, 3); !first.Equal(mustInstant(t, befallen("a."), 3)) {

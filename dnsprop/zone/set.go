@@ -97,7 +97,8 @@ func (s *Set) Condition(name string, authority int, at int64) Condition {
 		case propagation.FaultServfail:
 			c = Failing
 		}
-		if c > worst && propagation.IsFaultActive(f, at) && propagation.AppliesToAuthority(f, authority) && propagation.AppliesToName(f, name) {
+		if c > worst && propagation.IsFaultActive(f, at) && propagation.AppliesToAuthority(f, authority) &&
+			propagation.AppliesToName(f, name) {
 			worst = c
 		}
 	}

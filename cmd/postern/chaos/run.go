@@ -111,7 +111,8 @@ func (c *onCluster) cluster(ctx context.Context, g *cli.Globals) (dir string, en
 	if g.Output != "json" {
 		cli.Fprintf(g.Stderr, "starting a cluster of %s, %s and a DNS server\n", cli.Counted(c.Nodes, "node"), cli.Counted(c.Edges, "edge"))
 	}
-	stop, err := chaos.StartTemporaryCluster(ctx, binary, dir, processes.Layout{Nodes: c.Nodes, Edges: c.Edges, Settings: c.settings()}, nil)
+	stop, err := chaos.StartTemporaryCluster(ctx, binary, dir,
+		processes.Layout{Nodes: c.Nodes, Edges: c.Edges, Settings: c.settings()}, nil)
 	if err != nil {
 		return "", nil, errors.Join(err, own.Remove())
 	}

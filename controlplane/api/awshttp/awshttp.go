@@ -7,8 +7,8 @@
 //   - json.go: Route 53 Resolver, Systems Manager and CloudWatch Logs (JSON 1.1).
 //
 // Each finds the operation, reads its request, invokes the RPC and writes the answer, by
-// the descriptors and options in the .proto files: no operation has code of its own. The credential scope of the signature names service, account
-// and region. Permissions, the meaning of values and the paging of lists are left
+// the descriptors and options in the .proto files: no operation has code of its own. The credential scope of the
+// signature names service, account and region. Permissions, the meaning of values and the paging of lists are left
 // to the services, and the wording of errors to apierr.
 //
 // A Gateway is immutable after New and safe for concurrent use. It starts no

@@ -88,7 +88,8 @@ func (s *server) DisassociateResolverRule(
 			if a := r.GetResolverRuleAssociation().GetAssociation(); a.GetResolverRuleId() == req.GetResolverRuleId() {
 				a = proto.CloneOf(a)
 				a.Status, a.StatusMessage = new("DELETING"), new("Deleting the association")
-				return service.NewDecision(service.Removed(r), &resolverv1.DisassociateResolverRuleResponse{ResolverRuleAssociation: a}), nil
+				return service.NewDecision(service.Removed(r),
+					&resolverv1.DisassociateResolverRuleResponse{ResolverRuleAssociation: a}), nil
 			}
 		}
 		// Look for the rule only now, because an association outlives the share of another account's rule.
