@@ -155,7 +155,6 @@ func (l *Load) resolveChangingName(ctx context.Context, c *client, n int) {
 	l.resolveAndRecord(ctx, c, l.aliasHost(alias{api: l.aliases[ChangingNameIndex(n, int(l.nextAlias.Load()))].api}))
 }
 
-// resolveAndRecord queries a DNS server for a name.
 func (l *Load) resolveAndRecord(ctx context.Context, c *client, name string) {
 	answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Resolve, Client: c.name, Target: c.target.Name, Key: name})
 	result := traffic.NameServer{Address: c.target.DNS, Dial: new(net.Dialer).DialContext}.Resolve(ctx, name)

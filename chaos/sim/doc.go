@@ -8,6 +8,6 @@
 //
 // The simulation runs the real services and interceptors, the state machine and its raft snapshots, the
 // publisher and the barrier, the stream client, the compiler, the edge's request pipeline, and the DNS
-// server. It models consensus (consensus.go), disks, networks, and the clients of package chaos/load. It
+// server. It models consensus (raftnode.go), disks, networks, and the clients of package chaos/load. It
 // omits sockets, TLS, certificates and the AWS wire protocols.
 package sim

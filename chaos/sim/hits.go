@@ -36,7 +36,6 @@ func (l *cluster) diskHitCounter(name string) func(fault.Effect) {
 	}
 }
 
-// faultHitCount returns all hits of the active fault with this ID.
 func (l *cluster) faultHitCount(id int) int64 {
 	hits := l.activeFaults[id].hits
 	for _, set := range l.faultSets {

@@ -448,7 +448,6 @@ func (l *load) resolveChangingName(ctx context.Context, c *client, n int) {
 	}
 }
 
-// resolveAndRecord queries a DNS server for a name.
 func (l *load) resolveAndRecord(ctx context.Context, c *client, name string) {
 	answered := l.recorder.BeginCall(history.Line{Kind: history.Resolve, Client: c.name, Target: c.target.name, Key: name})
 	ctx, cancel := sched.WithTimeout(ctx, l.p, 2*time.Second, nil)

@@ -34,7 +34,6 @@ func (r Result) RequireNames(result *evidence.Result, names []string) {
 	result.Exclude("Requests to the names of --name, which were only resolved.")
 }
 
-// measureDNSWindows returns the windows of a DNS name.
 func (c *ChangeTracker) measureDNSWindows(name string) Question {
 	places := c.names[name]
 	old := c.oldAnswers(places)

@@ -93,7 +93,6 @@ func (l *lastIndexLog) recordLastIndex(index uint64) error {
 	return err
 }
 
-// lowerLastIndexAndSync writes a lower last index to the file, and syncs the file.
 func (l *lastIndexLog) lowerLastIndexAndSync(index uint64) error {
 	if err := l.recordLastIndex(index); err != nil {
 		return err

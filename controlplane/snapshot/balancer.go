@@ -58,7 +58,6 @@ func (b *Builder) updateBalancerResource(v *state.View, r *statev1.Record) {
 	b.SetResource(kindBalancer+"/"+m.Id, lb.GetBalancer().GetVpcId(), m)
 }
 
-// buildListenerSockets returns the sockets of a listener.
 func (b *Builder) buildListenerSockets(v *state.View, lb *reach.Balancer, port int32) []*edgev1.Entrance {
 	var all []*edgev1.Entrance
 	for i, node := range lb.Nodes {

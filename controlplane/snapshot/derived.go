@@ -5,7 +5,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Derivations maps a type of record to the function that offers the resources for one such record. The function must
+// Derivations maps a type of record to the function that sets the resources for one such record. The function must
 // read the state only through its View.
 type Derivations map[statev1.Type]func(*state.View, *statev1.Record)
 

@@ -73,7 +73,6 @@ func (q *request) predictAuthorizerFailure(r *http.Request) string {
 	return q.probe.failingAuthorizers[arn]
 }
 
-// authorizerCallInput returns the inputs for the call of the authorizer's function.
 func (q *request) authorizerCallInput(r *http.Request) integration.Function {
 	return integration.Function{
 		Endpoints:  q.snapshot.Settings().Functions,

@@ -14,7 +14,6 @@ type limiter interface {
 	Take(client usage.Client, q *usage.Quota, use *edgev1.QuotaUse, now time.Time) bool
 }
 
-// consumeRateAndQuota counts the request against its rate limits and its quota.
 func consumeRateAndQuota(e *Edge, q *request, _ *http.Request) verdict {
 	return q.checkRateAndQuota(&e.usage, q.time)
 }

@@ -222,7 +222,6 @@ func describeElementTest(e *element, had string) string {
 	return "is " + quoteIfNeeded(had) + "; the policy requires " + want
 }
 
-// explainResourceMismatch says why a Resource that lists one pattern does not match.
 func (x *explainer) explainResourceMismatch(t *elementTest) string {
 	e := t.element
 	if t.holds || e.negated || len(e.values) != 1 {

@@ -96,7 +96,7 @@ func (s *maskSet) hashSlot(v string) uint64 {
 
 func (s *maskSet) len() int { return len(s.few) + len(s.many) + len(s.sole) }
 
-// rulesContaining returns a bit mask of the rules whose condition lists the value v.
+// rulesWithValue returns a bit mask of the rules whose condition lists the value v.
 func (s *maskSet) rulesWithValue(v string) uint64 {
 	if len(s.few) > 0 {
 		entry := &s.few[0]

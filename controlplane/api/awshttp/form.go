@@ -37,7 +37,6 @@ var protocolParameters = map[string]bool{
 	"SignatureVersion": true, "Timestamp": true, "Expires": true, "SecurityToken": true,
 }
 
-// newFormTree arranges the parameters of an operation as a tree.
 func newFormTree(values url.Values) (*formTree, *apierr.Error) {
 	if len(values) > maxParameters {
 		return nil, apierr.New(apierr.KindInvalid, "InvalidParameterCombination", "The request has more than %d parameters", maxParameters)
@@ -122,7 +121,7 @@ func (f *formTree) readMember(into protoreflect.Message, m *member, path string)
 	return nil
 }
 
-// readJSONMap reads Name.entry.1.key and Name.entry.1.value, and so on.
+// readMap reads Name.entry.1.key and Name.entry.1.value, and so on.
 func (f *formTree) readMap(into protoreflect.Map, path string) *apierr.Error {
 	entries := f.children["entry"]
 	if f.set || entries == nil {
@@ -138,7 +137,7 @@ func (f *formTree) readMap(into protoreflect.Map, path string) *apierr.Error {
 	return nil
 }
 
-// readJSONList reads Name.1, Name.2 and so on, or Name.member.1 as in the older query
+// readList reads Name.1, Name.2 and so on, or Name.member.1 as in the older query
 // services. Numbers may be missing; only their order counts.
 func (f *formTree) readList(into protoreflect.List, desc protoreflect.FieldDescriptor, path string) *apierr.Error {
 	if f.set {

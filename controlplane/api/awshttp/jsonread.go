@@ -55,7 +55,6 @@ func readJSON(data []byte, into protoreflect.Message) *apierr.Error {
 // that once parsed. AWS's own limits on lists and maps are far lower.
 const maxValues = 200_000
 
-// estimateJSONValueCount estimates the number of values in a JSON text.
 func estimateJSONValueCount(data []byte) int {
 	n, quoted := 1, false
 	for i := 0; i < len(data); i++ {

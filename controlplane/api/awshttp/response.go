@@ -33,7 +33,6 @@ func writeResponse(w http.ResponseWriter, status int, contentType string, body [
 	_, _ = w.Write(body)
 }
 
-// copyMetadataToHeaders turns header metadata of an RPC into HTTP headers.
 func copyMetadataToHeaders(header http.Header, md metadata.MD) {
 	for _, key := range []string{envelope.Version, envelope.Warning} {
 		for _, value := range md.Get(key) {

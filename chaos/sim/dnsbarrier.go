@@ -7,7 +7,6 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// runDNSBarrierChecker runs the client that tests the barrier in DNS, until ctx ends.
 func (l *load) runDNSBarrierChecker(ctx context.Context) {
 	if l.lifetime.TooSlowToAwait() {
 		return

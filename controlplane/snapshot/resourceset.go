@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 )
 
-// ResourceSet holds the resources that a Source currently publishes ("offers") to its clients, and tracks which
+// ResourceSet holds the resources that a Source currently publishes to its clients, and tracks which
 // of them a new View changes or removes.
 type ResourceSet struct {
 	// AsIs is true if VPC addresses are used as they are, instead of being translated to loopback
@@ -79,11 +79,11 @@ func (o *ResourceSet) SetResource(name, vpc string, m proto.Message) {
 	delete(o.removed, name)
 }
 
-// RebuildGroup rebuilds a group of resources. It calls offer, which publishes them, and then removes every
+// RebuildGroup rebuilds a group of resources. It calls publish, which publishes them, and then removes every
 // resource in names that was not published again. It returns the names of the published resources.
-func (o *ResourceSet) RebuildGroup(names map[string]bool, offer func()) (made map[string]bool) {
+func (o *ResourceSet) RebuildGroup(names map[string]bool, publish func()) (made map[string]bool) {
 	o.setDuringRebuild = map[string]bool{}
-	offer()
+	publish()
 	made, o.setDuringRebuild = o.setDuringRebuild, nil
 	for name := range names {
 		if !made[name] {
