@@ -218,8 +218,8 @@ var s3Actions = map[string]string{
 func (q *request) s3Permissions(v *state.View) []access {
 	arn := func(path string) string { return partition.Of(q.region).Local("arn:aws:s3:::" + path) }
 	action := cmp.Or(s3Actions[q.operation], q.operation)
-	if q.URL.Query().Has("versionId") && (action == "GetObject" || action == "DeleteObject") {
-		action += "Version"
+	onVersion := func(action, resource, versionID string) access {
+		return access{action: serviceaccess.ActionForVersion("s3:"+action, versionID), resource: resource}
 	}
 	bucket, key, _ := strings.Cut(strings.TrimPrefix(q.URL.Path, "/"), "/")
 	resource := arn(bucket + "/" + key)
@@ -228,12 +228,15 @@ func (q *request) s3Permissions(v *state.View) []access {
 		resource = "*"
 	case q.operation == "DeleteObjects":
 		var listed struct {
-			Keys []string `xml:"Object>Key"`
+			Objects []struct {
+				Key       string
+				VersionID string `xml:"VersionId"`
+			} `xml:"Object"`
 		}
-		if xml.Unmarshal(q.body, &listed) == nil && len(listed.Keys) > 0 {
+		if xml.Unmarshal(q.body, &listed) == nil && len(listed.Objects) > 0 {
 			var needed []access
-			for _, key := range listed.Keys {
-				needed = append(needed, q.permission(action, arn(bucket+"/"+key)))
+			for _, o := range listed.Objects {
+				needed = append(needed, onVersion(action, arn(bucket+"/"+o.Key), o.VersionID))
 			}
 			return needed
 		}
@@ -241,7 +244,7 @@ func (q *request) s3Permissions(v *state.View) []access {
 	case key == "":
 		resource = arn(bucket)
 	}
-	needed := []access{q.permission(action, resource)}
+	needed := []access{onVersion(action, resource, q.URL.Query().Get("versionId"))}
 	if action == "PutObject" && serviceaccess.SetsACL(serviceaccess.S3Conditions(q.Request)) {
 		needed = append(needed, q.permission("PutObjectAcl", resource))
 	}
@@ -252,8 +255,8 @@ func (q *request) s3Permissions(v *state.View) []access {
 		needed = append(needed, q.permission("ListBucket", arn(bucket)))
 	}
 	if source, err := url.PathUnescape(q.Header.Get("X-Amz-Copy-Source")); err == nil && source != "" {
-		source, _, _ = strings.Cut(strings.TrimPrefix(source, "/"), "?versionId=")
-		needed = append(needed, q.permission("GetObject", arn(source)))
+		source, versionID, _ := strings.Cut(strings.TrimPrefix(source, "/"), "?versionId=")
+		needed = append(needed, onVersion("GetObject", arn(source), versionID))
 		sourceBucket, sourceKey, _ := strings.Cut(source, "/")
 		if serviceaccess.IsMissingObject(v, sourceBucket, sourceKey) {
 			needed = append(needed, q.permission("ListBucket", arn(sourceBucket)))

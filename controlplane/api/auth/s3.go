@@ -1,6 +1,8 @@
 package auth
 
 import (
+	"maps"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -49,15 +51,10 @@ func s3Actions(w lookup, name string, method protoreflect.MethodDescriptor, req 
 		if r.Tags != nil {
 			name = "s3:PutObjectTagging"
 		}
+	case *s3v1.GetObjectRequest:
+		name = serviceaccess.ActionForVersion(name, r.GetVersionId())
 	case *s3v1.DeleteObjectsRequest:
-		var all []string
-		for _, key := range r.GetKeys() {
-			all = append(all, bucket+"/"+key)
-		}
-		if len(all) == 0 {
-			all = []string{bucket + "/*"}
-		}
-		return []action{{name, all}}
+		return deleteObjectsActions(r)
 	}
 	if key := text(m, "key"); key != "" {
 		bucket += "/" + key
@@ -71,6 +68,28 @@ func s3Actions(w lookup, name string, method protoreflect.MethodDescriptor, req 
 	}
 	if r, ok := req.(*s3v1.GetObjectRequest); ok && serviceaccess.IsMissingObject(w.View, r.GetBucket(), r.GetKey()) {
 		actions = append(actions, action{"s3:ListBucket", []string{bucketPrefix + r.GetBucket()}})
+	}
+	return actions
+}
+
+// deleteObjectsActions returns one action for the keys without a version, and another for the keys with a version.
+func deleteObjectsActions(r *s3v1.DeleteObjectsRequest) []action {
+	const deleteObject = "s3:DeleteObject"
+	bucket := bucketPrefix + r.GetBucket()
+	if len(r.GetKeys()) == 0 {
+		return []action{{deleteObject, []string{bucket + "/*"}}}
+	}
+	objects := map[string][]string{}
+	for i, key := range r.GetKeys() {
+		name := deleteObject
+		if i < len(r.GetVersionIds()) {
+			name = serviceaccess.ActionForVersion(name, r.GetVersionIds()[i])
+		}
+		objects[name] = append(objects[name], bucket+"/"+key)
+	}
+	var actions []action
+	for _, name := range slices.Sorted(maps.Keys(objects)) {
+		actions = append(actions, action{name, objects[name]})
 	}
 	return actions
 }

@@ -94,6 +94,27 @@ func SetsACL(conditions map[string][]string) bool {
 	return false
 }
 
+// versionActions maps the actions on an object to the actions that S3 requires instead if a request names a version.
+var versionActions = map[string]string{
+	"s3:DeleteObject":        "s3:DeleteObjectVersion",
+	"s3:DeleteObjectTagging": "s3:DeleteObjectVersionTagging",
+	"s3:GetObject":           "s3:GetObjectVersion",
+	"s3:GetObjectAcl":        "s3:GetObjectVersionAcl",
+	"s3:GetObjectAttributes": "s3:GetObjectVersionAttributes",
+	"s3:GetObjectTagging":    "s3:GetObjectVersionTagging",
+	"s3:PutObjectAcl":        "s3:PutObjectVersionAcl",
+	"s3:PutObjectTagging":    "s3:PutObjectVersionTagging",
+}
+
+// ActionForVersion returns the IAM action that S3 requires for an action on one version of an object. An empty
+// versionID stands for the current version, which needs the action itself.
+func ActionForVersion(action, versionID string) string {
+	if versioned, ok := versionActions[action]; ok && versionID != "" {
+		return versioned
+	}
+	return action
+}
+
 // IsMissingObject reports whether a bucket exists and lacks a key. S3 reveals that only to a caller who has
 // s3:ListBucket, and denies the reads of other callers.
 func IsMissingObject(v *state.View, bucket, key string) bool {
