@@ -62,7 +62,8 @@ func (s *server) CreateNatGateway(ctx context.Context, req *ec2v1.CreateNatGatew
 			return nil, err
 		}
 		w.put(w.child(statev1.Type_TYPE_NAT_GATEWAY, nat.GetNatGatewayId()), nat)
-		answer.NatGateway, answer.ClientToken = proto.CloneOf(nat), req.ClientToken
+		answer.NatGateway = showNATGateway(nat)
+		answer.ClientToken = req.ClientToken
 		answer.NatGateway.State = new("pending")
 		return service.Decided(w.done(), answer), nil
 	})
@@ -132,7 +133,17 @@ var natGatewayListing = listing[*ec2v1.NatGateway]{
 	filters: members[*ec2v1.NatGateway](
 		"nat-gateway-id", "state", "subnet-id", "vpc-id",
 	).withTags(),
-	all: stored(statev1.Type_TYPE_NAT_GATEWAY, "", (*statev1.Record).GetNatGateway),
+	all: stored(statev1.Type_TYPE_NAT_GATEWAY, "", func(r *statev1.Record) *ec2v1.NatGateway {
+		return showNATGateway(r.GetNatGateway())
+	}),
+}
+
+// showNATGateway returns a copy of a stored gateway for a response. Terraform reads a gateway's subnet and addresses
+// only if the response says that the gateway is zonal.
+func showNATGateway(stored *ec2v1.NatGateway) *ec2v1.NatGateway {
+	shown := proto.CloneOf(stored)
+	shown.AvailabilityMode = new("zonal")
+	return shown
 }
 
 func (s *server) DescribeNatGateways(

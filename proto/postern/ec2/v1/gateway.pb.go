@@ -318,6 +318,7 @@ type NatGateway struct {
 	VpcId               *string                `protobuf:"bytes,9,opt,name=vpc_id,json=vpcId,proto3,oneof" json:"vpc_id,omitempty"`
 	Tags                []*Tag                 `protobuf:"bytes,10,rep,name=tags,proto3" json:"tags,omitempty"`
 	ConnectivityType    *string                `protobuf:"bytes,11,opt,name=connectivity_type,json=connectivityType,proto3,oneof" json:"connectivity_type,omitempty"`
+	AvailabilityMode    *string                `protobuf:"bytes,12,opt,name=availability_mode,json=availabilityMode,proto3,oneof" json:"availability_mode,omitempty"` // not stored, because every gateway is zonal
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -425,6 +426,13 @@ func (x *NatGateway) GetTags() []*Tag {
 func (x *NatGateway) GetConnectivityType() string {
 	if x != nil && x.ConnectivityType != nil {
 		return *x.ConnectivityType
+	}
+	return ""
+}
+
+func (x *NatGateway) GetAvailabilityMode() string {
+	if x != nil && x.AvailabilityMode != nil {
+		return *x.AvailabilityMode
 	}
 	return ""
 }
@@ -2702,7 +2710,7 @@ const file_postern_ec2_v1_gateway_proto_rawDesc = "" +
 	"\x0f_association_idB\r\n" +
 	"\v_is_primaryB\x12\n" +
 	"\x10_failure_messageB\t\n" +
-	"\a_status\"\x9f\x05\n" +
+	"\a_status\"\xe7\x05\n" +
 	"\n" +
 	"NatGateway\x12$\n" +
 	"\vcreate_time\x18\x01 \x01(\tH\x00R\n" +
@@ -2718,7 +2726,8 @@ const file_postern_ec2_v1_gateway_proto_rawDesc = "" +
 	"\x06vpc_id\x18\t \x01(\tH\aR\x05vpcId\x88\x01\x01\x125\n" +
 	"\x04tags\x18\n" +
 	" \x03(\v2\x13.postern.ec2.v1.TagB\f\xaa\xbb\x18\b\x12\x06tagSetR\x04tags\x120\n" +
-	"\x11connectivity_type\x18\v \x01(\tH\bR\x10connectivityType\x88\x01\x01B\x0e\n" +
+	"\x11connectivity_type\x18\v \x01(\tH\bR\x10connectivityType\x88\x01\x01\x120\n" +
+	"\x11availability_mode\x18\f \x01(\tH\tR\x10availabilityMode\x88\x01\x01B\x0e\n" +
 	"\f_create_timeB\x0e\n" +
 	"\f_delete_timeB\x0f\n" +
 	"\r_failure_codeB\x12\n" +
@@ -2728,7 +2737,8 @@ const file_postern_ec2_v1_gateway_proto_rawDesc = "" +
 	"\n" +
 	"_subnet_idB\t\n" +
 	"\a_vpc_idB\x14\n" +
-	"\x12_connectivity_type\"\xd8\x05\n" +
+	"\x12_connectivity_typeB\x14\n" +
+	"\x12_availability_mode\"\xd8\x05\n" +
 	"\aAddress\x12(\n" +
 	"\rallocation_id\x18\x01 \x01(\tH\x00R\fallocationId\x88\x01\x01\x12*\n" +
 	"\x0eassociation_id\x18\x02 \x01(\tH\x01R\rassociationId\x88\x01\x01\x12\x1b\n" +
