@@ -79,8 +79,11 @@ func (g *Guard) enter(ctx context.Context, fullMethod string, req any) (context.
 		return nil, err
 	}
 	ctx = origin(ctx)
-	if g.cfg.Open || certified(ctx) {
+	if certified(ctx) {
 		return ctx, nil
+	}
+	if g.cfg.Open {
+		return g.withSignersAccount(ctx, fullMethod), nil
 	}
 	if err := refuseContent(fullMethod, req); err != nil {
 		return nil, err
