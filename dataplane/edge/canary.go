@@ -2,6 +2,7 @@ package edge
 
 import (
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -49,7 +50,23 @@ type deploymentCounts struct {
 
 // routePair holds the methods that a request matches in the stage's own deployment and in the canary. Both deployments
 // count a request under the same pair, so a method that the canary has removed or shadowed can still be compared.
-type routePair struct{ stage, canary routeKey }
+type routePair struct {
+	stage, canary routeKey
+	// verb is the request's HTTP method if one of the two methods is ANY, so that a busy verb cannot hide a broken one.
+	verb string
+}
+
+// countedVerbs lists the verbs that have their own counts. Clients can invent any number of other verbs.
+var countedVerbs = []string{"DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT"}
+
+// matchRoutePair returns the methods that a request matches in a stage and in the stage's canary.
+func matchRoutePair(s *compile.Stage, httpMethod, path string) routePair {
+	pair := routePair{stage: matchRoute(s, httpMethod, path), canary: matchRoute(s.Canary.Stage, httpMethod, path)}
+	if i := slices.Index(countedVerbs, httpMethod); i >= 0 && (pair.stage.method == "ANY" || pair.canary.method == "ANY") {
+		pair.verb = countedVerbs[i]
+	}
+	return pair
+}
 
 // routeKey identifies a method. It is zero for requests that match no method.
 type routeKey struct{ method, path string }
@@ -133,7 +150,7 @@ func (c *canaryStats) beginRequest(q *request, r *http.Request) {
 	}
 	stage := q.api.Stage(q.stage.Name)
 	t := c.statsFor(stage, q.time)
-	pair := routePair{matchRoute(stage, r.Method, q.pathAfterStage), matchRoute(stage.Canary.Stage, r.Method, q.pathAfterStage)}
+	pair := matchRoutePair(stage, r.Method, q.pathAfterStage)
 	q.canaryTicket = pendingCanaryRequest{stats: t, counts: &t.stage, pair: pair}
 	own := pair.stage
 	if q.stage.IsCanary {
@@ -151,12 +168,17 @@ func (c *deploymentCounts) addPending(pair routePair, own routeKey) {
 		c.routes = map[routePair]*edgev1.RouteCounts{}
 	}
 	if c.routes[pair] == nil {
-		c.routes[pair] = &edgev1.RouteCounts{Route: own.String(), StageRoute: pair.stage.String(), CanaryRoute: pair.canary.String()}
+		c.routes[pair] = &edgev1.RouteCounts{
+			Route:       own.String(),
+			StageRoute:  pair.stage.String(),
+			CanaryRoute: pair.canary.String(),
+			Verb:        pair.verb,
+		}
 	}
 	c.routes[pair].Pending++
 }
 
-// cancel undoes begin, for a request that is about to be routed again.
+// cancel undoes beginRequest, for a request that is about to be routed again.
 func (c pendingCanaryRequest) cancel() {
 	if c.counts == nil {
 		return

@@ -61,20 +61,26 @@ func (c Counts) Succeeded() uint64 { return c.Requests - c.unsuccessful() }
 // route identifies a class of requests by the method that they match in each deployment. A name is empty if they match
 // no method there. Edges classify the requests of both deployments in this way, so the requests to a method that was
 // removed, renamed or shadowed are still compared with the same kind of requests.
-type route struct{ old, new string }
+type route struct {
+	old, new string
+	// verb is the HTTP method of the requests, if they match an ANY method.
+	verb string
+}
 
 func routeOf(r *edgev1.RouteCounts) route {
 	if r.GetStageRoute() == "" && r.GetCanaryRoute() == "" {
 		// An edge of an older release reports only the method that served the requests.
-		return route{r.GetRoute(), r.GetRoute()}
+		return route{old: r.GetRoute(), new: r.GetRoute(), verb: r.GetVerb()}
 	}
-	return route{r.GetStageRoute(), r.GetCanaryRoute()}
+	return route{old: r.GetStageRoute(), new: r.GetCanaryRoute(), verb: r.GetVerb()}
 }
 
 func (r route) String() string {
 	switch {
 	case r == route{}:
 		return "requests that match no method"
+	case r.verb != "":
+		return route{old: r.old, new: r.new}.String() + " with the verb " + r.verb
 	case r.old == r.new || r.old == "":
 		return r.new
 	case r.new == "":
@@ -136,6 +142,6 @@ func (s *sample) of(method string) Counts {
 
 func (s *sample) sortedRoutes() []route {
 	return slices.SortedFunc(maps.Keys(s.routes), func(a, b route) int {
-		return cmp.Or(cmp.Compare(a.old, b.old), cmp.Compare(a.new, b.new))
+		return cmp.Or(cmp.Compare(a.old, b.old), cmp.Compare(a.new, b.new), cmp.Compare(a.verb, b.verb))
 	})
 }

@@ -34,6 +34,8 @@ func (r *run) rolloutEvidence() evidence.Result {
 	if r.cached {
 		result.Exclude("The stage's cache was not tested, because the canary does not use it. A wrong cache key goes unnoticed.")
 	}
+	result.Exclude("Successes that fell by less than %.2g percentage points can go unnoticed. A higher --min-requests narrows that.",
+		100*r.largeRise())
 	result.Exclude("Response bodies, headers and latencies were not compared, and newly allowed requests count as successes.")
 	result.Exclude("Callers that sent no request during the rollout were not tested.")
 	return result
@@ -70,8 +72,11 @@ func (r *run) requireMethods(result *evidence.Result) {
 	if len(accepted) > 0 {
 		result.Exclude("--allow-untested accepted too few requests to %s.", strings.Join(accepted, ", "))
 	}
-	if slices.ContainsFunc(methods, func(m Method) bool { return strings.HasPrefix(m.Name, "ANY ") || strings.Contains(m.Name, "{") }) {
-		result.Exclude("A method with ANY or a path parameter was tested as a whole, and not for each verb and path.")
+	if slices.ContainsFunc(methods, func(m Method) bool { return strings.HasPrefix(m.Name, "ANY ") }) {
+		result.Exclude("An ANY method was compared only for the verbs that got requests.")
+	}
+	if slices.ContainsFunc(methods, func(m Method) bool { return strings.Contains(m.Name, "{") }) {
+		result.Exclude("A method with a path parameter was tested as a whole, and not for each path.")
 	}
 }
 

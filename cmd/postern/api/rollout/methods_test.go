@@ -52,3 +52,14 @@ func TestAddedMethodWithoutSuccess(t *testing.T) {
 		t.Errorf("the step waits for %q, want %q", got, want)
 	}
 }
+
+func TestBrokenVerbOfAnyMethod(t *testing.T) {
+	const method = "ANY /{proxy+}"
+	limits := Limits{MinRequests: 100}
+	before := sampleOf(routes{{Route: method, Verb: "GET", Requests: 550}, {Route: method, Verb: "POST", Requests: 11}})
+	after := sampleOf(routes{{Route: method, Verb: "GET", Requests: 169}, {Route: method, Verb: "POST", Requests: 2, Rejected: 2}})
+	got := lackingText(limits.judgeMethods(map[string]string{method: "it changed"}, before, after))
+	if want := method + " with the verb POST"; !strings.Contains(got, want) {
+		t.Errorf("the step waits for %q, want the requests to %s", got, want)
+	}
+}

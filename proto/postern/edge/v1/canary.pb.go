@@ -246,7 +246,7 @@ func (x *DeploymentCounts) GetCauses() []*Cause {
 	return nil
 }
 
-// RouteCounts counts the finished requests that have the same stage_route and canary_route.
+// RouteCounts counts the finished requests that have the same stage_route, canary_route and verb.
 type RouteCounts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The method, such as "GET /pets/{id}". It is empty for requests that matched no method.
@@ -268,7 +268,9 @@ type RouteCounts struct {
 	// The denied or failed requests to which a gateway response gave a 2xx status.
 	Masked uint64 `protobuf:"varint,10,opt,name=masked,proto3" json:"masked,omitempty"`
 	// The number of requests in progress, which the other counts do not include yet.
-	Pending       uint64 `protobuf:"varint,11,opt,name=pending,proto3" json:"pending,omitempty"`
+	Pending uint64 `protobuf:"varint,11,opt,name=pending,proto3" json:"pending,omitempty"`
+	// The HTTP method of the requests, if stage_route or canary_route is an ANY method.
+	Verb          string `protobuf:"bytes,12,opt,name=verb,proto3" json:"verb,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -378,6 +380,13 @@ func (x *RouteCounts) GetPending() uint64 {
 		return x.Pending
 	}
 	return 0
+}
+
+func (x *RouteCounts) GetVerb() string {
+	if x != nil {
+		return x.Verb
+	}
+	return ""
 }
 
 // Cause counts the requests to one method that got no 2xx response for the same reason.
@@ -598,7 +607,7 @@ const file_postern_edge_v1_canary_proto_rawDesc = "" +
 	"\x10DeploymentCounts\x124\n" +
 	"\x06routes\x18\x01 \x03(\v2\x1c.postern.edge.v1.RouteCountsR\x06routes\x12\x18\n" +
 	"\apending\x18\x02 \x01(\x04R\apending\x12.\n" +
-	"\x06causes\x18\x03 \x03(\v2\x16.postern.edge.v1.CauseR\x06causes\"\xc4\x02\n" +
+	"\x06causes\x18\x03 \x03(\v2\x16.postern.edge.v1.CauseR\x06causes\"\xd8\x02\n" +
 	"\vRouteCounts\x12\x14\n" +
 	"\x05route\x18\x01 \x01(\tR\x05route\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\x04R\brequests\x12\x16\n" +
@@ -614,7 +623,8 @@ const file_postern_edge_v1_canary_proto_rawDesc = "" +
 	"\fcanary_route\x18\t \x01(\tR\vcanaryRoute\x12\x16\n" +
 	"\x06masked\x18\n" +
 	" \x01(\x04R\x06masked\x12\x18\n" +
-	"\apending\x18\v \x01(\x04R\apending\"\xb9\x03\n" +
+	"\apending\x18\v \x01(\x04R\apending\x12\x12\n" +
+	"\x04verb\x18\f \x01(\tR\x04verb\"\xb9\x03\n" +
 	"\x05Cause\x12\x14\n" +
 	"\x05route\x18\x01 \x01(\tR\x05route\x12\x16\n" +
 	"\x06failed\x18\x02 \x01(\bR\x06failed\x12\x16\n" +
