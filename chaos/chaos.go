@@ -179,7 +179,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	var traffic usertraffic.Collector
 	record, err := history.Create(filepath.Join(cfg.Out, historyFile), func(l history.Line) {
 		// The guarantees concern only the built-in load, whose correct responses are known.
-		if l.Kind != history.UserRequest && l.Kind != history.Unseen {
+		if l.Kind != history.UserRequest && l.Kind != history.Unseen && l.Kind != history.PathChange {
 			judges.Add(l)
 		}
 		traffic.Add(l)
@@ -289,6 +289,7 @@ func runWithLoad(ctx, asked context.Context, cfg Config, s clusterUnderTest, sho
 	if journal != nil && ctx.Err() == nil {
 		journal.Programs = append(journal.Programs, s.CrashesSince(ctx, began)...)
 		s.RecordEdgeProblems(ctx)
+		s.RecordPathChanges(ctx)
 	}
 	// The request to stop may have arrived after the last step.
 	if journal != nil && asked.Err() != nil {

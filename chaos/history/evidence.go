@@ -15,5 +15,9 @@ const (
 	// Key is the API, and Value is the matching method. The requests of one Client may overlap.
 	UserRequest Kind = "user-request"
 	// Unseen records that the user's requests to the edge Target between Call and Return are unknown. Value says why.
+	// If Target is empty, the requests to all edges are unknown.
 	Unseen Kind = "unseen"
+	// PathChange records a write of the user that can stop requests before they reach an edge, such as a change of a
+	// security group. Key is the operation.
+	PathChange Kind = "path-change"
 )

@@ -84,7 +84,13 @@ func (c *Collector) Add(l history.Line) {
 	case history.UserRequest:
 		c.addRequest(l, period)
 	case history.Unseen:
-		c.gaps = append(c.gaps, Gap{Period: period, Edge: l.Target, Why: l.Target + " " + l.Value})
+		c.gaps = append(c.gaps, Gap{Period: period, Edge: l.Target, Why: strings.TrimSpace(l.Target + " " + l.Value)})
+	case history.PathChange:
+		// Changes before the first request only prepare the experiment.
+		if c.hasRequestBefore(period.From) {
+			why := fmt.Sprintf("the call of %s can stop requests before an edge sees them", l.Key)
+			c.gaps = append(c.gaps, Gap{Period: Period{period.From, forever}, Why: why})
+		}
 	case history.Fault:
 		for _, edge := range edgesWithUnseenFailures(l) {
 			c.open[l.Key] = append(c.open[l.Key], len(c.gaps))
@@ -124,6 +130,15 @@ func (c *Collector) addRequest(l history.Line, period Period) {
 		}
 	}
 	flow.Busy = append(flow.Busy, period)
+}
+
+func (c *Collector) hasRequestBefore(t time.Time) bool {
+	for _, flow := range c.flows {
+		if flow.Busy[0].From.Before(t) {
+			return true
+		}
+	}
+	return false
 }
 
 // edgesWithUnseenFailures returns the edges whose clients a fault can affect without the edge noticing. An empty name

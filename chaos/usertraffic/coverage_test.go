@@ -1,0 +1,19 @@
+package usertraffic
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/posternhq/postern/chaos/history"
+)
+
+func TestOnlyPathChangesAfterFirstRequestAreGaps(t *testing.T) {
+	var c Collector
+	c.Add(history.Line{Kind: history.UserRequest, Client: "vpc-1", Call: 200, Return: 210, Outcome: history.OK})
+	c.Add(history.Line{Kind: history.PathChange, Key: "ec2:CreateVpcEndpoint", Call: 100, Return: 100})
+	c.Add(history.Line{Kind: history.PathChange, Key: "ec2:DeleteRoute", Call: 300, Return: 300})
+	if gaps := c.Coverage(time.Now()).Gaps; len(gaps) != 1 || !strings.Contains(gaps[0].Why, "ec2:DeleteRoute") {
+		t.Errorf("the gaps are %+v, want one for ec2:DeleteRoute", gaps)
+	}
+}
