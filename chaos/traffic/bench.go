@@ -47,6 +47,8 @@ type Totals struct {
 	Edges map[string]int
 	// Successes counts each edge's responses with a status below 400.
 	Successes map[string]int
+	// OldestVersions contains the oldest version by which each edge decided a request.
+	OldestVersions map[string]uint64
 	// Failure is the error of the first request that got no response.
 	Failure string
 	// Stall is the longest stall of any edge.
@@ -93,7 +95,7 @@ type benchRun struct {
 // to the edges in turn, whether or not an edge has answered its earlier requests.
 func (b Bench) Run(ctx context.Context, c *Client) *Totals {
 	lanes := c.splitIntoLanes(b.Connections)
-	totals := &Totals{Results: map[Result]int{}, Edges: map[string]int{}, Successes: map[string]int{}}
+	totals := &Totals{Results: map[Result]int{}, Edges: map[string]int{}, Successes: map[string]int{}, OldestVersions: map[string]uint64{}}
 	began := time.Now()
 	run := &benchRun{Bench: b, totals: totals, reported: began}
 	watching, stopWatching := context.WithCancel(ctx)
@@ -224,6 +226,9 @@ func (t *Totals) add(line history.Line, timeout time.Duration) {
 		return
 	}
 	t.Edges[line.Target]++
+	if oldest, found := t.OldestVersions[line.Target]; !found || line.Version < oldest {
+		t.OldestVersions[line.Target] = line.Version
+	}
 	if !(Result{Decision: line.Value, Status: line.Status}).Failed() {
 		t.Successes[line.Target]++
 	}

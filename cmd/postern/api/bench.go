@@ -24,6 +24,7 @@ type benchCmd struct {
 	Connections int            `default:"32" help:"Largest number of requests in flight. Each has its own connection." placeholder:"N"`
 	MaxP99      *time.Duration `name:"max-p99" help:"Exit with code 1 if the 99th percentile of the latency is longer than this." placeholder:"DURATION"`
 	MaxErrors   *float64       `help:"Exit with code 1 if a larger percentage of the requests gets no response, or a status of 400 or above." placeholder:"PERCENT"`
+	AllowStale  bool           `help:"Accept edges that lack the cluster's newest version, for example during a network partition."`
 	History     string         `help:"Write every request to this new file, in the format of an experiment's history.jsonl." placeholder:"FILE" type:"path"`
 }
 
@@ -42,7 +43,8 @@ second half measures the latency on a fixed schedule, at 80% of that throughput.
 
 Exit code 0: every edge and address responded, the rate was kept, and the limits held; 1: a limit was exceeded, an
 address of the target is dead, or all responses of an edge were failures; 2: evidence is missing, for example because
-the rate was missed, an edge stalled or never responded, or requests failed without --max-errors.
+the rate was missed, an edge stalled, never responded or lacked the newest version, or requests failed without
+--max-errors.
 
 Examples:
   postern api bench petstore/test
@@ -84,6 +86,12 @@ func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	client := target.client
 	defer client.Close()
+	var propagation *adminv1.WaitResponse
+	if !c.AllowStale {
+		if propagation, err = awaitEdges(ctx, adminv1.NewAdminClient(conn)); err != nil {
+			return err
+		}
+	}
 	record, err := newHistory(c.History, nil)
 	if err != nil {
 		return err
@@ -97,6 +105,8 @@ func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
 	report.expect(client.EdgeIDs())
 	report.byAddress = c.hasURL() && len(client.EdgeIDs()) == 0
 	report.addresses = checks
+	report.propagation = propagation
+	report.canaryPercent = target.canaryPercent
 	report.Evidence = c.judge(report, ctx.Err() != nil)
 	report.Evidence.NotCovered = append(report.Evidence.NotCovered, target.notCovered...)
 	report.Problems = problemsOf(report.Evidence)
@@ -129,19 +139,17 @@ func (c *benchCmd) open(ctx context.Context, conn grpc.ClientConnInterface) (*be
 		if err != nil {
 			return nil, err
 		}
-		return &benchTarget{client: client, addresses: client.Addresses()}, nil
+		target := &benchTarget{client: client, addresses: client.Addresses()}
+		target.describeStage(c.stageOfURL(ctx, client.Request()))
+		return target, nil
 	}
 	r, err := c.connect(ctx, conn, api, cluster.GetPlaces())
 	if err != nil {
 		return nil, err
 	}
 	target := stageTarget(ctx, conn, r)
-	if api.cached {
-		target.exclude("The stage has a cache, which can hide a slow or failing backend.")
-	}
-	if api.canaryPercent > 0 {
-		target.exclude("The stage's canary gets %g%% of the requests, and was not judged separately.", api.canaryPercent)
-	}
+	target.describeStage(&api.stageSettings)
+	target.notCovered = append(target.notCovered, r.describeOtherEndpoints()...)
 	return target, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos/traffic"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 func healthyReport() *benchReport {
@@ -36,6 +37,18 @@ func TestBenchEvidence(t *testing.T) {
 			r.Results = []benchResult{{Decision: traffic.NoEdge, Status: status, Requests: 10}}
 		}
 	}
+	version := func(served uint64, state string) func(*benchReport) {
+		return func(r *benchReport) {
+			r.oldestVersions = map[string]uint64{"edge1": served}
+			r.propagation = &adminv1.WaitResponse{Index: 7, Blocking: []*adminv1.Place{{Id: "edge1", State: state}}}
+		}
+	}
+	canary := func(percent float64, requests int) func(*benchReport) {
+		return func(r *benchReport) {
+			r.canaryPercent = percent
+			r.Requests = requests
+		}
+	}
 	redirect := func(r *benchReport) { r.Results = []benchResult{{Decision: "allowed", Status: 302, Requests: 10}} }
 	for name, test := range map[string]struct {
 		change func(*benchReport)
@@ -52,6 +65,14 @@ func TestBenchEvidence(t *testing.T) {
 		"a balancer redirects":      {balancer(301), 2, "no API was reached"},
 		"a balancer responds":       {balancer(200), 0, "show nothing about an API"},
 		"an API redirects":          {redirect, 0, "10 of 10 responses were redirects"},
+		"an edge is behind":         {version(6, "ready"), 2, "edge1 served version 6 instead of 7"},
+		"an edge is ahead":          {version(8, "ready"), 0, "Passed"},
+		"an edge rejected a part":   {version(7, "nacked"), 2, "edge1 has rejected"},
+		"an edge names no version":  {version(0, "ready"), 2, "name no version"},
+		"a canary may be missed":    {canary(5, 134), 2, "needs 135 requests"},
+		"the stage may be missed":   {canary(95, 134), 2, "needs 135 requests"},
+		"a canary is reached":       {canary(5, 135), 0, "not judged separately"},
+		"a canary gets everything":  {canary(100, 1), 0, "Passed"},
 	} {
 		report := healthyReport()
 		test.change(report)

@@ -3,6 +3,7 @@ package api
 import (
 	"fmt"
 	"maps"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -29,12 +30,18 @@ func (c *benchCmd) judge(r *benchReport, interrupted bool) evidence.Result {
 	}
 	complete.Observe("")
 	requireEdges(&result, r)
+	c.requireNewestVersion(&result, r)
+	requireBothDeployments(&result, r)
 	c.requireAddresses(&result, r)
 	requireMoreThanRedirects(&result, r)
 	c.requireSuccesses(&result, r)
 	c.requireRate(&result, r)
 	c.requireLatency(&result, r)
 	c.requireNoStall(&result, r)
+	if r.Requests > 0 {
+		result.Exclude("A failure or a delay of less than %.2g%% of the requests can go unnoticed among %d requests.",
+			100*(1-math.Pow(missProbability, 1/float64(r.Requests))), r.Requests)
+	}
 	result.Exclude("Other requests than %s were not sent, and response bodies were not checked.", r.Request)
 	return result
 }
@@ -57,6 +64,25 @@ func requireEdges(result *evidence.Result, r *benchReport) {
 	default:
 		responds.Observe("")
 	}
+}
+
+// missProbability is the accepted probability that no request of a run meets a failure that affects a share of them.
+const missProbability = 0.001
+
+// requireBothDeployments requires enough requests to reach both a stage's canary and its own deployment. A response
+// does not say which of them served it.
+func requireBothDeployments(result *evidence.Result, r *benchReport) {
+	smallerShare := min(r.canaryPercent, 100-r.canaryPercent) / 100
+	if smallerShare <= 0 {
+		return
+	}
+	both := result.Require("Requests reach both the stage's deployment and its canary")
+	if needed := math.Ceil(math.Log(missProbability) / math.Log1p(-smallerShare)); float64(r.Requests) < needed {
+		both.Miss("The stage's canary gets %g%% of the requests, so the run needs %.0f requests, but sent %d. Raise --rate or --for.",
+			r.canaryPercent, needed, r.Requests)
+	}
+	both.Observe("")
+	result.Exclude("The stage's canary gets %g%% of the requests, and was not judged separately.", r.canaryPercent)
 }
 
 // errorLimit returns the percentage of failures that is acceptable.

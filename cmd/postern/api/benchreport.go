@@ -12,6 +12,7 @@ import (
 	"github.com/posternhq/postern/chaos/traffic"
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/internal/evidence"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 // benchReport is the result of `postern api bench`.
@@ -42,6 +43,12 @@ type benchReport struct {
 	byAddress bool
 	// successes counts each edge's responses that were not failures.
 	successes map[string]int
+	// oldestVersions contains the oldest version by which each edge decided a request.
+	oldestVersions map[string]uint64
+	// propagation describes the newest version at the start of the run, and the edges that lacked it.
+	propagation *adminv1.WaitResponse
+	// canaryPercent is the share of the requests that go to the stage's canary.
+	canaryPercent float64
 	// failed counts the requests that were sent and failed.
 	failed int
 	// last is the phase in which the latency was measured.
@@ -85,6 +92,8 @@ func newBenchReport(rate float64, phases ...*traffic.Totals) *benchReport {
 		Edges:      map[string]int{},
 		successes:  map[string]int{},
 		last:       phases[len(phases)-1],
+		// An edge's version never goes back.
+		oldestVersions: phases[0].OldestVersions,
 	}
 	results := map[traffic.Result]int{}
 	for _, phase := range phases {

@@ -19,6 +19,8 @@ type benchTarget struct {
 	addresses []string
 	// notCovered lists the parts of a real client's path that the requests bypass.
 	notCovered []string
+	// canaryPercent is the share of the requests that go to the stage's canary.
+	canaryPercent float64
 }
 
 // stageTarget returns the target for a stage. Requests to a stage bypass DNS, so for a private API it compares the
@@ -64,6 +66,18 @@ func (t *benchTarget) compareName(name string, resolved []netip.AddrPort, r *rea
 			t.exclude("The address %s of %s was not checked, because no edge serves its availability zone.", address, r.through)
 		}
 	}
+}
+
+// describeStage records the settings of the stage that serves the requests. They are nil if the stage is unknown.
+func (t *benchTarget) describeStage(stage *stageSettings) {
+	if stage == nil {
+		t.exclude("The URL's stage is unknown. A cache can hide a failing backend, and a short run can miss a canary.")
+		return
+	}
+	if stage.cached {
+		t.exclude("The stage has a cache, which can hide a slow or failing backend.")
+	}
+	t.canaryPercent = stage.canaryPercent
 }
 
 func (t *benchTarget) exclude(format string, args ...any) {

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/aws/aws-sdk-go-v2/service/apigateway"
 	"google.golang.org/grpc"
 
 	"github.com/posternhq/postern/chaos/history"
@@ -106,6 +107,24 @@ func (f *callerFlags) connectURL(ctx context.Context, conn grpc.ClientConnInterf
 		return nil, fmt.Errorf("%s does not respond: %s; `postern vpc why %s %s` explains the path", f.Stage, last.Error, from, f.Stage)
 	}
 	return client, nil
+}
+
+// stageOfURL returns the settings of the stage that a request to an API's own host name calls. It returns nil for any
+// other request, and if the caller may not read the stage.
+func (f *callerFlags) stageOfURL(ctx context.Context, request traffic.Request) *stageSettings {
+	label, domain, _ := strings.Cut(request.Host, ".")
+	config, err := f.AWSIn(ctx, f.Region)
+	if err != nil || !strings.HasPrefix(domain, partition.APIDomain(config.Region)) {
+		return nil
+	}
+	id, _, _ := strings.Cut(label, "-")
+	path, _, _ := strings.Cut(request.Path, "?")
+	name, _, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	stage, err := apigateway.NewFromConfig(config).GetStage(ctx, &apigateway.GetStageInput{RestApiId: &id, StageName: &name})
+	if err != nil {
+		return nil
+	}
+	return new(settingsOf(stage))
 }
 
 // resolveURL returns the client's location, and the addresses that the URL has there. Without --from, it tries the only

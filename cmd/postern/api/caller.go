@@ -45,9 +45,21 @@ type calledAPI struct {
 	// associated lists the VPC endpoints that are associated with the API.
 	associated []string
 	request    traffic.Request
-	// cached and canaryPercent are the settings that the stage had when it was looked up.
+	stageSettings
+}
+
+// stageSettings contains the settings of a stage that can hide how its deployment responds.
+type stageSettings struct {
 	cached        bool
 	canaryPercent float64
+}
+
+func settingsOf(stage *apigateway.GetStageOutput) stageSettings {
+	settings := stageSettings{cached: stage.CacheClusterEnabled}
+	if stage.CanarySettings != nil {
+		settings.canaryPercent = stage.CanarySettings.PercentTraffic
+	}
+	return settings
 }
 
 // findAPI looks up the API and its stage, and builds the request.
@@ -89,10 +101,7 @@ func (f *callerFlags) findAPI(ctx context.Context) (*calledAPI, error) {
 	if f.Sign || needsSignature && request.Header.Get("Authorization") == "" {
 		request.Sign = signer(config, request.Body)
 	}
-	api := &calledAPI{id: id, region: config.Region, request: request, cached: stage.CacheClusterEnabled}
-	if stage.CanarySettings != nil {
-		api.canaryPercent = stage.CanarySettings.PercentTraffic
-	}
+	api := &calledAPI{id: id, region: config.Region, request: request, stageSettings: settingsOf(stage)}
 	if c := described.EndpointConfiguration; c != nil {
 		api.private = slices.Contains(c.Types, types.EndpointTypePrivate)
 		api.associated = c.VpcEndpointIds

@@ -92,6 +92,21 @@ func (f *callerFlags) connect(ctx context.Context, conn grpc.ClientConnInterface
 	return r, nil
 }
 
+// describeOtherEndpoints returns a sentence about the endpoints for APIs that get no requests, if there are any.
+func (r *reach) describeOtherEndpoints() []string {
+	var others []string
+	for _, e := range r.endpoints {
+		if e.GetVpcEndpointId() != r.through {
+			others = append(others, e.GetVpcEndpointId())
+		}
+	}
+	if len(others) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("Requests went only through %s, and not through %s. Choose the endpoint with --endpoint.",
+		r.through, shortList(others))}
+}
+
 // apiEndpoints returns the VPC endpoints for APIs in the caller's account and region.
 func apiEndpoints(ctx context.Context, ec2 ec2v1.EC2Client) ([]*ec2v1.VpcEndpoint, error) {
 	all, err := ec2.DescribeVpcEndpoints(ctx, &ec2v1.DescribeVpcEndpointsRequest{})

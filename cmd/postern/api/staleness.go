@@ -103,7 +103,7 @@ func (c *Staleness) expectation() (staleness.Expectation, error) {
 
 // Run implements the command.
 func (c *Staleness) Run(ctx context.Context, g *cli.Globals) error {
-	result, err := c.measure(ctx, g)
+	result, notCovered, err := c.measure(ctx, g)
 	if err == nil && c.SVG != "" {
 		err = os.WriteFile(c.SVG, []byte(result.RenderSVG(c.Max)), 0o644) // A chart is meant to be shared.
 	}
@@ -112,6 +112,7 @@ func (c *Staleness) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	verdict := result.Judge(c.Max)
 	result.RequireNames(&verdict, c.Name)
+	verdict.NotCovered = append(verdict.NotCovered, notCovered...)
 	if ctx.Err() != nil {
 		verdict.Require("The measurement runs to its end").Miss("The measurement was interrupted.")
 	}
@@ -130,51 +131,52 @@ func (c *Staleness) Run(ctx context.Context, g *cli.Globals) error {
 	return cli.ExitCodeOf(verdict)
 }
 
-func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result staleness.Result, err error) {
+// measure runs the measurement. It also returns sentences about the paths to the API that it did not take.
+func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result staleness.Result, notCovered []string, err error) {
 	command, err := c.program(g)
 	if err != nil {
-		return result, err
+		return result, nil, err
 	}
 	api, err := c.findAPI(ctx)
 	if err != nil {
-		return result, err
+		return result, nil, err
 	}
 	expected, err := c.expectation()
 	if err != nil {
-		return result, err
+		return result, nil, err
 	}
 	if expected.Blocked && !api.private {
-		return result, cli.Usagef("--expect blocked is for private APIs, but %s is public", api.id)
+		return result, nil, cli.Usagef("--expect blocked is for private APIs, but %s is public", api.id)
 	}
 	api.request.Expected = expected.Body
 	conn, closeConn, err := c.Conn()
 	if err != nil {
-		return result, err
+		return result, nil, err
 	}
 	defer closeConn()
 	ctx = c.InRegion(ctx)
 	admin := adminv1.NewAdminClient(conn)
 	cluster, err := admin.Status(ctx, &adminv1.StatusRequest{VisibleOnly: true})
 	if err != nil {
-		return result, err
+		return result, nil, err
 	}
 	r, err := c.connect(ctx, conn, api, cluster.GetPlaces())
 	if err != nil {
-		return result, err
+		return result, nil, err
 	}
 	defer r.edges.Close()
 	if r.edges.SawUnnamedEdge() {
-		return result, errors.New(
+		return result, nil, errors.New(
 			"an edge does not send the header x-postern-edge: upgrade the edges, and run them with --postern-headers=on")
 	}
 	inspector, err := c.newInspector(ctx, admin, api, r)
 	if err != nil {
-		return result, err
+		return result, nil, err
 	}
 	change := staleness.NewChangeTracker(c.Interval, r.edges.EdgeIDs(), expected)
 	var record *history.Recorder
 	if record, err = newHistory(c.History, change.Add); err != nil {
-		return result, err
+		return result, nil, err
 	}
 	progress := newProgress(g)
 	defer progress.end()
@@ -202,7 +204,7 @@ func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result stalene
 			progress.show(fmt.Sprintf("%v: %s", elapsed.Round(time.Second), doing))
 		},
 	}).Run(ctx)
-	return result, errors.Join(err, record.Close())
+	return result, r.describeOtherEndpoints(), errors.Join(err, record.Close())
 }
 
 func (c *Staleness) timeout() time.Duration {
@@ -317,7 +319,9 @@ func printWindows(g *cli.Globals, r staleness.Result) {
 			switch w.State {
 			case staleness.Unexpected:
 				row[2] = w.After + " " + row[2]
-			case staleness.Unchanged, staleness.NeverResponded:
+			case staleness.NeverResponded:
+				row = []string{w.Place, "-", row[2], "-", "-"}
+			case staleness.Unchanged:
 				row[3], row[4] = "-", "-"
 			case staleness.StillOld, staleness.NoResponse, staleness.Alternating, staleness.MayRevert:
 				row[3] = "at least " + row[3]

@@ -59,7 +59,7 @@ func parseDuration(text string) (time.Duration, error) {
 	case err == nil:
 		return d, nil
 	case text != "" && strings.Trim(text, "0123456789.") == "":
-		return 0, fmt.Errorf("%q has no unit; write %ss for seconds, %sm for minutes or %sh for hours", text, text, text, text)
+		return 0, fmt.Errorf("%[1]q has no unit; write %[1]ss for seconds, %[1]sms for milliseconds or %[1]sm for minutes", text)
 	}
 	return 0, fmt.Errorf("%q is not a duration; write a number with a unit, such as 500ms, 30s, 5m or 24h", text)
 }

@@ -69,6 +69,9 @@ func (c *benchCmd) compare(subjects []*subject, baseline *savedRuns, result evid
 	var oldPolicy *subject
 	if len(c.Policy) == 2 {
 		oldPolicy, subjects = subjects[0], subjects[1:]
+		if sameFile(c.Policy[0], c.Policy[1]) {
+			all.Evidence.Exclude("No change of the policy was measured, because --policy names the same file twice.")
+		}
 	}
 	for _, s := range subjects {
 		for i, now := range s.series {

@@ -585,7 +585,7 @@ type WaitRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 0 means the newest index at the time of the call.
 	Index uint64 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
-	// edge, dns; empty means both.
+	// edges, dns; empty means both.
 	Kinds []string `protobuf:"bytes,2,rep,name=kinds,proto3" json:"kinds,omitempty"`
 	// 0 means no timeout.
 	TimeoutMs     int64 `protobuf:"varint,3,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
