@@ -80,7 +80,7 @@ func (s *sealer) sealAndPropose(ctx context.Context, txn *statev1.Txn) (state.Re
 	return s.node.Propose(ctx, txn)
 }
 
-func isSealingEnabled(v *state.View) bool { return v.Get(state.SealingKey()) != nil }
+func isSealingEnabled(v *state.View) bool { return v.Get(state.SealingRecordKey()) != nil }
 
 func hasStacks(v *state.View) bool {
 	for range v.ListRefs(statev1.Type_TYPE_STACK, "", "", "") {
@@ -120,7 +120,7 @@ func (s *sealer) enableSealing(ctx context.Context, everyMember bool) error {
 	if err := errors.Join(problems...); err != nil && (everyMember || lead <= 0 || errors.Is(err, errOlderMember)) {
 		return err
 	}
-	_, err = s.node.Propose(ctx, service.Added(state.SealingKey(), &statev1.Sealing{}))
+	_, err = s.node.Propose(ctx, service.CreateTxn(state.SealingRecordKey(), &statev1.Sealing{}))
 	return err
 }
 
@@ -161,7 +161,7 @@ func (s *sealer) sealAllRecords(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		sealing := v.Get(state.SealingKey())
+		sealing := v.Get(state.SealingRecordKey())
 		// The Sealing record is gone only if the cluster was reset meanwhile.
 		if sealing == nil {
 			return nil
@@ -174,7 +174,7 @@ func (s *sealer) sealAllRecords(ctx context.Context) error {
 			continue
 		}
 		if resealed || sealing.GetSealing().GetKeyId() != s.keys.KeyID() {
-			_, err = s.node.Propose(ctx, service.Replaced(sealing, &statev1.Sealing{KeyId: s.keys.KeyID()}))
+			_, err = s.node.Propose(ctx, service.ReplaceTxn(sealing, &statev1.Sealing{KeyId: s.keys.KeyID()}))
 		}
 		return err
 	}
@@ -195,7 +195,7 @@ func (s *sealer) reseal(ctx context.Context, v *state.View) (found bool, err err
 			size = proto.Size(r)
 		}
 		found = true
-		txn.Guards = append(txn.Guards, service.Guard(r))
+		txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 		txn.Puts = append(txn.Puts, r)
 	}
 	if found {
@@ -208,7 +208,7 @@ func (s *sealer) reseal(ctx context.Context, v *state.View) (found bool, err err
 // version left in clear text are encrypted in the result, so the backup need not wait for the cluster to
 // encrypt them.
 func (s *sealer) sealViewForBackup(v *state.View) (*state.View, error) {
-	if !hasStacks(v) || v.Get(state.SealingKey()).GetSealing().GetKeyId() != "" {
+	if !hasStacks(v) || v.Get(state.SealingRecordKey()).GetSealing().GetKeyId() != "" {
 		return v, nil
 	}
 	copied := state.NewWithKeyring(s.keys)
@@ -226,7 +226,7 @@ func (s *sealer) sealViewForBackup(v *state.View) (*state.View, error) {
 	if err != nil {
 		return nil, err
 	}
-	copied.Apply(v.Index(), []*statev1.Txn{service.Added(state.SealingKey(), &statev1.Sealing{}), sealed})
+	copied.Apply(v.Index(), []*statev1.Txn{service.CreateTxn(state.SealingRecordKey(), &statev1.Sealing{}), sealed})
 	return copied.View(), nil
 }
 
@@ -262,7 +262,7 @@ func (s *Server) runSealingLoop(ctx context.Context) error {
 		changed := s.node.LeadershipChanged()
 		pause := sealCheckInterval
 		v := s.node.StaleView()
-		sealing := v.Get(state.SealingKey()).GetSealing()
+		sealing := v.Get(state.SealingRecordKey()).GetSealing()
 		switch {
 		case !s.node.IsLeader():
 			checked = false

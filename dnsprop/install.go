@@ -52,7 +52,7 @@ func defaultSettings() settings {
 }
 
 func newSettings(m *dnsv1.Settings) (settings, error) {
-	profile, err := propagation.Resolve(m.GetProfile(), m.GetCustomProfile())
+	profile, err := propagation.ResolveProfile(m.GetProfile(), m.GetCustomProfile())
 	if err != nil {
 		return settings{}, err
 	}

@@ -46,7 +46,7 @@ const removalGrace = 500 * time.Millisecond
 
 // DNSLimitsFor returns the lifetime of names under a cluster's settings.
 func DNSLimitsFor(s *adminv1.Settings) (DNSLimits, error) {
-	profile, err := propagation.Resolve(s.GetDnsProfile(), s.GetCustomDnsProfile())
+	profile, err := propagation.ResolveProfile(s.GetDnsProfile(), s.GetCustomDnsProfile())
 	if err != nil || s.GetDnsSpeed() <= 0 {
 		// The DNS clock is frozen, so cache entries never expire.
 		return DNSLimits{TTL: 1 << 31}, err

@@ -50,7 +50,7 @@ var hashedRecordTypes = func() (all []statev1.Type) {
 // hash returns the version of the state in a store and a hash of it.
 func (h *stateHasher) hash(store *state.Store) (version uint64, value string) {
 	v := store.View()
-	changes, ok := v.Changed(h.index, hashedRecordTypes...)
+	changes, ok := v.ChangesSince(h.index, hashedRecordTypes...)
 	if h.store != store || !ok {
 		before := h.records
 		*h = stateHasher{store: store, records: map[state.Key]hashedRecord{}}

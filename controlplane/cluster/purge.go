@@ -48,7 +48,7 @@ func (n *Node) runPurgeLoop(ctx context.Context, r *raft.Raft, log LogStore, kep
 			return
 		case <-time.After(pause):
 		}
-		sealing := n.store.View().Get(state.SealingKey())
+		sealing := n.store.View().Get(state.SealingRecordKey())
 		before := sealing.GetModifyIndex()
 		if sealing.GetSealing().GetKeyId() == "" || before == purged {
 			continue

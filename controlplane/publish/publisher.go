@@ -202,7 +202,7 @@ func (p *Publisher) disconnectRemovedPlacesLoop(ctx context.Context) {
 // changedPlaces returns the IDs of the edges, name servers and resolvers whose records changed after the
 // version since. It returns nil and true if all of them may have changed.
 func changedPlaces(v *state.View, since uint64) (ids map[string]bool, any bool) {
-	changes, ok := v.Changed(since, statev1.Type_TYPE_PLACE)
+	changes, ok := v.ChangesSince(since, statev1.Type_TYPE_PLACE)
 	if !ok {
 		return nil, true
 	}

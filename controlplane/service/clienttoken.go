@@ -60,7 +60,7 @@ func WithClientToken[A proto.Message](cfg Config, req proto.Message, decide Deci
 		if err != nil {
 			return nil, fmt.Errorf("keep the answer: %w", err)
 		}
-		d.Txn.Guards = append(d.Txn.Guards, Absent(key))
+		d.Txn.Guards = append(d.Txn.Guards, GuardAbsent(key))
 		d.Txn.Puts = append(d.Txn.Puts, &statev1.Record{Key: key.Proto(), Value: &statev1.Record_Token{Token: &statev1.Token{
 			Operation:   operation,
 			Fingerprint: parameters,

@@ -109,16 +109,16 @@ func GapAlways(text string) func(proto.Message) string {
 	return func(proto.Message) string { return text }
 }
 
-// In returns a warning for each field in m that is set but that Postern does not implement.
-func (g *Gaps) In(m proto.Message) []string {
-	f := g.Find()
+// WarningsFor returns a warning for each field in m that is set but that Postern does not implement.
+func (g *Gaps) WarningsFor(m proto.Message) []string {
+	f := g.NewSearch()
 	f.Add("", m)
 	return f.Warnings()
 }
 
-// Find starts a search for unimplemented fields in several messages. Call Add on the result for each
+// NewSearch starts a search for unimplemented fields in several messages. Call Add on the result for each
 // message, and then Warnings.
-func (g *Gaps) Find() *GapSearch { return &GapSearch{gaps: g} }
+func (g *Gaps) NewSearch() *GapSearch { return &GapSearch{gaps: g} }
 
 // GapSearch collects the gaps (fields that Postern stores but does not implement) that a search has found.
 // It lists each gap once, with all the locations where it occurs.

@@ -19,7 +19,7 @@ func InvalidPrincipals(cfg Config, v *state.View, account, document string) []st
 // that also times DNS propagation. 0 means immediately, even on a node whose clock is behind.
 func NewPrincipalUsableAt(cfg Config, v *state.View, id string) (int64, error) {
 	settings := v.Settings()
-	profile, err := propagation.Resolve(settings.GetDnsProfile(), settings.GetCustomDnsProfile())
+	profile, err := propagation.ResolveProfile(settings.GetDnsProfile(), settings.GetCustomDnsProfile())
 	if err != nil {
 		return 0, err
 	}

@@ -11,30 +11,30 @@ import (
 
 // Most operations read or write a single record. These functions hold the code that such operations share.
 
-// Added returns a Txn that creates a record.
-func Added(key state.Key, value proto.Message) *statev1.Txn {
-	return &statev1.Txn{Guards: []*statev1.Guard{Absent(key)}, Puts: []*statev1.Record{state.NewRecord(key, value)}}
+// CreateTxn returns a Txn that creates a record.
+func CreateTxn(key state.Key, value proto.Message) *statev1.Txn {
+	return &statev1.Txn{Guards: []*statev1.Guard{GuardAbsent(key)}, Puts: []*statev1.Record{state.NewRecord(key, value)}}
 }
 
-// Replaced returns the Txn that replaces a record's value.
-func Replaced(r *statev1.Record, value proto.Message) *statev1.Txn {
-	return &statev1.Txn{Guards: []*statev1.Guard{Guard(r)}, Puts: []*statev1.Record{state.NewRecord(state.KeyOf(r.GetKey()), value)}}
+// ReplaceTxn returns the Txn that replaces a record's value.
+func ReplaceTxn(r *statev1.Record, value proto.Message) *statev1.Txn {
+	return &statev1.Txn{Guards: []*statev1.Guard{GuardUnchanged(r)}, Puts: []*statev1.Record{state.NewRecord(state.KeyOf(r.GetKey()), value)}}
 }
 
-// Removed returns the Txn that deletes a record.
-func Removed(r *statev1.Record) *statev1.Txn {
-	return &statev1.Txn{Guards: []*statev1.Guard{Guard(r)}, Deletes: []*statev1.Key{r.GetKey()}}
+// DeleteTxn returns the Txn that deletes a record.
+func DeleteTxn(r *statev1.Record) *statev1.Txn {
+	return &statev1.Txn{Guards: []*statev1.Guard{GuardUnchanged(r)}, Deletes: []*statev1.Key{r.GetKey()}}
 }
 
 // Finder looks up the record with the name or ID in a request. If there is none, it returns the service's
 // not-found error.
 type Finder func(v *state.View, c Caller, name string) (*statev1.Record, error)
 
-// Read starts a read-only operation: it gets a View and looks up the named record with find. It returns the
+// ReadRecord starts a read-only operation: it gets a View and looks up the named record with find. It returns the
 // View, the caller and the record.
-func Read(ctx context.Context, cfg Config, find Finder, name string) (*state.View, Caller, *statev1.Record, error) {
+func ReadRecord(ctx context.Context, cfg Config, find Finder, name string) (*state.View, Caller, *statev1.Record, error) {
 	c := CallerOf(ctx)
-	v, err := View(ctx, cfg)
+	v, err := ReadView(ctx, cfg)
 	if err != nil {
 		return nil, c, nil, err
 	}
@@ -56,9 +56,9 @@ func WithRecord[A proto.Message](
 	}
 }
 
-// Edit is like Change, for an operation that changes one record. edit modifies a copy of the record and
+// EditRecord is like Change, for an operation that changes one record. edit modifies a copy of the record and
 // returns the response.
-func Edit[A proto.Message](
+func EditRecord[A proto.Message](
 	ctx context.Context,
 	cfg Config,
 	req proto.Message,
@@ -69,6 +69,6 @@ func Edit[A proto.Message](
 	return Change(ctx, cfg, req, WithRecord(find, name, func(v *state.View, c Caller, r *statev1.Record) (*Decision[A], error) {
 		after := &statev1.Record{Key: r.GetKey(), Value: proto.CloneOf(r).GetValue()}
 		answer, err := edit(v, c, after)
-		return NewDecision(&statev1.Txn{Guards: []*statev1.Guard{Guard(r)}, Puts: []*statev1.Record{after}}, answer), err
+		return NewDecision(&statev1.Txn{Guards: []*statev1.Guard{GuardUnchanged(r)}, Puts: []*statev1.Record{after}}, answer), err
 	}))
 }

@@ -67,8 +67,8 @@ type Config struct {
 	responses *responseTracker
 }
 
-// CountHits reports to FaultHit that each of the faults has affected a write.
-func (cfg Config) CountHits(faults []*statev1.DnsFault) {
+// CountFaultHits reports to FaultHit that each of the faults has affected a write.
+func (cfg Config) CountFaultHits(faults []*statev1.DnsFault) {
 	if cfg.FaultHit == nil {
 		return
 	}
@@ -101,13 +101,13 @@ func (cfg Config) WithDefaults() Config {
 
 const lowerAlphanumerics = "abcdefghijklmnopqrstuvwxyz0123456789"
 
-// Alphanumeric returns n random characters of a-z0-9, as in the ids of API Gateway.
-func (cfg Config) Alphanumeric(n int) string {
-	return cfg.Pick(lowerAlphanumerics, n)
+// RandomAlphanumeric returns n random characters of a-z0-9, as in the ids of API Gateway.
+func (cfg Config) RandomAlphanumeric(n int) string {
+	return cfg.RandomString(lowerAlphanumerics, n)
 }
 
-// Pick returns n random characters of the alphabet.
-func (cfg Config) Pick(alphabet string, n int) string {
+// RandomString returns n random characters of the alphabet.
+func (cfg Config) RandomString(alphabet string, n int) string {
 	id := make([]byte, n)
 	size := big.NewInt(int64(len(alphabet)))
 	for i := range id {
@@ -121,15 +121,15 @@ func (cfg Config) Pick(alphabet string, n int) string {
 	return string(id)
 }
 
-// UUID returns a random UUID.
-func (cfg Config) UUID() string {
-	id := cfg.Pick("0123456789abcdef", 32)
-	return id[:8] + "-" + id[8:12] + "-4" + id[13:16] + "-" + cfg.Pick("89ab", 1) + id[17:20] + "-" + id[20:]
+// NewUUID returns a random UUID.
+func (cfg Config) NewUUID() string {
+	id := cfg.RandomString("0123456789abcdef", 32)
+	return id[:8] + "-" + id[8:12] + "-4" + id[13:16] + "-" + cfg.RandomString("89ab", 1) + id[17:20] + "-" + id[20:]
 }
 
-// EC2ID returns an id such as vpc-0123456789abcdef0: 17 hexadecimal digits,
+// NewEC2ID returns an id such as vpc-0123456789abcdef0: 17 hexadecimal digits,
 // the first of which is 0 on AWS.
-func (cfg Config) EC2ID(prefix string) string {
+func (cfg Config) NewEC2ID(prefix string) string {
 	var digits [8]byte
 	if _, err := io.ReadFull(cfg.Rand, digits[:]); err != nil {
 		panic(fmt.Sprintf("random source: %v", err))
@@ -142,5 +142,5 @@ func (cfg Config) EC2ID(prefix string) string {
 // to be stored.
 func DerivedID(prefix string, of ...string) string { return ec2kind.DerivedID(prefix, of...) }
 
-// Timestamp formats a time as EC2 and Route 53 do.
-func Timestamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
+// FormatTimestamp formats a time as EC2 and Route 53 do.
+func FormatTimestamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }

@@ -47,9 +47,9 @@ func counter(v *state.View) (*statev1.Record, int) {
 func addOne(v *state.View) *statev1.Txn {
 	r, n := counter(v)
 	key := state.Key{Type: statev1.Type_TYPE_REST_API, Account: "a", Region: "r", ID: "counter"}
-	g := service.Absent(key)
+	g := service.GuardAbsent(key)
 	if r != nil {
-		g = service.Guard(r)
+		g = service.GuardUnchanged(r)
 	}
 	return &statev1.Txn{
 		Guards: []*statev1.Guard{g},
@@ -232,7 +232,7 @@ func TestView(t *testing.T) {
 	c.Put(t)
 	cfg := service.Config{Cluster: c}.WithDefaults()
 	read := func(pairs ...string) (*state.View, error) {
-		return service.View(metadata.NewIncomingContext(context.Background(), metadata.Pairs(pairs...)), cfg)
+		return service.ReadView(metadata.NewIncomingContext(context.Background(), metadata.Pairs(pairs...)), cfg)
 	}
 	for _, pairs := range [][]string{nil, {"x-postern-consistency", "stale"}, {"x-postern-min-index", "1"}, {"x-postern-consistency", "stale", "x-postern-min-index", "1"}} {
 		if v, err := read(pairs...); err != nil || v.Index() != 1 {
@@ -270,11 +270,11 @@ func TestStaleViewOfANodeThatKnowsNothing(t *testing.T) {
 	c := servicetest.NewCluster()
 	cfg := service.Config{Cluster: leaderless{c}}.WithDefaults()
 	ctx := metadata.NewIncomingContext(context.Background(), metadata.Pairs("x-postern-consistency", "stale"))
-	if v, err := service.View(ctx, cfg); !errors.Is(err, errNoLeader) {
+	if v, err := service.ReadView(ctx, cfg); !errors.Is(err, errNoLeader) {
 		t.Errorf("got %v, %v; want that there is no leader", v, err)
 	}
 	c.Put(t)
-	if v, err := service.View(ctx, cfg); err != nil || v.Index() != 1 {
+	if v, err := service.ReadView(ctx, cfg); err != nil || v.Index() != 1 {
 		t.Errorf("got %v, %v; want version 1", v, err)
 	}
 }
@@ -282,8 +282,8 @@ func TestStaleViewOfANodeThatKnowsNothing(t *testing.T) {
 func TestIDs(t *testing.T) {
 	cfg := service.Config{}.WithDefaults()
 	for _, c := range []struct{ id, pattern string }{
-		{cfg.Alphanumeric(10), `^[a-z0-9]{10}$`},
-		{cfg.EC2ID("vpce"), `^vpce-0[0-9a-f]{16}$`},
+		{cfg.RandomAlphanumeric(10), `^[a-z0-9]{10}$`},
+		{cfg.NewEC2ID("vpce"), `^vpce-0[0-9a-f]{16}$`},
 	} {
 		if !regexp.MustCompile(c.pattern).MatchString(c.id) {
 			t.Errorf("%q does not match %s", c.id, c.pattern)

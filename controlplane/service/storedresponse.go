@@ -106,7 +106,7 @@ func storeResponse(cfg Config, keys []state.Key, call string, d *Decision[proto.
 	}
 	txn := d.Txn
 	for _, key := range keys {
-		txn.Guards = append(txn.Guards, Absent(key))
+		txn.Guards = append(txn.Guards, GuardAbsent(key))
 	}
 	txn.Deletes = append(txn.Deletes, cfg.responses.popOutdated(cfg.Sched.Now())...)
 	kept := &statev1.Record{Key: keys[0].Proto(), Value: &statev1.Record_Token{Token: token}}

@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// ReservedTag reports whether callers are forbidden to set a tag with this key, which is the case for the
+// IsReservedTag reports whether callers are forbidden to set a tag with this key, which is the case for the
 // prefix "aws:". Keys starting with "aws:cloudformation:" are allowed, because CloudFormation stacks tag
 // their resources through the same operations as any other caller.
-func ReservedTag(key string) bool {
+func IsReservedTag(key string) bool {
 	key = strings.ToLower(key)
 	return strings.HasPrefix(key, "aws:") && !strings.HasPrefix(key, "aws:cloudformation:")
 }

@@ -21,7 +21,7 @@ func MergeTags(tags, more map[string]string) (map[string]string, error) {
 		switch {
 		case key == "" || len([]rune(key)) > 128 || len([]rune(value)) > 256:
 			return nil, errors.New("a tag's key must have 1 to 128 characters, and its value at most 256")
-		case ReservedTag(key):
+		case IsReservedTag(key):
 			return nil, fmt.Errorf("the tag key '%s' begins with the reserved prefix 'aws:'", key)
 		}
 		all[key] = value

@@ -15,13 +15,15 @@ import (
 // index) that the client asks for.
 const minIndexTimeout = 30 * time.Second
 
-// Stale reports whether the client asked for a stale read, which this node answers from its local state,
+// AllowsStaleRead reports whether the client asked for a stale read, which this node answers from its local state,
 // however old. A stale read must work without a leader, so its handler must not write anything.
-func Stale(ctx context.Context) bool { return envelope.Get(ctx, envelope.Consistency) == "stale" }
+func AllowsStaleRead(ctx context.Context) bool {
+	return envelope.Get(ctx, envelope.Consistency) == "stale"
+}
 
-// View returns the View from which to serve a read. The read is linearizable unless the client allows a
+// ReadView returns the View from which to serve a read. The read is linearizable unless the client allows a
 // stale View. If the client requests a minimum index, the View is at least that new.
-func View(ctx context.Context, cfg Config) (*state.View, error) {
+func ReadView(ctx context.Context, cfg Config) (*state.View, error) {
 	if err := CallerOf(ctx).validate(); err != nil {
 		return nil, err
 	}
@@ -32,7 +34,7 @@ func View(ctx context.Context, cfg Config) (*state.View, error) {
 		v   *state.View
 		err error
 	)
-	if !Stale(ctx) {
+	if !AllowsStaleRead(ctx) {
 		if v, err = cfg.Cluster.ReadView(ctx); err != nil {
 			return nil, err
 		}
@@ -67,6 +69,6 @@ func View(ctx context.Context, cfg Config) (*state.View, error) {
 	if _, err := activeAccessKeyRecord(ctx, cfg, v); err != nil {
 		return nil, err
 	}
-	SetVersion(ctx, v.Index())
+	SetVersionHeader(ctx, v.Index())
 	return v, nil
 }

@@ -26,14 +26,14 @@ func PolicyWarnings(problems []policy.Problem) []string {
 	return out
 }
 
-// SetVersion sets the response header that tells the client which version of the state the response
+// SetVersionHeader sets the response header that tells the client which version of the state the response
 // reflects.
-func SetVersion(ctx context.Context, index uint64) {
+func SetVersionHeader(ctx context.Context, index uint64) {
 	envelope.SetHeader(ctx, envelope.Version, strconv.FormatUint(index, 10))
 }
 
-// Explained attaches warnings to an error. They supply the details that AWS's message omits.
-func Explained(err error, warnings ...string) error { return &explainedError{err, warnings} }
+// ErrorWithWarnings attaches warnings to an error. They supply the details that AWS's message omits.
+func ErrorWithWarnings(err error, warnings ...string) error { return &explainedError{err, warnings} }
 
 // WarningsOf returns the warnings that Explained attached to err.
 func WarningsOf(err error) []string {

@@ -53,7 +53,7 @@ func Change[A proto.Message](ctx context.Context, cfg Config, req proto.Message,
 	if err != nil {
 		return answer, err
 	}
-	SetVersion(ctx, done.index)
+	SetVersionHeader(ctx, done.index)
 	if done.refusal != nil {
 		if e, ok := errors.AsType[*explainedError](done.refusal); ok {
 			setWarningHeaders(ctx, e.warnings)
@@ -241,7 +241,7 @@ func (w *write) computeAttempt(ctx context.Context, v *state.View) *attempt {
 	a.Decision, a.refusal = w.decide(v)
 	if a.hasTxn() && key != nil {
 		// The access key must still be valid at the time of the commit.
-		a.Txn.Guards = append(a.Txn.Guards, Guard(key))
+		a.Txn.Guards = append(a.Txn.Guards, GuardUnchanged(key))
 	}
 	return a
 }
@@ -257,12 +257,12 @@ func guardsHold(v *state.View, guards []*statev1.Guard) bool {
 	return true
 }
 
-// Guard returns a precondition for a Txn: the record must not have changed since the caller read it.
-func Guard(r *statev1.Record) *statev1.Guard {
+// GuardUnchanged returns a precondition for a Txn: the record must not have changed since the caller read it.
+func GuardUnchanged(r *statev1.Record) *statev1.Guard {
 	return &statev1.Guard{Key: r.Key, ModifyIndex: r.ModifyIndex}
 }
 
-// Absent returns a precondition for a Txn: no record with the key k may exist.
-func Absent(k state.Key) *statev1.Guard {
+// GuardAbsent returns a precondition for a Txn: no record with the key k may exist.
+func GuardAbsent(k state.Key) *statev1.Guard {
 	return &statev1.Guard{Key: k.Proto()}
 }

@@ -32,7 +32,7 @@ type ResourceSet struct {
 // AdvanceTo implements Source.Update. If all resources must be rebuilt, it calls the callback all. Otherwise
 // it passes the changes since the last call to the callback some.
 func (o *ResourceSet) AdvanceTo(v *state.View, all func(), some func([]state.Change)) (changed []*Resource, removed []string, full bool) {
-	changes, ok := v.Changed(o.index)
+	changes, ok := v.ChangesSince(o.index)
 	o.changed, o.removed = map[string]*Resource{}, map[string]bool{}
 	asIs := v.Settings().GetAddresses() == "as-is"
 	// An index below the last one means that the state was replaced.

@@ -35,7 +35,7 @@ func TestAuditEvents(t *testing.T) {
 	if rest, _ := operations(s.View(), ids[1]); !slices.Equal(rest, []string{"three"}) {
 		t.Errorf("behind the second: %q", rest)
 	}
-	if changes, ok := s.View().Changed(0); !ok || len(changes) != 0 {
+	if changes, ok := s.View().ChangesSince(0); !ok || len(changes) != 0 {
 		t.Errorf("events are changes: %v", changes)
 	}
 	s.Apply(11, []*statev1.Txn{{Wipe: true, Audit: &statev1.AuditEvent{Operation: "reset"}}})

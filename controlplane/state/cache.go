@@ -47,7 +47,7 @@ func (c *Cache) Advance(v *View) (cached *View, discarded []any) {
 	var changes []Change
 	continues := c.view != nil && c.view.index <= v.index
 	if continues {
-		changes, continues = v.Changed(c.view.index)
+		changes, continues = v.ChangesSince(c.view.index)
 	}
 	if !continues {
 		discarded = slices.Collect(maps.Keys(c.results))

@@ -15,7 +15,7 @@ type Change struct {
 	Record *statev1.Record
 }
 
-// retainedChanges is the number of changes that View.Changed can look back on. It covers a few seconds at the
+// retainedChanges is the number of changes that View.ChangesSince can look back on. It covers a few seconds at the
 // highest write rate. A reader that lags further must read all records.
 const retainedChanges = 16 << 10
 
@@ -67,11 +67,11 @@ func lastChangePerRecord(changes []change) (kept []change) {
 	return kept
 }
 
-// Changed returns the records that were written or deleted after the index since. Each record appears once,
+// ChangesSince returns the records that were written or deleted after the index since. Each record appears once,
 // in its newest state and in the order of its last change. If types are given, only records of those types
 // are returned. Otherwise all types are, except the tokens that deduplicate retried writes. ok is false if
 // the change log does not reach back that far; the caller must then read all records.
-func (v *View) Changed(since uint64, of ...statev1.Type) (changes []Change, ok bool) {
+func (v *View) ChangesSince(since uint64, of ...statev1.Type) (changes []Change, ok bool) {
 	if since < v.changes.floor {
 		return nil, false
 	}

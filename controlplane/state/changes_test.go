@@ -25,7 +25,7 @@ func TestChangeLogIsBounded(t *testing.T) {
 	v := newView(entries, newTables(), log, nil, nil)
 	known := 0
 	for since := uint64(0); since <= entries; since++ {
-		changes, ok := v.Changed(since)
+		changes, ok := v.ChangesSince(since)
 		if !ok {
 			if known > 0 {
 				t.Fatalf("changes are known since before %d, but not since %d", since, since)

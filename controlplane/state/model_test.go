@@ -92,7 +92,7 @@ func TestStoreAgreesWithModel(t *testing.T) {
 			t.Fatal("two replicas of one log differ")
 		}
 		for since, old := range history {
-			changes, ok := s.View().Changed(since)
+			changes, ok := s.View().ChangesSince(since)
 			if !ok {
 				t.Fatalf("changes since %d are not known", since)
 			}

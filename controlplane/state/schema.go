@@ -34,7 +34,7 @@ func isKnownType(t statev1.Type) bool { return t > 0 && int(t) < len(isType) && 
 
 // isLookupOnlyType reports whether records of a type are only ever looked up by their full key. That is true for
 // tokens, the records that deduplicate retried writes. They are left out of the index by ID and of
-// View.Changed. Every write creates a token, so this saves a tenth of a write's CPU time.
+// View.ChangesSince. Every write creates a token, so this saves a tenth of a write's CPU time.
 func isLookupOnlyType(t statev1.Type) bool { return t == statev1.Type_TYPE_TOKEN }
 
 // table holds the records of one type. Copying a table is cheap, because the copies share their nodes until

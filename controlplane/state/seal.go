@@ -40,9 +40,9 @@ func NewWithKeyring(keys Keyring) *Store {
 	return s
 }
 
-// SealingKey identifies the marker record that exists only if the cluster seals (encrypts) its records. It
+// SealingRecordKey identifies the marker record that exists only if the cluster seals (encrypts) its records. It
 // is a state key, not an encryption key.
-func SealingKey() Key { return Key{Type: statev1.Type_TYPE_SEALING, ID: "sealing"} }
+func SealingRecordKey() Key { return Key{Type: statev1.Type_TYPE_SEALING, ID: "sealing"} }
 
 // isSealableType reports whether records of a type are encrypted when encryption is on. The exempt types describe
 // the cluster itself and contain no data from users' resources.

@@ -114,7 +114,7 @@ func TestResealingChangesNothingForReaders(t *testing.T) {
 	before := s.View()
 	s.Apply(4, sealed(t, keys, &statev1.Txn{Reseals: true, Puts: slices.Collect(before.RecordsNotSealedWith(keys.KeyID()))}))
 	after := s.View()
-	if changes, _ := after.Changed(3); len(changes) > 0 || !sameRecords(after, before) {
+	if changes, _ := after.ChangesSince(3); len(changes) > 0 || !sameRecords(after, before) {
 		t.Errorf("the records or their indexes have changed: %v", changes)
 	}
 	if !revealsSecret(before) || revealsSecret(after) {
@@ -132,7 +132,7 @@ func TestResealingChangesNothingForReaders(t *testing.T) {
 func TestSealKeepsAllFields(t *testing.T) {
 	txn := &statev1.Txn{
 		Guards:    []*statev1.Guard{guard(apiKey("a"), 1)},
-		Puts:      []*statev1.Record{state.NewRecord(state.SealingKey(), &statev1.Sealing{})},
+		Puts:      []*statev1.Record{state.NewRecord(state.SealingRecordKey(), &statev1.Sealing{})},
 		Deletes:   []*statev1.Key{apiKey("a").Proto()},
 		Wipe:      true,
 		WipeKeeps: []statev1.Type{statev1.Type_TYPE_PLACE},

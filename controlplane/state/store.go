@@ -157,7 +157,7 @@ func (s *Store) ApplyEntry(index uint64, e *Entry) []Result {
 
 // Restore replaces all records with the given encoded records, and wakes the watchers. The records must be
 // in the order that View.EncodedRecords yields. On an error nothing changes. The store's index never decreases,
-// even when an older state is restored. View.Changed cannot list changes from before a restore.
+// even when an older state is restored. View.ChangesSince cannot list changes from before a restore.
 func (s *Store) Restore(index uint64, records iter.Seq2[[]byte, error]) error {
 	all := newTables()
 	n, audits := 0, auditLog(nil)

@@ -196,7 +196,7 @@ func TestChanged(t *testing.T) {
 	s.Apply(3, []*statev1.Txn{{Puts: []*statev1.Record{put(b)}}, {Puts: []*statev1.Record{put(b)}}})
 
 	show := func(v *state.View, since uint64) string {
-		changes, ok := v.Changed(since)
+		changes, ok := v.ChangesSince(since)
 		if !ok {
 			return "too old"
 		}
@@ -243,7 +243,7 @@ func TestWipe(t *testing.T) {
 	if r := s.View().Get(apiKey("b")); r.GetCreateIndex() != 2 {
 		t.Errorf("b was made at %d, want 2", r.GetCreateIndex())
 	}
-	changes, ok := s.View().Changed(1)
+	changes, ok := s.View().ChangesSince(1)
 	if !ok || len(changes) != 2 || !changes[0].Deleted || changes[1].Deleted {
 		t.Errorf("changes = %v, %v", changes, ok)
 	}
@@ -278,7 +278,7 @@ func TestRestore(t *testing.T) {
 	if s.View().Index() != 40 || s.View().Hash() != from.View().Hash() {
 		t.Errorf("index %d, hashes equal: %v", s.View().Index(), s.View().Hash() == from.View().Hash())
 	}
-	if _, ok := s.View().Changed(9); ok {
+	if _, ok := s.View().ChangesSince(9); ok {
 		t.Error("changes are known across a restore")
 	}
 
@@ -291,11 +291,11 @@ func TestRestore(t *testing.T) {
 	if s.View().Index() != 50 {
 		t.Errorf("index = %d, want 50", s.View().Index())
 	}
-	if _, ok := s.View().Changed(50); ok {
+	if _, ok := s.View().ChangesSince(50); ok {
 		t.Error("a restore under an index already seen goes unnoticed")
 	}
 	s.Apply(51, nil)
-	if _, ok := s.View().Changed(51); !ok {
+	if _, ok := s.View().ChangesSince(51); !ok {
 		t.Error("changes are not known after the restore")
 	}
 }

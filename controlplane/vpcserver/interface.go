@@ -35,7 +35,7 @@ func (s *Servers) atInstance(v *state.View, c service.Caller, req *adminv1.KeepS
 		NetworkInterfaceId: eni.GetNetworkInterfaceId(),
 		Address:            eni.GetPrivateIpAddress(),
 		InstanceId:         req.GetInstanceId(),
-		LeaseId:            s.cfg.EC2ID(eni.GetNetworkInterfaceId()),
+		LeaseId:            s.cfg.NewEC2ID(eni.GetNetworkInterfaceId()),
 	}
-	return server, &statev1.Txn{Guards: []*statev1.Guard{service.Guard(r)}}, nil
+	return server, &statev1.Txn{Guards: []*statev1.Guard{service.GuardUnchanged(r)}}, nil
 }

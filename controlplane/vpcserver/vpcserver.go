@@ -83,7 +83,7 @@ func (s *Servers) KeepServer(ctx context.Context, req *adminv1.KeepServerRequest
 				return nil, nil
 			}
 			server.Ports = req.GetPorts()
-			return &statev1.Txn{Guards: []*statev1.Guard{service.Guard(r)}, Puts: []*statev1.Record{record(key, server)}}, nil
+			return &statev1.Txn{Guards: []*statev1.Guard{service.GuardUnchanged(r)}, Puts: []*statev1.Record{record(key, server)}}, nil
 		}
 		var txn *statev1.Txn
 		if server, txn, err = s.newServer(v, c, req, strings.TrimSuffix(name, ".")); err != nil {
@@ -105,7 +105,7 @@ func (s *Servers) KeepServer(ctx context.Context, req *adminv1.KeepServerRequest
 	if err != nil {
 		return nil, err
 	}
-	service.SetVersion(ctx, index)
+	service.SetVersionHeader(ctx, index)
 	s.mu.Lock()
 	s.kept[key] = s.cfg.Now()
 	s.mu.Unlock()
@@ -137,13 +137,13 @@ func (s *Servers) RemoveServer(ctx context.Context, req *adminv1.RemoveServerReq
 	if err != nil {
 		return nil, err
 	}
-	service.SetVersion(ctx, index)
+	service.SetVersionHeader(ctx, index)
 	return &adminv1.RemoveServerResponse{Index: index}, nil
 }
 
 // ListServers lists the servers in the VPCs that the caller may use.
 func (s *Servers) ListServers(ctx context.Context, req *adminv1.ListServersRequest) (*adminv1.ListServersResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -184,7 +184,7 @@ func (s *Servers) removal(v *state.View, c service.Caller, vpc, id string) (*sta
 		return nil, nil
 	}
 	server := r.GetServer()
-	txn := &statev1.Txn{Guards: []*statev1.Guard{service.Guard(r)}, Deletes: []*statev1.Key{r.GetKey()}}
+	txn := &statev1.Txn{Guards: []*statev1.Guard{service.GuardUnchanged(r)}, Deletes: []*statev1.Key{r.GetKey()}}
 	if server.GetInstanceId() == "" {
 		txn.Deletes = append(txn.Deletes, c.Key(statev1.Type_TYPE_NETWORK_INTERFACE, vpc+"/"+id).Proto())
 	}

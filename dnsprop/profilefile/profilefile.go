@@ -21,7 +21,7 @@ import (
 // maxBytes bounds the text of a profile. One that is written by hand has a dozen lines.
 const maxBytes = 16 << 10
 
-// Parse parses a profile and returns its name and its content, which propagation.Resolve accepts.
+// Parse parses a profile and returns its name and its content, which propagation.ResolveProfile accepts.
 // It opens files of measured delays in files. Errors begin with the line and column that they refer
 // to.
 func Parse(text []byte, files fs.FS) (name string, content *statev1.DnsProfile, err error) {
@@ -86,7 +86,7 @@ func (p *profile) key(key string, v *document.Value) (err error) {
 	if name == "" && key != "name" {
 		name = "unnamed"
 	}
-	if _, err := propagation.Resolve(name, c); err != nil {
+	if _, err := propagation.ResolveProfile(name, c); err != nil {
 		return v.Errorf("%v", err)
 	}
 	return nil

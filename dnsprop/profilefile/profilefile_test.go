@@ -154,7 +154,7 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		p, err := propagation.Resolve(name, content)
+		p, err := propagation.ResolveProfile(name, content)
 		if err != nil {
 			t.Fatalf("accepted, yet %v", err)
 		}

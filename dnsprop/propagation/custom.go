@@ -12,10 +12,10 @@ import (
 // maxTTL caps the TTLs of a custom profile at seven days, as real resolvers do (RFC 8767, 4).
 const maxTTL = 7 * 24 * time.Hour
 
-// Resolve builds a Profile from its name and its stored definition. Without a definition, the name must be
+// ResolveProfile builds a Profile from its name and its stored definition. Without a definition, the name must be
 // that of a built-in profile. Resolve validates everything except the resolver options, which package
 // resolver validates.
-func Resolve(name string, content *statev1.DnsProfile) (Profile, error) {
+func ResolveProfile(name string, content *statev1.DnsProfile) (Profile, error) {
 	if content == nil {
 		return LookupProfile(name)
 	}

@@ -82,7 +82,7 @@ func TestCustomProfiles(t *testing.T) {
 		c.Profile, c.Lost, c.Lag = "office", false, nil
 		c.CustomProfile = &statev1.DnsProfile{Enqueue: anyDistribution(t), Sync: anyDistribution(t), Endpoint: anyDistribution(t)}
 		ApplyFaults(c, nil)
-		p, err := Resolve(c.GetProfile(), c.GetCustomProfile())
+		p, err := ResolveProfile(c.GetProfile(), c.GetCustomProfile())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -118,16 +118,16 @@ func TestResolveLimits(t *testing.T) {
 		"sigma": d("lognormal", -1, 1), "tail": d("lognormal", 3, int64(maxDelay)), "many quantiles": d("empirical", 0, make([]int64, Steps+2)...),
 		"lost": {Lost: 1}, "lag": {Lag: -1}, "ttl": {PositiveTtl: -1}, "negative ttl": {NegativeTtl: 1 << 40},
 	} {
-		if _, err := Resolve("office", bad); err == nil {
+		if _, err := ResolveProfile("office", bad); err == nil {
 			t.Errorf("%s: accepted", name)
 		}
 	}
 	for _, name := range []string{"", "aws", "Office", "a b"} {
-		if _, err := Resolve(name, &statev1.DnsProfile{}); err == nil {
+		if _, err := ResolveProfile(name, &statev1.DnsProfile{}); err == nil {
 			t.Errorf("name %q: accepted", name)
 		}
 	}
-	if p, err := Resolve("aws", nil); err != nil || p.Name != "aws" {
+	if p, err := ResolveProfile("aws", nil); err != nil || p.Name != "aws" {
 		t.Errorf("built in: %v, %v", p, err)
 	}
 }

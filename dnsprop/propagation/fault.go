@@ -131,7 +131,7 @@ func AppliesToAuthority(f *statev1.DnsFault, authority int) bool {
 func ApplyFaults(change *statev1.DnsChange, faults []*statev1.DnsFault) (applied []*statev1.DnsFault) {
 	committed := change.GetAttempts()[0]
 	var lag [Authorities]int64
-	if p, err := Resolve(change.GetProfile(), change.GetCustomProfile()); err == nil {
+	if p, err := ResolveProfile(change.GetProfile(), change.GetCustomProfile()); err == nil {
 		if p.Reorder {
 			change.ReorderedAt = 1<<Authorities - 1
 		}

@@ -116,14 +116,14 @@ func (p Profile) IsLost(seed uint64, change string, attempt int) bool {
 	return p.Lost > 0 && hashToUnitInterval(seed, change, attempt, stageLost, 0) < p.Lost
 }
 
-// Pending returns how long a new VPC endpoint stays in the state "pending".
-func (p Profile) Pending(seed uint64, endpoint string) time.Duration {
+// EndpointPendingDuration returns how long a new VPC endpoint stays in the state "pending".
+func (p Profile) EndpointPendingDuration(seed uint64, endpoint string) time.Duration {
 	return p.endpointDelay(seed, endpoint, stagePending)
 }
 
-// Deleting returns how long a deleted VPC endpoint stays visible in the state
+// EndpointDeletingDuration returns how long a deleted VPC endpoint stays visible in the state
 // "deleting".
-func (p Profile) Deleting(seed uint64, endpoint string) time.Duration {
+func (p Profile) EndpointDeletingDuration(seed uint64, endpoint string) time.Duration {
 	return p.endpointDelay(seed, endpoint, stageDeleting)
 }
 

@@ -176,7 +176,7 @@ func TestEndpointStates(t *testing.T) {
 		p := mustLookup(t, name)
 		for i := range 100 {
 			id := fmt.Sprintf("vpce-%017x", i)
-			for _, d := range []time.Duration{p.Pending(3, id), p.Deleting(3, id)} {
+			for _, d := range []time.Duration{p.EndpointPendingDuration(3, id), p.EndpointDeletingDuration(3, id)} {
 				if d < want[0] || d > want[1] {
 					t.Errorf("%s: %v outside %v", name, d, want)
 				}

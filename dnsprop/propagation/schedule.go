@@ -33,7 +33,7 @@ func IsReordered(change *statev1.DnsChange, authority int) bool {
 // earliestArrival returns the first time at which a change arrives at an authority. A change can be sent several
 // times; earliestArrival ignores lost attempts, and attempts whose index is below from.
 func earliestArrival(change *statev1.DnsChange, authority, from int) (time.Time, bool) {
-	p, err := Resolve(change.GetProfile(), change.GetCustomProfile())
+	p, err := ResolveProfile(change.GetProfile(), change.GetCustomProfile())
 	if err != nil {
 		return time.Time{}, false
 	}

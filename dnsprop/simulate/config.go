@@ -105,7 +105,7 @@ const (
 // Check validates the Config. The error begins with the name of the flag of
 // `postern dns simulate` that it refers to.
 func (c *Config) Check() error {
-	if _, err := propagation.Resolve(c.Profile, c.Custom); err != nil {
+	if _, err := propagation.ResolveProfile(c.Profile, c.Custom); err != nil {
 		return fmt.Errorf("profile: %w", err)
 	}
 	for _, n := range []struct {

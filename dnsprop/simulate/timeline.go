@@ -128,7 +128,7 @@ type said struct {
 // newTimeline asks the authorities for the n-th name at every instant at which
 // their answers can change.
 func newTimeline(c *Config, n int) (*timeline, error) {
-	profile, err := propagation.Resolve(c.Profile, c.Custom)
+	profile, err := propagation.ResolveProfile(c.Profile, c.Custom)
 	if err != nil {
 		return nil, err
 	}

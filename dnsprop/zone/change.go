@@ -81,7 +81,7 @@ type Record struct {
 // NewChange validates a change from a snapshot and computes its schedule.
 func NewChange(m *dnsv1.Change) (*Change, error) {
 	d := m.GetChange()
-	if _, err := propagation.Resolve(d.GetProfile(), d.GetCustomProfile()); err != nil {
+	if _, err := propagation.ResolveProfile(d.GetProfile(), d.GetCustomProfile()); err != nil {
 		return nil, err
 	}
 	if d.GetId() == "" || m.GetIndex() == 0 || len(d.GetAttempts()) == 0 {

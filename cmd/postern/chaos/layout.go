@@ -29,7 +29,7 @@ func (l *layout) checkLayout() error {
 		return fmt.Errorf("--dns-speed %g: must be 1 to 3600", *l.DNSSpeed)
 	}
 	if l.DNSProfile != "" {
-		if _, err := propagation.Resolve(l.DNSProfile, nil); err != nil {
+		if _, err := propagation.ResolveProfile(l.DNSProfile, nil); err != nil {
 			return errors.New("--dns-profile: " + err.Error())
 		}
 	}

@@ -190,7 +190,7 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 			return nil, err
 		}
 	}
-	arn := partition.ARN("cloudformation", c.Region, c.Account, "changeSet/"+req.GetChangeSetName()+"/"+s.cfg.UUID())
+	arn := partition.ARN("cloudformation", c.Region, c.Account, "changeSet/"+req.GetChangeSetName()+"/"+s.cfg.NewUUID())
 	set := &cfnv1.DescribeChangeSetResponse{
 		ChangeSetName:         req.ChangeSetName,
 		ChangeSetId:           &arn,
@@ -238,15 +238,15 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 				return nil, errExists(req)
 			}
 			txn, err := s.begin(v, key, proto.CloneOf(stack), status.ReviewInProgress, record)
-			return service.Decided(txn, answer), err
+			return service.NewDecision(txn, answer), err
 		}
-		return service.Decided(&statev1.Txn{Guards: []*statev1.Guard{service.Absent(of)}, Puts: []*statev1.Record{record}}, answer), nil
+		return service.NewDecision(&statev1.Txn{Guards: []*statev1.Guard{service.GuardAbsent(of)}, Puts: []*statev1.Record{record}}, answer), nil
 	})
 }
 
 // DescribeChangeSet returns a change set's status and the changes that it would make.
 func (s *Server) DescribeChangeSet(ctx context.Context, req *cfnv1.DescribeChangeSetRequest) (*cfnv1.DescribeChangeSetResponse, error) {
-	_, _, r, err := service.Read(ctx, s.cfg.Config, changeSetOf(req.GetStackName()), req.GetChangeSetName())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg.Config, changeSetOf(req.GetStackName()), req.GetChangeSetName())
 	if err != nil {
 		return nil, err
 	}
@@ -270,7 +270,7 @@ func (s *Server) ExecuteChangeSet(ctx context.Context, req *cfnv1.ExecuteChangeS
 	operation := s.operation(req.GetClientRequestToken())
 	operation.RetainExceptOnCreate = req.GetRetainExceptOnCreate()
 	defer s.wake()
-	return service.Change(ctx, s.cfg.Config, req, service.On(changeSetOf(req.GetStackName()), req.GetChangeSetName(), func(
+	return service.Change(ctx, s.cfg.Config, req, service.WithRecord(changeSetOf(req.GetStackName()), req.GetChangeSetName(), func(
 		v *state.View, c service.Caller, r *statev1.Record,
 	) (*service.Decision[*cfnv1.ExecuteChangeSetResponse], error) {
 		set := r.GetChangeSet()
@@ -306,7 +306,7 @@ func (s *Server) ExecuteChangeSet(ctx context.Context, req *cfnv1.ExecuteChangeS
 				txn.Puts = append(txn.Puts, resourceRecord(key, r))
 			}
 		}
-		return service.Decided(txn, &cfnv1.ExecuteChangeSetResponse{}), err
+		return service.NewDecision(txn, &cfnv1.ExecuteChangeSetResponse{}), err
 	}))
 }
 
@@ -352,12 +352,12 @@ func (s *Server) DeleteChangeSet(ctx context.Context, req *cfnv1.DeleteChangeSet
 	) (*service.Decision[*cfnv1.DeleteChangeSetResponse], error) {
 		r, err := changeSetOf(req.GetStackName())(v, c, req.GetChangeSetName())
 		if e := apierr.FromGRPC(err); e != nil && e.Kind == apierr.KindNotFound {
-			return service.Decided[*cfnv1.DeleteChangeSetResponse](nil, &cfnv1.DeleteChangeSetResponse{}), nil
+			return service.NewDecision[*cfnv1.DeleteChangeSetResponse](nil, &cfnv1.DeleteChangeSetResponse{}), nil
 		}
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(service.Removed(r), &cfnv1.DeleteChangeSetResponse{}), nil
+		return service.NewDecision(service.DeleteTxn(r), &cfnv1.DeleteChangeSetResponse{}), nil
 	})
 }
 

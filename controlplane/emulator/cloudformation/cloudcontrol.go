@@ -81,7 +81,7 @@ func (c Control) as(ctx context.Context, v *state.View, role string) (context.Co
 
 // GetResource returns the stored properties and attributes of a resource that a stack has created.
 func (c Control) GetResource(ctx context.Context, req *ccv1.GetResourceRequest) (*ccv1.GetResourceResponse, error) {
-	v, _, found, err := service.Read(ctx, c.cfg.Config, resourceOf(req.GetTypeName()), req.GetIdentifier())
+	v, _, found, err := service.ReadRecord(ctx, c.cfg.Config, resourceOf(req.GetTypeName()), req.GetIdentifier())
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +104,7 @@ func (c Control) GetResource(ctx context.Context, req *ccv1.GetResourceRequest) 
 
 // UpdateResource changes the properties of a stack's resource directly, without updating the stack.
 func (c Control) UpdateResource(ctx context.Context, req *ccv1.UpdateResourceRequest) (*ccv1.UpdateResourceResponse, error) {
-	v, _, found, err := service.Read(ctx, c.cfg.Config, resourceOf(req.GetTypeName()), req.GetIdentifier())
+	v, _, found, err := service.ReadRecord(ctx, c.cfg.Config, resourceOf(req.GetTypeName()), req.GetIdentifier())
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +150,7 @@ func (c Control) UpdateResource(ctx context.Context, req *ccv1.UpdateResourceReq
 	return &ccv1.UpdateResourceResponse{ProgressEvent: &ccv1.ProgressEvent{
 		TypeName:        req.TypeName,
 		Identifier:      req.Identifier,
-		RequestToken:    new(c.cfg.UUID()),
+		RequestToken:    new(c.cfg.NewUUID()),
 		Operation:       new("UPDATE"),
 		OperationStatus: new("SUCCESS"),
 	}}, nil

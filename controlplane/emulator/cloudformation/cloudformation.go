@@ -90,10 +90,10 @@ func New(cfg Config) *Server {
 // step returns a Step, which calls the service that owns the resource r. The calls use the permissions of
 // the request's caller.
 func (s *Server) step(ctx context.Context, r *statev1.StackResource) *resource.Step {
-	return s.resources.Step(envelope.ForCaller(ctx), resource.Operation{ID: s.cfg.UUID()}, r.GetType(), r.GetLogicalId())
+	return s.resources.Step(envelope.ForCaller(ctx), resource.Operation{ID: s.cfg.NewUUID()}, r.GetType(), r.GetLogicalId())
 }
 
-func (s *Server) now() string { return service.Timestamp(s.cfg.Now()) }
+func (s *Server) now() string { return service.FormatTimestamp(s.cfg.Now()) }
 
 // idOf returns the UUID of a stack.
 func idOf(key state.Key) string { return key.ID[strings.Index(key.ID, "/")+1:] }
@@ -153,7 +153,7 @@ const patience = 10 * time.Second
 // awaitEnd waits until a stack has no running operation, but no longer than patience, and returns the
 // newest View.
 func (s *Server) awaitEnd(ctx context.Context, name string, patience time.Duration) (*state.View, error) {
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	patient, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for err == nil {
@@ -206,7 +206,7 @@ func resourceEvent(r *statev1.StackResource, physical string, s status.Status) *
 // event returns the record that stores a stack event, which describes what happened to the stack or to one
 // of its resources.
 func event(key state.Key, at int64, e *cfnv1.StackEvent) *statev1.Record {
-	e.Timestamp = new(service.Timestamp(time.UnixMilli(at)))
+	e.Timestamp = new(service.FormatTimestamp(time.UnixMilli(at)))
 	return state.NewRecord(state.Key{
 		Type:    statev1.Type_TYPE_STACK_EVENT,
 		Account: key.Account,

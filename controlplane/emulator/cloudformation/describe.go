@@ -41,7 +41,7 @@ func (s *Server) DescribeStacks(ctx context.Context, req *cfnv1.DescribeStacksRe
 		_, r, err := s.stackOf(ctx, name, patience, existing)
 		return &cfnv1.DescribeStacksResponse{Stacks: []*cfnv1.Stack{shownStack(r)}}, err
 	}
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func stacksOf(v *state.View, c service.Caller) (all []*cfnv1.Stack) {
 
 // ListStacks returns summaries of the caller's stacks.
 func (s *Server) ListStacks(ctx context.Context, req *cfnv1.ListStacksRequest) (*cfnv1.ListStacksResponse, error) {
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ func (s *Server) DescribeStackEvents(
 // details returns the resources of a stack, sorted by logical ID. If id is not empty, it returns only that
 // resource.
 func (s *Server) details(ctx context.Context, name, physical, id string) ([]*cfnv1.StackResourceDetail, error) {
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -213,7 +213,7 @@ func (s *Server) ListStackResources(ctx context.Context, req *cfnv1.ListStackRes
 
 // ListExports returns the output values that the caller's stacks export.
 func (s *Server) ListExports(ctx context.Context, _ *cfnv1.ListExportsRequest) (*cfnv1.ListExportsResponse, error) {
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -235,7 +235,7 @@ func (s *Server) ListExports(ctx context.Context, _ *cfnv1.ListExportsRequest) (
 
 // ListImports returns the names of the stacks that import an exported value.
 func (s *Server) ListImports(ctx context.Context, req *cfnv1.ListImportsRequest) (*cfnv1.ListImportsResponse, error) {
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -267,7 +267,7 @@ func (s *Server) GetTemplate(ctx context.Context, req *cfnv1.GetTemplateRequest)
 	} else if req.StackName == nil {
 		return nil, invalid("StackName is required if ChangeSetName is not specified.")
 	}
-	_, _, r, err := service.Read(ctx, s.cfg.Config, find, name)
+	_, _, r, err := service.ReadRecord(ctx, s.cfg.Config, find, name)
 	if err != nil {
 		return nil, err
 	}

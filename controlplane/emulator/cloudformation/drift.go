@@ -59,14 +59,14 @@ func (s *Server) detect(ctx context.Context, name, role string, ids []string) (i
 		one.StackId, one.Timestamp = stack.StackId, new(s.now())
 		found = append(found, one)
 	}
-	id = s.cfg.UUID()
+	id = s.cfg.NewUUID()
 	_, err = service.Commit(ctx, s.cfg.Config, func(v *state.View) (*statev1.Txn, error) {
 		now, resources := v.Get(key), resourcesOf(v, key)
 		if now == nil || status.OfStack(shownStack(now)).InProgress() {
 			return nil, invalid("Stack [%s] has changed while its drift was detected", name)
 		}
 		stack := proto.CloneOf(now.GetStack())
-		txn := &statev1.Txn{Guards: []*statev1.Guard{service.Guard(now)}, Puts: []*statev1.Record{state.NewRecord(key, stack)}}
+		txn := &statev1.Txn{Guards: []*statev1.Guard{service.GuardUnchanged(now)}, Puts: []*statev1.Record{state.NewRecord(key, stack)}}
 		for _, one := range found {
 			if of := resources[one.GetLogicalResourceId()]; of != nil {
 				of.Drift = one
@@ -161,7 +161,7 @@ func (s *Server) DetectStackResourceDrift(
 func (s *Server) DescribeStackDriftDetectionStatus(
 	ctx context.Context, req *cfnv1.DescribeStackDriftDetectionStatusRequest,
 ) (*cfnv1.DescribeStackDriftDetectionStatusResponse, error) {
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}

@@ -18,7 +18,7 @@ const keptFor = 90 * 24 * time.Hour
 // periodically.
 func ClearDeleted(ctx context.Context, cfg service.Config) error {
 	cfg = cfg.WithDefaults()
-	v, before := cfg.Cluster.StaleView(), service.Timestamp(cfg.Now().Add(-keptFor))
+	v, before := cfg.Cluster.StaleView(), service.FormatTimestamp(cfg.Now().Add(-keptFor))
 	for r := range v.All(statev1.Type_TYPE_STACK) {
 		stack, key := shownStack(r), state.KeyOf(r.GetKey())
 		if status.OfStack(stack) != status.DeleteComplete || stack.GetDeletionTime() > before {

@@ -190,7 +190,7 @@ func (o *operationRun) unwanted() bool {
 // overdue reports whether a creation has exceeded the stack's TimeoutInMinutes.
 func (o *operationRun) overdue() bool {
 	stack := o.stack.GetStack()
-	began := service.Timestamp(o.server.cfg.Now().Add(-time.Duration(stack.GetTimeoutInMinutes()) * time.Minute))
+	began := service.FormatTimestamp(o.server.cfg.Now().Add(-time.Duration(stack.GetTimeoutInMinutes()) * time.Minute))
 	return stack.TimeoutInMinutes != nil && status.OfStack(stack) == status.CreateInProgress && stack.GetCreationTime() < began
 }
 
@@ -224,7 +224,7 @@ func (o *operationRun) commit(events []*cfnv1.StackEvent, change func(*state.Vie
 			e.ClientRequestToken = new(token)
 		}
 		if e.EventId == nil {
-			at := service.Timestamp(time.UnixMilli(o.last))
+			at := service.FormatTimestamp(time.UnixMilli(o.last))
 			e.EventId = new(fmt.Sprintf("%s-%s-%s", e.GetLogicalResourceId(), e.GetResourceStatus(), at))
 		}
 		records = append(records, event(o.key, o.last, e))
@@ -289,7 +289,7 @@ func (o *operationRun) transition(next status.Status, reason string) *cfnv1.Stac
 		stack.StackStatusReason = new(reason)
 	}
 	if o.stack.Attempt != nil && next.Phase() == status.RollBack {
-		o.stack.Attempt = new(o.server.cfg.UUID())
+		o.stack.Attempt = new(o.server.cfg.NewUUID())
 	}
 	return o.server.stackEvent(o.stack)
 }
@@ -314,7 +314,7 @@ func (o *operationRun) saveStack(e *cfnv1.StackEvent, spent []*statev1.Record, p
 			o.stack.Stack.EnableTerminationProtection = nil
 		}
 		return &statev1.Txn{
-			Guards:  []*statev1.Guard{service.Guard(stored)},
+			Guards:  []*statev1.Guard{service.GuardUnchanged(stored)},
 			Puts:    []*statev1.Record{state.NewRecord(o.key, proto.CloneOf(o.stack))},
 			Deletes: keysOf(spent),
 		}, nil
@@ -324,7 +324,7 @@ func (o *operationRun) saveStack(e *cfnv1.StackEvent, spent []*statev1.Record, p
 func (s *Server) stackEvent(of *statev1.Stack) *cfnv1.StackEvent {
 	stack := of.GetStack()
 	e := &cfnv1.StackEvent{
-		EventId:              new(s.cfg.UUID()),
+		EventId:              new(s.cfg.NewUUID()),
 		StackId:              stack.StackId,
 		StackName:            stack.StackName,
 		LogicalResourceId:    stack.StackName,

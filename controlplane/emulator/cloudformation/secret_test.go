@@ -91,7 +91,7 @@ func TestStacksStoreNoSecrets(t *testing.T) {
 	s.must(ssmv1.NewSSMClient(conn).PutParameter(t.Context(), &ssmv1.PutParameterRequest{
 		Name: new("/password"), Type: new("SecureString"), Value: new("hush-secure-string"),
 	}))
-	if s.node.Node().StaleView().Get(state.SealingKey()) != nil {
+	if s.node.Node().StaleView().Get(state.SealingRecordKey()) != nil {
 		t.Error("a cluster without stacks seals its records, so an older version can't read it")
 	}
 

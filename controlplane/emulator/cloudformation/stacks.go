@@ -21,7 +21,7 @@ import (
 
 // newStack returns the key and the record of an empty stack.
 func (s *Server) newStack(c service.Caller, name string) (state.Key, *statev1.Stack) {
-	id := s.cfg.UUID()
+	id := s.cfg.NewUUID()
 	key := c.Key(statev1.Type_TYPE_STACK, name+"/"+id)
 	return key, &statev1.Stack{Stack: &cfnv1.Stack{
 		StackId:               new(partition.ARN("cloudformation", c.Region, c.Account, "stack/"+name+"/"+id)),
@@ -35,7 +35,7 @@ func (s *Server) newStack(c service.Caller, name string) (state.Key, *statev1.St
 // operation returns a new stack operation with a fresh ID. The caller must still set the identity under
 // which the operation runs (see actor.assign).
 func (s *Server) operation(token string) *statev1.StackOperation {
-	return &statev1.StackOperation{Id: s.cfg.UUID(), Token: token}
+	return &statev1.StackOperation{Id: s.cfg.NewUUID(), Token: token}
 }
 
 // callerOf returns the metadata with which an operation calls services on behalf of a request's caller.
@@ -61,7 +61,7 @@ func (s *Server) begin(
 		return nil, illegalTransition(was, next)
 	}
 	if (stack.Attempt != nil || was.IsFailed() || was.IsRollback()) && next.Phase() != status.CleanUp {
-		stack.Attempt = new(s.cfg.UUID())
+		stack.Attempt = new(s.cfg.NewUUID())
 	}
 	stack.Stack.StackStatus = next.Proto()
 	stack.Stack.StackStatusReason = new("User Initiated")
@@ -145,7 +145,7 @@ func (s *Server) CreateStack(ctx context.Context, req *cfnv1.CreateStackRequest)
 	if req.DisableRollback != nil && req.OnFailure != nil {
 		return nil, invalid("Either DisableRollback or OnFailure can be specified, not both.")
 	}
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -185,7 +185,7 @@ func (s *Server) CreateStack(ctx context.Context, req *cfnv1.CreateStackRequest)
 		}
 		actor.assign(stack, operation)
 		txn, err := s.deploy(v, key, stack, version, operation, status.CreateInProgress)
-		return service.Decided(txn, &cfnv1.CreateStackResponse{StackId: stack.Stack.StackId}), err
+		return service.NewDecision(txn, &cfnv1.CreateStackResponse{StackId: stack.Stack.StackId}), err
 	})
 }
 
@@ -236,7 +236,7 @@ func (s *Server) UpdateStack(ctx context.Context, req *cfnv1.UpdateStackRequest)
 		return nil, err
 	}
 	defer s.wake()
-	return service.Change(ctx, s.cfg.Config, req, service.On(updatable, req.GetStackName(), func(
+	return service.Change(ctx, s.cfg.Config, req, service.WithRecord(updatable, req.GetStackName(), func(
 		v *state.View, _ service.Caller, r *statev1.Record,
 	) (*service.Decision[*cfnv1.UpdateStackResponse], error) {
 		stack := proto.CloneOf(r.GetStack())
@@ -248,7 +248,7 @@ func (s *Server) UpdateStack(ctx context.Context, req *cfnv1.UpdateStackRequest)
 		}
 		actor.assign(stack, operation)
 		txn, err := s.deploy(v, state.KeyOf(r.GetKey()), stack, version, operation, status.UpdateInProgress)
-		return service.Decided(txn, &cfnv1.UpdateStackResponse{StackId: stack.Stack.StackId}), err
+		return service.NewDecision(txn, &cfnv1.UpdateStackResponse{StackId: stack.Stack.StackId}), err
 	}))
 }
 
@@ -266,7 +266,7 @@ func (s *Server) DeleteStack(ctx context.Context, req *cfnv1.DeleteStackRequest)
 		r := find(v, c, req.GetStackName())
 		answer := &cfnv1.EmptyResponse{}
 		if r == nil || status.OfStack(shownStack(r)) == status.DeleteComplete {
-			return service.Decided[*cfnv1.EmptyResponse](nil, answer), nil
+			return service.NewDecision[*cfnv1.EmptyResponse](nil, answer), nil
 		}
 		stack := proto.CloneOf(r.GetStack())
 		key := state.KeyOf(r.GetKey())
@@ -275,7 +275,7 @@ func (s *Server) DeleteStack(ctx context.Context, req *cfnv1.DeleteStackRequest)
 		case isProtected(v, c, stack.Stack):
 			return nil, invalid("Stack [%s] cannot be deleted while TerminationProtection is enabled", stack.Stack.GetStackName())
 		case current == status.DeleteInProgress:
-			return service.Decided[*cfnv1.EmptyResponse](nil, answer), nil
+			return service.NewDecision[*cfnv1.EmptyResponse](nil, answer), nil
 		case len(req.GetRetainResources()) > 0 && current != status.DeleteFailed:
 			return nil, invalid("Invalid operation on stack [%s]. When you delete a stack, specify which resources to retain only when the stack is in the DELETE_FAILED state.", stack.Stack.GetStackId())
 		case req.GetDeletionMode() == "FORCE_DELETE_STACK" && current != status.DeleteFailed:
@@ -297,7 +297,7 @@ func (s *Server) DeleteStack(ctx context.Context, req *cfnv1.DeleteStackRequest)
 			stack.Stack.StackStatus = current.Proto()
 			stack.Stack.StackStatusReason = new(why)
 			txn.Puts = append(txn.Puts, event(key, max(s.cfg.Now().UnixMilli(), lastEvent(v, key)+1)+1, s.stackEvent(stack)))
-			return service.Decided(txn, answer), nil
+			return service.NewDecision(txn, answer), nil
 		}
 		if req.GetDeletionMode() == "FORCE_DELETE_STACK" {
 			for id, r := range resourcesOf(v, key) {
@@ -309,7 +309,7 @@ func (s *Server) DeleteStack(ctx context.Context, req *cfnv1.DeleteStackRequest)
 		actor.assign(stack, operation)
 		stack.Operation = operation
 		txn, err := s.begin(v, key, stack, status.DeleteInProgress)
-		return service.Decided(txn, answer), err
+		return service.NewDecision(txn, answer), err
 	})
 }
 
@@ -317,7 +317,7 @@ func (s *Server) DeleteStack(ctx context.Context, req *cfnv1.DeleteStackRequest)
 func (s *Server) UpdateTerminationProtection(
 	ctx context.Context, req *cfnv1.UpdateTerminationProtectionRequest,
 ) (*cfnv1.UpdateTerminationProtectionResponse, error) {
-	return service.Edit(ctx, s.cfg.Config, req, existing, req.GetStackName(), func(
+	return service.EditRecord(ctx, s.cfg.Config, req, existing, req.GetStackName(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*cfnv1.UpdateTerminationProtectionResponse, error) {
 		if stack := shownStack(r); stack.RootId != nil {
@@ -334,7 +334,7 @@ func (s *Server) SetStackPolicy(ctx context.Context, req *cfnv1.SetStackPolicyRe
 	if err != nil {
 		return nil, err
 	}
-	return service.Edit(ctx, s.cfg.Config, req, existing, req.GetStackName(), func(
+	return service.EditRecord(ctx, s.cfg.Config, req, existing, req.GetStackName(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*cfnv1.EmptyResponse, error) {
 		r.GetStack().Policy = policy
@@ -345,7 +345,7 @@ func (s *Server) SetStackPolicy(ctx context.Context, req *cfnv1.SetStackPolicyRe
 // CancelUpdateStack cancels a stack's running update. The work on the current resource finishes first, and
 // then the update is rolled back.
 func (s *Server) CancelUpdateStack(ctx context.Context, req *cfnv1.CancelUpdateStackRequest) (*cfnv1.EmptyResponse, error) {
-	return service.Edit(ctx, s.cfg.Config, req, existing, req.GetStackName(), func(
+	return service.EditRecord(ctx, s.cfg.Config, req, existing, req.GetStackName(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*cfnv1.EmptyResponse, error) {
 		if status.OfStack(shownStack(r)) != status.UpdateInProgress {
@@ -385,7 +385,7 @@ func (s *Server) rollBack(
 	ctx context.Context, req rollBackRequest, operation *statev1.StackOperation, from ...status.Status,
 ) (*cfnv1.RollbackStackResponse, error) {
 	defer s.wake()
-	return service.Change(ctx, s.cfg.Config, req, service.On(stackNamed, req.GetStackName(), func(
+	return service.Change(ctx, s.cfg.Config, req, service.WithRecord(stackNamed, req.GetStackName(), func(
 		v *state.View, _ service.Caller, r *statev1.Record,
 	) (*service.Decision[*cfnv1.RollbackStackResponse], error) {
 		stack := proto.CloneOf(r.GetStack())
@@ -404,6 +404,6 @@ func (s *Server) rollBack(
 			next = status.RollbackInProgress
 		}
 		txn, err := s.begin(v, state.KeyOf(r.GetKey()), stack, next)
-		return service.Decided(txn, &cfnv1.RollbackStackResponse{StackId: stack.Stack.StackId}), err
+		return service.NewDecision(txn, &cfnv1.RollbackStackResponse{StackId: stack.Stack.StackId}), err
 	}))
 }

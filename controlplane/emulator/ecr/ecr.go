@@ -68,14 +68,14 @@ func (s *server) CreateRepository(ctx context.Context, req *ecrv1.CreateReposito
 			),
 			Tags: req.GetTags(),
 		}
-		return service.Decided(service.Added(key, r), &ecrv1.CreateRepositoryResponse{Repository: r}), nil
+		return service.NewDecision(service.CreateTxn(key, r), &ecrv1.CreateRepositoryResponse{Repository: r}), nil
 	})
 }
 
 func (s *server) DescribeRepositories(
 	ctx context.Context, req *ecrv1.DescribeRepositoriesRequest,
 ) (*ecrv1.DescribeRepositoriesResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -100,10 +100,10 @@ func (s *server) DescribeRepositories(
 }
 
 func (s *server) DeleteRepository(ctx context.Context, req *ecrv1.DeleteRepositoryRequest) (*ecrv1.DeleteRepositoryResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(find, req.GetRepositoryName(), func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(find, req.GetRepositoryName(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*service.Decision[*ecrv1.DeleteRepositoryResponse], error) {
-		return service.Decided(service.Removed(r), &ecrv1.DeleteRepositoryResponse{Repository: r.GetImageRepository()}), nil
+		return service.NewDecision(service.DeleteTxn(r), &ecrv1.DeleteRepositoryResponse{Repository: r.GetImageRepository()}), nil
 	}))
 }
 
@@ -112,7 +112,7 @@ func (s *server) DeleteRepository(ctx context.Context, req *ecrv1.DeleteReposito
 func change[A proto.Message](
 	ctx context.Context, s *server, req proto.Message, name string, how func(*ecrv1.Repository) (A, error),
 ) (A, error) {
-	return service.Edit(ctx, s.cfg, req, find, name, func(_ *state.View, _ service.Caller, r *statev1.Record) (A, error) {
+	return service.EditRecord(ctx, s.cfg, req, find, name, func(_ *state.View, _ service.Caller, r *statev1.Record) (A, error) {
 		return how(r.GetImageRepository())
 	})
 }
@@ -216,7 +216,7 @@ func (s *server) UntagResource(ctx context.Context, req *ecrv1.UntagResourceRequ
 }
 
 func (s *server) read(ctx context.Context, name string) (*ecrv1.Repository, error) {
-	_, _, r, err := service.Read(ctx, s.cfg, find, name)
+	_, _, r, err := service.ReadRecord(ctx, s.cfg, find, name)
 	return r.GetImageRepository(), err
 }
 

@@ -166,13 +166,13 @@ func (s *server) answered(
 	txn *statev1.Txn, c service.Caller, f *statev1.Function, warnings ...string,
 ) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
 	cfg, err := s.shown(c, f)
-	return service.Decided(txn, cfg, warnings...), err
+	return service.NewDecision(txn, cfg, warnings...), err
 }
 
 func (s *server) UpdateFunctionConfiguration(
 	ctx context.Context, req *lambdav1.UpdateFunctionConfigurationRequest,
 ) (*lambdav1.FunctionConfiguration, error) {
-	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetFunctionName(), func(
+	return service.Change(ctx, s.cfg.Config, req, service.WithRecord(find, req.GetFunctionName(), func(
 		v *state.View, c service.Caller, r *statev1.Record,
 	) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
 		f := proto.CloneOf(r.GetFunction())
@@ -192,7 +192,7 @@ func (s *server) UpdateFunctionConfiguration(
 			return nil, err
 		}
 		s.changed(f)
-		txn := service.Replaced(r, f)
+		txn := service.ReplaceTxn(r, f)
 		if err := s.updateInterfaces(v, c, txn); err != nil {
 			return nil, err
 		}

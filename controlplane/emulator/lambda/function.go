@@ -73,7 +73,7 @@ func (s *server) createFunction(
 	if err != nil {
 		return nil, err
 	}
-	txn := &statev1.Txn{Guards: []*statev1.Guard{service.Absent(key)}}
+	txn := &statev1.Txn{Guards: []*statev1.Guard{service.GuardAbsent(key)}}
 	f.LastVersion = lastDeleted(v, txn, functionVersions(c, name))
 	answer := f
 	if req.GetPublish() {
@@ -106,7 +106,7 @@ func (s *server) UpdateFunctionCode(ctx context.Context, req *lambdav1.UpdateFun
 			return nil, err
 		}
 	}
-	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetFunctionName(), func(
+	return service.Change(ctx, s.cfg.Config, req, service.WithRecord(find, req.GetFunctionName(), func(
 		v *state.View, c service.Caller, r *statev1.Record,
 	) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
 		f := proto.CloneOf(r.GetFunction())
@@ -128,7 +128,7 @@ func (s *server) UpdateFunctionCode(ctx context.Context, req *lambdav1.UpdateFun
 		if req.GetDryRun() {
 			return s.answered(nil, c, f, warnings...)
 		}
-		txn, answer := service.Replaced(r, f), f
+		txn, answer := service.ReplaceTxn(r, f), f
 		if req.GetPublish() {
 			answer = s.publish(c, txn, f, "")
 		}
@@ -137,7 +137,7 @@ func (s *server) UpdateFunctionCode(ctx context.Context, req *lambdav1.UpdateFun
 }
 
 func (s *server) GetFunction(ctx context.Context, req *lambdav1.GetFunctionRequest) (*lambdav1.GetFunctionResponse, error) {
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -212,7 +212,7 @@ func (s *server) qualified(c service.Caller, f *statev1.Function, function, qual
 func (s *server) GetFunctionConfiguration(
 	ctx context.Context, req *lambdav1.GetFunctionConfigurationRequest,
 ) (*lambdav1.FunctionConfiguration, error) {
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -237,7 +237,7 @@ func (s *server) GetFunctionConfiguration(
 }
 
 func (s *server) ListFunctions(ctx context.Context, req *lambdav1.ListFunctionsRequest) (*lambdav1.ListFunctionsResponse, error) {
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -272,14 +272,14 @@ func (s *server) DeleteFunction(ctx context.Context, req *lambdav1.DeleteFunctio
 		if err != nil {
 			return nil, err
 		}
-		txn := &statev1.Txn{Guards: []*statev1.Guard{service.Guard(root)}, Deletes: []*statev1.Key{version.GetKey()}}
+		txn := &statev1.Txn{Guards: []*statev1.Guard{service.GuardUnchanged(root)}, Deletes: []*statev1.Key{version.GetKey()}}
 		name, qualifier, _ := named(c, req.GetFunctionName(), req.GetQualifier())
 		if qualifier == "" {
 			for r := range v.List(statev1.Type_TYPE_FUNCTION_VERSION, c.Account, c.Region, name+":") {
 				txn.Deletes = append(txn.Deletes, r.GetKey())
 			}
 			recordDeleted(v, txn, functionVersions(c, name), root.GetFunction().GetLastVersion())
-			return service.Decided(txn, &lambdav1.Empty{}), s.updateInterfaces(v, c, txn)
+			return service.NewDecision(txn, &lambdav1.Empty{}), s.updateInterfaces(v, c, txn)
 		} else if version == root || aliasOf(root.GetFunction(), qualifier) != nil {
 			return nil, invalid("%s cannot be deleted without deleting the function, and aliases are deleted by DeleteAlias.", qualifier)
 		}
@@ -291,7 +291,7 @@ func (s *server) DeleteFunction(ctx context.Context, req *lambdav1.DeleteFunctio
 		}
 		// Rewrite the function's record too, so that deleting this version conflicts with a concurrent
 		// request that points an alias at it.
-		txn.Puts = service.Replaced(root, without(root.GetFunction(), qualifier)).GetPuts()
-		return service.Decided(txn, &lambdav1.Empty{}), s.updateInterfaces(v, c, txn)
+		txn.Puts = service.ReplaceTxn(root, without(root.GetFunction(), qualifier)).GetPuts()
+		return service.NewDecision(txn, &lambdav1.Empty{}), s.updateInterfaces(v, c, txn)
 	})
 }

@@ -16,7 +16,7 @@ import (
 // Invoke calls a Lambda function at the same address that edges use for it. That also works for a function
 // that runs outside the cluster and was never created through this API.
 func (s *server) Invoke(ctx context.Context, req *lambdav1.InvokeRequest) (*lambdav1.InvokeResponse, error) {
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}

@@ -22,10 +22,10 @@ func layerVersions(c service.Caller, name string) state.Key {
 func lastDeleted(v *state.View, txn *statev1.Txn, key state.Key) int64 {
 	r := v.Get(key)
 	if r == nil {
-		txn.Guards = append(txn.Guards, service.Absent(key))
+		txn.Guards = append(txn.Guards, service.GuardAbsent(key))
 		return 0
 	}
-	txn.Guards = append(txn.Guards, service.Guard(r))
+	txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 	return r.GetLastVersion().GetNumber()
 }
 

@@ -82,14 +82,14 @@ func (s *server) PublishLayerVersion(ctx context.Context, req *lambdav1.PublishL
 			CompatibleRuntimes: req.GetCompatibleRuntimes(), CompatibleArchitectures: req.GetCompatibleArchitectures(),
 		}
 		key := c.Key(statev1.Type_TYPE_LAYER_VERSION, execution.VersionID(name, version))
-		txn.Guards = append(txn.Guards, service.Absent(key))
+		txn.Guards = append(txn.Guards, service.GuardAbsent(key))
 		txn.Puts = append(txn.Puts, state.NewRecord(key, l))
-		return service.Decided(txn, l, warnings...), nil
+		return service.NewDecision(txn, l, warnings...), nil
 	})
 }
 
 func (s *server) GetLayerVersion(ctx context.Context, req *lambdav1.GetLayerVersionRequest) (*lambdav1.LayerVersion, error) {
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +105,7 @@ func compatible(all []*lambdav1.LayerVersion, runtime, architecture string) []*l
 }
 
 func (s *server) ListLayers(ctx context.Context, req *lambdav1.ListLayersRequest) (*lambdav1.ListLayersResponse, error) {
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (s *server) ListLayers(ctx context.Context, req *lambdav1.ListLayersRequest
 func (s *server) ListLayerVersions(
 	ctx context.Context, req *lambdav1.ListLayerVersionsRequest,
 ) (*lambdav1.ListLayerVersionsResponse, error) {
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -144,11 +144,11 @@ func (s *server) DeleteLayerVersion(ctx context.Context, req *lambdav1.DeleteLay
 		n, _ := strconv.ParseInt(req.GetVersionNumber(), 10, 64)
 		r := v.Get(c.Key(statev1.Type_TYPE_LAYER_VERSION, execution.VersionID(name, n)))
 		if r == nil {
-			return service.Decided(nil, &lambdav1.Empty{}), nil
+			return service.NewDecision(nil, &lambdav1.Empty{}), nil
 		}
-		txn := service.Removed(r)
+		txn := service.DeleteTxn(r)
 		recordDeleted(v, txn, layerVersions(c, name), n)
-		return service.Decided(txn, &lambdav1.Empty{}), keepLayerInOldFunctions(v, c, txn, r.GetLayerVersion())
+		return service.NewDecision(txn, &lambdav1.Empty{}), keepLayerInOldFunctions(v, c, txn, r.GetLayerVersion())
 	})
 }
 
@@ -182,7 +182,7 @@ func keepLayerInOldFunctions(v *state.View, c service.Caller, txn *statev1.Txn, 
 			if err := keepLayer(f, layer); err != nil {
 				return err
 			}
-			txn.Guards = append(txn.Guards, service.Guard(r))
+			txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 			txn.Puts = append(txn.Puts, state.NewRecord(state.KeyOf(r.GetKey()), f))
 		}
 	}

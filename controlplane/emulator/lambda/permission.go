@@ -51,7 +51,7 @@ func (s *server) AddPermission(ctx context.Context, req *lambdav1.AddPermissionR
 		f.Permissions = append(f.Permissions, &statev1.Permission{Qualifier: qualifier, Id: req.GetStatementId(), Statement: string(text)})
 		f.Configuration.RevisionId = s.revision()
 		warnings, err := enforce(v, r.GetKey().GetId(), execution.PolicyProblems(f))
-		return service.Decided(service.Replaced(r, f), &lambdav1.AddPermissionResponse{Statement: new(string(text))}, warnings...), err
+		return service.NewDecision(service.ReplaceTxn(r, f), &lambdav1.AddPermissionResponse{Statement: new(string(text))}, warnings...), err
 	})
 }
 
@@ -107,7 +107,7 @@ func permitted(v *state.View, c service.Caller, function, qualifier string, revi
 }
 
 func (s *server) GetPolicy(ctx context.Context, req *lambdav1.GetPolicyRequest) (*lambdav1.GetPolicyResponse, error) {
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -146,6 +146,6 @@ func (s *server) RemovePermission(ctx context.Context, req *lambdav1.RemovePermi
 			return nil, notFound("Statement %s is not found in resource policy.", req.GetStatementId())
 		}
 		f.Configuration.RevisionId = s.revision()
-		return service.Decided(service.Replaced(r, f), &lambdav1.Empty{}), nil
+		return service.NewDecision(service.ReplaceTxn(r, f), &lambdav1.Empty{}), nil
 	})
 }

@@ -84,7 +84,7 @@ func changeSettings[R qualified, A proto.Message](
 		if to.GetUrl() == nil && to.GetEvents() == nil && to.GetProvisioned() == nil {
 			f = without(f, qualifier)
 		}
-		return service.Decided(service.Replaced(root, f), answer, slices.Concat(warnings, refusals)...), nil
+		return service.NewDecision(service.ReplaceTxn(root, f), answer, slices.Concat(warnings, refusals)...), nil
 	})
 }
 

@@ -26,7 +26,7 @@ func enforce(v *state.View, name string, problems ...[]execution.Problem) (warni
 		case execution.CodeTooLarge:
 			kind = apierr.KindTooLarge
 		}
-		return nil, service.Explained(apierr.New(kind, p.Code, "%s", p.Message), name+": "+p.Cause+". "+p.Fix)
+		return nil, service.ErrorWithWarnings(apierr.New(kind, p.Code, "%s", p.Message), name+": "+p.Cause+". "+p.Fix)
 	}
 	return warnings, nil
 }

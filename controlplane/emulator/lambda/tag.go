@@ -18,14 +18,14 @@ import (
 func change[A proto.Message](
 	ctx context.Context, s *server, req proto.Message, function string, answer A, how func(*statev1.Function),
 ) (A, error) {
-	return service.Edit(ctx, s.cfg.Config, req, find, function, func(_ *state.View, _ service.Caller, r *statev1.Record) (A, error) {
+	return service.EditRecord(ctx, s.cfg.Config, req, find, function, func(_ *state.View, _ service.Caller, r *statev1.Record) (A, error) {
 		how(r.GetFunction())
 		return answer, nil
 	})
 }
 
 func (s *server) TagResource(ctx context.Context, req *lambdav1.TagResourceRequest) (*lambdav1.Empty, error) {
-	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetResource(), func(
+	return service.Change(ctx, s.cfg.Config, req, service.WithRecord(find, req.GetResource(), func(
 		v *state.View, _ service.Caller, r *statev1.Record,
 	) (*service.Decision[*lambdav1.Empty], error) {
 		f := proto.CloneOf(r.GetFunction())
@@ -34,7 +34,7 @@ func (s *server) TagResource(ctx context.Context, req *lambdav1.TagResourceReque
 		}
 		maps.Copy(f.Tags, req.GetTags().GetEntries())
 		warnings, err := enforce(v, r.GetKey().GetId(), execution.TagProblems(f))
-		return service.Decided(service.Replaced(r, f), &lambdav1.Empty{}, warnings...), err
+		return service.NewDecision(service.ReplaceTxn(r, f), &lambdav1.Empty{}, warnings...), err
 	}))
 }
 
@@ -48,7 +48,7 @@ func (s *server) UntagResource(ctx context.Context, req *lambdav1.UntagResourceR
 
 // read returns the current record of a function.
 func (s *server) read(ctx context.Context, function string) (*statev1.Function, error) {
-	_, _, r, err := service.Read(ctx, s.cfg.Config, find, function)
+	_, _, r, err := service.ReadRecord(ctx, s.cfg.Config, find, function)
 	return r.GetFunction(), err
 }
 
@@ -58,7 +58,7 @@ func (s *server) ListTags(ctx context.Context, req *lambdav1.ListTagsRequest) (*
 }
 
 func (s *server) PutFunctionConcurrency(ctx context.Context, req *lambdav1.PutFunctionConcurrencyRequest) (*lambdav1.Concurrency, error) {
-	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetFunctionName(), func(
+	return service.Change(ctx, s.cfg.Config, req, service.WithRecord(find, req.GetFunctionName(), func(
 		v *state.View, _ service.Caller, r *statev1.Record,
 	) (*service.Decision[*lambdav1.Concurrency], error) {
 		if n := req.GetReservedConcurrentExecutions(); n < 0 {
@@ -70,7 +70,7 @@ func (s *server) PutFunctionConcurrency(ctx context.Context, req *lambdav1.PutFu
 		f.Configuration.RevisionId = s.revision()
 		warnings, err := enforce(v, r.GetKey().GetId(), execution.ConcurrencyProblems(v, state.KeyOf(r.GetKey()), f))
 		answer := &lambdav1.Concurrency{ReservedConcurrentExecutions: req.ReservedConcurrentExecutions}
-		return service.Decided(service.Replaced(r, f), answer, warnings...), err
+		return service.NewDecision(service.ReplaceTxn(r, f), answer, warnings...), err
 	}))
 }
 

@@ -50,7 +50,7 @@ func (s *server) CreateFunctionUrlConfig(
 		}
 		now := s.now()
 		to.Url = &lambdav1.FunctionUrlConfig{
-			FunctionUrl:  new(s.cfg.Alphanumeric(32)),
+			FunctionUrl:  new(s.cfg.RandomAlphanumeric(32)),
 			FunctionArn:  &arn,
 			AuthType:     req.AuthType,
 			Cors:         req.GetCors(),

@@ -17,7 +17,7 @@ import (
 )
 
 func (s *server) PublishVersion(ctx context.Context, req *lambdav1.PublishVersionRequest) (*lambdav1.FunctionConfiguration, error) {
-	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetFunctionName(), func(
+	return service.Change(ctx, s.cfg.Config, req, service.WithRecord(find, req.GetFunctionName(), func(
 		v *state.View, c service.Caller, r *statev1.Record,
 	) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
 		f := proto.CloneOf(r.GetFunction())
@@ -35,7 +35,7 @@ func (s *server) PublishVersion(ctx context.Context, req *lambdav1.PublishVersio
 			// instead of publishing a new one.
 			return s.answered(nil, c, last.GetFunction())
 		}
-		txn := service.Replaced(r, f)
+		txn := service.ReplaceTxn(r, f)
 		return s.answered(txn, c, s.publish(c, txn, f, req.GetDescription()))
 	}))
 }
@@ -69,7 +69,7 @@ func (s *server) publish(c service.Caller, txn *statev1.Txn, f *statev1.Function
 func (s *server) ListVersionsByFunction(
 	ctx context.Context, req *lambdav1.ListVersionsByFunctionRequest,
 ) (*lambdav1.ListVersionsByFunctionResponse, error) {
-	v, c, r, err := service.Read(ctx, s.cfg.Config, find, req.GetFunctionName())
+	v, c, r, err := service.ReadRecord(ctx, s.cfg.Config, find, req.GetFunctionName())
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func findAlias(f *statev1.Function, name string) (int, bool) {
 }
 
 func (s *server) CreateAlias(ctx context.Context, req *lambdav1.CreateAliasRequest) (*lambdav1.AliasConfiguration, error) {
-	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetFunctionName(), func(
+	return service.Change(ctx, s.cfg.Config, req, service.WithRecord(find, req.GetFunctionName(), func(
 		v *state.View, c service.Caller, r *statev1.Record,
 	) (*service.Decision[*lambdav1.AliasConfiguration], error) {
 		f := proto.CloneOf(r.GetFunction())
@@ -157,11 +157,11 @@ func (s *server) setAlias(
 		a.RoutingConfig = nil
 	}
 	a.RevisionId = s.revision()
-	return service.Decided(service.Replaced(r, f), a, warnings...), nil
+	return service.NewDecision(service.ReplaceTxn(r, f), a, warnings...), nil
 }
 
 func (s *server) UpdateAlias(ctx context.Context, req *lambdav1.UpdateAliasRequest) (*lambdav1.AliasConfiguration, error) {
-	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetFunctionName(), func(
+	return service.Change(ctx, s.cfg.Config, req, service.WithRecord(find, req.GetFunctionName(), func(
 		v *state.View, c service.Caller, r *statev1.Record,
 	) (*service.Decision[*lambdav1.AliasConfiguration], error) {
 		f := proto.CloneOf(r.GetFunction())
@@ -192,15 +192,15 @@ func (s *server) DeleteAlias(ctx context.Context, req *lambdav1.DeleteAliasReque
 		f := proto.CloneOf(r.GetFunction())
 		at, found := findAlias(f, req.GetName())
 		if !found {
-			return service.Decided(nil, &lambdav1.Empty{}), nil
+			return service.NewDecision(nil, &lambdav1.Empty{}), nil
 		}
 		f.Aliases = slices.Delete(f.Aliases, at, at+1)
-		return service.Decided(service.Replaced(r, without(f, req.GetName())), &lambdav1.Empty{}), nil
+		return service.NewDecision(service.ReplaceTxn(r, without(f, req.GetName())), &lambdav1.Empty{}), nil
 	})
 }
 
 func (s *server) GetAlias(ctx context.Context, req *lambdav1.GetAliasRequest) (*lambdav1.AliasConfiguration, error) {
-	_, c, r, err := service.Read(ctx, s.cfg.Config, find, req.GetFunctionName())
+	_, c, r, err := service.ReadRecord(ctx, s.cfg.Config, find, req.GetFunctionName())
 	if err != nil {
 		return nil, err
 	}
@@ -211,7 +211,7 @@ func (s *server) GetAlias(ctx context.Context, req *lambdav1.GetAliasRequest) (*
 }
 
 func (s *server) ListAliases(ctx context.Context, req *lambdav1.ListAliasesRequest) (*lambdav1.ListAliasesResponse, error) {
-	_, _, r, err := service.Read(ctx, s.cfg.Config, find, req.GetFunctionName())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg.Config, find, req.GetFunctionName())
 	if err != nil {
 		return nil, err
 	}

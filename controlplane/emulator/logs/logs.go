@@ -79,15 +79,15 @@ func (s *server) CreateLogGroup(ctx context.Context, req *logsv1.CreateLogGroupR
 			LogGroupClass:     new(cmp.Or(req.GetLogGroupClass(), "STANDARD")),
 			Tags:              req.GetTags(),
 		}
-		return service.Decided(service.Added(key, group), &logsv1.CreateLogGroupResponse{}), nil
+		return service.NewDecision(service.CreateTxn(key, group), &logsv1.CreateLogGroupResponse{}), nil
 	})
 }
 
 func (s *server) DeleteLogGroup(ctx context.Context, req *logsv1.DeleteLogGroupRequest) (*logsv1.DeleteLogGroupResponse, error) {
-	answer, err := service.Change(ctx, s.cfg, req, service.On(find, req.GetLogGroupName(), func(
+	answer, err := service.Change(ctx, s.cfg, req, service.WithRecord(find, req.GetLogGroupName(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*service.Decision[*logsv1.DeleteLogGroupResponse], error) {
-		return service.Decided(service.Removed(r), &logsv1.DeleteLogGroupResponse{}), nil
+		return service.NewDecision(service.DeleteTxn(r), &logsv1.DeleteLogGroupResponse{}), nil
 	}))
 	if err == nil {
 		c := service.CallerOf(ctx)
@@ -97,7 +97,7 @@ func (s *server) DeleteLogGroup(ctx context.Context, req *logsv1.DeleteLogGroupR
 }
 
 func (s *server) DescribeLogGroups(ctx context.Context, req *logsv1.DescribeLogGroupsRequest) (*logsv1.DescribeLogGroupsResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +125,7 @@ func (s *server) DescribeLogGroups(ctx context.Context, req *logsv1.DescribeLogG
 func change[A proto.Message](
 	ctx context.Context, s *server, req proto.Message, group string, answer A, how func(*logsv1.LogGroup),
 ) (A, error) {
-	return service.Edit(ctx, s.cfg, req, find, group, func(_ *state.View, _ service.Caller, r *statev1.Record) (A, error) {
+	return service.EditRecord(ctx, s.cfg, req, find, group, func(_ *state.View, _ service.Caller, r *statev1.Record) (A, error) {
 		how(r.GetLogGroup())
 		return answer, nil
 	})
@@ -171,6 +171,6 @@ func (s *server) UntagResource(ctx context.Context, req *logsv1.UntagResourceReq
 func (s *server) ListTagsForResource(
 	ctx context.Context, req *logsv1.ListTagsForResourceRequest,
 ) (*logsv1.ListTagsForResourceResponse, error) {
-	_, _, r, err := service.Read(ctx, s.cfg, find, req.GetResourceArn())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg, find, req.GetResourceArn())
 	return &logsv1.ListTagsForResourceResponse{Tags: &awsv1.StringMap{Entries: r.GetLogGroup().GetTags().GetEntries()}}, err
 }

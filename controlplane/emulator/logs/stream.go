@@ -15,7 +15,7 @@ import (
 // within returns a log group and its entries for which the callback which returns true. It omits entries
 // older than the group's retention period.
 func (s *server) within(ctx context.Context, group string, which func(*entry) bool) (*logsv1.LogGroup, []*entry, error) {
-	_, c, r, err := service.Read(ctx, s.cfg, find, group)
+	_, c, r, err := service.ReadRecord(ctx, s.cfg, find, group)
 	if err != nil {
 		return nil, nil, err
 	}

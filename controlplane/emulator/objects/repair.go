@@ -88,7 +88,7 @@ func (o *Objects) repair(ctx context.Context) {
 // if it cannot determine the changes or fetch a file, in which case the caller must check all files (see
 // audit).
 func (o *Objects) follow(ctx context.Context, v *state.View, since uint64) bool {
-	changes, ok := v.Changed(since, ownerTypes...)
+	changes, ok := v.ChangesSince(since, ownerTypes...)
 	if !ok {
 		return false
 	}

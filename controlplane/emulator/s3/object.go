@@ -18,7 +18,7 @@ func objectKey(bucket, key string) state.Key {
 }
 
 func (s *server) GetObject(ctx context.Context, req *s3v1.GetObjectRequest) (*s3v1.GetObjectResponse, error) {
-	v, _, _, err := service.Read(ctx, s.cfg, find, req.GetBucket())
+	v, _, _, err := service.ReadRecord(ctx, s.cfg, find, req.GetBucket())
 	if err != nil {
 		return nil, err
 	}
@@ -38,23 +38,23 @@ func isVersion(r *statev1.Record, id string) bool {
 }
 
 func (s *server) PutObject(ctx context.Context, req *s3v1.PutObjectRequest) (*s3v1.PutObjectResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(find, req.GetBucket(), func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(find, req.GetBucket(), func(
 		v *state.View, _ service.Caller, bucket *statev1.Record,
 	) (*service.Decision[*s3v1.PutObjectResponse], error) {
 		if r := v.Get(objectKey(req.GetBucket(), req.GetKey())); r != nil && req.Tags != nil {
 			object := proto.CloneOf(r.GetObject())
 			proto.Merge(object, &s3v1.Object{Headers: map[string]string{TagsHeader: req.GetTags()}})
-			return service.Decided(service.Replaced(r, object), &s3v1.PutObjectResponse{Object: object}), nil
+			return service.NewDecision(service.ReplaceTxn(r, object), &s3v1.PutObjectResponse{Object: object}), nil
 		}
 		if err := checkPrecondition(req.GetPrecondition(), v.Get(objectKey(req.GetBucket(), req.GetKey()))); err != nil {
 			return nil, err
 		}
 		if req.GetObject() == nil {
-			return service.Decided(nil, &s3v1.PutObjectResponse{}), nil
+			return service.NewDecision(nil, &s3v1.PutObjectResponse{}), nil
 		}
 		txn := within(bucket)
 		object := s.put(txn, bucket.GetBucket(), req.GetKey(), req.GetObject())
-		return service.Decided(txn, &s3v1.PutObjectResponse{Object: object}), nil
+		return service.NewDecision(txn, &s3v1.PutObjectResponse{Object: object}), nil
 	}))
 }
 
@@ -72,7 +72,7 @@ func (s *server) put(txn *statev1.Txn, bucket *s3v1.Bucket, key string, object *
 }
 
 func (s *server) DeleteObjects(ctx context.Context, req *s3v1.DeleteObjectsRequest) (*s3v1.DeleteObjectsResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(find, req.GetBucket(), func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(find, req.GetBucket(), func(
 		v *state.View, _ service.Caller, bucket *statev1.Record,
 	) (*service.Decision[*s3v1.DeleteObjectsResponse], error) {
 		txn := within(bucket)
@@ -98,12 +98,12 @@ func (s *server) DeleteObjects(ctx context.Context, req *s3v1.DeleteObjectsReque
 			// Deleting objects that do not exist succeeds.
 			txn = nil
 		}
-		return service.Decided(txn, answer), nil
+		return service.NewDecision(txn, answer), nil
 	}))
 }
 
 func (s *server) ListObjects(ctx context.Context, req *s3v1.ListObjectsRequest) (*s3v1.ListObjectsResponse, error) {
-	v, _, _, err := service.Read(ctx, s.cfg, find, req.GetBucket())
+	v, _, _, err := service.ReadRecord(ctx, s.cfg, find, req.GetBucket())
 	if err != nil {
 		return nil, err
 	}

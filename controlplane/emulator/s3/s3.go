@@ -48,13 +48,13 @@ func find(v *state.View, c service.Caller, name string) (*statev1.Record, error)
 // so that it conflicts with a concurrent deletion of the bucket.
 func within(bucket *statev1.Record) *statev1.Txn {
 	return &statev1.Txn{
-		Guards: []*statev1.Guard{service.Guard(bucket)},
+		Guards: []*statev1.Guard{service.GuardUnchanged(bucket)},
 		Puts:   []*statev1.Record{{Key: bucket.GetKey(), Value: bucket.GetValue()}},
 	}
 }
 
 func (s *server) ListBuckets(ctx context.Context, _ *s3v1.ListBucketsRequest) (*s3v1.ListBucketsResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -83,37 +83,37 @@ func (s *server) CreateBucket(ctx context.Context, req *s3v1.CreateBucketRequest
 			case c.Region == "us-east-1" && old.GetRegion() == c.Region:
 				// In us-east-1, S3 keeps its legacy behavior: creating a bucket that the caller already
 				// owns succeeds.
-				return service.Decided(nil, answer), nil
+				return service.NewDecision(nil, answer), nil
 			}
 			return nil, apierr.New(apierr.KindExists, "BucketAlreadyOwnedByYou", "Your previous request to create the named bucket succeeded and you already own it.")
 		}
 		bucket := &s3v1.Bucket{Name: name, Account: c.Account, Region: c.Region, CreatedMs: s.cfg.Now().UnixMilli()}
-		return service.Decided(service.Added(bucketKey(name), bucket), answer), nil
+		return service.NewDecision(service.CreateTxn(bucketKey(name), bucket), answer), nil
 	})
 }
 
 func (s *server) HeadBucket(ctx context.Context, req *s3v1.HeadBucketRequest) (*s3v1.HeadBucketResponse, error) {
-	_, _, r, err := service.Read(ctx, s.cfg, find, req.GetBucket())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg, find, req.GetBucket())
 	return &s3v1.HeadBucketResponse{Region: r.GetBucket().GetRegion()}, err
 }
 
 func (s *server) DeleteBucket(ctx context.Context, req *s3v1.DeleteBucketRequest) (*s3v1.DeleteBucketResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(find, req.GetBucket(), func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(find, req.GetBucket(), func(
 		v *state.View, _ service.Caller, r *statev1.Record,
 	) (*service.Decision[*s3v1.DeleteBucketResponse], error) {
 		for range v.List(statev1.Type_TYPE_OBJECT, "", "", req.GetBucket()+"/") {
 			return nil, apierr.New(apierr.KindExists, "BucketNotEmpty", "The bucket you tried to delete is not empty")
 		}
-		txn := service.Removed(r)
+		txn := service.DeleteTxn(r)
 		for upload := range v.List(statev1.Type_TYPE_UPLOAD, "", "", req.GetBucket()+"/") {
 			txn.Deletes = append(txn.Deletes, upload.GetKey())
 		}
-		return service.Decided(txn, &s3v1.DeleteBucketResponse{}), nil
+		return service.NewDecision(txn, &s3v1.DeleteBucketResponse{}), nil
 	}))
 }
 
 func (s *server) GetBucketSetting(ctx context.Context, req *s3v1.GetBucketSettingRequest) (*s3v1.GetBucketSettingResponse, error) {
-	_, _, r, err := service.Read(ctx, s.cfg, find, req.GetBucket())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg, find, req.GetBucket())
 	answer := &s3v1.GetBucketSettingResponse{Region: r.GetBucket().GetRegion()}
 	if document, found := r.GetBucket().GetSettings()[req.GetSetting()]; found {
 		answer.Document = &document
@@ -122,7 +122,7 @@ func (s *server) GetBucketSetting(ctx context.Context, req *s3v1.GetBucketSettin
 }
 
 func (s *server) PutBucketSetting(ctx context.Context, req *s3v1.PutBucketSettingRequest) (*s3v1.PutBucketSettingResponse, error) {
-	return service.Edit(ctx, s.cfg, req, find, req.GetBucket(), func(
+	return service.EditRecord(ctx, s.cfg, req, find, req.GetBucket(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*s3v1.PutBucketSettingResponse, error) {
 		if r.GetBucket().Settings == nil {

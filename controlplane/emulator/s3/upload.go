@@ -35,13 +35,13 @@ func findUpload(v *state.View, c service.Caller, name, key, id string) (bucket, 
 func (s *server) CreateMultipartUpload(
 	ctx context.Context, req *s3v1.CreateMultipartUploadRequest,
 ) (*s3v1.CreateMultipartUploadResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(find, req.GetBucket(), func(
+	return service.Change(ctx, s.cfg, req, service.WithRecord(find, req.GetBucket(), func(
 		_ *state.View, _ service.Caller, bucket *statev1.Record,
 	) (*service.Decision[*s3v1.CreateMultipartUploadResponse], error) {
-		id, txn := s.cfg.Alphanumeric(32), within(bucket)
+		id, txn := s.cfg.RandomAlphanumeric(32), within(bucket)
 		upload := &s3v1.Upload{Key: req.GetKey(), Headers: req.GetHeaders()}
 		txn.Puts = append(txn.Puts, state.NewRecord(uploadKey(req.GetBucket(), id), upload))
-		return service.Decided(txn, &s3v1.CreateMultipartUploadResponse{UploadId: id}), nil
+		return service.NewDecision(txn, &s3v1.CreateMultipartUploadResponse{UploadId: id}), nil
 	}))
 }
 
@@ -62,12 +62,12 @@ func (s *server) UploadPart(ctx context.Context, req *s3v1.UploadPartRequest) (*
 		} else {
 			upload.Parts = slices.Insert(upload.Parts, i, part)
 		}
-		return service.Decided(service.Replaced(r, upload), &s3v1.UploadPartResponse{}), nil
+		return service.NewDecision(service.ReplaceTxn(r, upload), &s3v1.UploadPartResponse{}), nil
 	})
 }
 
 func (s *server) ListParts(ctx context.Context, req *s3v1.ListPartsRequest) (*s3v1.ListPartsResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -109,10 +109,10 @@ func (s *server) CompleteMultipartUpload(
 		}
 		whole.Etag = fmt.Sprintf("%x-%d", sums.Sum(nil), len(req.GetParts()))
 		txn := within(bucket)
-		txn.Guards = append(txn.Guards, service.Guard(r))
+		txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 		txn.Deletes = []*statev1.Key{r.GetKey()}
 		whole = s.put(txn, bucket.GetBucket(), req.GetKey(), whole)
-		return service.Decided(txn, &s3v1.CompleteMultipartUploadResponse{Object: whole}), nil
+		return service.NewDecision(txn, &s3v1.CompleteMultipartUploadResponse{Object: whole}), nil
 	})
 }
 
@@ -126,6 +126,6 @@ func (s *server) AbortMultipartUpload(
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(service.Removed(r), &s3v1.AbortMultipartUploadResponse{}), nil
+		return service.NewDecision(service.DeleteTxn(r), &s3v1.AbortMultipartUploadResponse{}), nil
 	})
 }

@@ -73,7 +73,7 @@ func (s *server) DescribeParameters(ctx context.Context, req *ssmv1.DescribePara
 func (s *server) page(
 	ctx context.Context, filters []*ssmv1.ParameterStringFilter, n int32, after string,
 ) ([]*statev1.Record, *string, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -160,7 +160,7 @@ func below(path, name string, deep bool) bool {
 func (s *server) GetParameterHistory(
 	ctx context.Context, req *ssmv1.GetParameterHistoryRequest,
 ) (*ssmv1.GetParameterHistoryResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}

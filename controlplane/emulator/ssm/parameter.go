@@ -31,7 +31,7 @@ func (s *server) PutParameter(ctx context.Context, req *ssmv1.PutParameterReques
 			if req.Type == nil {
 				return nil, invalid("A parameter type is required when you create a parameter.")
 			}
-			txn.Guards = []*statev1.Guard{service.Absent(key)}
+			txn.Guards = []*statev1.Guard{service.GuardAbsent(key)}
 		case !req.GetOverwrite():
 			return nil, apierr.New(apierr.KindExists, "ParameterAlreadyExists",
 				"The parameter already exists. To overwrite this value, set the overwrite option in the request to true.")
@@ -41,7 +41,7 @@ func (s *server) PutParameter(ctx context.Context, req *ssmv1.PutParameterReques
 			*next.Version++
 			p.Version, p.Tags = next, old.GetParameter().GetTags()
 			past := versionID(name, old.GetParameter().GetVersion().GetVersion())
-			txn.Guards = []*statev1.Guard{service.Guard(old)}
+			txn.Guards = []*statev1.Guard{service.GuardUnchanged(old)}
 			txn.Puts = []*statev1.Record{{Key: c.Key(statev1.Type_TYPE_PARAMETER_VERSION, past).Proto(), Value: old.GetValue()}}
 			if all := versions(v, c, old); len(all) >= maxVersions {
 				txn.Deletes = []*statev1.Key{all[0].GetKey()}
@@ -68,7 +68,7 @@ func (s *server) PutParameter(ctx context.Context, req *ssmv1.PutParameterReques
 			next.Value, next.KeyId = req.Value, nil
 		}
 		txn.Puts = append(txn.Puts, state.NewRecord(key, p))
-		return service.Decided(txn, &ssmv1.PutParameterResponse{Version: next.Version, Tier: next.Tier}), nil
+		return service.NewDecision(txn, &ssmv1.PutParameterResponse{Version: next.Version, Tier: next.Tier}), nil
 	})
 }
 
@@ -109,7 +109,7 @@ func set(next *ssmv1.ParameterHistory, req *ssmv1.PutParameterRequest) error {
 }
 
 func (s *server) GetParameter(ctx context.Context, req *ssmv1.GetParameterRequest) (*ssmv1.GetParameterResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +123,7 @@ func (s *server) GetParameter(ctx context.Context, req *ssmv1.GetParameterReques
 }
 
 func (s *server) GetParameters(ctx context.Context, req *ssmv1.GetParametersRequest) (*ssmv1.GetParametersResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -151,7 +151,7 @@ func (s *server) DeleteParameter(ctx context.Context, req *ssmv1.DeleteParameter
 		if !remove(txn, v, c, req.GetName()) {
 			return nil, notFound()
 		}
-		return service.Decided(txn, &ssmv1.DeleteParameterResponse{}), nil
+		return service.NewDecision(txn, &ssmv1.DeleteParameterResponse{}), nil
 	})
 }
 
@@ -161,7 +161,7 @@ func remove(txn *statev1.Txn, v *state.View, c service.Caller, name string) bool
 	if r == nil {
 		return false
 	}
-	txn.Guards = append(txn.Guards, service.Guard(r))
+	txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 	for _, version := range versions(v, c, r) {
 		txn.Deletes = append(txn.Deletes, version.GetKey())
 	}
@@ -183,6 +183,6 @@ func (s *server) DeleteParameters(ctx context.Context, req *ssmv1.DeleteParamete
 		if len(txn.Deletes) == 0 {
 			txn = nil
 		}
-		return service.Decided(txn, answer), nil
+		return service.NewDecision(txn, answer), nil
 	})
 }

@@ -37,7 +37,7 @@ func tagged(kind string) service.Finder {
 }
 
 func (s *server) AddTagsToResource(ctx context.Context, req *ssmv1.AddTagsToResourceRequest) (*ssmv1.AddTagsToResourceResponse, error) {
-	return service.Edit(ctx, s.cfg, req, tagged(req.GetResourceType()), req.GetResourceId(), func(
+	return service.EditRecord(ctx, s.cfg, req, tagged(req.GetResourceType()), req.GetResourceId(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (_ *ssmv1.AddTagsToResourceResponse, err error) {
 		r.GetParameter().Tags, err = withTags(r.GetParameter().GetTags(), req.GetTags())
@@ -48,7 +48,7 @@ func (s *server) AddTagsToResource(ctx context.Context, req *ssmv1.AddTagsToReso
 func (s *server) RemoveTagsFromResource(
 	ctx context.Context, req *ssmv1.RemoveTagsFromResourceRequest,
 ) (*ssmv1.RemoveTagsFromResourceResponse, error) {
-	return service.Edit(ctx, s.cfg, req, tagged(req.GetResourceType()), req.GetResourceId(), func(
+	return service.EditRecord(ctx, s.cfg, req, tagged(req.GetResourceType()), req.GetResourceId(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*ssmv1.RemoveTagsFromResourceResponse, error) {
 		r.GetParameter().Tags = service.WithoutTags(r.GetParameter().GetTags(), req.GetTagKeys()...)
@@ -59,6 +59,6 @@ func (s *server) RemoveTagsFromResource(
 func (s *server) ListTagsForResource(
 	ctx context.Context, req *ssmv1.ListTagsForResourceRequest,
 ) (*ssmv1.ListTagsForResourceResponse, error) {
-	_, _, r, err := service.Read(ctx, s.cfg, tagged(req.GetResourceType()), req.GetResourceId())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg, tagged(req.GetResourceType()), req.GetResourceId())
 	return &ssmv1.ListTagsForResourceResponse{TagList: r.GetParameter().GetTags()}, err
 }

@@ -84,7 +84,7 @@ func TestEveryIDHasARow(t *testing.T) {
 				return true
 			}
 			f, ok := call.Fun.(*ast.SelectorExpr)
-			if !ok || f.Sel.Name != "EC2ID" {
+			if !ok || f.Sel.Name != "NewEC2ID" {
 				return true
 			}
 			prefix, err := strconv.Unquote(call.Args[0].(*ast.BasicLit).Value)

@@ -130,7 +130,7 @@ func describe(region string, position int) *ec2v1.Image {
 	e := catalog[position]
 	created := Published.Add(time.Duration(len(catalog)-position) * time.Second)
 	image := Unlisted(e.id(region))
-	image.CreationDate = new(service.Timestamp(created))
+	image.CreationDate = new(service.FormatTimestamp(created))
 	image.Name = &e.name
 	image.Description = &e.name
 	image.ImageLocation = new("amazon/" + e.name)
@@ -158,7 +158,7 @@ func Unlisted(id string) *ec2v1.Image {
 		State:              new("available"),
 		Public:             new(true),
 		ImageType:          new("machine"),
-		CreationDate:       new(service.Timestamp(Published)),
+		CreationDate:       new(service.FormatTimestamp(Published)),
 		PlatformDetails:    new("Linux/UNIX"),
 		UsageOperation:     new("RunInstances"),
 		Hypervisor:         new("xen"),

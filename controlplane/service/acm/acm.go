@@ -93,7 +93,7 @@ func (s *server) describe(v *state.View, r *statev1.Record) *acmv1.CertificateDe
 func (s *server) DescribeCertificate(
 	ctx context.Context, req *acmv1.DescribeCertificateRequest,
 ) (*acmv1.DescribeCertificateResponse, error) {
-	v, _, r, err := service.Read(ctx, s.cfg, find, req.GetCertificateArn())
+	v, _, r, err := service.ReadRecord(ctx, s.cfg, find, req.GetCertificateArn())
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +101,7 @@ func (s *server) DescribeCertificate(
 }
 
 func (s *server) GetCertificate(ctx context.Context, req *acmv1.GetCertificateRequest) (*acmv1.GetCertificateResponse, error) {
-	_, _, r, err := service.Read(ctx, s.cfg, find, req.GetCertificateArn())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg, find, req.GetCertificateArn())
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +121,7 @@ const maxItems = 1000
 // ListCertificates lists certificates in the order of their ARNs. As on AWS, it lists only those with RSA
 // keys of 1024 or 2048 bits unless the request names other key types.
 func (s *server) ListCertificates(ctx context.Context, req *acmv1.ListCertificatesRequest) (*acmv1.ListCertificatesResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +171,7 @@ func (s *server) DeleteCertificate(ctx context.Context, req *acmv1.DeleteCertifi
 		if users := s.describe(v, r).GetInUseBy(); len(users) > 0 {
 			return nil, apierr.Conflict("Certificate %s is in use by %s.", req.GetCertificateArn(), strings.Join(users, ", "))
 		}
-		return service.NewDecision(service.Removed(r), &acmv1.DeleteCertificateResponse{}), nil
+		return service.NewDecision(service.DeleteTxn(r), &acmv1.DeleteCertificateResponse{}), nil
 	}))
 }
 
@@ -189,7 +189,7 @@ func withTags(tags map[string]string, more []*acmv1.Tag) (map[string]string, err
 func (s *server) AddTagsToCertificate(
 	ctx context.Context, req *acmv1.AddTagsToCertificateRequest,
 ) (*acmv1.AddTagsToCertificateResponse, error) {
-	return service.Edit(ctx, s.cfg, req, find, req.GetCertificateArn(), func(
+	return service.EditRecord(ctx, s.cfg, req, find, req.GetCertificateArn(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (_ *acmv1.AddTagsToCertificateResponse, err error) {
 		c := r.GetAcmCertificate()
@@ -201,7 +201,7 @@ func (s *server) AddTagsToCertificate(
 func (s *server) RemoveTagsFromCertificate(
 	ctx context.Context, req *acmv1.RemoveTagsFromCertificateRequest,
 ) (*acmv1.RemoveTagsFromCertificateResponse, error) {
-	return service.Edit(ctx, s.cfg, req, find, req.GetCertificateArn(), func(
+	return service.EditRecord(ctx, s.cfg, req, find, req.GetCertificateArn(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*acmv1.RemoveTagsFromCertificateResponse, error) {
 		tags := r.GetAcmCertificate().GetTags()
@@ -217,7 +217,7 @@ func (s *server) RemoveTagsFromCertificate(
 func (s *server) ListTagsForCertificate(
 	ctx context.Context, req *acmv1.ListTagsForCertificateRequest,
 ) (*acmv1.ListTagsForCertificateResponse, error) {
-	_, _, r, err := service.Read(ctx, s.cfg, find, req.GetCertificateArn())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg, find, req.GetCertificateArn())
 	var tags []*acmv1.Tag
 	for key, value := range r.GetAcmCertificate().GetTags() {
 		tags = append(tags, &acmv1.Tag{Key: &key, Value: &value})

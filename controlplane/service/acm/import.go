@@ -49,7 +49,7 @@ func (s *server) store(
 	if err := identity.CheckKeyring(s.cfg.Keyring, v); err != nil {
 		return nil, err
 	}
-	key := c.Key(statev1.Type_TYPE_ACM_CERTIFICATE, s.cfg.UUID())
+	key := c.Key(statev1.Type_TYPE_ACM_CERTIFICATE, s.cfg.NewUUID())
 	var before *statev1.Record
 	if req.CertificateArn != nil {
 		if before, err = find(v, c, req.GetCertificateArn()); err != nil {
@@ -71,9 +71,9 @@ func (s *server) store(
 	d.Options = &acmv1.CertificateOptions{CertificateTransparencyLoggingPreference: new("DISABLED")}
 	sealed := identity.ImportedKey.Seal(s.cfg.Keyring, key.Account, key.Region, key.ID, string(req.GetPrivateKey()))
 	stored := &statev1.AcmCertificate{Detail: d, Tags: tags, Chain: pair.Certificate, PrivateKey: sealed}
-	txn := service.Added(key, stored)
+	txn := service.CreateTxn(key, stored)
 	if before != nil {
-		txn = service.Replaced(before, stored)
+		txn = service.ReplaceTxn(before, stored)
 	}
 	return service.NewDecision(txn, &acmv1.ImportCertificateResponse{CertificateArn: d.CertificateArn}), nil
 }

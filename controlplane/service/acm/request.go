@@ -45,7 +45,7 @@ func (s *server) request(
 	if err != nil {
 		return nil, err
 	}
-	id := s.cfg.UUID()
+	id := s.cfg.NewUUID()
 	if token := req.GetIdempotencyToken(); token != "" {
 		// Derive the id from the token, so that a repeated request finds the first certificate.
 		sum := sha256.Sum256([]byte(c.Account + " " + token + " " + strings.Join(names, " ")))
@@ -78,7 +78,7 @@ func (s *server) request(
 		d.Type = new(requested)
 		d.DomainValidationOptions = validations(c.Account, names, cmp.Or(req.GetValidationMethod(), "EMAIL"))
 	}
-	return service.NewDecision(service.Added(key, &statev1.AcmCertificate{Detail: d, Tags: tags, Chain: chain}), answer, warnings...), nil
+	return service.NewDecision(service.CreateTxn(key, &statev1.AcmCertificate{Detail: d, Tags: tags, Chain: chain}), answer, warnings...), nil
 }
 
 func arnOf(key state.Key) string {

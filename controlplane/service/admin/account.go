@@ -41,7 +41,7 @@ func (a *server) CreateAccount(ctx context.Context, req *adminv1.CreateAccountRe
 	) (*service.Decision[*adminv1.CreateAccountResponse], error) {
 		id := req.GetId()
 		for id == "" || req.GetId() == "" && known(v, id) {
-			id = a.cfg.Pick("123456789", 1) + a.cfg.Pick("0123456789", accountDigits-1)
+			id = a.cfg.RandomString("123456789", 1) + a.cfg.RandomString("0123456789", accountDigits-1)
 		}
 		account, secret, txn, err := iam.NewAccount(a.cfg.Config, v, id, req.GetAlias())
 		if err != nil {
@@ -63,7 +63,7 @@ func known(v *state.View, id string) bool { return v.Get(identity.AccountKey(id)
 // ListAccounts lists the accounts that have an account record, users, roles or
 // managed policies.
 func (a *server) ListAccounts(ctx context.Context, _ *adminv1.ListAccountsRequest) (*adminv1.ListAccountsResponse, error) {
-	v, err := service.View(ctx, a.cfg.Config)
+	v, err := service.ReadView(ctx, a.cfg.Config)
 	if err != nil {
 		return nil, err
 	}

@@ -364,7 +364,7 @@ func (a *server) Reset(ctx context.Context, _ *adminv1.ResetRequest) (*adminv1.R
 func (a *server) commit(ctx context.Context, decide func(*state.View) (*statev1.Txn, error)) (uint64, error) {
 	index, err := service.Commit(ctx, a.cfg.Config, decide)
 	if err == nil {
-		service.SetVersion(ctx, index)
+		service.SetVersionHeader(ctx, index)
 	}
 	return index, err
 }

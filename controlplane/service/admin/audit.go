@@ -46,7 +46,7 @@ func (a *server) ListAuditEvents(ctx context.Context, req *adminv1.ListAuditEven
 	case req.GetWaitMs() < 0 || req.GetWaitMs() > maxAuditWait.Milliseconds():
 		return nil, apierr.BadRequest("Invalid wait %d ms: must be at most %v", req.GetWaitMs(), maxAuditWait)
 	}
-	v, err := service.View(ctx, a.cfg.Config)
+	v, err := service.ReadView(ctx, a.cfg.Config)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 
 // GetCanaryCounts asks all edges how a stage and its canary have answered their requests.
 func (a *server) GetCanaryCounts(ctx context.Context, req *adminv1.GetCanaryCountsRequest) (*adminv1.GetCanaryCountsResponse, error) {
-	v, err := service.View(ctx, a.cfg.Config)
+	v, err := service.ReadView(ctx, a.cfg.Config)
 	if err != nil {
 		return nil, err
 	}

@@ -43,7 +43,7 @@ const publicHost = "127.0.0.1"
 func (a *server) EnsureClient(ctx context.Context, req *adminv1.EnsureClientRequest) (*adminv1.EnsureClientResponse, error) {
 	switch req.GetVpc() {
 	case placeInternet:
-		v, err := service.View(ctx, a.cfg.Config)
+		v, err := service.ReadView(ctx, a.cfg.Config)
 		if err != nil {
 			return nil, err
 		}
@@ -98,10 +98,10 @@ func (a *server) ensureInVPC(ctx context.Context, req *adminv1.EnsureClientReque
 // ensure commits the Txn that build returns. If the client allows a stale read, ensure does not contact the
 // leader, and succeeds only if there is nothing to write.
 func (a *server) ensure(ctx context.Context, build func(*state.View) (*statev1.Txn, error)) (index uint64, err error) {
-	if !service.Stale(ctx) {
+	if !service.AllowsStaleRead(ctx) {
 		return a.commit(ctx, build)
 	}
-	v, err := service.View(ctx, a.cfg.Config)
+	v, err := service.ReadView(ctx, a.cfg.Config)
 	if err != nil {
 		return 0, err
 	}
@@ -175,7 +175,7 @@ func (a *server) ensureOnPrem(ctx context.Context, req *adminv1.EnsureClientRequ
 				return nil, nil
 			}
 			if lostRoute(v, known) {
-				txn.Guards = append(txn.Guards, service.Guard(r))
+				txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 				txn.Deletes = append(txn.Deletes, r.GetKey(), onPremClaim(known.GetPrivateIpAddress()).Proto())
 			}
 		}
@@ -184,7 +184,7 @@ func (a *server) ensureOnPrem(ctx context.Context, req *adminv1.EnsureClientRequ
 			return nil, apierr.Limit("no free address is left on the on-premises network %s", onPremNetwork)
 		}
 		eni = &ec2v1.NetworkInterface{
-			NetworkInterfaceId: proto.String(a.cfg.EC2ID("eni")),
+			NetworkInterfaceId: proto.String(a.cfg.NewEC2ID("eni")),
 			VpcId:              proto.String(placeOnPrem),
 			PrivateIpAddress:   proto.String(address.String()),
 			Description:        proto.String("client behind Direct Connect"),
@@ -197,7 +197,7 @@ func (a *server) ensureOnPrem(ctx context.Context, req *adminv1.EnsureClientRequ
 		// Reserve the IP address with a record that must not exist yet, so that two concurrent requests
 		// cannot both take the address.
 		claim := onPremClaim(address.String())
-		txn.Guards = append(txn.Guards, service.Absent(claim), service.Absent(key))
+		txn.Guards = append(txn.Guards, service.GuardAbsent(claim), service.GuardAbsent(key))
 		txn.Puts = append(txn.Puts,
 			state.NewRecord(claim, &statev1.Token{Operation: placeOnPrem}),
 			state.NewRecord(key, eni))

@@ -45,7 +45,7 @@ type trace struct {
 // ExplainConnection reports, hop by hop, whether a client can reach a target. It writes nothing. If the
 // client's network interface has not been created yet, it is treated as if it existed.
 func (a *server) ExplainConnection(ctx context.Context, req *adminv1.ExplainConnectionRequest) (*adminv1.ExplainConnectionResponse, error) {
-	v, err := service.View(ctx, a.cfg.Config)
+	v, err := service.ReadView(ctx, a.cfg.Config)
 	if err != nil {
 		return nil, err
 	}

@@ -58,6 +58,6 @@ func (a *server) UseConsoleLink(ctx context.Context, req *adminv1.UseConsoleLink
 			return nil, apierr.NotFound(
 				"This link has been used, replaced by a newer one, or is older than a minute. `postern console` makes another one")
 		}
-		return service.NewDecision(service.Removed(link), &adminv1.UseConsoleLinkResponse{}), nil
+		return service.NewDecision(service.DeleteTxn(link), &adminv1.UseConsoleLinkResponse{}), nil
 	})
 }

@@ -135,7 +135,7 @@ func (a *server) ListDecisions(ctx context.Context, req *adminv1.ListDecisionsRe
 	if q.GetLimit() > maxDecisions {
 		return nil, apierr.BadRequest("Invalid limit %d: must be at most %d", q.GetLimit(), maxDecisions)
 	}
-	v, err := service.View(ctx, a.cfg.Config)
+	v, err := service.ReadView(ctx, a.cfg.Config)
 	if err != nil {
 		return nil, err
 	}

@@ -44,7 +44,7 @@ func (a *server) listChanges(
 	if req.GetLimit() > maxTraced {
 		return nil, nil, apierr.BadRequest("Invalid limit %d: must be at most %d", req.GetLimit(), maxTraced)
 	}
-	v, err := service.View(ctx, a.cfg.Config)
+	v, err := service.ReadView(ctx, a.cfg.Config)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -74,7 +74,7 @@ func (a *server) SetDnsFault(ctx context.Context, req *adminv1.SetDnsFaultReques
 
 // ListDnsFaults lists the injected DNS faults that are currently active.
 func (a *server) ListDnsFaults(ctx context.Context, _ *adminv1.ListDnsFaultsRequest) (*adminv1.ListDnsFaultsResponse, error) {
-	v, err := service.View(ctx, a.cfg.Config)
+	v, err := service.ReadView(ctx, a.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +126,7 @@ func (a *server) ClearDnsFaults(ctx context.Context, req *adminv1.ClearDnsFaults
 
 // forget adds the deletion of r to txn. The transaction fails if r has changed since it was read.
 func forget(txn *statev1.Txn, r *statev1.Record) {
-	txn.Guards = append(txn.Guards, service.Guard(r))
+	txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 	txn.Deletes = append(txn.Deletes, r.GetKey())
 }
 

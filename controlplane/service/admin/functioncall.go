@@ -17,7 +17,7 @@ import (
 // RouteFunctionCall decides whether a function's connection leaves its VPC, and records a warning if the connection
 // would fail on AWS from any of the function's subnets.
 func (a *server) RouteFunctionCall(ctx context.Context, req *adminv1.RouteFunctionCallRequest) (*adminv1.RouteFunctionCallResponse, error) {
-	v, err := service.View(ctx, a.cfg.Config)
+	v, err := service.ReadView(ctx, a.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -32,7 +32,7 @@ func (a *server) RouteFunctionCall(ctx context.Context, req *adminv1.RouteFuncti
 		return &adminv1.RouteFunctionCallResponse{}, nil
 	}
 	way := reach.WayOut(v, interfaces[i], req.GetHost(), req.GetPort())
-	if a.cfg.RecordCall != nil && !service.Stale(ctx) {
+	if a.cfg.RecordCall != nil && !service.AllowsStaleRead(ctx) {
 		a.cfg.RecordCall(&statev1.ObservedCall{Function: req.GetFunction(), Host: req.GetHost(), Port: req.GetPort()})
 	}
 	origin := way.Origin()

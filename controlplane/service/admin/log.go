@@ -29,7 +29,7 @@ func (a *server) ReadLogs(ctx context.Context, req *adminv1.ReadLogsRequest) (*a
 	if !statusPattern().MatchString(q.GetStatus()) {
 		return nil, apierr.BadRequest("Invalid status %q: it must be a status such as 403, or a class such as 5xx", q.GetStatus())
 	}
-	v, err := service.View(ctx, a.cfg.Config)
+	v, err := service.ReadView(ctx, a.cfg.Config)
 	if err != nil {
 		return nil, err
 	}

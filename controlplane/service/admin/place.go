@@ -117,7 +117,7 @@ func (a *server) RemovePlace(ctx context.Context, req *adminv1.RemovePlaceReques
 // checkIdle returns an error if the edge or DNS server with the given ID is still running. It waits for a
 // new message from that process, because the leader may not have noticed yet that the process has exited.
 func (a *server) checkIdle(ctx context.Context, id string) error {
-	v, err := service.View(ctx, a.cfg.Config)
+	v, err := service.ReadView(ctx, a.cfg.Config)
 	if err != nil {
 		return err
 	}

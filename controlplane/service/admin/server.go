@@ -24,7 +24,7 @@ func (a *server) RemoveServer(ctx context.Context, req *adminv1.RemoveServerRequ
 
 func (a *server) ListServers(ctx context.Context, req *adminv1.ListServersRequest) (*adminv1.ListServersResponse, error) {
 	if name := req.GetVpc(); name != "" {
-		v, err := service.View(ctx, a.cfg.Config)
+		v, err := service.ReadView(ctx, a.cfg.Config)
 		if err != nil {
 			return nil, err
 		}

@@ -37,7 +37,7 @@ const maxResourcesPerAPI = 3000
 const maxAdvance = 10 * 365 * 24 * time.Hour
 
 func (a *server) GetSettings(ctx context.Context, _ *adminv1.GetSettingsRequest) (*adminv1.GetSettingsResponse, error) {
-	v, err := service.View(ctx, a.cfg.Config)
+	v, err := service.ReadView(ctx, a.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +99,7 @@ func (a *server) UpdateSettings(ctx context.Context, req *adminv1.UpdateSettings
 				// profile.
 				content = before.GetCustomDnsProfile()
 			}
-			_, err := propagation.Resolve(given.GetDnsProfile(), content)
+			_, err := propagation.ResolveProfile(given.GetDnsProfile(), content)
 			if err == nil {
 				_, err = resolver.ParseOptions(content.GetResolver())
 			}

@@ -16,7 +16,7 @@ const savePart = 256 << 10
 
 // SaveSnapshot sends a backup that has every write acknowledged before the call.
 func (a *server) SaveSnapshot(_ *adminv1.SaveSnapshotRequest, stream grpc.ServerStreamingServer[adminv1.SaveSnapshotResponse]) error {
-	v, err := service.View(stream.Context(), a.cfg.Config)
+	v, err := service.ReadView(stream.Context(), a.cfg.Config)
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 // TryPolicy shows what a proposed resource policy would change. All edges evaluate it against their recent
 // requests to a stage, and compare the results with those of the current policy.
 func (a *server) TryPolicy(ctx context.Context, req *adminv1.TryPolicyRequest) (*adminv1.TryPolicyResponse, error) {
-	v, err := service.View(ctx, a.cfg.Config)
+	v, err := service.ReadView(ctx, a.cfg.Config)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 
 // ListWarnings lists the parts of the configuration that would fail on AWS. The operator sees those of all accounts.
 func (a *server) ListWarnings(ctx context.Context, req *adminv1.ListWarningsRequest) (*adminv1.ListWarningsResponse, error) {
-	v, err := service.View(ctx, a.cfg.Config)
+	v, err := service.ReadView(ctx, a.cfg.Config)
 	if err != nil {
 		return nil, err
 	}

@@ -24,17 +24,17 @@ const accountID = "account"
 func accountOf(v *state.View, who service.Caller) (*apigatewayv1.Account, *statev1.Guard) {
 	key := who.Key(statev1.Type_TYPE_ACCOUNT, accountID)
 	if r := v.Get(key); r != nil {
-		return r.GetAccount(), service.Guard(r)
+		return r.GetAccount(), service.GuardUnchanged(r)
 	}
 	return &apigatewayv1.Account{
 		ThrottleSettings: &apigatewayv1.ThrottleSettings{BurstLimit: new(int32(quota.DefaultBurst)), RateLimit: new(quota.DefaultRate)},
 		Features:         []string{"UsagePlans"},
 		ApiKeyVersion:    new("4"),
-	}, service.Absent(key)
+	}, service.GuardAbsent(key)
 }
 
 func (s *server) GetAccount(ctx context.Context, _ *apigatewayv1.GetAccountRequest) (*apigatewayv1.Account, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}

@@ -45,7 +45,7 @@ const (
 // decided returns a Decision that responds with the saved object m. It adds a warning for each setting in m
 // that has no effect in Postern or is probably an error.
 func decided[M proto.Message](txn *statev1.Txn, m M, warnings ...string) *service.Decision[M] {
-	return service.NewDecision(txn, m, slices.Concat(gaps.In(m), doubts.In(m), warnings)...)
+	return service.NewDecision(txn, m, slices.Concat(gaps.WarningsFor(m), doubts.WarningsFor(m), warnings)...)
 }
 
 // restAPI is a REST API together with its record, the View that it was read from, and the caller.
@@ -74,7 +74,7 @@ func findAPI(v *state.View, who service.Caller, id string, unknown error) (*rest
 
 // readAPI obtains a View for a read-only request and calls findAPI.
 func (s *server) readAPI(ctx context.Context, id string, unknown error) (*restAPI, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func (a *restAPI) children(t statev1.Type) []*statev1.Record {
 // unusedID returns a random ID that is not used by any of the API's records of type t.
 func (s *server) unusedID(a *restAPI, t statev1.Type) string {
 	for {
-		if id := s.cfg.Alphanumeric(idLength); a.child(t, id) == nil {
+		if id := s.cfg.RandomAlphanumeric(idLength); a.child(t, id) == nil {
 			return id
 		}
 	}
@@ -121,7 +121,7 @@ func (s *server) unusedID(a *restAPI, t statev1.Type) string {
 // unusedAPIID returns an id that no API of any account has in the region.
 func (s *server) unusedAPIID(v *state.View, region string) string {
 	for {
-		if id := s.cfg.Alphanumeric(apiIDLength); v.Find(statev1.Type_TYPE_REST_API, region, id) == nil {
+		if id := s.cfg.RandomAlphanumeric(apiIDLength); v.Find(statev1.Type_TYPE_REST_API, region, id) == nil {
 			return id
 		}
 	}
@@ -130,7 +130,7 @@ func (s *server) unusedAPIID(v *state.View, region string) string {
 // change returns a Txn that writes records which belong to the API. The Txn also requires the API's own
 // record to be unchanged and rewrites it, so that concurrent writes to one API conflict.
 func (a *restAPI) change(puts ...*statev1.Record) *statev1.Txn {
-	txn := service.Replaced(a.record, a.RestApi)
+	txn := service.ReplaceTxn(a.record, a.RestApi)
 	txn.Puts = append(txn.Puts, puts...)
 	return txn
 }

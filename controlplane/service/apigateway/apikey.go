@@ -112,7 +112,7 @@ func (s *server) newAPIKey(
 		return nil, err
 	}
 	if *value == "" {
-		*value = s.cfg.Pick(apiKeyAlphabet, apiKeyValueLength)
+		*value = s.cfg.RandomString(apiKeyAlphabet, apiKeyValueLength)
 	}
 	switch n := utf8.RuneCountInString(*value); {
 	case n < minAPIKeyValue:
@@ -126,7 +126,7 @@ func (s *server) newAPIKey(
 		return nil, apierr.Conflict("API Key already exists")
 	}
 	key := who.Key(statev1.Type_TYPE_API_KEY, made.GetId())
-	txn.Guards = append(txn.Guards, service.Absent(key), service.Absent(reserved))
+	txn.Guards = append(txn.Guards, service.GuardAbsent(key), service.GuardAbsent(reserved))
 	txn.Puts = append(txn.Puts,
 		state.NewRecord(key, &statev1.ApiKey{
 			Key:       made,
@@ -179,7 +179,7 @@ func (s *server) answerAPIKey(r *statev1.Record, value bool) (*apigatewayv1.ApiK
 }
 
 func (s *server) GetApiKey(ctx context.Context, req *apigatewayv1.GetApiKeyRequest) (*apigatewayv1.ApiKey, error) {
-	_, _, r, err := service.Read(ctx, s.cfg, findAPIKey, req.GetApiKey())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg, findAPIKey, req.GetApiKey())
 	if err != nil {
 		return nil, err
 	}
@@ -192,7 +192,7 @@ func (s *server) GetApiKey(ctx context.Context, req *apigatewayv1.GetApiKeyReque
 
 // GetApiKeys lists the newest keys first, like AWS.
 func (s *server) GetApiKeys(ctx context.Context, req *apigatewayv1.GetApiKeysRequest) (*apigatewayv1.GetApiKeysResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -224,7 +224,7 @@ func (s *server) DeleteApiKey(ctx context.Context, req *apigatewayv1.DeleteApiKe
 		v *state.View, who service.Caller, r *statev1.Record,
 	) (*service.Decision[*apigatewayv1.Empty], error) {
 		txn := &statev1.Txn{
-			Guards:  []*statev1.Guard{service.Guard(r)},
+			Guards:  []*statev1.Guard{service.GuardUnchanged(r)},
 			Deletes: []*statev1.Key{r.Key, apiKeyValueKey(who, r.GetApiKey().GetValueHash()).Proto()},
 		}
 		for _, plan := range ownedBy(v, who, statev1.Type_TYPE_USAGE_PLAN, "") {
@@ -248,7 +248,7 @@ func (s *server) UpdateApiKey(ctx context.Context, req *apigatewayv1.UpdateApiKe
 		}
 		after.LastUpdatedDate = epoch(s.cfg.Now())
 		txn := &statev1.Txn{
-			Guards: []*statev1.Guard{service.Guard(r)},
+			Guards: []*statev1.Guard{service.GuardUnchanged(r)},
 			Puts: []*statev1.Record{state.NewRecord(state.KeyOf(r.Key), &statev1.ApiKey{
 				Key:       after,
 				Sealed:    before.Sealed,

@@ -96,7 +96,7 @@ func (s *server) CreateBasePathMapping(
 			return nil, errBasePathTaken()
 		}
 		txn := d.change(state.NewRecord(key, m))
-		txn.Guards = append(txn.Guards, service.Absent(key))
+		txn.Guards = append(txn.Guards, service.GuardAbsent(key))
 		if err := d.checkMapping(who, m, txn); err != nil {
 			return nil, err
 		}
@@ -107,7 +107,7 @@ func (s *server) CreateBasePathMapping(
 func (s *server) GetBasePathMapping(
 	ctx context.Context, req *apigatewayv1.GetBasePathMappingRequest,
 ) (*apigatewayv1.BasePathMapping, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +125,7 @@ func (s *server) GetBasePathMapping(
 func (s *server) GetBasePathMappings(
 	ctx context.Context, req *apigatewayv1.GetBasePathMappingsRequest,
 ) (*apigatewayv1.GetBasePathMappingsResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}

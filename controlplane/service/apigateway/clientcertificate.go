@@ -67,7 +67,7 @@ func (s *server) GenerateClientCertificate(
 			return nil, err
 		}
 		txn := &statev1.Txn{
-			Guards: []*statev1.Guard{service.Absent(k)},
+			Guards: []*statev1.Guard{service.GuardAbsent(k)},
 			Puts: []*statev1.Record{state.NewRecord(k, &statev1.ClientCertificate{
 				Certificate: made,
 				PrivateKey:  identity.ClientKey.Seal(s.cfg.Keyring, who.Account, who.Region, id, string(key)),
@@ -108,7 +108,7 @@ func selfSigned(now time.Time) (certificate, key []byte, err error) {
 func (s *server) GetClientCertificate(
 	ctx context.Context, req *apigatewayv1.GetClientCertificateRequest,
 ) (*apigatewayv1.ClientCertificate, error) {
-	_, _, r, err := service.Read(ctx, s.cfg, findClientCertificate, req.GetClientCertificateId())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg, findClientCertificate, req.GetClientCertificateId())
 	return withTags(r.GetClientCertificate().GetCertificate()), err
 }
 
@@ -134,7 +134,7 @@ func (s *server) DeleteClientCertificate(
 					req.GetClientCertificateId(), stage.GetKey().GetId())
 			}
 		}
-		return service.NewDecision(service.Removed(r), &apigatewayv1.Empty{}), nil
+		return service.NewDecision(service.DeleteTxn(r), &apigatewayv1.Empty{}), nil
 	}))
 }
 
@@ -148,7 +148,7 @@ func (s *server) UpdateClientCertificate(
 		if err != nil {
 			return nil, err
 		}
-		return decided(service.Replaced(r, &statev1.ClientCertificate{
+		return decided(service.ReplaceTxn(r, &statev1.ClientCertificate{
 			Certificate: after,
 			PrivateKey:  r.GetClientCertificate().GetPrivateKey(),
 		}), withTags(after)), nil

@@ -116,7 +116,7 @@ func (s *server) copyContent(from *restAPI, to *apigatewayv1.RestApi) *statev1.D
 	for _, m := range c.GetAuthorizers() {
 		ids.renew(&m.Id)
 	}
-	ids.ids[from.GetRootResourceId()] = s.cfg.Alphanumeric(rootIDLength)
+	ids.ids[from.GetRootResourceId()] = s.cfg.RandomAlphanumeric(rootIDLength)
 	for _, r := range c.GetResources() {
 		before := r.GetId()
 		ids.renew(&r.Id)
@@ -153,7 +153,7 @@ func (n *newIDs) renew(id **string) {
 // newID returns an ID that is not in used, and adds it to used.
 func (s *server) newID(used map[string]bool) string {
 	for {
-		if id := s.cfg.Alphanumeric(idLength); !used[id] {
+		if id := s.cfg.RandomAlphanumeric(idLength); !used[id] {
 			used[id] = true
 			return id
 		}

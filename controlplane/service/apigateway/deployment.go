@@ -49,7 +49,7 @@ func (s *server) createDeployment(
 	content, err := freeze(a)
 	if err != nil {
 		// AWS's error message does not say which methods lack an integration, so list them in warnings.
-		return nil, service.Explained(err, withoutIntegration(content)...)
+		return nil, service.ErrorWithWarnings(err, withoutIntegration(content)...)
 	}
 	made := &apigatewayv1.Deployment{
 		Id:          new(s.unusedID(a, statev1.Type_TYPE_DEPLOYMENT)),
@@ -66,12 +66,12 @@ func (s *server) createDeployment(
 		txn.Puts = append(txn.Puts, stages.record(a.who, a.GetId(), stage))
 	}
 	for _, kicked := range s.changes.Retry(a.view, state.KeyOf(a.record.Key)) {
-		txn.Guards = append(txn.Guards, service.Guard(kicked))
+		txn.Guards = append(txn.Guards, service.GuardUnchanged(kicked))
 		txn.Puts = append(txn.Puts, kicked)
 	}
 	links := brokenLinks(a.view, a.who, content, stage)
 	services := s.unreachableServices(content)
-	return decided(txn, made, slices.Concat(deploymentGaps(content), gaps.In(stage), links, services)...), nil
+	return decided(txn, made, slices.Concat(deploymentGaps(content), gaps.WarningsFor(stage), links, services)...), nil
 }
 
 // checkCanaryDeployment checks that a canary release goes to an existing stage,

@@ -67,7 +67,7 @@ func (s *server) ImportDocumentationParts(
 	) (*service.Decision[*apigatewayv1.DocumentationPartIds], error) {
 		definition, err := openapi.Parse(req.GetBody(), who.Account, who.Region)
 		if err != nil {
-			return nil, service.Explained(apierr.BadRequest("Unable to build importer with provided input."), err.Error())
+			return nil, service.ErrorWithWarnings(apierr.BadRequest("Unable to build importer with provided input."), err.Error())
 		}
 		out := &apigatewayv1.DocumentationPartIds{}
 		a, err := findAPI(v, who, req.GetRestApiId(), nil)

@@ -155,7 +155,7 @@ func (s *server) CreateDomainNameAccessAssociation(
 			Association:   m,
 			DomainAccount: d.record.GetKey().GetAccount(),
 		}))
-		txn.Guards = append(txn.Guards, service.Absent(key))
+		txn.Guards = append(txn.Guards, service.GuardAbsent(key))
 		return decided(txn, m), nil
 	})
 }
@@ -165,7 +165,7 @@ func (s *server) CreateDomainNameAccessAssociation(
 func (s *server) GetDomainNameAccessAssociations(
 	ctx context.Context, req *apigatewayv1.GetDomainNameAccessAssociationsRequest,
 ) (*apigatewayv1.GetDomainNameAccessAssociationsResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -216,7 +216,7 @@ func (s *server) removeAccess(
 		if r == nil || !may(who, r) {
 			return nil, apierr.NotFound("Invalid domain name access association identifier specified")
 		}
-		txn := service.Removed(r)
+		txn := service.DeleteTxn(r)
 		if d, err := domainByARN(v, who.Region, r.GetDomainNameAccessAssociation().GetAssociation().GetDomainNameArn()); err == nil {
 			touch(txn, d.record)
 		}

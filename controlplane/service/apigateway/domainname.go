@@ -117,7 +117,7 @@ func (s *server) CreateDomainName(ctx context.Context, req *apigatewayv1.CreateD
 		if err := requireCertificate(v, stored); err != nil {
 			return nil, err
 		}
-		txn := service.Added(key, stored)
+		txn := service.CreateTxn(key, stored)
 		if err := useDomainCertificate(v, who, d, txn); err != nil {
 			return nil, err
 		}
@@ -126,7 +126,7 @@ func (s *server) CreateDomainName(ctx context.Context, req *apigatewayv1.CreateD
 			if v.Get(reserved) != nil {
 				return nil, apierr.BadRequest("The domain name you provided already exists.")
 			}
-			txn.Guards = append(txn.Guards, service.Absent(reserved))
+			txn.Guards = append(txn.Guards, service.GuardAbsent(reserved))
 			txn.Puts = append(txn.Puts, state.NewRecord(reserved, &statev1.DomainName{ReservedBy: who.Account}))
 		}
 		txn.Puts = append(txn.Puts, s.changes.OfDomain(v, nil, d, key)...)
@@ -172,7 +172,7 @@ func (s *server) newDomainName(
 	}
 	d.Tags = givenTags(req.Tags)
 	if kind == typePrivate {
-		d.DomainNameId = new(s.cfg.Alphanumeric(domainNameIDLength))
+		d.DomainNameId = new(s.cfg.RandomAlphanumeric(domainNameIDLength))
 		d.DomainNameArn = new(partition.ARN(
 			"apigateway", who.Region, who.Account, "/domainnames/"+domainID(d.GetDomainName(), d.GetDomainNameId()),
 		))
@@ -242,11 +242,11 @@ func checkDomainName(name, kind string) error {
 func (s *server) setTargets(d *apigatewayv1.DomainName, who service.Caller) {
 	switch kind := d.GetEndpointConfiguration().GetTypes().GetValues()[0]; {
 	case kind == typeRegional && d.RegionalDomainName == nil:
-		d.RegionalDomainName = new("d-" + s.cfg.Alphanumeric(regionalNameLength) + "." + dnschange.APIDomain(who.Region))
+		d.RegionalDomainName = new("d-" + s.cfg.RandomAlphanumeric(regionalNameLength) + "." + dnschange.APIDomain(who.Region))
 		d.RegionalHostedZoneId = new(dnschange.APIZone(who.Region))
 		d.DistributionDomainName, d.DistributionHostedZoneId = nil, nil
 	case kind == typeEdge && d.DistributionDomainName == nil:
-		d.DistributionDomainName = new("d" + s.cfg.Alphanumeric(distributionLength) + "." + dnschange.DistributionDomain)
+		d.DistributionDomainName = new("d" + s.cfg.RandomAlphanumeric(distributionLength) + "." + dnschange.DistributionDomain)
 		d.DistributionHostedZoneId = new(dnschange.DistributionZone)
 		d.RegionalDomainName, d.RegionalHostedZoneId = nil, nil
 	}
@@ -299,7 +299,7 @@ func checkDomainLimit(v *state.View, who service.Caller, private bool) error {
 }
 
 func (s *server) GetDomainName(ctx context.Context, req *apigatewayv1.GetDomainNameRequest) (*apigatewayv1.DomainName, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -315,7 +315,7 @@ func (s *server) GetDomainName(ctx context.Context, req *apigatewayv1.GetDomainN
 func (s *server) GetDomainNames(
 	ctx context.Context, req *apigatewayv1.GetDomainNamesRequest,
 ) (*apigatewayv1.GetDomainNamesResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -348,7 +348,7 @@ func (s *server) DeleteDomainName(ctx context.Context, req *apigatewayv1.DeleteD
 				"Deleting domain name %s failed. Please remove its %d domain name access associations first.",
 				d.GetDomainName(), n)
 		}
-		txn := service.Removed(d.record)
+		txn := service.DeleteTxn(d.record)
 		for _, r := range ownedBy(d.view, who, statev1.Type_TYPE_BASE_PATH_MAPPING, id+"/") {
 			txn.Deletes = append(txn.Deletes, r.Key)
 		}

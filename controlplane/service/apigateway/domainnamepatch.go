@@ -39,7 +39,7 @@ func (s *server) UpdateDomainName(ctx context.Context, req *apigatewayv1.UpdateD
 		}
 		stored.Domain = after
 		key := state.KeyOf(d.record.Key)
-		txn := &statev1.Txn{Guards: []*statev1.Guard{service.Guard(d.record)}, Puts: []*statev1.Record{state.NewRecord(key, stored)}}
+		txn := &statev1.Txn{Guards: []*statev1.Guard{service.GuardUnchanged(d.record)}, Puts: []*statev1.Record{state.NewRecord(key, stored)}}
 		if balancing.DomainCertificateARN(after) != balancing.DomainCertificateARN(d.DomainName) {
 			if err := useDomainCertificate(d.view, who, after, txn); err != nil {
 				return nil, err

@@ -128,7 +128,7 @@ func logs(m *apigatewayv1.MethodSetting) bool {
 // deploymentGaps returns warnings about the settings in the given deployments that Postern stores but does
 // not implement.
 func deploymentGaps(deployments ...*statev1.Deployment) []string {
-	f := gaps.Find()
+	f := gaps.NewSearch()
 	for _, d := range deployments {
 		f.Add("", d.GetRestApi())
 		for _, r := range d.GetResources() {
@@ -140,7 +140,7 @@ func deploymentGaps(deployments ...*statev1.Deployment) []string {
 
 // importedDoubts returns warnings about probable errors in the mapping templates of an imported API.
 func importedDoubts(d *statev1.Deployment) []string {
-	f := doubts.Find()
+	f := doubts.NewSearch()
 	for _, r := range d.GetResources() {
 		addResource(f, r)
 	}
@@ -169,4 +169,4 @@ func addResource(f *service.GapSearch, r *apigatewayv1.Resource) {
 }
 
 // Ineffective describes the settings in a message that the service stores without effect.
-func Ineffective(m proto.Message) []string { return gaps.In(m) }
+func Ineffective(m proto.Message) []string { return gaps.WarningsFor(m) }

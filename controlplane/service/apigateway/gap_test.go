@@ -139,20 +139,20 @@ func TestGapsOfOneMessage(t *testing.T) {
 		got  []string
 		want []string
 	}{
-		{"plain stage", gaps.In(&apigatewayv1.Stage{TracingEnabled: new(false), CacheClusterEnabled: new(false), MethodSettings: &apigatewayv1.MethodSettings{
+		{"plain stage", gaps.WarningsFor(&apigatewayv1.Stage{TracingEnabled: new(false), CacheClusterEnabled: new(false), MethodSettings: &apigatewayv1.MethodSettings{
 			Entries: map[string]*apigatewayv1.MethodSetting{"*/*": defaultMethodSetting()}}}), nil},
-		{"stage", gaps.In(&apigatewayv1.Stage{
+		{"stage", gaps.WarningsFor(&apigatewayv1.Stage{
 			CacheClusterEnabled: new(true), AccessLogSettings: &apigatewayv1.AccessLogSettings{Format: new("$context.requestId")},
 			MethodSettings: &apigatewayv1.MethodSettings{Entries: map[string]*apigatewayv1.MethodSetting{"*/*": {MetricsEnabled: new(true), LoggingLevel: new("INFO"), CachingEnabled: new(true)}}},
 		}), []string{"metrics/enabled"}},
-		{"function", gaps.In(&apigatewayv1.Integration{Type: new("AWS_PROXY"), Uri: new("arn:aws:apigateway:us-west-2:lambda:path/2015-03-31/functions/arn:aws:lambda:us-west-2:123456789012:function:f/invocations")}), nil},
-		{"validator", gaps.In(&apigatewayv1.RequestValidator{ValidateRequestBody: new(true)}), nil},
-		{"model", gaps.In(&apigatewayv1.Model{Schema: new(`{"properties": {"const": {"type": "string"}}}`)}), nil},
-		{"model of a later draft", gaps.In(&apigatewayv1.Model{Schema: new(`{"properties": {"a": {"const": 1}}}`)}), []string{"schema: draft 4 has no const"}},
-		{"gateway response", gaps.In(gatewayResponseOf("UNAUTHORIZED", `{"message":$context.error.messageString}`)), nil},
-		{"gateway response in the language of mapping templates", gaps.In(gatewayResponseOf("UNAUTHORIZED", `#set($a = 1)`)), []string{"responseTemplates"}},
-		{"gateway response that is ignored", gaps.In(gatewayResponseOf("REQUEST_TOO_LARGE", "{}")), []string{"REQUEST_TOO_LARGE"}},
-		{"role for logs", gaps.In(&apigatewayv1.Account{CloudwatchRoleArn: new("arn:aws:iam::123456789012:role/logs")}), []string{"cloudwatchRoleArn"}},
+		{"function", gaps.WarningsFor(&apigatewayv1.Integration{Type: new("AWS_PROXY"), Uri: new("arn:aws:apigateway:us-west-2:lambda:path/2015-03-31/functions/arn:aws:lambda:us-west-2:123456789012:function:f/invocations")}), nil},
+		{"validator", gaps.WarningsFor(&apigatewayv1.RequestValidator{ValidateRequestBody: new(true)}), nil},
+		{"model", gaps.WarningsFor(&apigatewayv1.Model{Schema: new(`{"properties": {"const": {"type": "string"}}}`)}), nil},
+		{"model of a later draft", gaps.WarningsFor(&apigatewayv1.Model{Schema: new(`{"properties": {"a": {"const": 1}}}`)}), []string{"schema: draft 4 has no const"}},
+		{"gateway response", gaps.WarningsFor(gatewayResponseOf("UNAUTHORIZED", `{"message":$context.error.messageString}`)), nil},
+		{"gateway response in the language of mapping templates", gaps.WarningsFor(gatewayResponseOf("UNAUTHORIZED", `#set($a = 1)`)), []string{"responseTemplates"}},
+		{"gateway response that is ignored", gaps.WarningsFor(gatewayResponseOf("REQUEST_TOO_LARGE", "{}")), []string{"REQUEST_TOO_LARGE"}},
+		{"role for logs", gaps.WarningsFor(&apigatewayv1.Account{CloudwatchRoleArn: new("arn:aws:iam::123456789012:role/logs")}), []string{"cloudwatchRoleArn"}},
 	} {
 		t.Run(c.name, func(t *testing.T) { wantPrefixes(t, c.got, c.want...) })
 	}
@@ -170,8 +170,8 @@ func TestDoubtfulTemplates(t *testing.T) {
 		"\n$input.path('$.a[')":        "line 2, column 7: path \"$.a[\": a ] is missing, so calls fail here",
 	} {
 		for prefix, got := range map[string][]string{
-			"requestTemplates, application/json: ":  doubts.In(&apigatewayv1.Integration{RequestTemplates: of(text)}),
-			"responseTemplates, application/json: ": doubts.In(&apigatewayv1.IntegrationResponse{ResponseTemplates: of(text)}),
+			"requestTemplates, application/json: ":  doubts.WarningsFor(&apigatewayv1.Integration{RequestTemplates: of(text)}),
+			"responseTemplates, application/json: ": doubts.WarningsFor(&apigatewayv1.IntegrationResponse{ResponseTemplates: of(text)}),
 		} {
 			if want == "" {
 				wantPrefixes(t, got)

@@ -49,7 +49,7 @@ func (s *server) ImportRestApi(ctx context.Context, req *apigatewayv1.ImportRest
 		}
 		key := who.Key(statev1.Type_TYPE_REST_API, id)
 		txn := &statev1.Txn{
-			Guards: []*statev1.Guard{service.Absent(key)},
+			Guards: []*statev1.Guard{service.GuardAbsent(key)},
 			Puts:   append(i.records(id), state.NewRecord(key, a)),
 		}
 		s.rename(txn, v, nil, a, key)
@@ -79,7 +79,7 @@ func (i *imported) newAPI(req *apigatewayv1.ImportRestApiRequest, id string) *ap
 		Name:                  new("Imported on " + now.UTC().Format("2006-01-02T15:04:05Z")),
 		CreatedDate:           epoch(now),
 		EndpointConfiguration: config,
-		RootResourceId:        new(i.s.cfg.Alphanumeric(rootIDLength)),
+		RootResourceId:        new(i.s.cfg.RandomAlphanumeric(rootIDLength)),
 	}
 }
 
@@ -125,7 +125,7 @@ func (s *server) PutRestApi(ctx context.Context, req *apigatewayv1.PutRestApiReq
 // replace returns the Txn that replaces an API's settings with after, and its editable records with
 // records.
 func (s *server) replace(before *restAPI, after *apigatewayv1.RestApi, records []*statev1.Record) *statev1.Txn {
-	txn := service.Replaced(before.record, after)
+	txn := service.ReplaceTxn(before.record, after)
 	stays := make(map[state.Key]bool)
 	for _, r := range records {
 		key := state.KeyOf(r.Key)
@@ -158,7 +158,7 @@ func readDefinition(body []byte, who service.Caller) (*openapi.Definition, error
 	case placed:
 		return nil, apierr.BadRequest("Invalid OpenAPI input. %s", atPlace(mistake))
 	}
-	return nil, service.Explained(apierr.BadRequest("Invalid OpenAPI input."), err.Error())
+	return nil, service.ErrorWithWarnings(apierr.BadRequest("Invalid OpenAPI input."), err.Error())
 }
 
 func atPlace(e *document.Error) string {

@@ -117,7 +117,7 @@ func (i *keyImport) add(row keyRow) (id string, err error) {
 		if err := checkAPIKey(after); err != nil {
 			return "", inColumn(row, err)
 		}
-		txn.Guards = append(txn.Guards, service.Guard(r))
+		txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 		txn.Puts = append(txn.Puts, state.NewRecord(state.KeyOf(r.Key), &statev1.ApiKey{
 			Key:       after,
 			Sealed:    r.GetApiKey().Sealed,

@@ -27,7 +27,7 @@ func errNoSchema() error {
 func (s *server) defaultModels() []*apigatewayv1.Model {
 	all := openapi.DefaultModels()
 	for _, m := range all {
-		m.Id = new(s.cfg.Alphanumeric(idLength))
+		m.Id = new(s.cfg.RandomAlphanumeric(idLength))
 	}
 	return all
 }
@@ -45,7 +45,7 @@ func (s *server) CreateModel(ctx context.Context, req *apigatewayv1.CreateModelR
 			return nil, errNoSchema()
 		}
 		made := &apigatewayv1.Model{
-			Id:          new(s.cfg.Alphanumeric(idLength)),
+			Id:          new(s.cfg.RandomAlphanumeric(idLength)),
 			Name:        req.Name,
 			Description: given(req.Description),
 			Schema:      req.Schema,

@@ -43,7 +43,7 @@ func checkSchema(all *schema.Models, m *apigatewayv1.Model) error {
 		if mistake.Reference {
 			fault = "Model reference must be in canonical form"
 		}
-		return service.Explained(refuse(fault), "schema: "+mistake.Error())
+		return service.ErrorWithWarnings(refuse(fault), "schema: "+mistake.Error())
 	}
 	unknown := slices.DeleteFunc(schema.Unknown(m.GetSchema()), func(name string) bool { return !slices.Contains(refusedKeywords, name) })
 	if len(unknown) > 0 {
@@ -51,7 +51,7 @@ func checkSchema(all *schema.Models, m *apigatewayv1.Model) error {
 		if err != nil {
 			return err
 		}
-		return service.Explained(refuse("Invalid model schema specified. Unsupported keyword(s): "+string(list)),
+		return service.ErrorWithWarnings(refuse("Invalid model schema specified. Unsupported keyword(s): "+string(list)),
 			"schema: leave out "+strings.Join(unknown, ", "))
 	}
 	return nil

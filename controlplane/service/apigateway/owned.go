@@ -30,7 +30,7 @@ func owned(t statev1.Type, unknown func() error) service.Finder {
 // unusedOwnedID returns an id that none of the caller's records of a type has.
 func (s *server) unusedOwnedID(v *state.View, who service.Caller, t statev1.Type, length int) string {
 	for {
-		if id := s.cfg.Alphanumeric(length); v.Get(who.Key(t, id)) == nil {
+		if id := s.cfg.RandomAlphanumeric(length); v.Get(who.Key(t, id)) == nil {
 			return id
 		}
 	}
@@ -40,7 +40,7 @@ func (s *server) unusedOwnedID(v *state.View, who service.Caller, t statev1.Type
 func listOwned[M any](
 	ctx context.Context, s *server, t statev1.Type, value func(*statev1.Record) M, limit *int32, position *string,
 ) (page []M, next *string, err error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -69,7 +69,7 @@ func ownedBy(v *state.View, who service.Caller, t statev1.Type, prefix string) [
 
 // touch rewrites a record unchanged, so that concurrent writes that depend on the record conflict.
 func touch(txn *statev1.Txn, r *statev1.Record) {
-	txn.Guards = append(txn.Guards, service.Guard(r))
+	txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 	txn.Puts = append(txn.Puts, &statev1.Record{Key: r.Key, Value: r.Value})
 }
 

@@ -148,7 +148,7 @@ func (s *server) CreateResource(ctx context.Context, req *apigatewayv1.CreateRes
 		if len(t.byID) >= int(a.view.Settings().GetResourcesPerApi()) {
 			limit := apierr.Limit(
 				"Maximum number of resources for this API has been reached. Please contact AWS if you need additional resources.")
-			return nil, service.Explained(limit, "the setting resources-per-api raises the limit")
+			return nil, service.ErrorWithWarnings(limit, "the setting resources-per-api raises the limit")
 		}
 		id := s.unusedID(a, statev1.Type_TYPE_RESOURCE)
 		made := &apigatewayv1.Resource{Id: new(id), ParentId: new(req.GetParentId()), PathPart: new(req.GetPathPart())}

@@ -66,17 +66,17 @@ func (s *server) CreateRestApi(ctx context.Context, req *apigatewayv1.CreateRest
 		a.CreatedDate = epoch(s.cfg.Now())
 
 		key := who.Key(statev1.Type_TYPE_REST_API, id)
-		txn := &statev1.Txn{Guards: []*statev1.Guard{service.Absent(key)}}
+		txn := &statev1.Txn{Guards: []*statev1.Guard{service.GuardAbsent(key)}}
 		if req.GetCloneFrom() != "" {
 			source, err := findAPI(v, who, req.GetCloneFrom(), nil)
 			if err != nil {
 				return nil, err
 			}
-			txn.Guards = append(txn.Guards, service.Guard(source.record))
+			txn.Guards = append(txn.Guards, service.GuardUnchanged(source.record))
 			copied = s.copyContent(source, a)
 			txn.Puts = append(txn.Puts, recordsOf(copied, who, id)...)
 		} else {
-			a.RootResourceId = new(s.cfg.Alphanumeric(rootIDLength))
+			a.RootResourceId = new(s.cfg.RandomAlphanumeric(rootIDLength))
 			root := &apigatewayv1.Resource{Id: a.RootResourceId, Path: new("/")}
 			txn.Puts = append(txn.Puts, resources.record(who, id, root))
 			for _, m := range s.defaultModels() {
@@ -254,20 +254,20 @@ func setPolicy(v *state.View, now time.Time, a *apigatewayv1.RestApi, text strin
 	invalid := errPolicy(text)
 	plain, err := policy.Unwrap(text)
 	if err != nil {
-		return nil, service.Explained(invalid, err.Error())
+		return nil, service.ErrorWithWarnings(invalid, err.Error())
 	}
 	doc, err := policy.Parse([]byte(plain))
 	if err != nil {
-		return nil, service.Explained(invalid, err.Error())
+		return nil, service.ErrorWithWarnings(invalid, err.Error())
 	}
 	if doc.Size() > policy.MaxResourcePolicy {
 		return nil, apierr.BadRequest("Invalid policy document. Policy size exceeds the maximum limit of %d", policy.MaxResourcePolicy)
 	}
 	if problems, _ := doc.Validate(policyKind(a)); len(problems) > 0 {
-		return nil, service.Explained(invalid, service.PolicyWarnings(problems)...)
+		return nil, service.ErrorWithWarnings(invalid, service.PolicyWarnings(problems)...)
 	}
 	if unknown := identity.Unnameable(v, who.Region, who.Account, []byte(plain), now); len(unknown) > 0 {
-		return nil, service.Explained(invalid, unknown...)
+		return nil, service.ErrorWithWarnings(invalid, unknown...)
 	}
 	a.Policy = new(string(doc.Normalize(target(a, who))))
 	return doc, nil
@@ -335,7 +335,7 @@ func (s *server) DeleteRestApi(ctx context.Context, req *apigatewayv1.DeleteRest
 				"Deleting RestApi %s failed. Please remove all base path mappings related to the RestApi in your domains: %s.",
 				a.GetId(), strings.Join(names, ", "))
 		}
-		txn := service.Removed(a.record)
+		txn := service.DeleteTxn(a.record)
 		for _, r := range a.belongings() {
 			txn.Deletes = append(txn.Deletes, r.Key)
 		}
@@ -370,7 +370,7 @@ func (s *server) UpdateRestApi(ctx context.Context, req *apigatewayv1.UpdateRest
 		if err := requireAccessMode(before.view, after); err != nil {
 			return nil, err
 		}
-		txn := service.Replaced(before.record, after)
+		txn := service.ReplaceTxn(before.record, after)
 		s.rename(txn, before.view, before.RestApi, after, state.KeyOf(before.record.Key))
 		return decided(txn, answerAPI(after, true), p.warnings(before.RestApi, after)...), nil
 	}))

@@ -40,7 +40,7 @@ func useDomainCertificate(v *state.View, who service.Caller, d *apigatewayv1.Dom
 		return apierr.BadRequest("Invalid certificate: %v. Request one for this name with `aws acm request-certificate`.", err)
 	}
 	if r != nil {
-		txn.Guards = append(txn.Guards, service.Guard(r))
+		txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 		txn.Puts = append(txn.Puts, state.NewRecord(state.KeyOf(r.GetKey()), r.GetAcmCertificate()))
 	}
 	return nil

@@ -38,7 +38,7 @@ func checkTags(tags map[string]string) error {
 		switch {
 		case key == "" || len([]rune(key)) > maxAPITagKey:
 			return apierr.BadRequest("Invalid tag key specified: it must have 1 to %d characters", maxAPITagKey)
-		case service.ReservedTag(key):
+		case service.IsReservedTag(key):
 			return apierr.BadRequest("Invalid tag key specified: keys that start with aws: are reserved")
 		case len([]rune(tags[key])) > maxAPITagValue:
 			return apierr.BadRequest("Invalid tag value specified: it must have at most %d characters", maxAPITagValue)
@@ -123,7 +123,7 @@ func findTagged(v *state.View, who service.Caller, arn string) (*statev1.Record,
 }
 
 func (s *server) GetTags(ctx context.Context, req *apigatewayv1.GetTagsRequest) (*apigatewayv1.GetTagsResponse, error) {
-	_, _, r, err := service.Read(ctx, s.cfg, findTagged, req.GetResourceArn())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg, findTagged, req.GetResourceArn())
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +158,7 @@ func (s *server) retag(
 		}
 		after := &statev1.Record{Key: r.GetKey(), Value: proto.CloneOf(r).GetValue()}
 		*tagsOf(after) = givenTags(&awsv1.StringMap{Entries: tags})
-		txn := &statev1.Txn{Guards: []*statev1.Guard{service.Guard(r)}, Puts: []*statev1.Record{after}}
+		txn := &statev1.Txn{Guards: []*statev1.Guard{service.GuardUnchanged(r)}, Puts: []*statev1.Record{after}}
 		if id, _, ok := strings.Cut(r.GetKey().GetId(), "/"); ok && r.GetStage() != nil {
 			touch(txn, v.Get(who.Key(statev1.Type_TYPE_REST_API, id)))
 		}

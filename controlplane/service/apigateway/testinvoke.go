@@ -114,7 +114,7 @@ func (s *server) testOf(a *restAPI, r *apigatewayv1.Resource, req invocationRequ
 		return nil, apierr.BadRequest("Invalid pathWithQueryString specified: %s", req.GetPathWithQueryString())
 	}
 	t := &testInvocation{
-		cfg: s.cfg, id: s.cfg.UUID(), started: s.cfg.Now(), api: a, resource: r, request: req, path: path,
+		cfg: s.cfg, id: s.cfg.NewUUID(), started: s.cfg.Now(), api: a, resource: r, request: req, path: path,
 		method: "GET", variables: req.GetStageVariables().GetEntries(),
 	}
 	if m, ok := req.(*apigatewayv1.TestInvokeMethodRequest); ok && m.GetHttpMethod() != "ANY" {
@@ -143,7 +143,7 @@ func (t *testInvocation) invocation(method string) service.TestInvocation {
 	return service.TestInvocation{
 		ID: t.id, APIID: t.api.GetId(), Time: t.started, Input: t.input, Variables: t.variables, Settings: t.api.view.Settings(),
 		SourceARN: partition.ARN("execute-api", t.api.who.Region, t.api.who.Account, t.api.GetId()+"/"+method),
-		TraceID:   fmt.Sprintf("Root=1-%08x-%s", t.started.Unix(), t.cfg.Pick("0123456789abcdef", 24)),
+		TraceID:   fmt.Sprintf("Root=1-%08x-%s", t.started.Unix(), t.cfg.RandomString("0123456789abcdef", 24)),
 
 		Certificate: t.stage.GetClientCertificate(),
 	}

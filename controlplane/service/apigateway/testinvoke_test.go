@@ -121,7 +121,7 @@ func TestInvokeMock(t *testing.T) {
 }
 
 func TestUUID(t *testing.T) {
-	id := service.Config{}.WithDefaults().UUID()
+	id := service.Config{}.WithDefaults().NewUUID()
 	if !regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`).MatchString(id) {
 		t.Errorf("%q is no UUID", id)
 	}

@@ -21,7 +21,7 @@ func usageKey(who service.Caller, planID, keyID string) state.Key {
 }
 
 func (s *server) GetUsage(ctx context.Context, req *apigatewayv1.GetUsageRequest) (*apigatewayv1.Usage, error) {
-	v, _, plan, err := service.Read(ctx, s.cfg, findUsagePlan, req.GetUsagePlanId())
+	v, _, plan, err := service.ReadRecord(ctx, s.cfg, findUsagePlan, req.GetUsagePlanId())
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +113,7 @@ func (s *server) UpdateUsage(ctx context.Context, req *apigatewayv1.UpdateUsageR
 		date := time.Unix(int64(today)*24*60*60, 0).UTC().Format(time.DateOnly)
 		txn := &statev1.Txn{
 			// Guard the plan's record to ensure that the key is still in the plan.
-			Guards: []*statev1.Guard{service.Guard(plan), {Key: key.Proto(), ModifyIndex: r.GetModifyIndex()}},
+			Guards: []*statev1.Guard{service.GuardUnchanged(plan), {Key: key.Proto(), ModifyIndex: r.GetModifyIndex()}},
 			Puts:   []*statev1.Record{state.NewRecord(key, after.Usage)},
 		}
 		return decided(txn, &apigatewayv1.Usage{

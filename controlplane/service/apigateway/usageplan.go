@@ -54,7 +54,7 @@ func (s *server) CreateUsagePlan(ctx context.Context, req *apigatewayv1.CreateUs
 			return nil, apierr.Limit("Maximum number of usage plans is %d", maxUsagePlans)
 		}
 		key := who.Key(statev1.Type_TYPE_USAGE_PLAN, made.GetId())
-		txn := service.Added(key, made)
+		txn := service.CreateTxn(key, made)
 		if err := openStages(v, who, txn, nil, made); err != nil {
 			return nil, err
 		}
@@ -211,7 +211,7 @@ func openStages(v *state.View, who service.Caller, txn *statev1.Txn, before, aft
 		if shared == "" || other.GetUsagePlan().GetId() == after.GetId() {
 			continue
 		}
-		txn.Guards = append(txn.Guards, service.Guard(other))
+		txn.Guards = append(txn.Guards, service.GuardUnchanged(other))
 		for _, k := range keys {
 			_, keyID, _ := strings.Cut(k.GetKey().GetId(), "/")
 			if v.Get(planKeyKey(who, other.GetUsagePlan().GetId(), keyID)) != nil {
@@ -257,18 +257,18 @@ func (a *restAPI) closeStages(txn *statev1.Txn, stage string) {
 		}
 		after := proto.CloneOf(r.GetUsagePlan())
 		after.ApiStages = slices.DeleteFunc(after.ApiStages, gone)
-		txn.Guards = append(txn.Guards, service.Guard(r))
+		txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 		txn.Puts = append(txn.Puts, state.NewRecord(state.KeyOf(r.Key), after))
 	}
 }
 
 func (s *server) GetUsagePlan(ctx context.Context, req *apigatewayv1.GetUsagePlanRequest) (*apigatewayv1.UsagePlan, error) {
-	_, _, r, err := service.Read(ctx, s.cfg, findUsagePlan, req.GetUsagePlanId())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg, findUsagePlan, req.GetUsagePlanId())
 	return withTags(r.GetUsagePlan()), err
 }
 
 func (s *server) GetUsagePlans(ctx context.Context, req *apigatewayv1.GetUsagePlansRequest) (*apigatewayv1.GetUsagePlansResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -293,7 +293,7 @@ func (s *server) DeleteUsagePlan(ctx context.Context, req *apigatewayv1.DeleteUs
 				"Cannot delete Usage Plan %s because there are API Stages associated with it, including %s",
 				id, stageOf(stages[0]))
 		}
-		txn := service.Removed(r)
+		txn := service.DeleteTxn(r)
 		for _, t := range []statev1.Type{statev1.Type_TYPE_USAGE_PLAN_KEY, statev1.Type_TYPE_USAGE} {
 			for _, child := range ownedBy(v, who, t, id+"/") {
 				txn.Deletes = append(txn.Deletes, child.Key)
@@ -315,7 +315,7 @@ func (s *server) UpdateUsagePlan(ctx context.Context, req *apigatewayv1.UpdateUs
 		if err := checkUsagePlan(after); err != nil {
 			return nil, err
 		}
-		txn := service.Replaced(r, after)
+		txn := service.ReplaceTxn(r, after)
 		if err := openStages(v, who, txn, before, after); err != nil {
 			return nil, err
 		}

@@ -116,7 +116,7 @@ func (s *server) answerPlanKey(key *statev1.Record) (*apigatewayv1.UsagePlanKey,
 // GetUsagePlanKey returns an API key of a usage plan. As on AWS, an unknown key is reported first, and a
 // key that is not in the plan causes the error "Invalid Usage Plan ID".
 func (s *server) GetUsagePlanKey(ctx context.Context, req *apigatewayv1.GetUsagePlanKeyRequest) (*apigatewayv1.UsagePlanKey, error) {
-	v, _, key, err := service.Read(ctx, s.cfg, findAPIKey, req.GetKeyId())
+	v, _, key, err := service.ReadRecord(ctx, s.cfg, findAPIKey, req.GetKeyId())
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +129,7 @@ func (s *server) GetUsagePlanKey(ctx context.Context, req *apigatewayv1.GetUsage
 func (s *server) GetUsagePlanKeys(
 	ctx context.Context, req *apigatewayv1.GetUsagePlanKeysRequest,
 ) (*apigatewayv1.GetUsagePlanKeysResponse, error) {
-	v, _, _, err := service.Read(ctx, s.cfg, findUsagePlan, req.GetUsagePlanId())
+	v, _, _, err := service.ReadRecord(ctx, s.cfg, findUsagePlan, req.GetUsagePlanId())
 	if err != nil {
 		return nil, err
 	}

@@ -82,7 +82,7 @@ func usageTxn(v *state.View, reports []*clusterv1.EdgeUsage, today int32) *state
 				k.Type = statev1.Type_TYPE_USAGE
 				record = usage.Copy(v.Get(k).GetUsage(), plan.GetUsagePlan().GetQuota(), today)
 				records[id] = record
-				txn.Guards = append(txn.Guards, service.Guard(member))
+				txn.Guards = append(txn.Guards, service.GuardUnchanged(member))
 				put(k, record.Usage)
 			}
 			record.Add(c.GetDay(), c.GetCount())
@@ -115,7 +115,7 @@ func ClearUsage(ctx context.Context, cfg service.Config) error {
 	for part := range slices.Chunk(old, clearedAtOnce) {
 		txn := &statev1.Txn{}
 		for _, r := range part {
-			txn.Guards = append(txn.Guards, service.Guard(r))
+			txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 			if left := usage.Copy(r.GetUsage(), nil, today); len(left.GetDays()) > 0 {
 				txn.Puts = append(txn.Puts, &statev1.Record{Key: r.GetKey(), Value: &statev1.Record_Usage{Usage: left.Usage}})
 			} else {

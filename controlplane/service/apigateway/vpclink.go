@@ -60,7 +60,7 @@ func (s *server) CreateVpcLink(ctx context.Context, req *apigatewayv1.CreateVpcL
 			made.StatusMessage = new(fmt.Sprintf("Account %s has no load balancer %s in %s", who.Account, arn, who.Region))
 		}
 		key := who.Key(statev1.Type_TYPE_VPC_LINK, made.GetId())
-		txn := service.Added(key, made)
+		txn := service.CreateTxn(key, made)
 		return decided(txn, answer), nil
 	})
 }
@@ -85,7 +85,7 @@ func checkVPCLink(m *apigatewayv1.VpcLink) error {
 }
 
 func (s *server) GetVpcLink(ctx context.Context, req *apigatewayv1.GetVpcLinkRequest) (*apigatewayv1.VpcLink, error) {
-	_, _, r, err := service.Read(ctx, s.cfg, findVPCLink, req.GetVpcLinkId())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg, findVPCLink, req.GetVpcLinkId())
 	return withTags(r.GetVpcLink()), err
 }
 
@@ -105,7 +105,7 @@ func (s *server) UpdateVpcLink(ctx context.Context, req *apigatewayv1.UpdateVpcL
 		if err := checkVPCLink(after); err != nil {
 			return nil, err
 		}
-		return decided(service.Replaced(r, after), withTags(after)), nil
+		return decided(service.ReplaceTxn(r, after), withTags(after)), nil
 	}))
 }
 
@@ -121,7 +121,7 @@ func (s *server) DeleteVpcLink(ctx context.Context, req *apigatewayv1.DeleteVpcL
 		if err := CheckLinkUnused(v, who, req.GetVpcLinkId()); err != nil {
 			return nil, err
 		}
-		return service.NewDecision(service.Removed(r), &apigatewayv1.Empty{}), nil
+		return service.NewDecision(service.DeleteTxn(r), &apigatewayv1.Empty{}), nil
 	}))
 }
 

@@ -95,9 +95,9 @@ func (s *server) create(
 	if err != nil {
 		return nil, err
 	}
-	id := s.cfg.Alphanumeric(idLength)
+	id := s.cfg.RandomAlphanumeric(idLength)
 	for v.Find(statev1.Type_TYPE_VPC_LINK_V2, "", id) != nil {
-		id = s.cfg.Alphanumeric(idLength)
+		id = s.cfg.RandomAlphanumeric(idLength)
 	}
 	plan.Description = "Interface for API Gateway VPC link " + id
 	interfaces, txn, err := s.cfg.Interfaces(s.cfg.Config, v, c, plan)
@@ -119,7 +119,7 @@ func (s *server) create(
 		link.NetworkInterfaceIds = append(link.NetworkInterfaceIds, eni.GetNetworkInterfaceId())
 	}
 	key := c.Key(statev1.Type_TYPE_VPC_LINK_V2, id)
-	txn.Guards = append(txn.Guards, service.Absent(key))
+	txn.Guards = append(txn.Guards, service.GuardAbsent(key))
 	txn.Puts = append(txn.Puts, state.NewRecord(key, link))
 	answer := proto.CloneOf(link.GetLink())
 	answer.VpcLinkStatus = new("PENDING")
@@ -148,12 +148,12 @@ func planOf(v *state.View, c service.Caller, req *apigatewayv2v1.CreateVpcLinkRe
 }
 
 func (s *server) GetVpcLink(ctx context.Context, req *apigatewayv2v1.GetVpcLinkRequest) (*apigatewayv2v1.VpcLink, error) {
-	_, _, r, err := service.Read(ctx, s.cfg.Config, find, req.GetVpcLinkId())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg.Config, find, req.GetVpcLinkId())
 	return r.GetVpcLinkV2().GetLink(), err
 }
 
 func (s *server) GetVpcLinks(ctx context.Context, req *apigatewayv2v1.GetVpcLinksRequest) (*apigatewayv2v1.GetVpcLinksResponse, error) {
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -174,7 +174,7 @@ func (s *server) GetVpcLinks(ctx context.Context, req *apigatewayv2v1.GetVpcLink
 }
 
 func (s *server) UpdateVpcLink(ctx context.Context, req *apigatewayv2v1.UpdateVpcLinkRequest) (*apigatewayv2v1.VpcLink, error) {
-	return service.Edit(ctx, s.cfg.Config, req, find, req.GetVpcLinkId(), func(
+	return service.EditRecord(ctx, s.cfg.Config, req, find, req.GetVpcLinkId(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*apigatewayv2v1.VpcLink, error) {
 		link := r.GetVpcLinkV2().GetLink()
@@ -197,19 +197,19 @@ func (s *server) DeleteVpcLink(ctx context.Context, req *apigatewayv2v1.DeleteVp
 		if err != nil {
 			return nil, err
 		}
-		txn.Guards = append(txn.Guards, service.Guard(r))
+		txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 		txn.Deletes = append(txn.Deletes, r.GetKey())
 		return service.NewDecision(txn, &apigatewayv2v1.Empty{}), nil
 	}))
 }
 
 func (s *server) GetTags(ctx context.Context, req *apigatewayv2v1.GetTagsRequest) (*apigatewayv2v1.GetTagsResponse, error) {
-	_, _, r, err := service.Read(ctx, s.cfg.Config, findByARN, req.GetResourceArn())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg.Config, findByARN, req.GetResourceArn())
 	return &apigatewayv2v1.GetTagsResponse{Tags: r.GetVpcLinkV2().GetLink().GetTags()}, err
 }
 
 func (s *server) TagResource(ctx context.Context, req *apigatewayv2v1.TagResourceRequest) (*apigatewayv2v1.Empty, error) {
-	return service.Edit(ctx, s.cfg.Config, req, findByARN, req.GetResourceArn(), func(
+	return service.EditRecord(ctx, s.cfg.Config, req, findByARN, req.GetResourceArn(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (_ *apigatewayv2v1.Empty, err error) {
 		link := r.GetVpcLinkV2().GetLink()
@@ -219,7 +219,7 @@ func (s *server) TagResource(ctx context.Context, req *apigatewayv2v1.TagResourc
 }
 
 func (s *server) UntagResource(ctx context.Context, req *apigatewayv2v1.UntagResourceRequest) (*apigatewayv2v1.Empty, error) {
-	return service.Edit(ctx, s.cfg.Config, req, findByARN, req.GetResourceArn(), func(
+	return service.EditRecord(ctx, s.cfg.Config, req, findByARN, req.GetResourceArn(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*apigatewayv2v1.Empty, error) {
 		for _, key := range req.GetTagKeys() {

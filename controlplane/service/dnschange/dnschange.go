@@ -83,7 +83,7 @@ func TouchEndpoints(txn *statev1.Txn, v *state.View, before, after *apigatewayv1
 		if !EndpointLives(r.GetVpcEndpoint()) {
 			continue
 		}
-		guards = append(guards, service.Guard(r))
+		guards = append(guards, service.GuardUnchanged(r))
 		txn.Puts = append(txn.Puts, &statev1.Record{Key: r.GetKey(), Value: r.GetValue()})
 	}
 	txn.Guards = append(guards, txn.Guards...)
@@ -163,7 +163,7 @@ func (l *Ledger) ofNames(v *state.View, key state.Key, before, after nameSet) *s
 func (l *Ledger) OfRecords(v *state.View, records []*statev1.RecordChange) *statev1.DnsChange {
 	now, settings := l.cfg.Now(), v.Settings()
 	c := &statev1.DnsChange{
-		Id:          "C" + l.cfg.Pick(idAlphabet, 20),
+		Id:          "C" + l.cfg.RandomString(idAlphabet, 20),
 		Records:     records,
 		Profile:     settings.GetDnsProfile(),
 		Seed:        settings.GetDnsSeed(),
@@ -172,7 +172,7 @@ func (l *Ledger) OfRecords(v *state.View, records []*statev1.RecordChange) *stat
 
 		CustomProfile: settings.GetCustomDnsProfile(),
 	}
-	l.cfg.CountHits(propagation.ApplyFaults(c, Faults(v)))
+	l.cfg.CountFaultHits(propagation.ApplyFaults(c, Faults(v)))
 	return c
 }
 
@@ -180,7 +180,7 @@ func (l *Ledger) OfRecords(v *state.View, records []*statev1.RecordChange) *stat
 // endpoints.
 func positiveTTL(v *state.View) uint32 {
 	settings := v.Settings()
-	p, err := propagation.Resolve(settings.GetDnsProfile(), settings.GetCustomDnsProfile())
+	p, err := propagation.ResolveProfile(settings.GetDnsProfile(), settings.GetCustomDnsProfile())
 	if err != nil {
 		return 0
 	}

@@ -82,7 +82,7 @@ func orphans(v *state.View, wall time.Time) *statev1.Txn {
 		}
 		retried := proto.CloneOf(c)
 		retried.Attempts = append(retried.Attempts, now)
-		txn.Guards = append(txn.Guards, service.Guard(r))
+		txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 		txn.Puts = append(txn.Puts, Record(retried))
 		if len(txn.Puts) == maxForgotten {
 			break
@@ -160,7 +160,7 @@ func forgetting(v *state.View, part []forgotten) *statev1.Txn {
 	txn := &statev1.Txn{}
 	serials := uint64(0)
 	for _, f := range part {
-		txn.Guards = append(txn.Guards, service.Guard(f.record))
+		txn.Guards = append(txn.Guards, service.GuardUnchanged(f.record))
 		c := f.record.GetDnsChange()
 		if !c.GetSpent() {
 			serials += propagation.MaxInstants

@@ -79,7 +79,7 @@ func (l *Ledger) follow(v *state.View) {
 	if l.index > 0 && v.Index() <= l.index {
 		return
 	}
-	changes, ok := v.Changed(l.index, statev1.Type_TYPE_DNS_CHANGE)
+	changes, ok := v.ChangesSince(l.index, statev1.Type_TYPE_DNS_CHANGE)
 	if l.index == 0 || !ok {
 		l.latest = 0
 		l.pending = make(map[string]*statev1.DnsChange)

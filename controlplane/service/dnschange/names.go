@@ -18,7 +18,7 @@ const publicEdgeAddress = "127.0.0.1"
 const idAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 
 // NewZoneID returns an id for a hosted zone.
-func NewZoneID(cfg service.Config) string { return "Z" + cfg.Pick(idAlphabet, 20) }
+func NewZoneID(cfg service.Config) string { return "Z" + cfg.RandomString(idAlphabet, 20) }
 
 // EndpointAddresses holds the addresses of an endpoint's interfaces before and after a write.
 type EndpointAddresses struct {

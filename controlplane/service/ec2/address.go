@@ -32,7 +32,7 @@ func (s *server) AllocateAddress(ctx context.Context, req *ec2v1.AllocateAddress
 		if group := req.GetNetworkBorderGroup(); group != "" && group != c.Region {
 			return nil, invalidValue("Value (%s) for parameter networkBorderGroup is invalid. It is the region, %s.", group, c.Region)
 		}
-		id := s.cfg.EC2ID("eipalloc")
+		id := s.cfg.NewEC2ID("eipalloc")
 		public, free := publicAddress(v, id)
 		if !free {
 			return nil, apierr.New(apierr.KindLimit, "AddressLimitExceeded",
@@ -42,7 +42,7 @@ func (s *server) AllocateAddress(ctx context.Context, req *ec2v1.AllocateAddress
 			AllocationId: &id, Domain: new("vpc"), Tags: tags, PublicIpv4Pool: new("amazon"), NetworkBorderGroup: new(c.Region),
 			PublicIp: new(public.String()),
 		}
-		return service.Decided(added(c, ec2kind.Address, id, a), &ec2v1.AllocateAddressResponse{
+		return service.NewDecision(added(c, ec2kind.Address, id, a), &ec2v1.AllocateAddressResponse{
 			AllocationId:       a.AllocationId,
 			PublicIp:           a.PublicIp,
 			Domain:             a.Domain,
@@ -130,13 +130,13 @@ func (s *server) ReleaseAddress(ctx context.Context, req *ec2v1.ReleaseAddressRe
 		if r.GetAddress().GetAssociationId() != "" {
 			return nil, apierr.New(apierr.KindConflict, "InvalidIPAddress.InUse", "Address %s is in use.", r.GetAddress().GetPublicIp())
 		}
-		return service.Decided(service.Removed(r), &ec2v1.ReleaseAddressResponse{Return: new(true)}), nil
+		return service.NewDecision(service.DeleteTxn(r), &ec2v1.ReleaseAddressResponse{Return: new(true)}), nil
 	})
 }
 
 // mapTo associates an address with a network interface.
 func mapTo(cfg service.Config, a *ec2v1.Address, eni *ec2v1.NetworkInterface) {
-	a.AssociationId = new(cfg.EC2ID("eipassoc"))
+	a.AssociationId = new(cfg.NewEC2ID("eipassoc"))
 	a.NetworkInterfaceId = eni.NetworkInterfaceId
 	a.NetworkInterfaceOwnerId = eni.OwnerId
 	a.PrivateIpAddress = eni.PrivateIpAddress
@@ -195,7 +195,7 @@ func (s *server) AssociateAddress(ctx context.Context, req *ec2v1.AssociateAddre
 		}
 		a := w.guarded(r).GetAddress()
 		mapTo(s.cfg, a, eni)
-		return service.Decided(w.done(), &ec2v1.AssociateAddressResponse{AssociationId: a.AssociationId}), nil
+		return service.NewDecision(w.done(), &ec2v1.AssociateAddressResponse{AssociationId: a.AssociationId}), nil
 	})
 }
 
@@ -212,10 +212,10 @@ func (s *server) DisassociateAddress(
 			return nil, notYours()
 		}
 		r = proto.CloneOf(r)
-		guard := service.Guard(r)
+		guard := service.GuardUnchanged(r)
 		unmap(r.GetAddress())
 		txn := &statev1.Txn{Guards: []*statev1.Guard{guard}, Puts: []*statev1.Record{r}}
-		return service.Decided(txn, &ec2v1.DisassociateAddressResponse{Return: new(true)}), nil
+		return service.NewDecision(txn, &ec2v1.DisassociateAddressResponse{Return: new(true)}), nil
 	})
 }
 

@@ -24,7 +24,7 @@ func blockOptionsKey(c service.Caller) state.Key {
 func (s *server) DescribeVpcBlockPublicAccessOptions(
 	ctx context.Context, _ *ec2v1.DescribeVpcBlockPublicAccessOptionsRequest,
 ) (*ec2v1.DescribeVpcBlockPublicAccessOptionsResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -59,14 +59,14 @@ func (s *server) ModifyVpcBlockPublicAccessOptions(
 			AwsRegion:                &c.Region,
 			State:                    new("update-complete"),
 			InternetGatewayBlockMode: req.InternetGatewayBlockMode,
-			LastUpdateTimestamp:      new(service.Timestamp(s.cfg.Now())),
+			LastUpdateTimestamp:      new(service.FormatTimestamp(s.cfg.Now())),
 			ManagedBy:                new("account"),
 			ExclusionsAllowed:        new("allowed"),
 		}
 		answer := &ec2v1.ModifyVpcBlockPublicAccessOptionsResponse{VpcBlockPublicAccessOptions: proto.CloneOf(options)}
-		return service.Decided(&statev1.Txn{
+		return service.NewDecision(&statev1.Txn{
 			Puts: []*statev1.Record{state.NewRecord(blockOptionsKey(c), options)},
-		}, answer, gaps.In(options)...), nil
+		}, answer, gaps.WarningsFor(options)...), nil
 	})
 }
 
@@ -104,14 +104,14 @@ func (s *server) CreateVpcBlockPublicAccessExclusion(
 		if err != nil {
 			return nil, err
 		}
-		now := service.Timestamp(s.cfg.Now())
+		now := service.FormatTimestamp(s.cfg.Now())
 		e := &ec2v1.VpcBlockPublicAccessExclusion{
-			ExclusionId: new(s.cfg.EC2ID("vpcbpa-exclude")), InternetGatewayExclusionMode: req.InternetGatewayExclusionMode,
+			ExclusionId: new(s.cfg.NewEC2ID("vpcbpa-exclude")), InternetGatewayExclusionMode: req.InternetGatewayExclusionMode,
 			ResourceArn: new(partition.ARN("ec2", c.Region, c.Account, resource)), State: new("create-complete"),
 			CreationTimestamp: &now, LastUpdateTimestamp: &now, Tags: tags,
 		}
 		answer := &ec2v1.CreateVpcBlockPublicAccessExclusionResponse{VpcBlockPublicAccessExclusion: proto.CloneOf(e)}
-		return service.Decided(added(c, ec2kind.BlockPublicAccessExclusion, e.GetExclusionId(), e), answer), nil
+		return service.NewDecision(added(c, ec2kind.BlockPublicAccessExclusion, e.GetExclusionId(), e), answer), nil
 	})
 }
 
@@ -131,9 +131,9 @@ func (s *server) ModifyVpcBlockPublicAccessExclusion(
 		e := proto.CloneOf(r.GetVpcBlockPublicAccessExclusion())
 		e.InternetGatewayExclusionMode = req.InternetGatewayExclusionMode
 		e.State = new("update-complete")
-		e.LastUpdateTimestamp = new(service.Timestamp(s.cfg.Now()))
+		e.LastUpdateTimestamp = new(service.FormatTimestamp(s.cfg.Now()))
 		answer := &ec2v1.ModifyVpcBlockPublicAccessExclusionResponse{VpcBlockPublicAccessExclusion: proto.CloneOf(e)}
-		return service.Decided(service.Replaced(r, e), answer), nil
+		return service.NewDecision(service.ReplaceTxn(r, e), answer), nil
 	})
 }
 
@@ -148,8 +148,8 @@ func (s *server) DeleteVpcBlockPublicAccessExclusion(
 			return nil, err
 		}
 		e := proto.CloneOf(r.GetVpcBlockPublicAccessExclusion())
-		e.State, e.DeletionTimestamp = new("delete-complete"), new(service.Timestamp(s.cfg.Now()))
-		return service.Decided(service.Removed(r), &ec2v1.DeleteVpcBlockPublicAccessExclusionResponse{
+		e.State, e.DeletionTimestamp = new("delete-complete"), new(service.FormatTimestamp(s.cfg.Now()))
+		return service.NewDecision(service.DeleteTxn(r), &ec2v1.DeleteVpcBlockPublicAccessExclusionResponse{
 			VpcBlockPublicAccessExclusion: e,
 		}), nil
 	})

@@ -51,13 +51,13 @@ func amazonRange(cfg service.Config, v *state.View, region string) *ec2v1.Ipv6Ci
 		}
 	}
 	for {
-		digits := cfg.Pick("0123456789abcdef", 6)
+		digits := cfg.RandomString("0123456789abcdef", 6)
 		cidr := netip.MustParsePrefix("2001:db8:" + digits[:4] + ":" + digits[4:] + "00::/56").String()
 		if taken[cidr] {
 			continue
 		}
 		return &ec2v1.Ipv6CidrBlockAssociation{
-			AssociationId: new(cfg.EC2ID("vpc-cidr-assoc")), Ipv6CidrBlock: &cidr, Ipv6CidrBlockState: associated(),
+			AssociationId: new(cfg.NewEC2ID("vpc-cidr-assoc")), Ipv6CidrBlock: &cidr, Ipv6CidrBlockState: associated(),
 			NetworkBorderGroup: &region, Ipv6Pool: new("Amazon"), Ipv6AddressAttribute: new("public"), IpSource: new("amazon"),
 		}
 	}
@@ -99,7 +99,7 @@ func (s *server) AssociateVpcCidrBlock(
 			vpc.Ipv6CidrBlockAssociations = append(vpc.Ipv6CidrBlockAssociations, made)
 			answer.Ipv6CidrBlockAssociation = proto.CloneOf(made)
 			answer.Ipv6CidrBlockAssociation.Ipv6CidrBlockState.State = new("associating")
-			return service.Decided(w.done(), answer), nil
+			return service.NewDecision(w.done(), answer), nil
 		}
 		for _, own := range reach.Ranges(vpc) {
 			if own.Overlaps(cidr) {
@@ -115,14 +115,14 @@ func (s *server) AssociateVpcCidrBlock(
 			return nil, rangeLimit(w.id(), maxIPv4Ranges)
 		}
 		made := &ec2v1.VpcCidrBlockAssociation{
-			AssociationId:  new(s.cfg.EC2ID("vpc-cidr-assoc")),
+			AssociationId:  new(s.cfg.NewEC2ID("vpc-cidr-assoc")),
 			CidrBlock:      new(cidr.String()),
 			CidrBlockState: associated(),
 		}
 		vpc.CidrBlockAssociations = append(vpc.CidrBlockAssociations, made)
 		answer.CidrBlockAssociation = proto.CloneOf(made)
 		answer.CidrBlockAssociation.CidrBlockState.State = new("associating")
-		return service.Decided(w.done(), answer), nil
+		return service.NewDecision(w.done(), answer), nil
 	})
 }
 
@@ -205,7 +205,7 @@ func (s *server) DisassociateVpcCidrBlock(
 				return nil, apierr.New(apierr.KindConflict, "InvalidCidrBlock.InUse",
 					"The vpc %s currently has a subnet within CIDR block %s: %s", w.id(), gone, subnet)
 			}
-			return service.Decided(w.done(), answer), nil
+			return service.NewDecision(w.done(), answer), nil
 		}
 		return nil, idVPCRange.Missing(id)
 	})
@@ -250,7 +250,7 @@ func (w *vpcWrite) subnetRange6(text string) (*ec2v1.Ipv6CidrBlockAssociation, e
 		return nil, apierr.New(apierr.KindInvalid, "InvalidSubnet.Conflict", "The CIDR '%s' conflicts with another subnet", text)
 	}
 	return &ec2v1.Ipv6CidrBlockAssociation{
-		AssociationId: new(w.cfg.EC2ID("subnet-cidr-assoc")), Ipv6CidrBlock: new(p.String()), Ipv6CidrBlockState: associated(),
+		AssociationId: new(w.cfg.NewEC2ID("subnet-cidr-assoc")), Ipv6CidrBlock: new(p.String()), Ipv6CidrBlockState: associated(),
 		Ipv6AddressAttribute: new("public"), IpSource: new("amazon"),
 	}, nil
 }
@@ -281,7 +281,7 @@ func (s *server) AssociateSubnetCidrBlock(
 		subnet.Ipv6CidrBlockAssociations = []*ec2v1.Ipv6CidrBlockAssociation{made}
 		answer.SubnetId, answer.Ipv6CidrBlockAssociation = req.SubnetId, proto.CloneOf(made)
 		answer.Ipv6CidrBlockAssociation.Ipv6CidrBlockState.State = new("associating")
-		return service.Decided(w.done(), answer), nil
+		return service.NewDecision(w.done(), answer), nil
 	})
 }
 
@@ -321,7 +321,7 @@ func (s *server) DisassociateSubnetCidrBlock(
 			a := subnet.Ipv6CidrBlockAssociations[0]
 			subnet.Ipv6CidrBlockAssociations, subnet.AssignIpv6AddressOnCreation = nil, new(false)
 			a.Ipv6CidrBlockState.State = new("disassociating")
-			return service.Decided(w.done(), &ec2v1.DisassociateSubnetCidrBlockResponse{
+			return service.NewDecision(w.done(), &ec2v1.DisassociateSubnetCidrBlockResponse{
 				SubnetId:                 subnet.SubnetId,
 				Ipv6CidrBlockAssociation: a,
 			}), nil

@@ -37,7 +37,7 @@ func (s *server) ensureDefaults(ctx context.Context, c service.Caller) error {
 			return nil, nil
 		}
 		txn := &statev1.Txn{
-			Guards: []*statev1.Guard{service.Absent(marker)},
+			Guards: []*statev1.Guard{service.GuardAbsent(marker)},
 			Puts:   []*statev1.Record{state.NewRecord(marker, &statev1.Token{Operation: "default-vpc"})},
 		}
 		_, err := newDefaultVPC(s.cfg, v, c, txn)
@@ -59,7 +59,7 @@ func newDefaultVPC(cfg service.Config, v *state.View, c service.Caller, txn *sta
 		subnet := newDefaultSubnet(cfg, c, id, i, z)
 		txn.Puts = append(txn.Puts, state.NewRecord(c.Key(statev1.Type_TYPE_SUBNET, id+"/"+subnet.GetSubnetId()), subnet))
 	}
-	gateway := &ec2v1.InternetGateway{InternetGatewayId: new(cfg.EC2ID("igw")), OwnerId: new(c.Account), Attachments: attachment(id)}
+	gateway := &ec2v1.InternetGateway{InternetGatewayId: new(cfg.NewEC2ID("igw")), OwnerId: new(c.Account), Attachments: attachment(id)}
 	table := reach.NewRouteTable(vpc, vpc.GetMainRouteTableId())
 	table.Routes = []*ec2v1.Route{{
 		DestinationCidrBlock: new("0.0.0.0/0"),
@@ -95,14 +95,14 @@ func (s *server) CreateDefaultVpc(ctx context.Context, req *ec2v1.CreateDefaultV
 		// Guard and rewrite the record that marks the default VPC as created, so that only one of two
 		// concurrent requests succeeds.
 		marker := v.Get(defaultsMarker(c))
-		txn := &statev1.Txn{Guards: []*statev1.Guard{service.Guard(marker)}, Puts: []*statev1.Record{proto.CloneOf(marker)}}
+		txn := &statev1.Txn{Guards: []*statev1.Guard{service.GuardUnchanged(marker)}, Puts: []*statev1.Record{proto.CloneOf(marker)}}
 		vpc, err := newDefaultVPC(s.cfg, v, c, txn)
 		if err != nil {
 			return nil, err
 		}
 		answer.Vpc = proto.CloneOf(vpc.GetVpc())
 		answer.Vpc.State = new("pending")
-		return service.Decided(txn, answer), nil
+		return service.NewDecision(txn, answer), nil
 	})
 }
 
@@ -150,7 +150,7 @@ func (s *server) CreateDefaultSubnet(
 				continue
 			}
 			w.put(w.child(statev1.Type_TYPE_SUBNET, made.GetSubnetId()), made)
-			return service.Decided(w.done(), &ec2v1.CreateDefaultSubnetResponse{Subnet: made}), nil
+			return service.NewDecision(w.done(), &ec2v1.CreateDefaultSubnetResponse{Subnet: made}), nil
 		}
 		return nil, apierr.New(apierr.KindLimit, "InsufficientFreeAddressesInSubnet",
 			"The default VPC has no free range for a default subnet.")

@@ -105,11 +105,11 @@ func (s *server) CreateDhcpOptions(ctx context.Context, req *ec2v1.CreateDhcpOpt
 		if err != nil {
 			return nil, err
 		}
-		o := &ec2v1.DhcpOptions{DhcpOptionsId: new(s.cfg.EC2ID("dopt")), OwnerId: new(c.Account), DhcpConfigurations: options, Tags: tags}
-		return service.Decided(
+		o := &ec2v1.DhcpOptions{DhcpOptionsId: new(s.cfg.NewEC2ID("dopt")), OwnerId: new(c.Account), DhcpConfigurations: options, Tags: tags}
+		return service.NewDecision(
 			added(c, ec2kind.DHCPOptions, o.GetDhcpOptionsId(), o),
 			&ec2v1.CreateDhcpOptionsResponse{DhcpOptions: o},
-			gaps.In(o)...,
+			gaps.WarningsFor(o)...,
 		), nil
 	})
 }
@@ -130,11 +130,11 @@ func (s *server) AssociateDhcpOptions(
 			// Rewrite the option set's record, so that this write conflicts with a concurrent deletion of
 			// the set.
 			if key := w.sibling(statev1.Type_TYPE_DHCP_OPTIONS, id); v.Get(key) != nil {
-				w.txn.Guards = append(w.txn.Guards, service.Guard(w.open(key)))
+				w.txn.Guards = append(w.txn.Guards, service.GuardUnchanged(w.open(key)))
 			}
 		}
 		w.vpc.Vpc.DhcpOptionsId = new(id)
-		return service.Decided(w.done(), &ec2v1.AssociateDhcpOptionsResponse{Return: new(true)}), nil
+		return service.NewDecision(w.done(), &ec2v1.AssociateDhcpOptionsResponse{Return: new(true)}), nil
 	})
 }
 
@@ -154,7 +154,7 @@ func (s *server) DeleteDhcpOptions(ctx context.Context, req *ec2v1.DeleteDhcpOpt
 			}
 		}
 		r := v.Get(c.Key(statev1.Type_TYPE_DHCP_OPTIONS, id))
-		return service.Decided(service.Removed(r), &ec2v1.DeleteDhcpOptionsResponse{Return: new(true)}), nil
+		return service.NewDecision(service.DeleteTxn(r), &ec2v1.DeleteDhcpOptionsResponse{Return: new(true)}), nil
 	})
 }
 
@@ -180,7 +180,7 @@ func (s *server) DescribeDhcpOptions(
 // yet.
 func storedDHCPOptions(v *state.View, c service.Caller, key state.Key) (*statev1.Record, *statev1.Guard) {
 	if r := v.Get(key); r != nil {
-		return proto.CloneOf(r), service.Guard(r)
+		return proto.CloneOf(r), service.GuardUnchanged(r)
 	}
-	return state.NewRecord(key, defaultDHCPOptions(c)), service.Absent(key)
+	return state.NewRecord(key, defaultDHCPOptions(c)), service.GuardAbsent(key)
 }

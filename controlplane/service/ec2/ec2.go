@@ -40,12 +40,12 @@ func New(cfg service.Config) ec2v1.EC2Server {
 // write.
 func (s *server) read(ctx context.Context, dryRun *bool) (*state.View, service.Caller, error) {
 	c := service.CallerOf(ctx)
-	if !service.Stale(ctx) {
+	if !service.AllowsStaleRead(ctx) {
 		if err := s.ensureDefaults(ctx, c); err != nil {
 			return nil, c, err
 		}
 	}
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, c, err
 	}
@@ -121,7 +121,7 @@ func openVPC(cfg service.Config, v *state.View, c service.Caller, id string) (*v
 	}
 	w := &vpcWrite{
 		cfg: cfg, view: v, key: state.KeyOf(r.GetKey()), vpc: proto.CloneOf(r.GetVpc()),
-		txn: &statev1.Txn{Guards: []*statev1.Guard{service.Guard(r)}},
+		txn: &statev1.Txn{Guards: []*statev1.Guard{service.GuardUnchanged(r)}},
 	}
 	for e := range v.List(statev1.Type_TYPE_VPC_ENDPOINT, c.Account, c.Region, "") {
 		if e.GetVpcEndpoint().GetEndpoint().GetVpcId() == id && endpointGone(cfg, v, e.GetVpcEndpoint()) {
@@ -177,7 +177,7 @@ func (w *vpcWrite) open(key state.Key) *statev1.Record {
 // guarded is like open, but also makes the transaction fail if r has changed since it was read. Use it for
 // records that can be written without rewriting this VPC's record, such as an Elastic IP address.
 func (w *vpcWrite) guarded(r *statev1.Record) *statev1.Record {
-	w.txn.Guards = append(w.txn.Guards, service.Guard(r))
+	w.txn.Guards = append(w.txn.Guards, service.GuardUnchanged(r))
 	return w.open(state.KeyOf(r.GetKey()))
 }
 

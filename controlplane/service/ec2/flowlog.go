@@ -49,7 +49,7 @@ func newFlowLog(cfg service.Config, req *ec2v1.CreateFlowLogsRequest) (*ec2v1.Fl
 			to)
 	}
 	log := &ec2v1.FlowLog{
-		CreationTime: new(service.Timestamp(cfg.Now())), DeliverLogsStatus: new("SUCCESS"), FlowLogStatus: new("ACTIVE"),
+		CreationTime: new(service.FormatTimestamp(cfg.Now())), DeliverLogsStatus: new("SUCCESS"), FlowLogStatus: new("ACTIVE"),
 		DeliverLogsPermissionArn: req.DeliverLogsPermissionArn, DeliverCrossAccountRole: req.DeliverCrossAccountRole,
 		TrafficType: req.TrafficType, LogDestinationType: &to, LogDestination: req.LogDestination, LogGroupName: req.LogGroupName,
 		LogFormat: new(cmp.Or(req.GetLogFormat(), defaultLogFormat)), MaxAggregationInterval: &interval,
@@ -91,11 +91,11 @@ func (s *server) CreateFlowLogs(ctx context.Context, req *ec2v1.CreateFlowLogsRe
 				continue
 			}
 			made := proto.CloneOf(log)
-			made.FlowLogId, made.ResourceId = new(s.cfg.EC2ID("fl")), new(id)
+			made.FlowLogId, made.ResourceId = new(s.cfg.NewEC2ID("fl")), new(id)
 			answer.FlowLogIds = append(answer.FlowLogIds, made.GetFlowLogId())
 			proto.Merge(txn, added(c, ec2kind.FlowLog, made.GetFlowLogId(), made))
 		}
-		return service.Decided(txn, answer, gaps.In(log)...), nil
+		return service.NewDecision(txn, answer, gaps.WarningsFor(log)...), nil
 	})
 }
 
@@ -134,9 +134,9 @@ func (s *server) DeleteFlowLogs(ctx context.Context, req *ec2v1.DeleteFlowLogsRe
 				answer.Unsuccessful = append(answer.Unsuccessful, unsuccessful(id, ec2kind.FlowLog.Missing(id)))
 				continue
 			}
-			proto.Merge(txn, service.Removed(r))
+			proto.Merge(txn, service.DeleteTxn(r))
 		}
-		return service.Decided(txn, answer), nil
+		return service.NewDecision(txn, answer), nil
 	})
 }
 

@@ -33,4 +33,4 @@ var gaps = service.NewGaps(service.GapRows{
 })
 
 // Ineffective describes the settings in a message that the service stores without effect.
-func Ineffective(m proto.Message) []string { return gaps.In(m) }
+func Ineffective(m proto.Message) []string { return gaps.WarningsFor(m) }

@@ -88,13 +88,13 @@ func editInstances[A proto.Message](ctx context.Context, s *server, req proto.Me
 		w := &instanceWrite{cfg: s.cfg, view: v, caller: c}
 		response, err := edit(w)
 		if err != nil || len(w.vpcs) == 0 {
-			return service.Decided(nil, response), err
+			return service.NewDecision(nil, response), err
 		}
 		txn := &statev1.Txn{}
 		for _, vpc := range w.vpcs {
 			proto.Merge(txn, vpc.done())
 		}
-		return service.Decided(txn, response), nil
+		return service.NewDecision(txn, response), nil
 	})
 }
 

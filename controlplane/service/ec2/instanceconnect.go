@@ -36,7 +36,7 @@ func (s *server) CreateInstanceConnectEndpoint(
 		if err != nil {
 			return nil, err
 		}
-		id := s.cfg.EC2ID("eice")
+		id := s.cfg.NewEC2ID("eice")
 		eni.Description = new("EC2 Instance Connect Endpoint " + id)
 		eni.InterfaceType = new("ec2_instance_connect_endpoint")
 		eni.RequesterManaged = new(true)
@@ -45,7 +45,7 @@ func (s *server) CreateInstanceConnectEndpoint(
 			InstanceConnectEndpointArn: new(partition.ARN("ec2", c.Region, c.Account, "instance-connect-endpoint/"+id)),
 			OwnerId:                    new(c.Account),
 			State:                      new("create-complete"),
-			CreatedAt:                  new(service.Timestamp(s.cfg.Now())),
+			CreatedAt:                  new(service.FormatTimestamp(s.cfg.Now())),
 			DnsName:                    new(id + ".ec2-instance-connect-endpoint." + c.Region + ".amazonaws.com"),
 			VpcId:                      subnet.VpcId,
 			SubnetId:                   subnet.SubnetId,
@@ -60,7 +60,7 @@ func (s *server) CreateInstanceConnectEndpoint(
 		}
 		w.put(w.child(statev1.Type_TYPE_NETWORK_INTERFACE, eni.GetNetworkInterfaceId()), eni)
 		w.put(w.child(statev1.Type_TYPE_INSTANCE_CONNECT_ENDPOINT, id), endpoint)
-		return service.Decided(w.done(), &response{InstanceConnectEndpoint: endpoint, ClientToken: req.ClientToken},
+		return service.NewDecision(w.done(), &response{InstanceConnectEndpoint: endpoint, ClientToken: req.ClientToken},
 			"Instance Connect endpoints open no tunnels: `postern vpc exec INSTANCE` runs programs at an instance"), nil
 	})
 }
@@ -80,7 +80,7 @@ func (s *server) DeleteInstanceConnectEndpoint(
 		for _, id := range endpoint.GetNetworkInterfaceIds() {
 			w.dropInterface(id)
 		}
-		return service.Decided(w.done(), &response{InstanceConnectEndpoint: endpoint}), nil
+		return service.NewDecision(w.done(), &response{InstanceConnectEndpoint: endpoint}), nil
 	})
 }
 

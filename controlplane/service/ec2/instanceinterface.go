@@ -54,8 +54,8 @@ func (w *vpcWrite) attach(instance *ec2v1.Instance, eni *ec2v1.NetworkInterface,
 	}
 	eni.Status = new("in-use")
 	eni.Attachment = &ec2v1.NetworkInterfaceAttachment{
-		AttachmentId:        new(w.cfg.EC2ID("eni-attach")),
-		AttachTime:          new(service.Timestamp(w.cfg.Now())),
+		AttachmentId:        new(w.cfg.NewEC2ID("eni-attach")),
+		AttachTime:          new(service.FormatTimestamp(w.cfg.Now())),
 		InstanceId:          instance.InstanceId,
 		InstanceOwnerId:     new(w.key.Account),
 		DeviceIndex:         &index,
@@ -122,7 +122,7 @@ func (s *server) DetachNetworkInterface(
 				return nil, err
 			}
 			w.detach(eni.GetNetworkInterfaceId())
-			return service.Decided(w.done(), &ec2v1.DetachNetworkInterfaceResponse{Return: new(true)}), nil
+			return service.NewDecision(w.done(), &ec2v1.DetachNetworkInterfaceResponse{Return: new(true)}), nil
 		}
 		return nil, noAttachment(req.GetAttachmentId())
 	})

@@ -71,7 +71,7 @@ func (s *server) RunInstances(ctx context.Context, req *ec2v1.RunInstancesReques
 			warnings = append(warnings,
 				"userData: an instance has no virtual machine, so nothing runs it; `postern vpc exec INSTANCE` runs programs there")
 		}
-		return service.Decided(l.done(), response, warnings...), nil
+		return service.NewDecision(l.done(), response, warnings...), nil
 	}))
 }
 
@@ -81,7 +81,7 @@ func newLauncher(cfg service.Config, v *state.View, c service.Caller, given *ec2
 	if err != nil {
 		return nil, err
 	}
-	l := &launcher{req: req, reservation: cfg.EC2ID("r")}
+	l := &launcher{req: req, reservation: cfg.NewEC2ID("r")}
 	if l.image, err = findImage(v, c, req.GetImageId()); err != nil {
 		return nil, err
 	}
@@ -265,10 +265,10 @@ func (l *launcher) newInstance(index int32) *statev1.Instance {
 	req := l.req
 	instanceType := cmp.Or(req.GetInstanceType(), defaultInstanceType)
 	instance := &ec2v1.Instance{
-		InstanceId:         new(l.cfg.EC2ID("i")),
+		InstanceId:         new(l.cfg.NewEC2ID("i")),
 		VpcId:              new(l.id()),
 		AmiLaunchIndex:     &index,
-		LaunchTime:         new(service.Timestamp(l.cfg.Now())),
+		LaunchTime:         new(service.FormatTimestamp(l.cfg.Now())),
 		ClientToken:        req.ClientToken,
 		Tags:               l.tags[ec2kind.Instance.Name],
 		InstanceType:       &instanceType,
@@ -317,7 +317,7 @@ func (l *launcher) newInstance(index int32) *statev1.Instance {
 		CpuCredits:            req.GetCreditSpecification().GetCpuCredits(),
 	}
 	if l.profile != nil {
-		stored.ProfileAssociationId = l.cfg.EC2ID("iip-assoc")
+		stored.ProfileAssociationId = l.cfg.NewEC2ID("iip-assoc")
 	}
 	return stored
 }

@@ -50,7 +50,7 @@ func profileAssociation(i *statev1.Instance, state string) *ec2v1.IamInstancePro
 func (w *instanceWrite) setProfile(
 	i *statev1.Instance, spec *ec2v1.IamInstanceProfileSpecification,
 ) (_ *ec2v1.IamInstanceProfileAssociation, err error) {
-	i.ProfileAssociationId = w.cfg.EC2ID("iip-assoc")
+	i.ProfileAssociationId = w.cfg.NewEC2ID("iip-assoc")
 	i.Instance.IamInstanceProfile, err = findProfile(w.view, w.caller, spec)
 	return profileAssociation(i, "associating"), err
 }

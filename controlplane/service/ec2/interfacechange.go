@@ -36,7 +36,7 @@ func (s *server) CreateNetworkInterface(
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(w.done(), &ec2v1.CreateNetworkInterfaceResponse{
+		return service.NewDecision(w.done(), &ec2v1.CreateNetworkInterfaceResponse{
 			NetworkInterface: proto.CloneOf(eni),
 			ClientToken:      req.ClientToken,
 		}), nil
@@ -217,7 +217,7 @@ func editInterface[Q, A proto.Message](
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(w.done(), answer), nil
+		return service.NewDecision(w.done(), answer), nil
 	})
 }
 

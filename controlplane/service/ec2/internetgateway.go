@@ -46,9 +46,9 @@ func (s *server) CreateInternetGateway(
 	return create(ctx, s, req, ec2kind.InternetGateway, func(
 		_ *state.View, c service.Caller, tags []*ec2v1.Tag,
 	) (*service.Decision[*ec2v1.CreateInternetGatewayResponse], error) {
-		g := &ec2v1.InternetGateway{InternetGatewayId: new(s.cfg.EC2ID("igw")), OwnerId: new(c.Account), Tags: tags}
+		g := &ec2v1.InternetGateway{InternetGatewayId: new(s.cfg.NewEC2ID("igw")), OwnerId: new(c.Account), Tags: tags}
 		txn := added(c, ec2kind.InternetGateway, g.GetInternetGatewayId(), g)
-		return service.Decided(txn, &ec2v1.CreateInternetGatewayResponse{InternetGateway: proto.CloneOf(g)}), nil
+		return service.NewDecision(txn, &ec2v1.CreateInternetGatewayResponse{InternetGateway: proto.CloneOf(g)}), nil
 	})
 }
 
@@ -77,7 +77,7 @@ func (s *server) AttachInternetGateway(
 			return nil, invalidValue("Network %s already has an internet gateway attached", w.id())
 		}
 		w.guarded(r).GetInternetGateway().Attachments = attachment(w.id())
-		return service.Decided(w.done(), &ec2v1.AttachInternetGatewayResponse{Return: new(true)}), nil
+		return service.NewDecision(w.done(), &ec2v1.AttachInternetGatewayResponse{Return: new(true)}), nil
 	})
 }
 
@@ -101,7 +101,7 @@ func (s *server) DetachInternetGateway(
 			}
 		}
 		w.guarded(r).GetInternetGateway().Attachments = nil
-		return service.Decided(w.done(), &ec2v1.DetachInternetGatewayResponse{Return: new(true)}), nil
+		return service.NewDecision(w.done(), &ec2v1.DetachInternetGatewayResponse{Return: new(true)}), nil
 	})
 }
 
@@ -116,7 +116,7 @@ func (s *server) DeleteInternetGateway(
 		if attachedTo(r.GetInternetGateway()) != "" {
 			return nil, dependencyViolation("The internetGateway '%s' has dependencies and cannot be deleted.", req.GetInternetGatewayId())
 		}
-		return service.Decided(service.Removed(r), &ec2v1.DeleteInternetGatewayResponse{Return: new(true)}), nil
+		return service.NewDecision(service.DeleteTxn(r), &ec2v1.DeleteInternetGatewayResponse{Return: new(true)}), nil
 	})
 }
 
@@ -146,10 +146,10 @@ func (s *server) CreateEgressOnlyInternetGateway(
 			return nil, err
 		}
 		g := &ec2v1.InternetGateway{
-			InternetGatewayId: new(s.cfg.EC2ID("eigw")), OwnerId: new(c.Account), Tags: tags, Attachments: attachment(w.id()),
+			InternetGatewayId: new(s.cfg.NewEC2ID("eigw")), OwnerId: new(c.Account), Tags: tags, Attachments: attachment(w.id()),
 		}
 		w.put(c.Key(statev1.Type_TYPE_INTERNET_GATEWAY, g.GetInternetGatewayId()), g)
-		return service.Decided(w.done(), &ec2v1.CreateEgressOnlyInternetGatewayResponse{
+		return service.NewDecision(w.done(), &ec2v1.CreateEgressOnlyInternetGatewayResponse{
 			EgressOnlyInternetGateway: egressOnly(g),
 			ClientToken:               req.ClientToken,
 		}), nil
@@ -172,7 +172,7 @@ func (s *server) DeleteEgressOnlyInternetGateway(
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(service.Removed(r), &ec2v1.DeleteEgressOnlyInternetGatewayResponse{ReturnCode: new(true)}), nil
+		return service.NewDecision(service.DeleteTxn(r), &ec2v1.DeleteEgressOnlyInternetGatewayResponse{ReturnCode: new(true)}), nil
 	})
 }
 

@@ -117,8 +117,8 @@ func (s *server) addKeyPair(v *state.View, c service.Caller, info *ec2v1.KeyPair
 	case keyPairNamed(v, c, name) != nil:
 		return nil, apierr.New(apierr.KindExists, "InvalidKeyPair.Duplicate", "The keypair already exists")
 	}
-	info.KeyPairId = new(s.cfg.EC2ID("key"))
-	info.CreateTime = new(service.Timestamp(s.cfg.Now()))
+	info.KeyPairId = new(s.cfg.NewEC2ID("key"))
+	info.CreateTime = new(service.FormatTimestamp(s.cfg.Now()))
 	info.Tags = tags
 	txn := added(c, ec2kind.KeyPair, info.GetKeyPairId(), info)
 	claimName(txn, c, ec2kind.KeyPair, name)
@@ -137,7 +137,7 @@ func (s *server) CreateKeyPair(ctx context.Context, req *ec2v1.CreateKeyPairRequ
 		v *state.View, c service.Caller, tags []*ec2v1.Tag,
 	) (*service.Decision[*ec2v1.CreateKeyPairResponse], error) {
 		txn, err := s.addKeyPair(v, c, info, tags)
-		return service.Decided(txn, &ec2v1.CreateKeyPairResponse{
+		return service.NewDecision(txn, &ec2v1.CreateKeyPairResponse{
 			KeyPairId:      info.KeyPairId,
 			KeyName:        info.KeyName,
 			KeyFingerprint: info.KeyFingerprint,
@@ -160,7 +160,7 @@ func (s *server) ImportKeyPair(ctx context.Context, req *ec2v1.ImportKeyPairRequ
 		v *state.View, c service.Caller, tags []*ec2v1.Tag,
 	) (*service.Decision[*ec2v1.ImportKeyPairResponse], error) {
 		txn, err := s.addKeyPair(v, c, info, tags)
-		return service.Decided(txn, &ec2v1.ImportKeyPairResponse{
+		return service.NewDecision(txn, &ec2v1.ImportKeyPairResponse{
 			KeyPairId:      info.KeyPairId,
 			KeyName:        info.KeyName,
 			KeyFingerprint: info.KeyFingerprint,
@@ -178,12 +178,12 @@ func (s *server) DeleteKeyPair(ctx context.Context, req *ec2v1.DeleteKeyPairRequ
 		response := &ec2v1.DeleteKeyPairResponse{Return: new(true)}
 		r := cmp.Or(v.Get(c.Key(statev1.Type_TYPE_KEY_PAIR, req.GetKeyPairId())), keyPairNamed(v, c, req.GetKeyName()))
 		if r == nil {
-			return service.Decided(nil, response), nil
+			return service.NewDecision(nil, response), nil
 		}
 		response.KeyPairId = r.GetKeyPair().KeyPairId
-		txn := service.Removed(r)
+		txn := service.DeleteTxn(r)
 		releaseName(txn, c, ec2kind.KeyPair, r.GetKeyPair().GetKeyName())
-		return service.Decided(txn, response), nil
+		return service.NewDecision(txn, response), nil
 	})
 }
 

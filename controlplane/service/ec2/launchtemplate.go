@@ -34,7 +34,7 @@ func (s *server) addVersion(c service.Caller, t *statev1.LaunchTemplate, descrip
 		LaunchTemplateName: t.Template.LaunchTemplateName,
 		VersionNumber:      t.Template.LatestVersionNumber,
 		VersionDescription: description,
-		CreateTime:         new(service.Timestamp(s.cfg.Now())),
+		CreateTime:         new(service.FormatTimestamp(s.cfg.Now())),
 		CreatedBy:          new(c.ARN),
 		LaunchTemplateData: data,
 	})
@@ -68,11 +68,11 @@ func (s *server) CreateLaunchTemplate(
 			return nil, apierr.New(apierr.KindExists, "InvalidLaunchTemplateName.AlreadyExistsException",
 				"Launch template name already in use.")
 		}
-		id := s.cfg.EC2ID("lt")
+		id := s.cfg.NewEC2ID("lt")
 		t := &statev1.LaunchTemplate{Template: &ec2v1.LaunchTemplate{
 			LaunchTemplateId:     &id,
 			LaunchTemplateName:   &name,
-			CreateTime:           new(service.Timestamp(s.cfg.Now())),
+			CreateTime:           new(service.FormatTimestamp(s.cfg.Now())),
 			CreatedBy:            new(c.ARN),
 			DefaultVersionNumber: new(int64(1)),
 			Tags:                 tags,
@@ -82,7 +82,7 @@ func (s *server) CreateLaunchTemplate(
 		}
 		txn := added(c, ec2kind.LaunchTemplate, id, t)
 		claimName(txn, c, ec2kind.LaunchTemplate, name)
-		return service.Decided(txn, &ec2v1.CreateLaunchTemplateResponse{LaunchTemplate: t.Template}), nil
+		return service.NewDecision(txn, &ec2v1.CreateLaunchTemplateResponse{LaunchTemplate: t.Template}), nil
 	})
 }
 
@@ -103,7 +103,7 @@ func editTemplate[A proto.Message](
 		}
 		t := proto.CloneOf(r.GetLaunchTemplate())
 		response, err := edit(c, t)
-		return service.Decided(service.Replaced(r, t), response), err
+		return service.NewDecision(service.ReplaceTxn(r, t), response), err
 	}))
 }
 
@@ -149,9 +149,9 @@ func (s *server) DeleteLaunchTemplate(
 			return nil, err
 		}
 		template := r.GetLaunchTemplate().GetTemplate()
-		txn := service.Removed(r)
+		txn := service.DeleteTxn(r)
 		releaseName(txn, c, ec2kind.LaunchTemplate, template.GetLaunchTemplateName())
-		return service.Decided(txn, &ec2v1.DeleteLaunchTemplateResponse{LaunchTemplate: template}), nil
+		return service.NewDecision(txn, &ec2v1.DeleteLaunchTemplateResponse{LaunchTemplate: template}), nil
 	})
 }
 

@@ -45,7 +45,7 @@ func claimLoopback(v *state.View, txn *statev1.Txn, cidr netip.Prefix) (uint32, 
 			"The maximum number of VPCs has been reached: this machine has addresses (127.1.0.0/16 to 127.254.0.0/16) for 254 VPCs in all accounts and regions. Delete one, or run `postern server` with --addresses=as-is.")
 	}
 	key := loopbackClaim(octet)
-	txn.Guards = append(txn.Guards, service.Absent(key))
+	txn.Guards = append(txn.Guards, service.GuardAbsent(key))
 	txn.Puts = append(txn.Puts, state.NewRecord(key, &statev1.Token{Operation: "loopback"}))
 	return octet, nil
 }
@@ -87,7 +87,7 @@ func claimAddress(v *state.View, txn *statev1.Txn, address netip.Addr) {
 		return
 	}
 	key := addressClaim(address)
-	txn.Guards = append(txn.Guards, service.Absent(key))
+	txn.Guards = append(txn.Guards, service.GuardAbsent(key))
 	txn.Puts = append(txn.Puts, state.NewRecord(key, &statev1.Token{Operation: "address"}))
 }
 

@@ -87,7 +87,7 @@ func (w *vpcWrite) makePublic(eni *ec2v1.NetworkInterface, allocation string) er
 	if address.AssociationId != nil {
 		return apierr.New(apierr.KindInvalid, "ResourceInUse", "The allocation ID '%s' is already associated", allocation)
 	}
-	address.AssociationId = new(w.cfg.EC2ID("eipassoc"))
+	address.AssociationId = new(w.cfg.NewEC2ID("eipassoc"))
 	address.NetworkInterfaceId = eni.NetworkInterfaceId
 	address.PrivateIpAddress = eni.PrivateIpAddress
 	eni.Association = &ec2v1.NetworkInterfaceAssociation{

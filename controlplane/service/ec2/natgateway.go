@@ -52,7 +52,7 @@ func (s *server) CreateNatGateway(ctx context.Context, req *ec2v1.CreateNatGatew
 			return nil, err
 		}
 		nat := &ec2v1.NatGateway{
-			NatGatewayId: new(s.cfg.EC2ID("nat")), VpcId: new(w.id()), SubnetId: req.SubnetId, Tags: tags, State: new("available"),
+			NatGatewayId: new(s.cfg.NewEC2ID("nat")), VpcId: new(w.id()), SubnetId: req.SubnetId, Tags: tags, State: new("available"),
 			ConnectivityType: new("public"), CreateTime: new(s.cfg.Now().UTC().Format(time.RFC3339)),
 		}
 		if !public {
@@ -65,7 +65,7 @@ func (s *server) CreateNatGateway(ctx context.Context, req *ec2v1.CreateNatGatew
 		answer.NatGateway = showNATGateway(nat)
 		answer.ClientToken = req.ClientToken
 		answer.NatGateway.State = new("pending")
-		return service.Decided(w.done(), answer), nil
+		return service.NewDecision(w.done(), answer), nil
 	})
 }
 
@@ -124,7 +124,7 @@ func (s *server) DeleteNatGateway(ctx context.Context, req *ec2v1.DeleteNatGatew
 				unmap(w.guarded(elastic).GetAddress())
 			}
 		}
-		return service.Decided(w.done(), &ec2v1.DeleteNatGatewayResponse{NatGatewayId: req.NatGatewayId}), nil
+		return service.NewDecision(w.done(), &ec2v1.DeleteNatGatewayResponse{NatGatewayId: req.NatGatewayId}), nil
 	})
 }
 

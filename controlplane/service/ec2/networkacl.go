@@ -74,10 +74,10 @@ func (s *server) CreateNetworkAcl(ctx context.Context, req *ec2v1.CreateNetworkA
 		if err != nil {
 			return nil, err
 		}
-		acl := reach.NewNetworkACL(w.vpc, s.cfg.EC2ID("acl"))
+		acl := reach.NewNetworkACL(w.vpc, s.cfg.NewEC2ID("acl"))
 		acl.Tags = tags
 		w.put(w.child(statev1.Type_TYPE_NETWORK_ACL, acl.GetNetworkAclId()), acl)
-		return service.Decided(w.done(), &ec2v1.CreateNetworkAclResponse{NetworkAcl: acl, ClientToken: req.ClientToken}), nil
+		return service.NewDecision(w.done(), &ec2v1.CreateNetworkAclResponse{NetworkAcl: acl, ClientToken: req.ClientToken}), nil
 	})
 }
 
@@ -95,7 +95,7 @@ func (s *server) DeleteNetworkAcl(ctx context.Context, req *ec2v1.DeleteNetworkA
 			return nil, dependencyViolation("The networkAcl '%s' has dependencies and cannot be deleted.", id)
 		}
 		w.drop(w.child(statev1.Type_TYPE_NETWORK_ACL, id).Proto())
-		return service.Decided(w.done(), &ec2v1.DeleteNetworkAclResponse{Return: new(true)}), nil
+		return service.NewDecision(w.done(), &ec2v1.DeleteNetworkAclResponse{Return: new(true)}), nil
 	})
 }
 
@@ -128,13 +128,13 @@ func (s *server) ReplaceNetworkAclAssociation(
 			return nil, invalidValue("network acl %s and subnet %s belong to different networks", to.GetNetworkAclId(), subnet)
 		}
 		w.leaveACL(subnet)
-		answer.NewAssociationId = new(s.cfg.EC2ID("aclassoc"))
+		answer.NewAssociationId = new(s.cfg.NewEC2ID("aclassoc"))
 		to.Associations = append(to.Associations, &ec2v1.NetworkAclAssociation{
 			NetworkAclAssociationId: answer.NewAssociationId,
 			NetworkAclId:            to.NetworkAclId,
 			SubnetId:                new(subnet),
 		})
-		return service.Decided(w.done(), answer), nil
+		return service.NewDecision(w.done(), answer), nil
 	})
 }
 

@@ -144,7 +144,7 @@ func editEntries[Q, A proto.Message](
 			return nil, err
 		}
 		sortEntries(acl)
-		return service.Decided(w.done(), answer), nil
+		return service.NewDecision(w.done(), answer), nil
 	})
 }
 

@@ -96,7 +96,7 @@ func (w *vpcWrite) newInterface(
 	if err != nil {
 		return nil, err
 	}
-	id := w.cfg.EC2ID("eni")
+	id := w.cfg.NewEC2ID("eni")
 	name := privateName(w.key.Region, address)
 	mac := sha256.Sum256([]byte(id))
 	return &ec2v1.NetworkInterface{

@@ -79,11 +79,11 @@ func (s *server) CreateVpcPeeringConnection(
 			}
 		}
 		p := &ec2v1.VpcPeeringConnection{
-			VpcPeeringConnectionId: new(s.cfg.EC2ID("pcx")),
+			VpcPeeringConnectionId: new(s.cfg.NewEC2ID("pcx")),
 			RequesterVpcInfo:       peeringSide(w.key, w.vpc.GetVpc()),
 			AccepterVpcInfo:        &ec2v1.VpcPeeringConnectionVpcInfo{VpcId: &far.ID, OwnerId: &far.Account, Region: &far.Region},
 			Status:                 peeringStatus(peeringPending, "Pending Acceptance by "+far.Account),
-			ExpirationTime:         new(service.Timestamp(s.cfg.Now().Add(acceptWithin))),
+			ExpirationTime:         new(service.FormatTimestamp(s.cfg.Now().Add(acceptWithin))),
 		}
 		there := v.Get(far)
 		switch {
@@ -106,7 +106,7 @@ func (s *server) CreateVpcPeeringConnection(
 		answer.VpcPeeringConnection = proto.CloneOf(p)
 		answer.VpcPeeringConnection.Status = peeringStatus("initiating-request",
 			"Initiating Request to "+p.GetAccepterVpcInfo().GetOwnerId())
-		return service.Decided(w.done(), answer), nil
+		return service.NewDecision(w.done(), answer), nil
 	})
 }
 
@@ -126,7 +126,7 @@ func (s *server) current(p *ec2v1.VpcPeeringConnection) *ec2v1.VpcPeeringConnect
 }
 
 func expired(cfg service.Config, p *ec2v1.VpcPeeringConnection) bool {
-	return p.GetStatus().GetCode() == peeringPending && p.GetExpirationTime() < service.Timestamp(cfg.Now())
+	return p.GetStatus().GetCode() == peeringPending && p.GetExpirationTime() < service.FormatTimestamp(cfg.Now())
 }
 
 // owns reports whether the caller owns the given side of a connection.
@@ -151,7 +151,7 @@ func (s *server) editPeering(
 	}
 	txn = &statev1.Txn{}
 	for r := range v.FindPrefix(statev1.Type_TYPE_VPC_PEERING_CONNECTION, "", id) {
-		txn.Guards = append(txn.Guards, service.Guard(r))
+		txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 		p, err := edit(proto.CloneOf(s.current(r.GetVpcPeeringConnection())))
 		if err != nil {
 			return nil, nil, err
@@ -198,7 +198,7 @@ func (s *server) AcceptVpcPeeringConnection(
 ) (*ec2v1.AcceptVpcPeeringConnectionResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.AcceptVpcPeeringConnectionResponse], error) {
 		txn, p, err := s.respond(v, c, req.GetVpcPeeringConnectionId(), peeringActive, "Active")
-		return service.Decided(txn, &ec2v1.AcceptVpcPeeringConnectionResponse{VpcPeeringConnection: p}), err
+		return service.NewDecision(txn, &ec2v1.AcceptVpcPeeringConnectionResponse{VpcPeeringConnection: p}), err
 	})
 }
 
@@ -207,7 +207,7 @@ func (s *server) RejectVpcPeeringConnection(
 ) (*ec2v1.RejectVpcPeeringConnectionResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.RejectVpcPeeringConnectionResponse], error) {
 		txn, _, err := s.respond(v, c, req.GetVpcPeeringConnectionId(), peeringRejected, "Inactive")
-		return service.Decided(txn, &ec2v1.RejectVpcPeeringConnectionResponse{Return: new(true)}), err
+		return service.NewDecision(txn, &ec2v1.RejectVpcPeeringConnectionResponse{Return: new(true)}), err
 	})
 }
 
@@ -226,7 +226,7 @@ func (s *server) DeleteVpcPeeringConnection(
 			}
 			return nil, nil
 		})
-		return service.Decided(txn, &ec2v1.DeleteVpcPeeringConnectionResponse{Return: new(true)}), err
+		return service.NewDecision(txn, &ec2v1.DeleteVpcPeeringConnectionResponse{Return: new(true)}), err
 	})
 }
 
@@ -273,7 +273,7 @@ func (s *server) ModifyVpcPeeringConnectionOptions(
 		if given[1] != nil {
 			answer.AccepterPeeringConnectionOptions = p.GetAccepterVpcInfo().GetPeeringOptions()
 		}
-		return service.Decided(txn, answer, gaps.In(p)...), nil
+		return service.NewDecision(txn, answer, gaps.WarningsFor(p)...), nil
 	})
 }
 
@@ -316,7 +316,7 @@ func (w *vpcWrite) dropPeerings() error {
 				w.id(), p.GetVpcPeeringConnectionId())
 		}
 		for r := range w.view.FindPrefix(statev1.Type_TYPE_VPC_PEERING_CONNECTION, "", p.GetVpcPeeringConnectionId()) {
-			w.txn.Guards = append(w.txn.Guards, service.Guard(r))
+			w.txn.Guards = append(w.txn.Guards, service.GuardUnchanged(r))
 			w.drop(r.GetKey())
 		}
 	}

@@ -72,7 +72,7 @@ func (s *server) CreateManagedPrefixList(
 			return nil, invalidValue("Value (%s) for parameter addressFamily is invalid. Valid values are IPv4 and IPv6.", family)
 		}
 		answer := &ec2v1.CreateManagedPrefixListResponse{}
-		id := s.cfg.EC2ID("pl")
+		id := s.cfg.NewEC2ID("pl")
 		l := &statev1.PrefixList{List: &ec2v1.ManagedPrefixList{
 			PrefixListId:   new(id),
 			PrefixListName: req.PrefixListName,
@@ -90,7 +90,7 @@ func (s *server) CreateManagedPrefixList(
 		answer.PrefixList = proto.CloneOf(l.GetList())
 		answer.PrefixList.State = new("create-in-progress")
 		txn := added(c, ec2kind.PrefixList, id, l)
-		return service.Decided(txn, answer), nil
+		return service.NewDecision(txn, answer), nil
 	})
 }
 
@@ -201,8 +201,8 @@ func (s *server) ModifyManagedPrefixList(
 		l.List.State = new("modify-complete")
 		answer.PrefixList = proto.CloneOf(l.GetList())
 		answer.PrefixList.State = new("modify-in-progress")
-		txn := &statev1.Txn{Guards: []*statev1.Guard{service.Guard(r)}, Puts: []*statev1.Record{after}}
-		return service.Decided(txn, answer), nil
+		txn := &statev1.Txn{Guards: []*statev1.Guard{service.GuardUnchanged(r)}, Puts: []*statev1.Record{after}}
+		return service.NewDecision(txn, answer), nil
 	})
 }
 
@@ -235,7 +235,7 @@ func (s *server) DeleteManagedPrefixList(
 		}
 		answer.PrefixList = proto.CloneOf(r.GetPrefixList().GetList())
 		answer.PrefixList.State = new("delete-in-progress")
-		return service.Decided(service.Removed(r), answer), nil
+		return service.NewDecision(service.DeleteTxn(r), answer), nil
 	})
 }
 
@@ -245,7 +245,7 @@ func (w *vpcWrite) usePrefixLists(rules []*ec2v1.SecurityGroupRule) {
 	for _, rule := range rules {
 		key := w.sibling(statev1.Type_TYPE_PREFIX_LIST, rule.GetPrefixListId())
 		if w.view.Get(key) != nil {
-			w.txn.Guards = append(w.txn.Guards, service.Guard(w.open(key)))
+			w.txn.Guards = append(w.txn.Guards, service.GuardUnchanged(w.open(key)))
 		}
 	}
 }

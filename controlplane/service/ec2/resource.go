@@ -37,7 +37,7 @@ func findChild(v *state.View, c service.Caller, k *ec2kind.Kind, id string) (*st
 
 // added returns the Txn that creates a resource which is not stored inside a VPC.
 func added(c service.Caller, k *ec2kind.Kind, id string, value proto.Message) *statev1.Txn {
-	return service.Added(c.Key(k.Record, id), value)
+	return service.CreateTxn(c.Key(k.Record, id), value)
 }
 
 // nameClaim returns the key of the record that reserves the name of a resource whose own record is stored under
@@ -48,7 +48,7 @@ func nameClaim(c service.Caller, k *ec2kind.Kind, name string) state.Key {
 
 // claimName reserves a name in txn, so that two concurrent requests cannot both create a resource with it.
 func claimName(txn *statev1.Txn, c service.Caller, k *ec2kind.Kind, name string) {
-	proto.Merge(txn, service.Added(nameClaim(c, k, name), &statev1.Token{Operation: k.Name}))
+	proto.Merge(txn, service.CreateTxn(nameClaim(c, k, name), &statev1.Token{Operation: k.Name}))
 }
 
 // releaseName ends the reservation of a name in txn.

@@ -187,7 +187,7 @@ func (w *vpcWrite) aim(r *ec2v1.Route, table string, req targetRequest) error {
 	case req.GetTransitGatewayId() != "", ec2kind.Of(gateway) == ec2kind.TransitGateway:
 		r.TransitGatewayId = &id
 		if reach.FindGateway(w.view, w.key.Region, id).AttachmentOf(w.id()).GetState() != reach.AttachmentAvailable {
-			return service.Explained(ec2kind.TransitGateway.Missing(id),
+			return service.ErrorWithWarnings(ec2kind.TransitGateway.Missing(id),
 				"a route to a transit gateway needs an available attachment of "+w.id()+": create and accept the attachment first")
 		}
 	case gateway != "":
@@ -260,7 +260,7 @@ func editRoutes[Q interface {
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(w.done(), answer), nil
+		return service.NewDecision(w.done(), answer), nil
 	})
 }
 

@@ -28,12 +28,12 @@ func (s *server) CreateRouteTable(ctx context.Context, req *ec2v1.CreateRouteTab
 		if err != nil {
 			return nil, err
 		}
-		table := reach.NewRouteTable(w.vpc, s.cfg.EC2ID("rtb"))
+		table := reach.NewRouteTable(w.vpc, s.cfg.NewEC2ID("rtb"))
 		table.Tags = tags
 		w.put(w.child(statev1.Type_TYPE_ROUTE_TABLE, table.GetRouteTableId()), table)
 		answer.RouteTable, answer.ClientToken = proto.CloneOf(table), req.ClientToken
 		reach.Complete(v, v.Get(w.key), answer.RouteTable)
-		return service.Decided(w.done(), answer), nil
+		return service.NewDecision(w.done(), answer), nil
 	})
 }
 
@@ -89,7 +89,7 @@ func (s *server) DeleteRouteTable(ctx context.Context, req *ec2v1.DeleteRouteTab
 				e.RouteTableIds = slices.DeleteFunc(e.RouteTableIds, func(t string) bool { return t == id })
 			}
 		}
-		return service.Decided(w.done(), &ec2v1.DeleteRouteTableResponse{Return: new(true)}), nil
+		return service.NewDecision(w.done(), &ec2v1.DeleteRouteTableResponse{Return: new(true)}), nil
 	})
 }
 
@@ -165,7 +165,7 @@ func (s *server) AssociateRouteTable(
 		case (req.GetSubnetId() == "") == (req.GetGatewayId() == ""):
 			return nil, invalidCombination("The request must contain exactly one of subnetId and gatewayId")
 		}
-		id := s.cfg.EC2ID("rtbassoc")
+		id := s.cfg.NewEC2ID("rtbassoc")
 		w, table, err := openTable(s.cfg, v, c, req.GetRouteTableId())
 		if err != nil {
 			return nil, err
@@ -198,7 +198,7 @@ func (s *server) AssociateRouteTable(
 			SubnetId:                req.SubnetId,
 			GatewayId:               req.GatewayId,
 		})
-		return service.Decided(w.done(), &ec2v1.AssociateRouteTableResponse{
+		return service.NewDecision(w.done(), &ec2v1.AssociateRouteTableResponse{
 			AssociationId: &id, AssociationState: &ec2v1.AssociationState{State: new("associated")},
 		}), nil
 	})
@@ -220,7 +220,7 @@ func (s *server) DisassociateRouteTable(
 			return nil, err
 		}
 		dropAssociation(table, a.GetRouteTableAssociationId())
-		return service.Decided(w.done(), &ec2v1.DisassociateRouteTableResponse{Return: new(true)}), nil
+		return service.NewDecision(w.done(), &ec2v1.DisassociateRouteTableResponse{Return: new(true)}), nil
 	})
 }
 
@@ -258,11 +258,11 @@ func (s *server) ReplaceRouteTableAssociation(
 			w.vpc.MainRouteTableId = table.GetRouteTableId()
 		} else {
 			dropAssociation(before, a.GetRouteTableAssociationId())
-			id = s.cfg.EC2ID("rtbassoc")
+			id = s.cfg.NewEC2ID("rtbassoc")
 			a.RouteTableAssociationId, a.RouteTableId = new(id), table.RouteTableId
 			table.Associations = append(table.Associations, a)
 		}
-		return service.Decided(w.done(), &ec2v1.ReplaceRouteTableAssociationResponse{
+		return service.NewDecision(w.done(), &ec2v1.ReplaceRouteTableAssociationResponse{
 			NewAssociationId: &id, AssociationState: &ec2v1.AssociationState{State: new("associated")},
 		}), nil
 	})

@@ -118,14 +118,14 @@ func (s *server) CreateSecurityGroup(
 			return nil, apierr.New(apierr.KindConflict, "InvalidGroup.Duplicate",
 				"The security group '%s' already exists for VPC '%s'", req.GetGroupName(), vpc)
 		}
-		group := newGroup(s.cfg, c, s.cfg.EC2ID("sg"), vpc, req.GetGroupName(), req.GetGroupDescription())
+		group := newGroup(s.cfg, c, s.cfg.NewEC2ID("sg"), vpc, req.GetGroupName(), req.GetGroupDescription())
 		group.Group.Tags = tags
 		made := group.Group
 		answer.GroupId = made.GroupId
 		answer.Tags = made.Tags
 		answer.SecurityGroupArn = made.SecurityGroupArn
 		w.put(w.child(statev1.Type_TYPE_SECURITY_GROUP, made.GetGroupId()), group)
-		return service.Decided(w.done(), answer), nil
+		return service.NewDecision(w.done(), answer), nil
 	})
 }
 
@@ -158,7 +158,7 @@ func (s *server) DeleteSecurityGroup(
 				w.drop(eni.GetKey())
 			}
 		}
-		return service.Decided(w.done(), &ec2v1.DeleteSecurityGroupResponse{Return: new(true)}), nil
+		return service.NewDecision(w.done(), &ec2v1.DeleteSecurityGroupResponse{Return: new(true)}), nil
 	})
 }
 

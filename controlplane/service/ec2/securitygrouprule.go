@@ -44,14 +44,14 @@ func (r ruleSpec) fromGroup(owner, group string) ruleSpec {
 // checkDirection rejects an outbound rule of a group in vpc that refers to a group behind a transit gateway.
 func (r ruleSpec) checkDirection(vpc string, egress bool) error {
 	if egress && r.groupVPC != "" && r.groupVPC != vpc && r.peering == "" {
-		return service.Explained(ec2kind.SecurityGroup.Missing(r.group),
+		return service.ErrorWithWarnings(ec2kind.SecurityGroup.Missing(r.group),
 			"only inbound rules can refer to a security group behind a transit gateway")
 	}
 	return nil
 }
 
 func newRule(cfg service.Config, group *statev1.SecurityGroup, egress bool, spec ruleSpec) *ec2v1.SecurityGroupRule {
-	return ruleWith(cfg.EC2ID("sgr"), group, egress, spec)
+	return ruleWith(cfg.NewEC2ID("sgr"), group, egress, spec)
 }
 
 func ruleWith(id string, group *statev1.SecurityGroup, egress bool, spec ruleSpec) *ec2v1.SecurityGroupRule {
@@ -222,7 +222,7 @@ func checkRuleCount(v *state.View, c service.Caller, group *statev1.SecurityGrou
 
 // ruleGaps returns warnings about the parts of new or changed rules that Postern does not enforce.
 func ruleGaps(rules []*ec2v1.SecurityGroupRule) []string {
-	found := gaps.Find()
+	found := gaps.NewSearch()
 	for _, rule := range rules {
 		found.Add("", rule)
 	}
@@ -304,7 +304,7 @@ func (s *server) AuthorizeSecurityGroupIngress(
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &ec2v1.AuthorizeSecurityGroupIngressResponse{
+		return service.NewDecision(txn, &ec2v1.AuthorizeSecurityGroupIngressResponse{
 			Return:             new(true),
 			SecurityGroupRules: rules,
 		}, ruleGaps(rules)...), nil
@@ -326,7 +326,7 @@ func (s *server) AuthorizeSecurityGroupEgress(
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &ec2v1.AuthorizeSecurityGroupEgressResponse{
+		return service.NewDecision(txn, &ec2v1.AuthorizeSecurityGroupEgressResponse{
 			Return:             new(true),
 			SecurityGroupRules: rules,
 		}, ruleGaps(rules)...), nil
@@ -346,7 +346,7 @@ func (s *server) RevokeSecurityGroupIngress(
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &ec2v1.RevokeSecurityGroupIngressResponse{Return: new(true), UnknownIpPermissions: unknown}), nil
+		return service.NewDecision(txn, &ec2v1.RevokeSecurityGroupIngressResponse{Return: new(true), UnknownIpPermissions: unknown}), nil
 	})
 }
 
@@ -363,7 +363,7 @@ func (s *server) RevokeSecurityGroupEgress(
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &ec2v1.RevokeSecurityGroupEgressResponse{
+		return service.NewDecision(txn, &ec2v1.RevokeSecurityGroupEgressResponse{
 			Return:               new(true),
 			UnknownIpPermissions: unknown,
 		}), nil

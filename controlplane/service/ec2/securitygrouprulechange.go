@@ -83,7 +83,7 @@ func (s *server) ModifySecurityGroupRules(
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &ec2v1.ModifySecurityGroupRulesResponse{Return: new(true)}, warnings...), nil
+		return service.NewDecision(txn, &ec2v1.ModifySecurityGroupRulesResponse{Return: new(true)}, warnings...), nil
 	})
 }
 
@@ -172,7 +172,7 @@ func (s *server) UpdateSecurityGroupRuleDescriptionsIngress(
 	) (*service.Decision[*ec2v1.UpdateSecurityGroupRuleDescriptionsIngressResponse], error) {
 		rules := ruleRequest{groupID: req.GetGroupId(), groupName: req.GetGroupName(), perms: req.GetIpPermissions()}
 		txn, err := s.describeRules(v, c, rules, req.GetSecurityGroupRuleDescriptions())
-		return service.Decided(txn, &ec2v1.UpdateSecurityGroupRuleDescriptionsIngressResponse{Return: new(true)}), err
+		return service.NewDecision(txn, &ec2v1.UpdateSecurityGroupRuleDescriptionsIngressResponse{Return: new(true)}), err
 	})
 }
 
@@ -184,6 +184,6 @@ func (s *server) UpdateSecurityGroupRuleDescriptionsEgress(
 	) (*service.Decision[*ec2v1.UpdateSecurityGroupRuleDescriptionsEgressResponse], error) {
 		rules := ruleRequest{egress: true, groupID: req.GetGroupId(), groupName: req.GetGroupName(), perms: req.GetIpPermissions()}
 		txn, err := s.describeRules(v, c, rules, req.GetSecurityGroupRuleDescriptions())
-		return service.Decided(txn, &ec2v1.UpdateSecurityGroupRuleDescriptionsEgressResponse{Return: new(true)}), err
+		return service.NewDecision(txn, &ec2v1.UpdateSecurityGroupRuleDescriptionsEgressResponse{Return: new(true)}), err
 	})
 }

@@ -61,7 +61,7 @@ func (s *server) CreateSubnet(ctx context.Context, req *ec2v1.CreateSubnetReques
 			made.Ipv6CidrBlockAssociations = []*ec2v1.Ipv6CidrBlockAssociation{six}
 		}
 		w.put(w.child(statev1.Type_TYPE_SUBNET, made.GetSubnetId()), made)
-		return service.Decided(w.done(), &ec2v1.CreateSubnetResponse{Subnet: made}), nil
+		return service.NewDecision(w.done(), &ec2v1.CreateSubnetResponse{Subnet: made}), nil
 	})
 }
 
@@ -126,7 +126,7 @@ func subnetZone(region, name, id string, inZone map[string]int) (zone, error) {
 
 // newSubnet returns a subnet, which is IPv6-only if it has no IPv4 range.
 func newSubnet(cfg service.Config, c service.Caller, vpc string, cidr netip.Prefix, z zone) *ec2v1.Subnet {
-	id := cfg.EC2ID("subnet")
+	id := cfg.NewEC2ID("subnet")
 	made := &ec2v1.Subnet{
 		SubnetId:                    new(id),
 		VpcId:                       new(vpc),
@@ -223,7 +223,7 @@ func (s *server) ModifySubnetAttribute(
 			return nil, invalidValue("Invalid value for parameter. The subnet '%s' does not have an IPv6 CIDR block.", req.GetSubnetId())
 		}
 		edit(after)
-		return service.Decided(w.done(), &ec2v1.ModifySubnetAttributeResponse{Return: new(true)}, gaps.In(after)...), nil
+		return service.NewDecision(w.done(), &ec2v1.ModifySubnetAttributeResponse{Return: new(true)}, gaps.WarningsFor(after)...), nil
 	})
 }
 
@@ -288,6 +288,6 @@ func (s *server) DeleteSubnet(ctx context.Context, req *ec2v1.DeleteSubnetReques
 			w.drop(eni.GetKey())
 		}
 		w.leaveACL(req.GetSubnetId())
-		return service.Decided(w.done(), &ec2v1.DeleteSubnetResponse{Return: new(true)}), nil
+		return service.NewDecision(w.done(), &ec2v1.DeleteSubnetResponse{Return: new(true)}), nil
 	})
 }

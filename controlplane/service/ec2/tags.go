@@ -54,7 +54,7 @@ func setTags(tags, more []*ec2v1.Tag) ([]*ec2v1.Tag, error) {
 			return nil, invalidValue("Tag key exceeds the maximum length of %d characters", maxTagKey)
 		case utf8.RuneCountInString(t.GetValue()) > maxTagValue:
 			return nil, invalidValue("Tag value exceeds the maximum length of %d characters", maxTagValue)
-		case service.ReservedTag(t.GetKey()):
+		case service.IsReservedTag(t.GetKey()):
 			return nil, invalidValue("Tag keys starting with 'aws:' are reserved for internal use")
 		}
 		// Store a tag without a value with the empty string as its value.
@@ -95,7 +95,7 @@ func (s *server) CreateTags(ctx context.Context, req *ec2v1.CreateTagsRequest) (
 		txn, err := s.retag(v, c, req.GetResourceIds(), func(tags []*ec2v1.Tag) ([]*ec2v1.Tag, error) {
 			return setTags(tags, req.GetTags())
 		})
-		return service.Decided(txn, &ec2v1.CreateTagsResponse{Return: new(true)}), err
+		return service.NewDecision(txn, &ec2v1.CreateTagsResponse{Return: new(true)}), err
 	})
 }
 
@@ -104,7 +104,7 @@ func (s *server) DeleteTags(ctx context.Context, req *ec2v1.DeleteTagsRequest) (
 		txn, err := s.retag(v, c, req.GetResourceIds(), func(tags []*ec2v1.Tag) ([]*ec2v1.Tag, error) {
 			return unsetTags(tags, req.GetTags()), nil
 		})
-		return service.Decided(txn, &ec2v1.DeleteTagsResponse{Return: new(true)}), err
+		return service.NewDecision(txn, &ec2v1.DeleteTagsResponse{Return: new(true)}), err
 	})
 }
 
@@ -167,7 +167,7 @@ func storedOutside(v *state.View, c service.Caller, key state.Key) (*statev1.Rec
 		return storedDHCPOptions(v, c, key)
 	}
 	r := v.Get(key)
-	return proto.CloneOf(r), service.Guard(r)
+	return proto.CloneOf(r), service.GuardUnchanged(r)
 }
 
 // taggedThing is a resource with its tags, its record's key and its VPC. vpc is empty if the resource is

@@ -190,7 +190,7 @@ func (s *server) CreateTransitGatewayVpcAttachment(
 		}
 		g := reach.FindGateway(v, c.Region, id)
 		if g.Record == nil || !mayAttachTo(v, c, g.Record) {
-			return nil, service.Explained(ec2kind.TransitGateway.Missing(id),
+			return nil, service.ErrorWithWarnings(ec2kind.TransitGateway.Missing(id),
 				"the gateway of another account must be shared through RAM, and an invitation to the share must be accepted")
 		}
 		vpc, err := openVPC(s.cfg, v, c, req.GetVpcId())
@@ -203,12 +203,12 @@ func (s *server) CreateTransitGatewayVpcAttachment(
 		}
 		w := &attachmentWrite{gatewayWrite: newGatewayWrite(s.cfg, g), vpc: vpc, caller: c}
 		w.attachment = &ec2v1.TransitGatewayVpcAttachment{
-			TransitGatewayAttachmentId: new(s.cfg.EC2ID("tgw-attach")),
+			TransitGatewayAttachmentId: new(s.cfg.NewEC2ID("tgw-attach")),
 			TransitGatewayId:           &id,
 			VpcId:                      req.VpcId,
 			VpcOwnerId:                 new(c.Account),
 			State:                      new(reach.AttachmentPending),
-			CreationTime:               new(service.Timestamp(s.cfg.Now())),
+			CreationTime:               new(service.FormatTimestamp(s.cfg.Now())),
 			Tags:                       tags,
 			Options: &ec2v1.TransitGatewayVpcAttachmentOptions{
 				ApplianceModeSupport:            new(disable),
@@ -226,7 +226,7 @@ func (s *server) CreateTransitGatewayVpcAttachment(
 			w.activate()
 			response.TransitGatewayVpcAttachment = w.shown("pending")
 		}
-		return service.Decided(w.save(), response), nil
+		return service.NewDecision(w.save(), response), nil
 	})
 }
 
@@ -255,7 +255,7 @@ func (s *server) AcceptTransitGatewayVpcAttachment(
 			return nil, err
 		}
 		w.activate()
-		return service.Decided(w.save(), &response{TransitGatewayVpcAttachment: w.shown("pending")}), nil
+		return service.NewDecision(w.save(), &response{TransitGatewayVpcAttachment: w.shown("pending")}), nil
 	})
 }
 
@@ -272,7 +272,7 @@ func (s *server) RejectTransitGatewayVpcAttachment(
 			return nil, err
 		}
 		w.attachment.State = new(reach.AttachmentRejected)
-		return service.Decided(w.save(), &response{TransitGatewayVpcAttachment: w.shown("rejecting")}), nil
+		return service.NewDecision(w.save(), &response{TransitGatewayVpcAttachment: w.shown("rejecting")}), nil
 	})
 }
 
@@ -297,7 +297,7 @@ func (s *server) ModifyTransitGatewayVpcAttachment(
 		if err := cmp.Or(w.setOptions(req.GetOptions()), w.placeIn(subnets)); err != nil {
 			return nil, err
 		}
-		return service.Decided(w.save(), &response{TransitGatewayVpcAttachment: w.shown("modifying")}), nil
+		return service.NewDecision(w.save(), &response{TransitGatewayVpcAttachment: w.shown("modifying")}), nil
 	})
 }
 
@@ -324,7 +324,7 @@ func (s *server) DeleteTransitGatewayVpcAttachment(
 			t.Propagations = edited(t.Propagations, nil, []string{w.id()})
 		}
 		w.attachment.State = new(reach.AttachmentDeleted)
-		return service.Decided(w.save(), &response{TransitGatewayVpcAttachment: deleted}), nil
+		return service.NewDecision(w.save(), &response{TransitGatewayVpcAttachment: deleted}), nil
 	})
 }
 

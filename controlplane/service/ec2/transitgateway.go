@@ -43,7 +43,7 @@ func newGatewayWrite(cfg service.Config, g reach.Gateway) *gatewayWrite {
 		Gateway: g,
 		cfg:     cfg,
 		gateway: proto.CloneOf(g.Record.GetTransitGateway()),
-		txn:     &statev1.Txn{Guards: []*statev1.Guard{service.Guard(g.Record)}},
+		txn:     &statev1.Txn{Guards: []*statev1.Guard{service.GuardUnchanged(g.Record)}},
 	}
 }
 
@@ -83,10 +83,10 @@ func (w *gatewayWrite) table(id string) *statev1.TransitGatewayRouteTable {
 // newTable adds an empty route table to the gateway.
 func (w *gatewayWrite) newTable(tags []*ec2v1.Tag) *ec2v1.TransitGatewayRouteTable {
 	table := &ec2v1.TransitGatewayRouteTable{
-		TransitGatewayRouteTableId: new(w.cfg.EC2ID("tgw-rtb")),
+		TransitGatewayRouteTableId: new(w.cfg.NewEC2ID("tgw-rtb")),
 		TransitGatewayId:           w.gateway.TransitGatewayId,
 		State:                      new("available"),
-		CreationTime:               new(service.Timestamp(w.cfg.Now())),
+		CreationTime:               new(service.FormatTimestamp(w.cfg.Now())),
 		Tags:                       tags,
 	}
 	w.tables = append(w.tables, &statev1.TransitGatewayRouteTable{Table: table})
@@ -200,7 +200,7 @@ func (s *server) CreateTransitGateway(
 	return create(ctx, s, req, ec2kind.TransitGateway, func(
 		v *state.View, c service.Caller, tags []*ec2v1.Tag,
 	) (*service.Decision[*ec2v1.CreateTransitGatewayResponse], error) {
-		id := s.cfg.EC2ID("tgw")
+		id := s.cfg.NewEC2ID("tgw")
 		g := reach.FindGateway(v, c.Region, id)
 		g.Record = state.NewRecord(c.Key(statev1.Type_TYPE_TRANSIT_GATEWAY, id), &ec2v1.TransitGateway{
 			TransitGatewayId:  &id,
@@ -208,7 +208,7 @@ func (s *server) CreateTransitGateway(
 			State:             new("available"),
 			OwnerId:           new(c.Account),
 			Description:       req.Description,
-			CreationTime:      new(service.Timestamp(s.cfg.Now())),
+			CreationTime:      new(service.FormatTimestamp(s.cfg.Now())),
 			Tags:              tags,
 			Options: &ec2v1.TransitGatewayOptions{
 				AmazonSideAsn:                   new(int64(defaultGatewayASN)),
@@ -241,7 +241,7 @@ func (s *server) CreateTransitGateway(
 		}
 		response := &ec2v1.CreateTransitGatewayResponse{TransitGateway: proto.CloneOf(w.gateway)}
 		response.TransitGateway.State = new("pending")
-		return service.Decided(w.done(), response), nil
+		return service.NewDecision(w.done(), response), nil
 	})
 }
 
@@ -257,7 +257,7 @@ func (s *server) ModifyTransitGateway(
 		if err := w.configure(cmp.Or(req.GetOptions(), &ec2v1.ModifyTransitGatewayOptions{})); err != nil {
 			return nil, err
 		}
-		return service.Decided(w.done(), &ec2v1.ModifyTransitGatewayResponse{TransitGateway: w.gateway}), nil
+		return service.NewDecision(w.done(), &ec2v1.ModifyTransitGatewayResponse{TransitGateway: w.gateway}), nil
 	})
 }
 
@@ -279,7 +279,7 @@ func (s *server) DeleteTransitGateway(
 		if attachments := w.Attachments(); len(attachments) > 0 {
 			return nil, incorrectState("%s has non-deleted VPC Attachments: %s.", id, attachments[0].GetTransitGatewayAttachmentId())
 		}
-		txn := service.Removed(w.Record)
+		txn := service.DeleteTxn(w.Record)
 		for _, t := range w.Tables() {
 			table := shownTable(w.gateway, t)
 			if !table.GetDefaultAssociationRouteTable() && !table.GetDefaultPropagationRouteTable() {
@@ -293,7 +293,7 @@ func (s *server) DeleteTransitGateway(
 			txn.Deletes = append(txn.Deletes, ended.GetKey())
 		}
 		w.gateway.State = new("deleting")
-		return service.Decided(txn, &ec2v1.DeleteTransitGatewayResponse{TransitGateway: w.gateway}), nil
+		return service.NewDecision(txn, &ec2v1.DeleteTransitGatewayResponse{TransitGateway: w.gateway}), nil
 	})
 }
 

@@ -54,7 +54,7 @@ func editTransitTable[A proto.Message](
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(w.done(), response), nil
+		return service.NewDecision(w.done(), response), nil
 	})
 }
 
@@ -89,7 +89,7 @@ func (s *server) CreateTransitGatewayRouteTable(
 		}
 		table := shownTable(w.gateway, &statev1.TransitGatewayRouteTable{Table: w.newTable(tags)})
 		table.State = new("pending")
-		return service.Decided(w.done(), &response{TransitGatewayRouteTable: table}), nil
+		return service.NewDecision(w.done(), &response{TransitGatewayRouteTable: table}), nil
 	})
 }
 

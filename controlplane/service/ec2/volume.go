@@ -30,7 +30,7 @@ func (w *vpcWrite) addVolumes(instance *ec2v1.Instance, from *ec2v1.Image, given
 	for _, m := range mappings {
 		ebs := m.GetEbs()
 		volume := &ec2v1.Volume{
-			VolumeId:           new(w.cfg.EC2ID("vol")),
+			VolumeId:           new(w.cfg.NewEC2ID("vol")),
 			AvailabilityZone:   instance.GetPlacement().AvailabilityZone,
 			CreateTime:         instance.LaunchTime,
 			State:              new("in-use"),
@@ -71,7 +71,7 @@ func (w *vpcWrite) addVolumes(instance *ec2v1.Instance, from *ec2v1.Image, given
 func (w *vpcWrite) dropVolumes(instance *ec2v1.Instance) {
 	for _, m := range instance.GetBlockDeviceMappings() {
 		r := w.view.Get(w.sibling(statev1.Type_TYPE_VOLUME, m.GetEbs().GetVolumeId()))
-		w.txn.Guards = append(w.txn.Guards, service.Guard(r))
+		w.txn.Guards = append(w.txn.Guards, service.GuardUnchanged(r))
 		w.drop(r.GetKey())
 	}
 	instance.BlockDeviceMappings = nil

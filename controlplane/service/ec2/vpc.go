@@ -75,7 +75,7 @@ func (s *server) CreateVpc(ctx context.Context, req *ec2v1.CreateVpcRequest) (*e
 		}
 		answer.Vpc = proto.CloneOf(vpc.Vpc)
 		answer.Vpc.State = new("pending")
-		return service.Decided(txn, answer, gaps.In(answer.GetVpc())...), nil
+		return service.NewDecision(txn, answer, gaps.WarningsFor(answer.GetVpc())...), nil
 	})
 }
 
@@ -87,7 +87,7 @@ func newVPC(cfg service.Config, v *state.View, c service.Caller, txn *statev1.Tx
 	if err != nil {
 		return nil, err
 	}
-	id := cfg.EC2ID("vpc")
+	id := cfg.NewEC2ID("vpc")
 	vpc := &statev1.Vpc{
 		Vpc: &ec2v1.Vpc{
 			VpcId:           new(id),
@@ -98,21 +98,21 @@ func newVPC(cfg service.Config, v *state.View, c service.Caller, txn *statev1.Tx
 			InstanceTenancy: new("default"),
 			IsDefault:       new(false),
 			CidrBlockAssociations: []*ec2v1.VpcCidrBlockAssociation{{
-				AssociationId:  new(cfg.EC2ID("vpc-cidr-assoc")),
+				AssociationId:  new(cfg.NewEC2ID("vpc-cidr-assoc")),
 				CidrBlock:      new(cidr.String()),
 				CidrBlockState: associated(),
 			}},
 		},
 		EnableDnsSupport:       true,
 		LoopbackOctet:          octet,
-		MainRouteTableId:       cfg.EC2ID("rtb"),
-		DefaultNetworkAclId:    cfg.EC2ID("acl"),
-		DefaultSecurityGroupId: cfg.EC2ID("sg"),
+		MainRouteTableId:       cfg.NewEC2ID("rtb"),
+		DefaultNetworkAclId:    cfg.NewEC2ID("acl"),
+		DefaultSecurityGroupId: cfg.NewEC2ID("sg"),
 	}
 	key := c.Key(statev1.Type_TYPE_VPC, id)
 	group := newGroup(cfg, c, vpc.GetDefaultSecurityGroupId(), id, defaultGroupName, "default VPC security group")
 	group.Rules = append(group.Rules, newRule(cfg, group, false, allTraffic().fromGroup(c.Account, vpc.GetDefaultSecurityGroupId())))
-	txn.Guards = append(txn.Guards, service.Absent(key))
+	txn.Guards = append(txn.Guards, service.GuardAbsent(key))
 	txn.Puts = append(txn.Puts,
 		state.NewRecord(key, vpc),
 		state.NewRecord(c.Key(statev1.Type_TYPE_SECURITY_GROUP, id+"/"+vpc.GetDefaultSecurityGroupId()), group))
@@ -165,7 +165,7 @@ func (s *server) DeleteVpc(ctx context.Context, req *ec2v1.DeleteVpcRequest) (*e
 			return nil, err
 		}
 		releaseLoopback(w.txn, w.vpc.GetLoopbackOctet())
-		return service.Decided(w.txn, &ec2v1.DeleteVpcResponse{Return: new(true)}), nil
+		return service.NewDecision(w.txn, &ec2v1.DeleteVpcResponse{Return: new(true)}), nil
 	})
 }
 
@@ -226,7 +226,7 @@ func (s *server) ModifyVpcAttribute(ctx context.Context, req *ec2v1.ModifyVpcAtt
 		default:
 			w.vpc.EnableNetworkAddressUsageMetrics = req.EnableNetworkAddressUsageMetrics.GetValue()
 		}
-		return service.Decided(w.done(), &ec2v1.ModifyVpcAttributeResponse{Return: new(true)}, gaps.In(after)...), nil
+		return service.NewDecision(w.done(), &ec2v1.ModifyVpcAttributeResponse{Return: new(true)}, gaps.WarningsFor(after)...), nil
 	})
 }
 

@@ -84,9 +84,9 @@ func (s *server) CreateVpcEndpoint(ctx context.Context, req *ec2v1.CreateVpcEndp
 		e.Endpoint.Tags = tags
 		answer.VpcEndpoint = describeEndpoint(s.cfg, v, w.key, w.vpc, e)
 		answer.ClientToken = req.ClientToken
-		warnings = slices.Concat(warnings, gaps.In(answer.GetVpcEndpoint()), captureWarnings(v, w.key, e))
+		warnings = slices.Concat(warnings, gaps.WarningsFor(answer.GetVpcEndpoint()), captureWarnings(v, w.key, e))
 		warnings = append(warnings, w.unservedWarnings(nil, e)...)
-		return service.Decided(w.done(), answer, warnings...), nil
+		return service.NewDecision(w.done(), answer, warnings...), nil
 	})
 }
 
@@ -111,11 +111,11 @@ func (s *server) newEndpoint(w *vpcWrite, c service.Caller, req *ec2v1.CreateVpc
 		return nil, apierr.New(apierr.KindLimit, "VpcEndpointLimitExceeded", "The maximum number of VPC endpoints has been reached.")
 	}
 	settings := w.view.Settings()
-	profile, err := propagation.Resolve(settings.GetDnsProfile(), settings.GetCustomDnsProfile())
+	profile, err := propagation.ResolveProfile(settings.GetDnsProfile(), settings.GetCustomDnsProfile())
 	if err != nil {
 		return nil, err
 	}
-	id := s.cfg.EC2ID("vpce")
+	id := s.cfg.NewEC2ID("vpce")
 	e := &statev1.VpcEndpoint{
 		Endpoint: &ec2v1.VpcEndpoint{
 			VpcEndpointId:     new(id),
@@ -126,15 +126,15 @@ func (s *server) newEndpoint(w *vpcWrite, c service.Caller, req *ec2v1.CreateVpc
 			DnsOptions:        &ec2v1.DnsOptions{DnsRecordIpType: new("ipv4")},
 			PrivateDnsEnabled: new(false),
 			RequesterManaged:  new(false),
-			CreationTimestamp: new(service.Timestamp(s.cfg.Now())),
+			CreationTimestamp: new(service.FormatTimestamp(s.cfg.Now())),
 			OwnerId:           new(c.Account),
 		},
-		DnsSuffix:   s.cfg.Alphanumeric(8),
-		AvailableAt: dnschange.Now(s.cfg, w.view).Add(profile.Pending(settings.GetDnsSeed(), id)).UnixNano(),
+		DnsSuffix:   s.cfg.RandomAlphanumeric(8),
+		AvailableAt: dnschange.Now(s.cfg, w.view).Add(profile.EndpointPendingDuration(settings.GetDnsSeed(), id)).UnixNano(),
 		Policy:      req.GetPolicyDocument(),
 	}
 	key := w.sibling(statev1.Type_TYPE_VPC_ENDPOINT, id)
-	w.txn.Guards = append(w.txn.Guards, service.Absent(key))
+	w.txn.Guards = append(w.txn.Guards, service.GuardAbsent(key))
 	w.put(key, e)
 	edit := endpointEdit{w: w, e: e}
 	if kind == typeGateway {
@@ -406,7 +406,7 @@ func (d *endpointEdit) late(there time.Time) {
 		zone := eni.GetAvailabilityZone()
 		d.e.Late = slices.DeleteFunc(d.e.Late, func(l *statev1.LateInterface) bool { return l.GetAvailabilityZone() == zone })
 		by, faults := propagation.InterfaceDelay(dnschange.Faults(d.w.view), now, d.w.key.Region, zone)
-		d.w.cfg.CountHits(faults)
+		d.w.cfg.CountFaultHits(faults)
 		if by > 0 {
 			d.e.Late = append(d.e.Late, &statev1.LateInterface{AvailabilityZone: zone, AcceptsAt: there.Add(by).UnixNano()})
 		}

@@ -52,7 +52,7 @@ func (s *server) ModifyVpcEndpoint(ctx context.Context, req *ec2v1.ModifyVpcEndp
 			warnings = append(warnings, captureWarnings(v, key, w.open(key).GetVpcEndpoint())...)
 		}
 		warnings = append(warnings, w.unservedWarnings(r.GetVpcEndpoint(), w.open(key).GetVpcEndpoint())...)
-		return service.Decided(w.done(), &ec2v1.ModifyVpcEndpointResponse{Return: new(true)}, warnings...), nil
+		return service.NewDecision(w.done(), &ec2v1.ModifyVpcEndpointResponse{Return: new(true)}, warnings...), nil
 	})
 }
 
@@ -61,7 +61,7 @@ func (s *server) modifyEndpoint(w *vpcWrite, key state.Key, before *statev1.VpcE
 	// Fail the write if the endpoint's record has changed. Associating an API with the endpoint rewrites
 	// that record but not the VPC's, so checking the VPC's record is not enough. See
 	// dnschange.TouchEndpoints.
-	w.txn.Guards = append(w.txn.Guards, service.Guard(opened))
+	w.txn.Guards = append(w.txn.Guards, service.GuardUnchanged(opened))
 	e := opened.GetVpcEndpoint()
 	edit := endpointEdit{w: w, e: e}
 	switch {
@@ -96,11 +96,11 @@ func (s *server) modifyEndpoint(w *vpcWrite, key state.Key, before *statev1.VpcE
 	}
 	if len(edit.added)+len(edit.removed) > 0 || e.GetEndpoint().GetPrivateDnsEnabled() != before.GetEndpoint().GetPrivateDnsEnabled() {
 		settings := w.view.Settings()
-		profile, err := propagation.Resolve(settings.GetDnsProfile(), settings.GetCustomDnsProfile())
+		profile, err := propagation.ResolveProfile(settings.GetDnsProfile(), settings.GetCustomDnsProfile())
 		if err != nil {
 			return err
 		}
-		e.SettledAt = dnschange.Now(s.cfg, w.view).Add(profile.Pending(settings.GetDnsSeed(), key.ID)).UnixNano()
+		e.SettledAt = dnschange.Now(s.cfg, w.view).Add(profile.EndpointPendingDuration(settings.GetDnsSeed(), key.ID)).UnixNano()
 	}
 	there := dnschange.Now(s.cfg, w.view)
 	if at := time.Unix(0, e.GetAvailableAt()); at.After(there) {
@@ -188,12 +188,12 @@ func (s *server) DeleteVpcEndpoints(ctx context.Context, req *ec2v1.DeleteVpcEnd
 		}
 	}
 	if last > 0 {
-		service.SetVersion(ctx, last)
+		service.SetVersionHeader(ctx, last)
 		return answer, nil
 	}
 	// Every response carries a header with the state version, which a commit normally sets. Nothing was
-	// committed here, so call service.View to set the header.
-	_, err := service.View(ctx, s.cfg)
+	// committed here, so call service.ReadView to set the header.
+	_, err := service.ReadView(ctx, s.cfg)
 	return answer, err
 }
 
@@ -213,14 +213,14 @@ func (s *server) deleteEndpoint(v *state.View, c service.Caller, id string) (*st
 		return nil, err
 	}
 	settings := v.Settings()
-	profile, err := propagation.Resolve(settings.GetDnsProfile(), settings.GetCustomDnsProfile())
+	profile, err := propagation.ResolveProfile(settings.GetDnsProfile(), settings.GetCustomDnsProfile())
 	if err != nil {
 		return nil, err
 	}
 	// Fail the write if the endpoint's record has changed. Associating an API with the endpoint rewrites
 	// that record but not the VPC's, so checking the VPC's record is not enough. See
 	// dnschange.TouchEndpoints.
-	w.txn.Guards = append(w.txn.Guards, service.Guard(r))
+	w.txn.Guards = append(w.txn.Guards, service.GuardUnchanged(r))
 	key := state.KeyOf(r.GetKey())
 	enis := dnschange.EndpointAddresses{Before: dnschange.AddressesOf(v, key, before)}
 	after := proto.CloneOf(before)
@@ -228,7 +228,7 @@ func (s *server) deleteEndpoint(v *state.View, c service.Caller, id string) (*st
 	for _, eni := range before.GetEndpoint().GetNetworkInterfaceIds() {
 		edit.drop(eni)
 	}
-	wait := profile.Deleting(settings.GetDnsSeed(), id)
+	wait := profile.EndpointDeletingDuration(settings.GetDnsSeed(), id)
 	after.DeletedAt = dnschange.Now(s.cfg, v).Add(wait).UnixNano()
 	if wait == 0 {
 		w.drop(r.GetKey())

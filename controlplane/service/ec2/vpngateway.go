@@ -38,11 +38,11 @@ func (s *server) CreateVpnGateway(ctx context.Context, req *ec2v1.CreateVpnGatew
 			return nil, err
 		}
 		g := &ec2v1.VpnGateway{
-			VpnGatewayId: new(s.cfg.EC2ID("vgw")), State: new("available"), Type: new(vpnType), Tags: tags,
+			VpnGatewayId: new(s.cfg.NewEC2ID("vgw")), State: new("available"), Type: new(vpnType), Tags: tags,
 			AmazonSideAsn: new(cmp.Or(req.GetAmazonSideAsn(), 64512)), AvailabilityZone: req.AvailabilityZone,
 		}
 		txn := added(c, ec2kind.VPNGateway, g.GetVpnGatewayId(), g)
-		return service.Decided(txn, &ec2v1.CreateVpnGatewayResponse{VpnGateway: proto.CloneOf(g)}), nil
+		return service.NewDecision(txn, &ec2v1.CreateVpnGatewayResponse{VpnGateway: proto.CloneOf(g)}), nil
 	})
 }
 
@@ -56,7 +56,7 @@ func (s *server) AttachVpnGateway(ctx context.Context, req *ec2v1.AttachVpnGatew
 		switch other := reach.VPNGateway(v, w.key); {
 		case other == req.GetVpnGatewayId():
 			// The gateway is already attached.
-			return service.Decided(w.txn, answer), nil
+			return service.NewDecision(w.txn, answer), nil
 		case other != "":
 			return nil, apierr.New(apierr.KindLimit, "VpnGatewayAttachmentLimitExceeded",
 				"The network %s has the VPN gateway %s attached already.", w.id(), other)
@@ -66,7 +66,7 @@ func (s *server) AttachVpnGateway(ctx context.Context, req *ec2v1.AttachVpnGatew
 				req.GetVpnGatewayId(), r.GetVpnGateway().GetVpcAttachments()[0].GetVpcId())
 		}
 		w.guarded(r).GetVpnGateway().VpcAttachments = []*ec2v1.VpcAttachment{{VpcId: new(w.id()), State: new("attached")}}
-		return service.Decided(w.done(), answer), nil
+		return service.NewDecision(w.done(), answer), nil
 	})
 }
 
@@ -87,7 +87,7 @@ func (s *server) DetachVpnGateway(ctx context.Context, req *ec2v1.DetachVpnGatew
 				stopPropagation(w.routeTable(t.GetRouteTableId()), req.GetVpnGatewayId())
 			}
 		}
-		return service.Decided(w.done(), &ec2v1.DetachVpnGatewayResponse{Return: new(true)}), nil
+		return service.NewDecision(w.done(), &ec2v1.DetachVpnGatewayResponse{Return: new(true)}), nil
 	})
 }
 
@@ -101,7 +101,7 @@ func (s *server) DeleteVpnGateway(ctx context.Context, req *ec2v1.DeleteVpnGatew
 			return nil, apierr.New(apierr.KindConflict, "IncorrectState",
 				"The vpnGateway '%s' is in use: detach it from its VPC first.", req.GetVpnGatewayId())
 		}
-		return service.Decided(service.Removed(r), &ec2v1.DeleteVpnGatewayResponse{Return: new(true)}), nil
+		return service.NewDecision(service.DeleteTxn(r), &ec2v1.DeleteVpnGatewayResponse{Return: new(true)}), nil
 	})
 }
 
@@ -149,7 +149,7 @@ func (s *server) EnableVgwRoutePropagation(
 		if !propagates(t, gateway) {
 			t.PropagatingVgws = append(t.PropagatingVgws, &ec2v1.PropagatingVgw{GatewayId: &gateway})
 		}
-		return service.Decided(w.done(), &ec2v1.EnableVgwRoutePropagationResponse{Return: new(true)}), nil
+		return service.NewDecision(w.done(), &ec2v1.EnableVgwRoutePropagationResponse{Return: new(true)}), nil
 	})
 }
 
@@ -165,7 +165,7 @@ func (s *server) DisableVgwRoutePropagation(
 			return nil, idRouteGateway.Missing(req.GetGatewayId())
 		}
 		stopPropagation(t, req.GetGatewayId())
-		return service.Decided(w.done(), &ec2v1.DisableVgwRoutePropagationResponse{Return: new(true)}), nil
+		return service.NewDecision(w.done(), &ec2v1.DisableVgwRoutePropagationResponse{Return: new(true)}), nil
 	})
 }
 
@@ -184,7 +184,7 @@ func (s *server) CreateCustomerGateway(
 		}
 		asn := cmp.Or(req.GetBgpAsnExtended(), int64(req.GetBgpAsn()), 65000)
 		g := &ec2v1.CustomerGateway{
-			CustomerGatewayId: new(s.cfg.EC2ID("cgw")), State: new("available"), Type: new(vpnType), Tags: tags,
+			CustomerGatewayId: new(s.cfg.NewEC2ID("cgw")), State: new("available"), Type: new(vpnType), Tags: tags,
 			BgpAsn: new(strconv.FormatInt(asn, 10)), CertificateArn: req.CertificateArn, DeviceName: req.DeviceName,
 		}
 		if req.BgpAsnExtended != nil {
@@ -194,7 +194,7 @@ func (s *server) CreateCustomerGateway(
 			g.IpAddress = &ip
 		}
 		txn := added(c, ec2kind.CustomerGateway, g.GetCustomerGatewayId(), g)
-		return service.Decided(txn, &ec2v1.CreateCustomerGatewayResponse{CustomerGateway: proto.CloneOf(g)}), nil
+		return service.NewDecision(txn, &ec2v1.CreateCustomerGatewayResponse{CustomerGateway: proto.CloneOf(g)}), nil
 	})
 }
 
@@ -206,7 +206,7 @@ func (s *server) DeleteCustomerGateway(
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(service.Removed(r), &ec2v1.DeleteCustomerGatewayResponse{Return: new(true)}), nil
+		return service.NewDecision(service.DeleteTxn(r), &ec2v1.DeleteCustomerGatewayResponse{Return: new(true)}), nil
 	})
 }
 

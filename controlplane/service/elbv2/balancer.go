@@ -80,7 +80,7 @@ func (s *server) CreateLoadBalancer(
 		if err := w.claimSlot(b); err != nil {
 			return nil, err
 		}
-		w.include(service.Added(key, b))
+		w.include(service.CreateTxn(key, b))
 		w.publishName(nil, b)
 		answer := proto.CloneOf(m)
 		answer.State.Code = new("provisioning")
@@ -112,7 +112,7 @@ func (w *write) newBalancer(req *elbv2v1.CreateLoadBalancerRequest) (*statev1.Lo
 	host := name + "-" + id
 	if !network {
 		resource = "app/" + name + "/" + id
-		host = name + "-" + w.cfg.Pick("123456789", 10)
+		host = name + "-" + w.cfg.RandomString("123456789", 10)
 		if scheme == balancing.Internal {
 			host = "internal-" + host
 		}
@@ -122,7 +122,7 @@ func (w *write) newBalancer(req *elbv2v1.CreateLoadBalancerRequest) (*statev1.Lo
 		LoadBalancerName:      &name,
 		DnsName:               new(host + "." + loadbalancer.Domain(w.caller.Region, network)),
 		CanonicalHostedZoneId: new(dnschange.BalancerZone(w.caller.Region, network)),
-		CreatedTime:           new(service.Timestamp(w.cfg.Now())),
+		CreatedTime:           new(service.FormatTimestamp(w.cfg.Now())),
 		Scheme:                &scheme,
 		Type:                  &kind,
 		State:                 &elbv2v1.LoadBalancerState{Code: new("active")},
@@ -207,7 +207,7 @@ func (s *server) DeleteLoadBalancer(
 		if err := w.checkNotTarget(b.GetListeners()...); err != nil {
 			return nil, err
 		}
-		w.include(service.Removed(r))
+		w.include(service.DeleteTxn(r))
 		w.releaseSlot(b)
 		w.publishName(b, nil)
 		return &elbv2v1.DeleteLoadBalancerResponse{}, w.place(proto.CloneOf(b), nil)

@@ -53,7 +53,7 @@ type scope struct {
 }
 
 func (s *server) read(ctx context.Context) (scope, error) {
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	return scope{v, service.CallerOf(ctx)}, err
 }
 
@@ -101,7 +101,7 @@ func (w *write) open(r *statev1.Record) *statev1.Record {
 		}
 	}
 	after := &statev1.Record{Key: r.GetKey(), Value: proto.CloneOf(r).GetValue()}
-	w.include(&statev1.Txn{Guards: []*statev1.Guard{service.Guard(r)}, Puts: []*statev1.Record{after}})
+	w.include(&statev1.Txn{Guards: []*statev1.Guard{service.GuardUnchanged(r)}, Puts: []*statev1.Record{after}})
 	return after
 }
 
@@ -113,7 +113,7 @@ func (w *write) include(txn *statev1.Txn) {
 }
 
 // newID returns the last part of a new ARN.
-func (w *write) newID() string { return w.cfg.Pick("0123456789abcdef", 16) }
+func (w *write) newID() string { return w.cfg.RandomString("0123456789abcdef", 16) }
 
 // refuse returns an error with the given code. The service reports all client errors with status 400.
 func refuse(code, format string, args ...any) error {

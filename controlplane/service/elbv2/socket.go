@@ -45,12 +45,12 @@ func (w *write) claimSlot(b *statev1.LoadBalancer) error {
 	}
 	// Choose at random, so that concurrent writes rarely conflict, and so that a client with outdated
 	// addresses rarely reaches the successor of a deleted balancer.
-	n, err := strconv.Atoi(w.cfg.Pick("0123456789", 6))
+	n, err := strconv.Atoi(w.cfg.RandomString("0123456789", 6))
 	if err != nil {
 		return err
 	}
 	b.Slot = free[n%len(free)]
-	w.include(service.Added(slotClaim(b.Slot), &statev1.Token{Operation: "balancer"}))
+	w.include(service.CreateTxn(slotClaim(b.Slot), &statev1.Token{Operation: "balancer"}))
 	return nil
 }
 

@@ -75,7 +75,7 @@ func (s *server) CreateTargetGroup(ctx context.Context, req *elbv2v1.CreateTarge
 					"A target group with the same name '%s' exists, but with different settings", req.GetName())
 			}
 		} else {
-			w.include(service.Added(key, &statev1.TargetGroup{Group: g, Tags: tags}))
+			w.include(service.CreateTxn(key, &statev1.TargetGroup{Group: g, Tags: tags}))
 		}
 		return &elbv2v1.CreateTargetGroupResponse{TargetGroups: []*elbv2v1.TargetGroup{g}}, nil
 	})
@@ -258,7 +258,7 @@ func (s *server) DeleteTargetGroup(ctx context.Context, req *elbv2v1.DeleteTarge
 			if balancing.UserOf(w.view, r) != nil {
 				return nil, refuse("ResourceInUse", "Target group '%s' is currently in use by a listener or a rule", req.GetTargetGroupArn())
 			}
-			w.include(service.Removed(r))
+			w.include(service.DeleteTxn(r))
 		}
 		return &elbv2v1.DeleteTargetGroupResponse{}, nil
 	})

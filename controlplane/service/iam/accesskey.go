@@ -28,7 +28,7 @@ func accessKeyRecord(k *statev1.AccessKey) *statev1.Record {
 // newAccessKey creates an access key and returns its secret. The record holds the secret only in encrypted
 // form, and no later call returns it.
 func newAccessKey(cfg service.Config, v *state.View, account, user string) (k *statev1.AccessKey, secret string, err error) {
-	k = &statev1.AccessKey{Id: "AKIA" + cfg.Pick(idAlphabet, 16), Account: account, User: user, CreatedAt: cfg.Now().Unix()}
+	k = &statev1.AccessKey{Id: "AKIA" + cfg.RandomString(idAlphabet, 16), Account: account, User: user, CreatedAt: cfg.Now().Unix()}
 	secret, k.Secret, err = newSecret(cfg, v, account, k.GetId())
 	return k, secret, err
 }
@@ -39,7 +39,7 @@ func newSecret(cfg service.Config, v *state.View, account, id string) (string, *
 	if err := identity.CheckKeyring(cfg.Keyring, v); err != nil {
 		return "", nil, err
 	}
-	secret := cfg.Pick(secretAlphabet, secretLength)
+	secret := cfg.RandomString(secretAlphabet, secretLength)
 	return secret, identity.Seal(cfg.Keyring, account, id, secret), nil
 }
 
@@ -72,7 +72,7 @@ func (s *server) keyOwner(v *state.View, c service.Caller, name *string) (*keyOw
 	if err != nil {
 		return nil, err
 	}
-	return &keyOwner{account: c.Account, user: e, guard: service.Guard(e.record)}, nil
+	return &keyOwner{account: c.Account, user: e, guard: service.GuardUnchanged(e.record)}, nil
 }
 
 func (o *keyOwner) ids() *[]string {
@@ -136,7 +136,7 @@ func (s *server) CreateAccessKey(ctx context.Context, req *iamv1.CreateAccessKey
 			CreateDate:      date(k.GetCreatedAt()),
 		}}
 		txn := &statev1.Txn{
-			Guards: []*statev1.Guard{owner.guard, service.Absent(identity.AccessKeyKey(k.GetId()))},
+			Guards: []*statev1.Guard{owner.guard, service.GuardAbsent(identity.AccessKeyKey(k.GetId()))},
 			Puts:   []*statev1.Record{owner.put(), accessKeyRecord(k)},
 		}
 		return service.NewDecision(txn, answer), nil
@@ -151,7 +151,7 @@ func keyStatus(k *statev1.AccessKey) string {
 }
 
 func (s *server) ListAccessKeys(ctx context.Context, req *iamv1.ListAccessKeysRequest) (*iamv1.ListAccessKeysResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -203,7 +203,7 @@ func (s *server) changeKey(
 		if err != nil {
 			return nil, err
 		}
-		txn := &statev1.Txn{Guards: []*statev1.Guard{owner.guard, service.Guard(r)}}
+		txn := &statev1.Txn{Guards: []*statev1.Guard{owner.guard, service.GuardUnchanged(r)}}
 		do(txn, owner, r)
 		txn.Puts = append(txn.Puts, owner.put())
 		return service.NewDecision(txn, &iamv1.EmptyResponse{}), nil

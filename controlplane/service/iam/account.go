@@ -28,7 +28,7 @@ func NewAccount(
 	if err != nil {
 		return nil, "", nil, err
 	}
-	txn = &statev1.Txn{Guards: []*statev1.Guard{unchanged, service.Absent(identity.AccessKeyKey(k.GetId()))}}
+	txn = &statev1.Txn{Guards: []*statev1.Guard{unchanged, service.GuardAbsent(identity.AccessKeyKey(k.GetId()))}}
 	if alias != "" {
 		if err := setAlias(v, txn, account, alias); err != nil {
 			return nil, "", nil, err
@@ -43,9 +43,9 @@ func NewAccount(
 // record changes. If there is no record yet, it returns a new record.
 func openAccount(cfg service.Config, v *state.View, account string) (*statev1.IamAccount, *statev1.Guard) {
 	if r := v.Get(identity.AccountKey(account)); r != nil {
-		return proto.CloneOf(r.GetIamAccount()), service.Guard(r)
+		return proto.CloneOf(r.GetIamAccount()), service.GuardUnchanged(r)
 	}
-	return &statev1.IamAccount{Id: account, CreatedAt: cfg.Now().Unix()}, service.Absent(identity.AccountKey(account))
+	return &statev1.IamAccount{Id: account, CreatedAt: cfg.Now().Unix()}, service.GuardAbsent(identity.AccountKey(account))
 }
 
 func accountRecord(a *statev1.IamAccount) *statev1.Record {

@@ -23,7 +23,7 @@ func setAlias(v *state.View, txn *statev1.Txn, a *statev1.IamAccount, alias stri
 		if v.Get(key) != nil {
 			return entityExists("The account alias %s already exists.", alias)
 		}
-		txn.Guards = append(txn.Guards, service.Absent(key))
+		txn.Guards = append(txn.Guards, service.GuardAbsent(key))
 		txn.Puts = append(txn.Puts, state.NewRecord(key, &statev1.AccountAlias{Account: a.GetId()}))
 	}
 	if a.GetAlias() != "" {
@@ -65,7 +65,7 @@ func (s *server) changeAlias(
 }
 
 func (s *server) ListAccountAliases(ctx context.Context, _ *iamv1.ListAccountAliasesRequest) (*iamv1.ListAccountAliasesResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}

@@ -47,7 +47,7 @@ func count(v *state.View, txn *statev1.Txn, account, arn string, do func(m *stat
 	}
 	own := proto.CloneOf(m)
 	do(own)
-	txn.Guards = append(txn.Guards, service.Guard(v.Get(key)))
+	txn.Guards = append(txn.Guards, service.GuardUnchanged(v.Get(key)))
 	txn.Puts = append(txn.Puts, state.NewRecord(key, own))
 	return nil
 }

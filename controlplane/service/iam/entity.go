@@ -157,7 +157,7 @@ func addition(v *state.View, r *statev1.Record, exists error, most int, quota st
 	case len(slices.Collect(v.List(key.Type, key.Account, "", ""))) >= most:
 		return nil, limitExceeded("Cannot exceed quota for %s: %d", quota, most)
 	}
-	return &statev1.Txn{Guards: []*statev1.Guard{service.Absent(key)}, Puts: []*statev1.Record{r}}, nil
+	return &statev1.Txn{Guards: []*statev1.Guard{service.GuardAbsent(key)}, Puts: []*statev1.Record{r}}, nil
 }
 
 func (e *entity) key() state.Key { return identity.NamedKey(e.kind.table, e.account, e.name()) }
@@ -201,7 +201,7 @@ func (e *entity) boundary() *iamv1.AttachedPermissionsBoundary {
 // read returns a user, role or group of the caller's account, and the View that it
 // is from.
 func (s *server) read(ctx context.Context, k *entityKind, name string) (*state.View, *entity, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -224,7 +224,7 @@ func (s *server) change(
 		if err != nil {
 			return nil, err
 		}
-		txn := &statev1.Txn{Guards: []*statev1.Guard{service.Guard(e.record)}}
+		txn := &statev1.Txn{Guards: []*statev1.Guard{service.GuardUnchanged(e.record)}}
 		if err := do(v, txn, e); err != nil {
 			return nil, err
 		}
@@ -255,7 +255,7 @@ func (s *server) move(
 			if v.Get(e.key()) != nil {
 				return k.exists(e.name())
 			}
-			txn.Guards = append(txn.Guards, service.Absent(e.key()))
+			txn.Guards = append(txn.Guards, service.GuardAbsent(e.key()))
 			txn.Deletes = append(txn.Deletes, old.Proto())
 		}
 		if e.name() != name {
@@ -287,7 +287,7 @@ func (s *server) remove(ctx context.Context, req proto.Message, k *entityKind, n
 		case len(p.GetInline()) > 0:
 			return nil, deleteConflict("Cannot delete entity, must delete policies first.")
 		}
-		txn := service.Removed(e.record)
+		txn := service.DeleteTxn(e.record)
 		if err := useBoundary(v, txn, e.account, e.permissions().GetBoundary(), ""); err != nil {
 			return nil, err
 		}

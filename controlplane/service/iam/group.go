@@ -56,7 +56,7 @@ func (s *server) GetGroup(ctx context.Context, req *iamv1.GetGroupRequest) (*iam
 }
 
 func (s *server) ListGroups(ctx context.Context, req *iamv1.ListGroupsRequest) (*iamv1.ListGroupsResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +95,7 @@ func (s *server) UpdateGroup(ctx context.Context, req *iamv1.UpdateGroupRequest)
 	return s.move(ctx, req, groups, req.GetGroupName(), req.NewGroupName, req.NewPath, func(v *state.View, txn *statev1.Txn, e *entity) {
 		for _, u := range members(v, e.account, req.GetGroupName()) {
 			u.user.Groups[slices.Index(u.user.Groups, req.GetGroupName())] = e.name()
-			txn.Guards = append(txn.Guards, service.Guard(u.record))
+			txn.Guards = append(txn.Guards, service.GuardUnchanged(u.record))
 			txn.Puts = append(txn.Puts, u.put())
 		}
 	})
@@ -120,7 +120,7 @@ func (s *server) AddUserToGroup(ctx context.Context, req *iamv1.AddUserToGroupRe
 			return limitExceeded("Cannot exceed quota for GroupsPerUser: %d", maxGroups)
 		}
 		u.user.Groups = append(u.user.Groups, e.name())
-		txn.Guards = append(txn.Guards, service.Guard(u.record))
+		txn.Guards = append(txn.Guards, service.GuardUnchanged(u.record))
 		txn.Puts = append(txn.Puts, u.put())
 		return nil
 	})

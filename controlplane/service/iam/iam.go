@@ -45,7 +45,9 @@ func holder(cfg service.Config, v *state.View, c service.Caller) *identity.Holde
 const idAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"
 
 // uniqueID returns an id such as AIDAJQABLZS4A3QDU576Q.
-func uniqueID(cfg service.Config, prefix string) string { return prefix + cfg.Pick(idAlphabet, 17) }
+func uniqueID(cfg service.Config, prefix string) string {
+	return prefix + cfg.RandomString(idAlphabet, 17)
+}
 
 // encoded returns a policy document in percent-encoding (RFC 3986), as IAM's responses contain it.
 func encoded(document string) *string {

@@ -68,7 +68,7 @@ func shownProfile(v *state.View, account string, p *statev1.InstanceProfile) *ia
 }
 
 func (s *server) GetInstanceProfile(ctx context.Context, req *iamv1.GetInstanceProfileRequest) (*iamv1.GetInstanceProfileResponse, error) {
-	v, c, r, err := service.Read(ctx, s.cfg, findProfile, req.GetInstanceProfileName())
+	v, c, r, err := service.ReadRecord(ctx, s.cfg, findProfile, req.GetInstanceProfileName())
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func (s *server) GetInstanceProfile(ctx context.Context, req *iamv1.GetInstanceP
 
 // profiles returns the instance profiles of the caller's account for which the function want returns true.
 func (s *server) profiles(ctx context.Context, want func(*statev1.InstanceProfile) bool) ([]*iamv1.InstanceProfile, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -132,9 +132,9 @@ func (s *server) AddRoleToInstanceProfile(ctx context.Context, req *iamv1.AddRol
 			return nil, limitExceeded("Cannot exceed quota for InstanceSessionsPerInstanceProfile: 1")
 		}
 		p.Role = req.GetRoleName()
-		txn := service.Replaced(r, p)
+		txn := service.ReplaceTxn(r, p)
 		// Guard the role, so that it cannot be deleted concurrently.
-		txn.Guards = append(txn.Guards, service.Guard(e.record))
+		txn.Guards = append(txn.Guards, service.GuardUnchanged(e.record))
 		return service.NewDecision(txn, &iamv1.EmptyResponse{}), nil
 	}))
 }
@@ -142,7 +142,7 @@ func (s *server) AddRoleToInstanceProfile(ctx context.Context, req *iamv1.AddRol
 func (s *server) RemoveRoleFromInstanceProfile(
 	ctx context.Context, req *iamv1.RemoveRoleFromInstanceProfileRequest,
 ) (*iamv1.EmptyResponse, error) {
-	return service.Edit(ctx, s.cfg, req, findProfile, req.GetInstanceProfileName(), func(
+	return service.EditRecord(ctx, s.cfg, req, findProfile, req.GetInstanceProfileName(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*iamv1.EmptyResponse, error) {
 		p := r.GetInstanceProfile()
@@ -161,7 +161,7 @@ func (s *server) DeleteInstanceProfile(ctx context.Context, req *iamv1.DeleteIns
 		if r.GetInstanceProfile().GetRole() != "" {
 			return nil, deleteConflict("Cannot delete entity, must remove roles from instance profile first.")
 		}
-		return service.NewDecision(service.Removed(r), &iamv1.EmptyResponse{}), nil
+		return service.NewDecision(service.DeleteTxn(r), &iamv1.EmptyResponse{}), nil
 	}))
 }
 

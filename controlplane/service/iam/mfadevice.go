@@ -132,7 +132,7 @@ func (s *server) CreateVirtualMFADevice(
 			return nil, err
 		}
 		d := &device{&statev1.MfaDevice{Name: req.GetVirtualMfaDeviceName(), Path: cmp.Or(req.GetPath(), "/"), Tags: tags}, c.Account, nil}
-		seed := s.cfg.Pick(idAlphabet, seedLength)
+		seed := s.cfg.RandomString(idAlphabet, seedLength)
 		if err := identity.CheckKeyring(s.cfg.Keyring, v); err != nil {
 			return nil, err
 		}
@@ -155,14 +155,14 @@ func (s *server) DeleteVirtualMFADevice(ctx context.Context, req *iamv1.DeleteVi
 		if r.GetMfaDevice().GetUserId() != "" {
 			return nil, deleteConflict("MFA VirtualDevice in use. Must deactivate first.")
 		}
-		return service.NewDecision(service.Removed(r), &iamv1.EmptyResponse{}), nil
+		return service.NewDecision(service.DeleteTxn(r), &iamv1.EmptyResponse{}), nil
 	}))
 }
 
 func (s *server) ListVirtualMFADevices(
 	ctx context.Context, req *iamv1.ListVirtualMFADevicesRequest,
 ) (*iamv1.ListVirtualMFADevicesResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -199,7 +199,7 @@ func (s *server) changeDevice(
 			return err
 		}
 		d := deviceOf(r)
-		txn.Guards = append(txn.Guards, service.Guard(r))
+		txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 		err = do(v, u, d)
 		txn.Puts = append(txn.Puts, d.put())
 		return err
@@ -280,7 +280,7 @@ func (s *server) ListMFADevices(ctx context.Context, req *iamv1.ListMFADevicesRe
 // GetMFADevice returns a device of the named user or, without a user name, of any
 // user.
 func (s *server) GetMFADevice(ctx context.Context, req *iamv1.GetMFADeviceRequest) (*iamv1.GetMFADeviceResponse, error) {
-	v, _, r, err := service.Read(ctx, s.cfg, findDevice, req.GetSerialNumber())
+	v, _, r, err := service.ReadRecord(ctx, s.cfg, findDevice, req.GetSerialNumber())
 	if err != nil {
 		return nil, err
 	}

@@ -95,7 +95,7 @@ func (s *server) CreateOpenIDConnectProvider(
 func (s *server) GetOpenIDConnectProvider(
 	ctx context.Context, req *iamv1.GetOpenIDConnectProviderRequest,
 ) (*iamv1.GetOpenIDConnectProviderResponse, error) {
-	_, _, r, err := service.Read(ctx, s.cfg, findProvider, req.GetOpenIdConnectProviderArn())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg, findProvider, req.GetOpenIdConnectProviderArn())
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func (s *server) GetOpenIDConnectProvider(
 func (s *server) ListOpenIDConnectProviders(
 	ctx context.Context, _ *iamv1.ListOpenIDConnectProvidersRequest,
 ) (*iamv1.ListOpenIDConnectProvidersResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func (s *server) ListOpenIDConnectProviders(
 func (s *server) changeProvider(
 	ctx context.Context, req proto.Message, arn string, do func(p *statev1.OidcProvider) error,
 ) (*iamv1.EmptyResponse, error) {
-	return service.Edit(ctx, s.cfg, req, findProvider, arn, func(
+	return service.EditRecord(ctx, s.cfg, req, findProvider, arn, func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*iamv1.EmptyResponse, error) {
 		return &iamv1.EmptyResponse{}, do(r.GetOidcProvider())
@@ -180,7 +180,7 @@ func (s *server) DeleteOpenIDConnectProvider(
 		if err != nil {
 			return service.NewDecision(nil, &iamv1.EmptyResponse{}), nil
 		}
-		return service.NewDecision(service.Removed(r), &iamv1.EmptyResponse{}), nil
+		return service.NewDecision(service.DeleteTxn(r), &iamv1.EmptyResponse{}), nil
 	})
 }
 

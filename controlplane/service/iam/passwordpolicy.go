@@ -36,7 +36,7 @@ func (s *server) UpdateAccountPasswordPolicy(
 func (s *server) GetAccountPasswordPolicy(
 	ctx context.Context, _ *iamv1.GetAccountPasswordPolicyRequest,
 ) (*iamv1.GetAccountPasswordPolicyResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}

@@ -108,7 +108,7 @@ func policyOwner(arn string) string {
 }
 
 func (s *server) readPolicy(ctx context.Context, arn string) (*state.View, *statev1.ManagedPolicy, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -163,7 +163,7 @@ func counted(used map[string]uses, arn string, m *statev1.ManagedPolicy) *iamv1.
 }
 
 func (s *server) ListPolicies(ctx context.Context, req *iamv1.ListPoliciesRequest) (*iamv1.ListPoliciesResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -211,7 +211,7 @@ func (s *server) DeletePolicy(ctx context.Context, req *iamv1.DeletePolicyReques
 			return nil, deleteConflict(
 				"This policy has more than one version. Before you delete a policy, you must delete the policy's versions. The default version is deleted with the policy.")
 		}
-		return service.NewDecision(service.Removed(r), &iamv1.EmptyResponse{}), nil
+		return service.NewDecision(service.DeleteTxn(r), &iamv1.EmptyResponse{}), nil
 	}))
 }
 

@@ -19,7 +19,7 @@ import (
 func (s *server) changePolicy(
 	ctx context.Context, req proto.Message, arn string, do func(m *statev1.ManagedPolicy) error,
 ) (*iamv1.EmptyResponse, error) {
-	return service.Edit(ctx, s.cfg, req, ownPolicy, arn, func(
+	return service.EditRecord(ctx, s.cfg, req, ownPolicy, arn, func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*iamv1.EmptyResponse, error) {
 		return &iamv1.EmptyResponse{}, do(r.GetManagedPolicy())
@@ -65,7 +65,7 @@ func (s *server) CreatePolicyVersion(
 		if req.GetSetAsDefault() {
 			m.DefaultVersion = made.GetNumber()
 		}
-		return service.NewDecision(service.Replaced(r, m), &iamv1.CreatePolicyVersionResponse{
+		return service.NewDecision(service.ReplaceTxn(r, m), &iamv1.CreatePolicyVersionResponse{
 			PolicyVersion: shownVersion(m, made),
 		}, warnings...), nil
 	}))

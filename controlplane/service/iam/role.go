@@ -70,7 +70,7 @@ func (s *server) GetRole(ctx context.Context, req *iamv1.GetRoleRequest) (*iamv1
 }
 
 func (s *server) ListRoles(ctx context.Context, req *iamv1.ListRolesRequest) (*iamv1.ListRolesResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}

@@ -52,7 +52,7 @@ func (s *server) CreateSAMLProvider(ctx context.Context, req *iamv1.CreateSAMLPr
 		p := &statev1.SamlProvider{
 			Name:      req.GetName(),
 			Metadata:  req.GetSamlMetadataDocument(),
-			Id:        s.cfg.Pick("0123456789abcdef", 32),
+			Id:        s.cfg.RandomString("0123456789abcdef", 32),
 			CreatedAt: s.cfg.Now().Unix(),
 			Tags:      tags,
 		}
@@ -69,7 +69,7 @@ func (s *server) CreateSAMLProvider(ctx context.Context, req *iamv1.CreateSAMLPr
 }
 
 func (s *server) UpdateSAMLProvider(ctx context.Context, req *iamv1.UpdateSAMLProviderRequest) (*iamv1.UpdateSAMLProviderResponse, error) {
-	return service.Edit(ctx, s.cfg, req, findSAMLProvider, req.GetSamlProviderArn(), func(
+	return service.EditRecord(ctx, s.cfg, req, findSAMLProvider, req.GetSamlProviderArn(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*iamv1.UpdateSAMLProviderResponse, error) {
 		answer := &iamv1.UpdateSAMLProviderResponse{SamlProviderArn: req.SamlProviderArn}
@@ -87,12 +87,12 @@ func (s *server) DeleteSAMLProvider(ctx context.Context, req *iamv1.DeleteSAMLPr
 		if err != nil {
 			return nil, err
 		}
-		return service.NewDecision(service.Removed(r), &iamv1.EmptyResponse{}), nil
+		return service.NewDecision(service.DeleteTxn(r), &iamv1.EmptyResponse{}), nil
 	})
 }
 
 func (s *server) GetSAMLProvider(ctx context.Context, req *iamv1.GetSAMLProviderRequest) (*iamv1.GetSAMLProviderResponse, error) {
-	_, _, r, err := service.Read(ctx, s.cfg, findSAMLProvider, req.GetSamlProviderArn())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg, findSAMLProvider, req.GetSamlProviderArn())
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func (s *server) GetSAMLProvider(ctx context.Context, req *iamv1.GetSAMLProvider
 }
 
 func (s *server) ListSAMLProviders(ctx context.Context, _ *iamv1.ListSAMLProvidersRequest) (*iamv1.ListSAMLProvidersResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}

@@ -48,7 +48,7 @@ func (s *sts) secondFactor(v *state.View, txn *statev1.Txn, h *identity.Holder, 
 	}
 	// Give the attempt back to the rate limiter, because only wrong codes count as guesses.
 	guess.CancelAt(now)
-	txn.Guards = append(txn.Guards, service.Guard(r))
+	txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 	txn.Puts = append(txn.Puts, d.put())
 	return true, nil
 }

@@ -85,7 +85,7 @@ func oldSessions(v *state.View, now time.Time) *statev1.Txn {
 	}
 	for _, id := range slices.Sorted(maps.Keys(owners)) {
 		if r := v.Get(identity.SessionCountKey(id)); r != nil && slices.Max(r.GetSessionCount().GetEnds()) <= now.Unix() {
-			txn.Guards = append(txn.Guards, service.Guard(r))
+			txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 			txn.Deletes = append(txn.Deletes, r.GetKey())
 		}
 	}

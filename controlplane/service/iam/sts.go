@@ -28,7 +28,7 @@ func NewSTS(cfg service.Config) stsv1.STSServer { return &sts{cfg: cfg.WithDefau
 // GetCallerIdentity returns the owner of the access key that the request was made
 // with.
 func (s *sts) GetCallerIdentity(ctx context.Context, _ *stsv1.GetCallerIdentityRequest) (*stsv1.GetCallerIdentityResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func begin(
 ) (*stsv1.Credentials, error) {
 	s.CreatedAt = cfg.Now().Unix()
 	s.ExpiresAt = s.CreatedAt + int64(seconds)
-	s.Id = "ASIA" + timeText(s.ExpiresAt) + cfg.Pick(idAlphabet, 9)
+	s.Id = "ASIA" + timeText(s.ExpiresAt) + cfg.RandomString(idAlphabet, 9)
 	if err := countSession(v, txn, by, s); err != nil {
 		return nil, err
 	}
@@ -98,11 +98,11 @@ func begin(
 	if err != nil {
 		return nil, err
 	}
-	token := cfg.Pick(secretAlphabet, tokenLength)
+	token := cfg.RandomString(secretAlphabet, tokenLength)
 	s.Secret, s.TokenHash = sealed, identity.HashToken(token)
 
 	key := identity.SessionKey(s.GetId())
-	txn.Guards = append(txn.Guards, service.Absent(key))
+	txn.Guards = append(txn.Guards, service.GuardAbsent(key))
 	txn.Puts = append(txn.Puts, &statev1.Record{Key: key.Proto(), Value: &statev1.Record_Session{Session: proto.CloneOf(s)}})
 	return &stsv1.Credentials{
 		AccessKeyId: new(s.GetId()), SecretAccessKey: new(secret), SessionToken: new(token), Expiration: date(s.GetExpiresAt()),

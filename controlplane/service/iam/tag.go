@@ -40,7 +40,7 @@ func setTags(tags []*statev1.IamTag, more []*iamv1.Tag) ([]*statev1.IamTag, erro
 	for _, t := range more {
 		lower := strings.ToLower(t.GetKey())
 		switch {
-		case service.ReservedTag(lower):
+		case service.IsReservedTag(lower):
 			return nil, invalidInput("System tag keys: '%s' cannot be added, edited or removed", t.GetKey())
 		case seen[lower]:
 			return nil, invalidInput("Duplicate tag keys found. Please note that Tag keys are case insensitive.")
@@ -74,7 +74,7 @@ func shownTags(tags []*statev1.IamTag) []*iamv1.Tag {
 func (s *server) tag(
 	ctx context.Context, req proto.Message, find service.Finder, name string, tags []*iamv1.Tag,
 ) (*iamv1.EmptyResponse, error) {
-	return service.Edit(ctx, s.cfg, req, find, name, func(
+	return service.EditRecord(ctx, s.cfg, req, find, name, func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (_ *iamv1.EmptyResponse, err error) {
 		*tagsOf(r), err = setTags(*tagsOf(r), tags)
@@ -85,7 +85,7 @@ func (s *server) tag(
 func (s *server) untag(
 	ctx context.Context, req proto.Message, find service.Finder, name string, keys []string,
 ) (*iamv1.EmptyResponse, error) {
-	return service.Edit(ctx, s.cfg, req, find, name, func(
+	return service.EditRecord(ctx, s.cfg, req, find, name, func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*iamv1.EmptyResponse, error) {
 		*tagsOf(r) = slices.DeleteFunc(*tagsOf(r), func(t *statev1.IamTag) bool { return containsFold(keys, t.GetKey()) })
@@ -96,7 +96,7 @@ func (s *server) untag(
 func (s *server) tags(
 	ctx context.Context, find service.Finder, name string, marker *string, maxItems *int32,
 ) (part []*iamv1.Tag, truncated *bool, next *string, err error) {
-	_, _, r, err := service.Read(ctx, s.cfg, find, name)
+	_, _, r, err := service.ReadRecord(ctx, s.cfg, find, name)
 	if err != nil {
 		return nil, nil, nil, err
 	}

@@ -48,7 +48,7 @@ func shownUser(e *entity) *iamv1.User {
 
 // GetUser returns the named user or, without a name, the caller.
 func (s *server) GetUser(ctx context.Context, req *iamv1.GetUserRequest) (*iamv1.GetUserResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +95,7 @@ func (s *server) named(ctx context.Context, name *string) (string, error) {
 	if name != nil {
 		return *name, nil
 	}
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return "", err
 	}
@@ -103,7 +103,7 @@ func (s *server) named(ctx context.Context, name *string) (string, error) {
 }
 
 func (s *server) ListUsers(ctx context.Context, req *iamv1.ListUsersRequest) (*iamv1.ListUsersResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}

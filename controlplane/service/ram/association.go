@@ -86,7 +86,7 @@ func (s *server) newPrincipal(v *state.View, c service.Caller, of *ramv1.Resourc
 			"You do not have permission to add external AWS accounts to a resource share.", name)
 	}
 	p.Invitation = &ramv1.ResourceShareInvitation{
-		ResourceShareInvitationArn: new(partition.ARN("ram", c.Region, c.Account, "resource-share-invitation/"+s.cfg.UUID())),
+		ResourceShareInvitationArn: new(partition.ARN("ram", c.Region, c.Account, "resource-share-invitation/"+s.cfg.NewUUID())),
 		ResourceShareArn:           of.ResourceShareArn,
 		ResourceShareName:          of.Name,
 		SenderAccountId:            new(c.Account),
@@ -143,7 +143,7 @@ func changing(v *state.View, one *statev1.ResourceShare, entities []string, stat
 func (s *server) AssociateResourceShare(
 	ctx context.Context, req *ramv1.AssociateResourceShareRequest,
 ) (*ramv1.AssociateResourceShareResponse, error) {
-	return service.Edit(ctx, s.cfg, req, findShare, req.GetResourceShareArn(), func(
+	return service.EditRecord(ctx, s.cfg, req, findShare, req.GetResourceShareArn(), func(
 		v *state.View, c service.Caller, r *statev1.Record,
 	) (*ramv1.AssociateResourceShareResponse, error) {
 		one := r.GetResourceShare()
@@ -162,7 +162,7 @@ func (s *server) AssociateResourceShare(
 func (s *server) DisassociateResourceShare(
 	ctx context.Context, req *ramv1.DisassociateResourceShareRequest,
 ) (*ramv1.DisassociateResourceShareResponse, error) {
-	return service.Edit(ctx, s.cfg, req, findUsableShare, req.GetResourceShareArn(), func(
+	return service.EditRecord(ctx, s.cfg, req, findUsableShare, req.GetResourceShareArn(), func(
 		v *state.View, c service.Caller, r *statev1.Record,
 	) (*ramv1.DisassociateResourceShareResponse, error) {
 		one := r.GetResourceShare()

@@ -35,7 +35,7 @@ func findInviting(v *state.View, c service.Caller, arn string) (*statev1.Record,
 func (s *server) GetResourceShareInvitations(
 	ctx context.Context, req *ramv1.GetResourceShareInvitationsRequest,
 ) (*ramv1.GetResourceShareInvitationsResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func respond(i *ramv1.ResourceShareInvitation, status string) error {
 func (s *server) AcceptResourceShareInvitation(
 	ctx context.Context, req *ramv1.AcceptResourceShareInvitationRequest,
 ) (*ramv1.AcceptResourceShareInvitationResponse, error) {
-	return service.Edit(ctx, s.cfg, req, findInviting, req.GetResourceShareInvitationArn(), func(
+	return service.EditRecord(ctx, s.cfg, req, findInviting, req.GetResourceShareInvitationArn(), func(
 		_ *state.View, c service.Caller, r *statev1.Record,
 	) (*ramv1.AcceptResourceShareInvitationResponse, error) {
 		i := invitationOf(r, c.Account)
@@ -80,7 +80,7 @@ func (s *server) AcceptResourceShareInvitation(
 func (s *server) RejectResourceShareInvitation(
 	ctx context.Context, req *ramv1.RejectResourceShareInvitationRequest,
 ) (*ramv1.RejectResourceShareInvitationResponse, error) {
-	return service.Edit(ctx, s.cfg, req, findInviting, req.GetResourceShareInvitationArn(), func(
+	return service.EditRecord(ctx, s.cfg, req, findInviting, req.GetResourceShareInvitationArn(), func(
 		_ *state.View, c service.Caller, r *statev1.Record,
 	) (*ramv1.RejectResourceShareInvitationResponse, error) {
 		i := invitationOf(r, c.Account)

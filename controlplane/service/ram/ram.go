@@ -32,7 +32,7 @@ func New(cfg service.Config) ramv1.RAMServer { return &server{cfg: cfg.WithDefau
 func (s *server) EnableSharingWithAwsOrganization(
 	ctx context.Context, _ *ramv1.EnableSharingWithAwsOrganizationRequest,
 ) (*ramv1.EnableSharingWithAwsOrganizationResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}

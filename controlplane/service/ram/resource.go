@@ -138,7 +138,7 @@ func permissionsOf(v *state.View, one *statev1.ResourceShare) []*ramv1.ResourceS
 func (s *server) ListResourceSharePermissions(
 	ctx context.Context, req *ramv1.ListResourceSharePermissionsRequest,
 ) (*ramv1.ListResourceSharePermissionsResponse, error) {
-	v, _, r, err := service.Read(ctx, s.cfg, findUsableShare, req.GetResourceShareArn())
+	v, _, r, err := service.ReadRecord(ctx, s.cfg, findUsableShare, req.GetResourceShareArn())
 	if err != nil {
 		return nil, err
 	}

@@ -50,7 +50,7 @@ func findShare(v *state.View, c service.Caller, arn string) (*statev1.Record, er
 // visibleShares returns the caller's own shares if owner is "SELF", and otherwise the shares of other accounts that
 // the caller may use. If arns is not empty, it returns only the shares with those ARNs, which must all exist.
 func (s *server) visibleShares(ctx context.Context, owner string, arns []string) (*state.View, []*statev1.ResourceShare, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -87,7 +87,7 @@ func (s *server) CreateResourceShare(
 	return service.Create(ctx, s.cfg, req, func(
 		v *state.View, c service.Caller,
 	) (*service.Decision[*ramv1.CreateResourceShareResponse], error) {
-		id := s.cfg.UUID()
+		id := s.cfg.NewUUID()
 		created := &statev1.ResourceShare{Share: &ramv1.ResourceShare{
 			ResourceShareArn:        new(partition.ARN("ram", c.Region, c.Account, "resource-share/"+id)),
 			Name:                    req.Name,
@@ -107,7 +107,7 @@ func (s *server) CreateResourceShare(
 		if err != nil {
 			return nil, err
 		}
-		txn := service.Added(c.Key(statev1.Type_TYPE_RESOURCE_SHARE, id), created)
+		txn := service.CreateTxn(c.Key(statev1.Type_TYPE_RESOURCE_SHARE, id), created)
 		return service.NewDecision(txn, &ramv1.CreateResourceShareResponse{ResourceShare: created.Share, ClientToken: req.ClientToken}), nil
 	})
 }
@@ -115,7 +115,7 @@ func (s *server) CreateResourceShare(
 func (s *server) UpdateResourceShare(
 	ctx context.Context, req *ramv1.UpdateResourceShareRequest,
 ) (*ramv1.UpdateResourceShareResponse, error) {
-	return service.Edit(ctx, s.cfg, req, findShare, req.GetResourceShareArn(), func(
+	return service.EditRecord(ctx, s.cfg, req, findShare, req.GetResourceShareArn(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*ramv1.UpdateResourceShareResponse, error) {
 		stored := r.GetResourceShare()
@@ -137,7 +137,7 @@ func (s *server) DeleteResourceShare(
 	return service.Change(ctx, s.cfg, req, service.WithRecord(findShare, req.GetResourceShareArn(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*service.Decision[*ramv1.DeleteResourceShareResponse], error) {
-		return service.NewDecision(service.Removed(r), &ramv1.DeleteResourceShareResponse{
+		return service.NewDecision(service.DeleteTxn(r), &ramv1.DeleteResourceShareResponse{
 			ReturnValue: new(true), ClientToken: req.ClientToken,
 		}), nil
 	}))
@@ -182,7 +182,7 @@ func hasTags(one *ramv1.ResourceShare, filters []*ramv1.TagFilter) bool {
 
 func addTags(one *ramv1.ResourceShare, tags []*ramv1.Tag) error {
 	for _, t := range tags {
-		if t.GetKey() == "" || len(t.GetKey()) > maxTagKey || len(t.GetValue()) > maxTagValue || service.ReservedTag(t.GetKey()) {
+		if t.GetKey() == "" || len(t.GetKey()) > maxTagKey || len(t.GetValue()) > maxTagValue || service.IsReservedTag(t.GetKey()) {
 			return invalidParameter("The tag with the key %.130q is not valid.", t.GetKey())
 		}
 	}
@@ -196,7 +196,7 @@ func addTags(one *ramv1.ResourceShare, tags []*ramv1.Tag) error {
 }
 
 func (s *server) TagResource(ctx context.Context, req *ramv1.TagResourceRequest) (*ramv1.TagResourceResponse, error) {
-	return service.Edit(ctx, s.cfg, req, findShare, cmp.Or(req.GetResourceShareArn(), req.GetResourceArn()), func(
+	return service.EditRecord(ctx, s.cfg, req, findShare, cmp.Or(req.GetResourceShareArn(), req.GetResourceArn()), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*ramv1.TagResourceResponse, error) {
 		return &ramv1.TagResourceResponse{}, addTags(r.GetResourceShare().GetShare(), req.GetTags())
@@ -204,7 +204,7 @@ func (s *server) TagResource(ctx context.Context, req *ramv1.TagResourceRequest)
 }
 
 func (s *server) UntagResource(ctx context.Context, req *ramv1.UntagResourceRequest) (*ramv1.UntagResourceResponse, error) {
-	return service.Edit(ctx, s.cfg, req, findShare, cmp.Or(req.GetResourceShareArn(), req.GetResourceArn()), func(
+	return service.EditRecord(ctx, s.cfg, req, findShare, cmp.Or(req.GetResourceShareArn(), req.GetResourceArn()), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*ramv1.UntagResourceResponse, error) {
 		one := r.GetResourceShare().GetShare()

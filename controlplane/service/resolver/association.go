@@ -51,7 +51,7 @@ func (s *server) AssociateResolverRule(
 					id)
 			}
 		}
-		id := s.cfg.EC2ID("rslvr-rrassoc")
+		id := s.cfg.NewEC2ID("rslvr-rrassoc")
 		ready, err := s.readyAt(v, id)
 		if err != nil {
 			return nil, err
@@ -67,7 +67,7 @@ func (s *server) AssociateResolverRule(
 		// Rewrite the records of the VPC and the rule, so that concurrent associations and deletions
 		// conflict with this write.
 		txn := &statev1.Txn{
-			Guards: []*statev1.Guard{service.Guard(vpc), service.Guard(rule)},
+			Guards: []*statev1.Guard{service.GuardUnchanged(vpc), service.GuardUnchanged(rule)},
 			Puts: []*statev1.Record{
 				{Key: vpc.GetKey(), Value: vpc.GetValue()},
 				{Key: rule.GetKey(), Value: rule.GetValue()},
@@ -88,7 +88,7 @@ func (s *server) DisassociateResolverRule(
 			if a := r.GetResolverRuleAssociation().GetAssociation(); a.GetResolverRuleId() == req.GetResolverRuleId() {
 				a = proto.CloneOf(a)
 				a.Status, a.StatusMessage = new("DELETING"), new("Deleting the association")
-				return service.NewDecision(service.Removed(r),
+				return service.NewDecision(service.DeleteTxn(r),
 					&resolverv1.DisassociateResolverRuleResponse{ResolverRuleAssociation: a}), nil
 			}
 		}
@@ -105,7 +105,7 @@ func (s *server) DisassociateResolverRule(
 func (s *server) GetResolverRuleAssociation(
 	ctx context.Context, req *resolverv1.GetResolverRuleAssociationRequest,
 ) (*resolverv1.GetResolverRuleAssociationResponse, error) {
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ var associationFilters = map[string]func(*resolverv1.ResolverRuleAssociation) st
 func (s *server) ListResolverRuleAssociations(
 	ctx context.Context, req *resolverv1.ListResolverRuleAssociationsRequest,
 ) (*resolverv1.ListResolverRuleAssociationsResponse, error) {
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}

@@ -68,7 +68,7 @@ func (s *server) CreateResolverEndpoint(
 					"Resolver endpoint with creator request ID '%s' already exists", req.GetCreatorRequestId())
 			}
 		}
-		id := s.cfg.EC2ID(map[string]string{"INBOUND": "rslvr-in", "OUTBOUND": "rslvr-out"}[req.GetDirection()])
+		id := s.cfg.NewEC2ID(map[string]string{"INBOUND": "rslvr-in", "OUTBOUND": "rslvr-out"}[req.GetDirection()])
 		ready, err := s.readyAt(v, id)
 		if err != nil {
 			return nil, err
@@ -92,7 +92,7 @@ func (s *server) CreateResolverEndpoint(
 			return nil, err
 		}
 		key := c.Key(statev1.Type_TYPE_RESOLVER_ENDPOINT, id)
-		txn.Guards = append(txn.Guards, service.Absent(key))
+		txn.Guards = append(txn.Guards, service.GuardAbsent(key))
 		txn.Puts = append(txn.Puts, endpointRecord(key.Proto(), e))
 		return service.NewDecision(txn, &resolverv1.CreateResolverEndpointResponse{ResolverEndpoint: s.shown(v, e)}), nil
 	})
@@ -186,7 +186,7 @@ func interfaceOf(ipID string) string { return "eni-" + strings.TrimPrefix(ipID, 
 func (s *server) GetResolverEndpoint(
 	ctx context.Context, req *resolverv1.GetResolverEndpointRequest,
 ) (*resolverv1.GetResolverEndpointResponse, error) {
-	v, _, r, err := service.Read(ctx, s.cfg.Config, findEndpoint, req.GetResolverEndpointId())
+	v, _, r, err := service.ReadRecord(ctx, s.cfg.Config, findEndpoint, req.GetResolverEndpointId())
 	if err != nil {
 		return nil, err
 	}
@@ -204,7 +204,7 @@ var endpointFilters = map[string]func(*resolverv1.ResolverEndpoint) string{
 func (s *server) ListResolverEndpoints(
 	ctx context.Context, req *resolverv1.ListResolverEndpointsRequest,
 ) (*resolverv1.ListResolverEndpointsResponse, error) {
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -223,7 +223,7 @@ func (s *server) ListResolverEndpoints(
 func (s *server) ListResolverEndpointIpAddresses(
 	ctx context.Context, req *resolverv1.ListResolverEndpointIpAddressesRequest,
 ) (*resolverv1.ListResolverEndpointIpAddressesResponse, error) {
-	_, _, r, err := service.Read(ctx, s.cfg.Config, findEndpoint, req.GetResolverEndpointId())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg.Config, findEndpoint, req.GetResolverEndpointId())
 	if err != nil {
 		return nil, err
 	}
@@ -254,7 +254,7 @@ func (s *server) change(
 		txn = &statev1.Txn{}
 	}
 	e.Endpoint.ModificationTime = s.now()
-	txn.Guards = append(txn.Guards, service.Guard(r))
+	txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 	txn.Puts = append(txn.Puts, endpointRecord(r.GetKey(), e))
 	return txn, s.shown(v, e), nil
 }
@@ -342,7 +342,7 @@ func (s *server) DeleteResolverEndpoint(
 		if err != nil {
 			return nil, err
 		}
-		txn.Guards = append(txn.Guards, service.Guard(r))
+		txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 		txn.Deletes = append(txn.Deletes, r.GetKey())
 		e.Endpoint.Status, e.Endpoint.StatusMessage = new("DELETING"), new("Deleting the Resolver Endpoint")
 		return service.NewDecision(txn, &resolverv1.DeleteResolverEndpointResponse{ResolverEndpoint: e.GetEndpoint()}), nil

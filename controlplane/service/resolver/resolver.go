@@ -68,11 +68,11 @@ func (s *server) now() *string { return new(s.cfg.Now().UTC().Format("2006-01-02
 // nanoseconds on the simulated DNS clock.
 func (s *server) readyAt(v *state.View, id string) (int64, error) {
 	settings := v.Settings()
-	profile, err := propagation.Resolve(settings.GetDnsProfile(), settings.GetCustomDnsProfile())
+	profile, err := propagation.ResolveProfile(settings.GetDnsProfile(), settings.GetCustomDnsProfile())
 	if err != nil {
 		return 0, err
 	}
-	return dnschange.Now(s.cfg.Config, v).Add(profile.Pending(settings.GetDnsSeed(), id)).UnixNano(), nil
+	return dnschange.Now(s.cfg.Config, v).Add(profile.EndpointPendingDuration(settings.GetDnsSeed(), id)).UnixNano(), nil
 }
 
 func (s *server) isReady(v *state.View, at int64) bool {
@@ -137,7 +137,7 @@ const maxTags = 200
 // more than maxTags tags.
 func withTags(tags, more []*resolverv1.Tag) ([]*resolverv1.Tag, error) {
 	for _, t := range more {
-		if service.ReservedTag(t.GetKey()) || !utf8.ValidString(t.GetKey()) {
+		if service.IsReservedTag(t.GetKey()) || !utf8.ValidString(t.GetKey()) {
 			return nil, apierr.New(apierr.KindInvalid, "InvalidTagException",
 				"The tag key '%s' is invalid: the prefix aws: is reserved", t.GetKey())
 		}

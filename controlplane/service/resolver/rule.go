@@ -71,7 +71,7 @@ func (s *server) CreateResolverRule(
 					"Resolver rule with creator request ID '%s' already exists", req.GetCreatorRequestId())
 			}
 		}
-		id := s.cfg.EC2ID("rslvr-rr")
+		id := s.cfg.NewEC2ID("rslvr-rr")
 		rule := &resolverv1.ResolverRule{
 			Id:               new(id),
 			CreatorRequestId: req.CreatorRequestId,
@@ -91,7 +91,7 @@ func (s *server) CreateResolverRule(
 			return nil, err
 		}
 		key := c.Key(statev1.Type_TYPE_RESOLVER_RULE, id)
-		txn.Guards = append(txn.Guards, service.Absent(key))
+		txn.Guards = append(txn.Guards, service.GuardAbsent(key))
 		txn.Puts = append(txn.Puts, ruleRecord(key.Proto(), &statev1.ResolverRule{Rule: rule, Tags: tags}))
 		return service.NewDecision(txn, &resolverv1.CreateResolverRuleResponse{ResolverRule: rule}), nil
 	})
@@ -123,7 +123,7 @@ func (s *server) aim(
 	if d := r.GetResolverEndpoint().GetEndpoint().GetDirection(); d != "OUTBOUND" {
 		return invalidRequest("A rule needs an endpoint with direction OUTBOUND, but the direction of '%s' is %s", *endpoint, d)
 	}
-	txn.Guards = append(txn.Guards, service.Guard(r))
+	txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 	txn.Puts = append(txn.Puts, endpointRecord(r.GetKey(), proto.CloneOf(r.GetResolverEndpoint())))
 	rule.ResolverEndpointId, rule.TargetIps = endpoint, nil
 	for _, t := range targets {
@@ -144,7 +144,7 @@ func (s *server) aim(
 }
 
 func (s *server) GetResolverRule(ctx context.Context, req *resolverv1.GetResolverRuleRequest) (*resolverv1.GetResolverRuleResponse, error) {
-	v, c, r, err := service.Read(ctx, s.cfg.Config, findUsableRule, req.GetResolverRuleId())
+	v, c, r, err := service.ReadRecord(ctx, s.cfg.Config, findUsableRule, req.GetResolverRuleId())
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +163,7 @@ var ruleFilters = map[string]func(*resolverv1.ResolverRule) string{
 func (s *server) ListResolverRules(
 	ctx context.Context, req *resolverv1.ListResolverRulesRequest,
 ) (*resolverv1.ListResolverRulesResponse, error) {
-	v, err := service.View(ctx, s.cfg.Config)
+	v, err := service.ReadView(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -189,7 +189,7 @@ func (s *server) UpdateResolverRule(
 	) (*service.Decision[*resolverv1.UpdateResolverRuleResponse], error) {
 		stored := proto.CloneOf(r.GetResolverRule())
 		rule, to := stored.GetRule(), req.GetConfig()
-		txn := &statev1.Txn{Guards: []*statev1.Guard{service.Guard(r)}}
+		txn := &statev1.Txn{Guards: []*statev1.Guard{service.GuardUnchanged(r)}}
 		if to.Name != nil {
 			rule.Name = to.Name
 		}
@@ -225,6 +225,6 @@ func (s *server) DeleteResolverRule(
 		}
 		rule := proto.CloneOf(r.GetResolverRule().GetRule())
 		rule.Status, rule.StatusMessage = new("DELETING"), new("Deleting the Resolver Rule")
-		return service.NewDecision(service.Removed(r), &resolverv1.DeleteResolverRuleResponse{ResolverRule: rule}), nil
+		return service.NewDecision(service.DeleteTxn(r), &resolverv1.DeleteResolverRuleResponse{ResolverRule: rule}), nil
 	}))
 }

@@ -31,7 +31,7 @@ func tagsOf(r *statev1.Record) *[]*resolverv1.Tag {
 }
 
 func (s *server) TagResource(ctx context.Context, req *resolverv1.TagResourceRequest) (*resolverv1.TagResourceResponse, error) {
-	return service.Edit(ctx, s.cfg.Config, req, findTagged, req.GetResourceArn(), func(
+	return service.EditRecord(ctx, s.cfg.Config, req, findTagged, req.GetResourceArn(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (_ *resolverv1.TagResourceResponse, err error) {
 		*tagsOf(r), err = withTags(*tagsOf(r), req.GetTags())
@@ -40,7 +40,7 @@ func (s *server) TagResource(ctx context.Context, req *resolverv1.TagResourceReq
 }
 
 func (s *server) UntagResource(ctx context.Context, req *resolverv1.UntagResourceRequest) (*resolverv1.UntagResourceResponse, error) {
-	return service.Edit(ctx, s.cfg.Config, req, findTagged, req.GetResourceArn(), func(
+	return service.EditRecord(ctx, s.cfg.Config, req, findTagged, req.GetResourceArn(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*resolverv1.UntagResourceResponse, error) {
 		*tagsOf(r) = service.WithoutTags(*tagsOf(r), req.GetTagKeys()...)
@@ -52,7 +52,7 @@ func (s *server) UntagResource(ctx context.Context, req *resolverv1.UntagResourc
 func (s *server) ListTagsForResource(
 	ctx context.Context, req *resolverv1.ListTagsForResourceRequest,
 ) (*resolverv1.ListTagsForResourceResponse, error) {
-	_, _, r, err := service.Read(ctx, s.cfg.Config, findTagged, req.GetResourceArn())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg.Config, findTagged, req.GetResourceArn())
 	if err != nil {
 		return nil, err
 	}

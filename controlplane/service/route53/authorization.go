@@ -48,7 +48,7 @@ func zoneForVPC(
 		return nil, err
 	}
 	if !ownsVPC(v, c, vpc) || indexOfVPC(listed(r.GetHostedZone()), vpc) < 0 {
-		return nil, service.Explained(
+		return nil, service.ErrorWithWarnings(
 			apierr.New(apierr.KindInvalid, "NotAuthorizedException",
 				"The VPC: %s has not authorized to associate with your hosted zone.", vpc.GetVpcId()),
 			"the zone belongs to another account: its owner must call CreateVPCAssociationAuthorization for your VPC")
@@ -62,7 +62,7 @@ func (s *server) CreateVPCAssociationAuthorization(
 	ctx context.Context, req *route53v1.CreateVPCAssociationAuthorizationRequest,
 ) (*route53v1.CreateVPCAssociationAuthorizationResponse, error) {
 	type response = route53v1.CreateVPCAssociationAuthorizationResponse
-	return service.Edit(ctx, s.cfg, req, findZone, req.GetId(), func(
+	return service.EditRecord(ctx, s.cfg, req, findZone, req.GetId(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*response, error) {
 		z := r.GetHostedZone()
@@ -89,7 +89,7 @@ func (s *server) DeleteVPCAssociationAuthorization(
 	ctx context.Context, req *route53v1.DeleteVPCAssociationAuthorizationRequest,
 ) (*route53v1.DeleteVPCAssociationAuthorizationResponse, error) {
 	type response = route53v1.DeleteVPCAssociationAuthorizationResponse
-	return service.Edit(ctx, s.cfg, req, findZone, req.GetId(), func(
+	return service.EditRecord(ctx, s.cfg, req, findZone, req.GetId(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*response, error) {
 		z := r.GetHostedZone()
@@ -110,7 +110,7 @@ func (s *server) ListVPCAssociationAuthorizations(
 	if err != nil {
 		return nil, err
 	}
-	_, _, r, err := service.Read(ctx, s.cfg, findZone, req.GetId())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg, findZone, req.GetId())
 	if err != nil {
 		return nil, err
 	}

@@ -111,7 +111,7 @@ func (s *server) createHostedZone(
 	}
 	txn := &statev1.Txn{}
 	for _, claim := range claims {
-		txn.Guards = append(txn.Guards, service.Absent(claim))
+		txn.Guards = append(txn.Guards, service.GuardAbsent(claim))
 		txn.Puts = append(txn.Puts, state.NewRecord(claim, &statev1.Token{Operation: "CreateHostedZone"}))
 	}
 	sets := openingSets(name)
@@ -205,7 +205,7 @@ func shownZone(z *statev1.HostedZone) *route53v1.HostedZone {
 
 // GetHostedZone returns a zone.
 func (s *server) GetHostedZone(ctx context.Context, req *route53v1.GetHostedZoneRequest) (*route53v1.GetHostedZoneResponse, error) {
-	_, _, r, err := service.Read(ctx, s.cfg, findZone, req.GetId())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg, findZone, req.GetId())
 	if err != nil {
 		return nil, err
 	}
@@ -224,7 +224,7 @@ func (s *server) GetHostedZone(ctx context.Context, req *route53v1.GetHostedZone
 
 // GetDNSSEC reports that a zone is not signed. It fails for a private zone, as on AWS.
 func (s *server) GetDNSSEC(ctx context.Context, req *route53v1.GetDNSSECRequest) (*route53v1.GetDNSSECResponse, error) {
-	_, _, r, err := service.Read(ctx, s.cfg, findZone, req.GetId())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg, findZone, req.GetId())
 	if err != nil {
 		return nil, err
 	}
@@ -241,7 +241,7 @@ func (s *server) UpdateHostedZoneComment(
 	if len(req.GetComment()) > maxZoneComment {
 		return nil, invalidInput("The comment is longer than %d characters", maxZoneComment)
 	}
-	return service.Edit(ctx, s.cfg, req, findZone, req.GetId(), func(
+	return service.EditRecord(ctx, s.cfg, req, findZone, req.GetId(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*route53v1.UpdateHostedZoneCommentResponse, error) {
 		r.GetHostedZone().Comment = req.GetComment()
@@ -278,7 +278,7 @@ func (s *server) deleteHostedZone(
 // deleteZone adds the deletion of a zone and its sets to a Txn, and returns the DNS change.
 func (s *server) deleteZone(v *state.View, c service.Caller, txn *statev1.Txn, r *statev1.Record) *statev1.DnsChange {
 	z := r.GetHostedZone()
-	txn.Guards = append(txn.Guards, service.Guard(r))
+	txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 	txn.Deletes = append(txn.Deletes, r.GetKey(), zoneReferenceClaim(c, z.GetCallerReference()).Proto())
 	if !z.GetPrivate() {
 		txn.Deletes = append(txn.Deletes, zoneNameClaim(z.GetName()).Proto())

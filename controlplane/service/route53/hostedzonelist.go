@@ -59,7 +59,7 @@ func (s *server) ListHostedZones(ctx context.Context, req *route53v1.ListHostedZ
 	if req.Hostedzonetype != nil && !private {
 		return nil, invalidInput("The hosted zone type '%s' is not PrivateHostedZone", req.GetHostedzonetype())
 	}
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func (s *server) ListHostedZonesByName(
 	case req.GetHostedzoneid() != "":
 		return nil, invalidInput("The request contains a hosted zone id but no DNS name")
 	}
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +134,7 @@ func (s *server) ListHostedZonesByVPC(
 	if req.GetVpcid() == "" || req.GetVpcregion() == "" {
 		return nil, invalidInput("VPCId and VPCRegion are required")
 	}
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -169,7 +169,7 @@ func (s *server) ListHostedZonesByVPC(
 func (s *server) GetHostedZoneCount(
 	ctx context.Context, _ *route53v1.GetHostedZoneCountRequest,
 ) (*route53v1.GetHostedZoneCountResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}

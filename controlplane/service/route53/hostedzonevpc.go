@@ -60,7 +60,7 @@ func associate(
 		return apierr.New(apierr.KindLimit, "LimitsExceeded",
 			"Limits Exceeded: a private hosted zone can have at most %d VPCs.", maxZoneVPCs)
 	}
-	txn.Guards = append(txn.Guards, service.Guard(r))
+	txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 	txn.Puts = append(txn.Puts, &statev1.Record{Key: r.GetKey(), Value: r.GetValue()})
 	z.Vpcs = append(z.Vpcs, &statev1.ZoneVpc{VpcId: vpc.GetVpcId(), Region: vpc.GetVpcRegion(), From: associationStart(change)})
 	return nil
@@ -149,7 +149,7 @@ func (s *server) changeVPCs(
 	}
 	z := proto.CloneOf(r.GetHostedZone())
 	change := s.zoneChange(v, c, z, comment, nil)
-	txn := &statev1.Txn{Guards: []*statev1.Guard{service.Guard(r)}}
+	txn := &statev1.Txn{Guards: []*statev1.Guard{service.GuardUnchanged(r)}}
 	if err := edit(txn, z, change); err != nil {
 		return nil, nil, err
 	}

@@ -45,7 +45,7 @@ func global(c service.Caller, t statev1.Type, id string) state.Key {
 // GetChange reports whether all name servers serve a change. It can be called in any region, but only by
 // the account that owns the change.
 func (s *server) GetChange(ctx context.Context, req *route53v1.GetChangeRequest) (*route53v1.GetChangeResponse, error) {
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func changeInfo(cfg service.Config, v *state.View, change *statev1.DnsChange) *r
 	info := &route53v1.ChangeInfo{
 		Id:          new("/change/" + change.GetId()),
 		Status:      new(status),
-		SubmittedAt: new(service.Timestamp(time.Unix(0, change.GetSubmittedAt()))),
+		SubmittedAt: new(service.FormatTimestamp(time.Unix(0, change.GetSubmittedAt()))),
 	}
 	if change.GetComment() != "" {
 		info.Comment = new(change.GetComment())

@@ -95,7 +95,7 @@ func (s *server) ChangeResourceRecordSets(
 		if err := b.apply(changes); err != nil {
 			return nil, err
 		}
-		txn := &statev1.Txn{Guards: []*statev1.Guard{service.Guard(r)}}
+		txn := &statev1.Txn{Guards: []*statev1.Guard{service.GuardUnchanged(r)}}
 		records := b.write(txn)
 		if b.zone.GetRrsets() > maxZoneSets {
 			return nil, invalidBatch([]string{fmt.Sprintf("Number of records limit of %d exceeded.", maxZoneSets)})

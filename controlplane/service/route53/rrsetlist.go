@@ -33,7 +33,7 @@ func maxItems(text *string, most int) (int, error) {
 func (s *server) ListResourceRecordSets(
 	ctx context.Context, req *route53v1.ListResourceRecordSetsRequest,
 ) (*route53v1.ListResourceRecordSetsResponse, error) {
-	v, c, r, err := service.Read(ctx, s.cfg, findZone, req.GetId())
+	v, c, r, err := service.ReadRecord(ctx, s.cfg, findZone, req.GetId())
 	if err != nil {
 		return nil, err
 	}

@@ -116,7 +116,7 @@ func (n *Names) write(
 	z *statev1.HostedZone,
 	before, after *statev1.ResourceRecordSet,
 ) error {
-	txn.Guards = append(txn.Guards, service.Guard(r))
+	txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 	if after == nil {
 		txn.Deletes = append(txn.Deletes, global(c, statev1.Type_TYPE_RRSET, setID(z, before.GetName(), "A")).Proto())
 	} else {
@@ -142,7 +142,7 @@ func (n *Names) addWithZone(v *state.View, c service.Caller, txn *statev1.Txn, v
 	}
 	z.CallerReference = fmt.Sprintf("postern/%s/%s/%s", vpc, strings.TrimSuffix(z.GetName(), "."), z.GetId())
 	reference := zoneReferenceClaim(c, z.GetCallerReference())
-	txn.Guards = append(txn.Guards, service.Absent(reference))
+	txn.Guards = append(txn.Guards, service.GuardAbsent(reference))
 	txn.Puts = append(txn.Puts, state.NewRecord(reference, &statev1.Token{Operation: "CreateHostedZone"}))
 	sets := append(openingSets(z.GetName()), serverSet(name, []string{address}))
 	z.Rrsets = uint32(len(sets))

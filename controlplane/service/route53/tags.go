@@ -54,7 +54,7 @@ func checkTags(tags []*route53v1.Tag) error {
 			return invalidInput("A tag key of 1 to %d characters is required", maxTagKey)
 		case utf8.RuneCountInString(t.GetValue()) > maxTagValue:
 			return invalidInput("The value of the tag '%s' is longer than %d characters", key, maxTagValue)
-		case service.ReservedTag(key):
+		case service.IsReservedTag(key):
 			return invalidInput("The tag key '%s' is invalid: the prefix aws: is reserved", key)
 		case seen[key]:
 			return invalidInput("The tag key '%s' occurs more than once", key)
@@ -83,7 +83,7 @@ func (s *server) ChangeTagsForResource(
 	if err := checkTags(req.GetAddTags()); err != nil {
 		return nil, err
 	}
-	return service.Edit(ctx, s.cfg, req, tagged(req.GetResourceType()), req.GetResourceId(), func(
+	return service.EditRecord(ctx, s.cfg, req, tagged(req.GetResourceType()), req.GetResourceId(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*route53v1.ChangeTagsForResourceResponse, error) {
 		z := r.GetHostedZone()
@@ -107,7 +107,7 @@ func (s *server) ChangeTagsForResource(
 func (s *server) ListTagsForResource(
 	ctx context.Context, req *route53v1.ListTagsForResourceRequest,
 ) (*route53v1.ListTagsForResourceResponse, error) {
-	_, _, r, err := service.Read(ctx, s.cfg, tagged(req.GetResourceType()), req.GetResourceId())
+	_, _, r, err := service.ReadRecord(ctx, s.cfg, tagged(req.GetResourceType()), req.GetResourceId())
 	return &route53v1.ListTagsForResourceResponse{ResourceTagSet: shownTags(r)}, err
 }
 
@@ -124,7 +124,7 @@ func (s *server) ListTagsForResources(
 			"Invalid XML ; cvc-complex-type.2.4.f: 'ResourceId' can occur a maximum of '%d' times in the current sequence. This limit was exceeded. No child element is expected at this point.",
 			maxTaggedResources)
 	}
-	v, err := service.View(ctx, s.cfg)
+	v, err := service.ReadView(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}

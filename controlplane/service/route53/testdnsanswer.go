@@ -34,7 +34,7 @@ func (s *server) TestDNSAnswer(ctx context.Context, req *route53v1.TestDNSAnswer
 	if err != nil {
 		return nil, invalidInput("Invalid record name '%s': %v", req.GetRecordname(), err)
 	}
-	v, c, r, err := service.Read(ctx, s.cfg, findZone, req.GetHostedzoneid())
+	v, c, r, err := service.ReadRecord(ctx, s.cfg, findZone, req.GetHostedzoneid())
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func zonesFor(v *state.View, c service.Caller, z *statev1.HostedZone) (*dnszone.
 		}
 	}
 	settings := v.Settings()
-	profile, err := propagation.Resolve(settings.GetDnsProfile(), settings.GetCustomDnsProfile())
+	profile, err := propagation.ResolveProfile(settings.GetDnsProfile(), settings.GetCustomDnsProfile())
 	if err != nil {
 		return nil, err
 	}

@@ -23,7 +23,7 @@ var listings = map[string]struct{ operation, list, name string }{
 func (c *Client) OfAccount(ctx context.Context, kind, attribute string) (values, error) {
 	all := values{}
 	of := listings[kind]
-	s := c.Step(ctx, Operation{ID: c.UUID()}, "", "")
+	s := c.Step(ctx, Operation{ID: c.NewUUID()}, "", "")
 	if of.operation == "" {
 		return all, nil
 	}

@@ -58,7 +58,7 @@ func (s *Step) letterbox(name string) (key, address string) {
 		s.err = nil
 	}
 	key = s.operation.ID + "/" + s.id + name
-	secret := s.client.Pick("0123456789abcdef", 32)
+	secret := s.client.RandomString("0123456789abcdef", 32)
 	made := s.asCluster("s3.PutObject", values{
 		"Bucket": s3.Letterboxes,
 		"Key":    key,

@@ -80,7 +80,7 @@ func (c *Client) Object(ctx context.Context, bucket, key, version string) (strin
 
 // Call calls an operation of a service, such as ssm.GetParameter, outside any resource's step.
 func (c *Client) Call(ctx context.Context, operation string, in values) (Answer, error) {
-	return c.Step(ctx, Operation{ID: c.UUID()}, "", "").call(operation, in)
+	return c.Step(ctx, Operation{ID: c.NewUUID()}, "", "").call(operation, in)
 }
 
 // Operation holds the data that all steps of one stack operation share.

@@ -119,5 +119,5 @@ func (c *Client) PutBack(ctx context.Context, u *Undo) (physical string, err err
 // at returns a Step for reading or restoring the setting u. Its calls need no protection against being
 // repeated by a new leader, because PutBack writes only if the current value differs.
 func (c *Client) at(ctx context.Context, u *Undo) *Step {
-	return &Step{client: c, ctx: ctx, operation: Operation{ID: c.UUID()}, kind: u.GetSetting(), values: tree.Decode(u.GetKey())}
+	return &Step{client: c, ctx: ctx, operation: Operation{ID: c.NewUUID()}, kind: u.GetSetting(), values: tree.Decode(u.GetKey())}
 }
