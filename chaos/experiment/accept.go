@@ -32,7 +32,7 @@ func (t *Tolerance) Accepts(result any, settings Settings) (bool, error) {
 	case "jsonpath":
 		return t.acceptsJSONPath(pattern, result, part, value, settings)
 	case "range":
-		if err := probeFailure(result, part, false); err != nil {
+		if err := checkProbeOutputUsable(result, part, false); err != nil {
 			return false, err
 		}
 		f, ok := asNumber(value)
@@ -79,12 +79,12 @@ func missingTargetError(parts map[string]any, missing string) error {
 	return fmt.Errorf("the result has no %s, only %s: the tolerance needs a target", missing, names)
 }
 
-// probeFailure returns an error if a probe's program or request failed, so that its output can't be trusted. For
+// checkProbeOutputUsable returns an error if a probe's program or request failed, so that its output can't be trusted. For
 // example, a probe that counts lost orders must not read a broken connection as zero.
 //
 // It returns nil if the tolerance checks the status or headers. It also returns nil if found is true,
 // meaning that the expected value is in the output: even a failed probe can prove that a value is present.
-func probeFailure(result any, part string, found bool) error {
+func checkProbeOutputUsable(result any, part string, found bool) error {
 	parts, _ := result.(map[string]any)
 	status, _ := parts["status"].(int)
 	_, program := parts["stdout"]
@@ -116,7 +116,7 @@ func acceptsRegexp(text string, result any, part string, value any) (bool, error
 	met := pattern.MatchString(in) || pattern.MatchString(strings.TrimSuffix(in, "\n"))
 	// If the probe failed, accept a match only as proof that some text is present. A pattern that also
 	// matches the empty string proves nothing.
-	if err := probeFailure(result, part, met && !pattern.MatchString("")); err != nil {
+	if err := checkProbeOutputUsable(result, part, met && !pattern.MatchString("")); err != nil {
 		return false, err
 	}
 	return met, nil
@@ -189,7 +189,7 @@ func (t *Tolerance) acceptsJSONPath(pattern string, result any, part string, val
 			return false, fmt.Errorf("the tolerance needs the target %s: that is text", part)
 		}
 	}
-	if err := probeFailure(result, part, len(found) > 0); err != nil {
+	if err := checkProbeOutputUsable(result, part, len(found) > 0); err != nil {
 		return false, err
 	}
 	if len(found) == 0 {

@@ -145,8 +145,8 @@ func (r *Run) PosternProvider() *experiment.Postern { return r.postern }
 // RanInBackground reports whether the activity ran concurrently with the later steps.
 func (r *Run) RanInBackground() bool { return r.background }
 
-// ProgramExitedCleanly reports whether one of the experiment's programs has exited by itself with code 0.
-func (r *Run) ProgramExitedCleanly() bool { return r.finished }
+// IsCleanProgramExit reports whether the entry is for a program of the experiment that has exited by itself with code 0.
+func (r *Run) IsCleanProgramExit() bool { return r.finished }
 
 // NewCrashEntry returns the journal entry for a process that exited unexpectedly.
 func NewCrashEntry(name string, at time.Time, why string) *Run {

@@ -60,12 +60,12 @@ func (r *execution) withSafeguardTimeout(probe *experiment.Activity) *experiment
 	out := *probe
 	if out.Provider.Process != nil {
 		p := *out.Provider.Process
-		p.Timeout = r.safeguardTimeout(p.Timeout)
+		p.Timeout = r.totalTimeoutOrDefault(p.Timeout)
 		out.Provider.Process = &p
 	}
 	if out.Provider.HTTP != nil {
 		p := *out.Provider.HTTP
-		p.Timeout = r.safeguardTimeout(p.Timeout)
+		p.Timeout = r.totalTimeoutOrDefault(p.Timeout)
 		out.Provider.HTTP = &p
 	}
 	if out.Tolerance != nil && out.Tolerance.Probe != nil {
@@ -76,10 +76,10 @@ func (r *execution) withSafeguardTimeout(probe *experiment.Activity) *experiment
 	return &out
 }
 
-// safeguardTimeout returns the overall timeout of a safeguard's probe, in seconds: the configured timeout, the sum
+// totalTimeoutOrDefault returns the overall timeout of a safeguard's probe, in seconds: the configured timeout, the sum
 // of an HTTP probe's connect and response timeouts, or defaultSafeguardTimeout if none is set. It returns an invalid
 // timeout unchanged, for the probe to report.
-func (r *execution) safeguardTimeout(timeout any) any {
+func (r *execution) totalTimeoutOrDefault(timeout any) any {
 	parts, ok := timeout.([]any)
 	if !ok {
 		parts = []any{timeout}

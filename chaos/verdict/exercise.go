@@ -123,7 +123,7 @@ func checksUnderFaults(j *runner.Journal) []*runner.HypothesisCheck {
 // string if all programs did. A program that a step has killed is absent on purpose.
 func (d disruption) whyProgramMissedFault(j *runner.Journal) string {
 	for _, program := range j.Programs {
-		if !program.ProgramExitedCleanly() || d.lastedUntil(time.Time(program.End)) {
+		if !program.IsCleanProgramExit() || d.lastedUntil(time.Time(program.End)) {
 			continue
 		}
 		startedAgain := func(other *runner.Run) bool {

@@ -55,7 +55,7 @@ type ruleBatch struct {
 	// are checked through heads or arnPrefix. For these rules, only the rest of the ARN has to be matched
 	// individually.
 	headChecked uint64
-	paths       []pathMask
+	paths       []pathByteFilter
 }
 
 // actionMask pairs an Action element with a bit mask of the rules that have that element.
@@ -160,7 +160,7 @@ func (b *ruleBatch) addResources() {
 		b.arnPrefix = b.heads[0].head.text
 		b.heads = nil
 	}
-	b.paths = newPathMasks(b.rules, b.headChecked)
+	b.paths = newPathByteFilters(b.rules, b.headChecked)
 }
 
 // matchAction returns a bit mask of the rules that match the request's action. invoke is true if that action is

@@ -1,9 +1,9 @@
 package policy
 
-// pathMask is a prefilter that eliminates rules by looking at a single byte of the request's path (the part
+// pathByteFilter is a prefilter that eliminates rules by looking at a single byte of the request's path (the part
 // of the ARN after the fifth colon). Rules for different stages, methods and resources require different
 // bytes, so only a few patterns remain to be matched in full.
-type pathMask struct {
+type pathByteFilter struct {
 	// at is the offset of the tested byte in the request's path.
 	at int
 	// class maps each value of the tested byte to an index in masks.
@@ -15,9 +15,9 @@ type pathMask struct {
 }
 
 const (
-	// maxPathMasks limits how many bytes of a request's path are used to prefilter rules. Testing more
+	// maxPathByteFilters limits how many bytes of a request's path are used to prefilter rules. Testing more
 	// bytes would cost as much time as it saves.
-	maxPathMasks = 3
+	maxPathByteFilters = 3
 	// maxPathAt limits the position of a tested byte in the path.
 	maxPathAt = 64
 	// minPathRules is the smallest number of rules for which prefiltering by single path bytes is faster
@@ -25,7 +25,7 @@ const (
 	minPathRules = 3
 )
 
-func (m *pathMask) candidateRules(path string) uint64 {
+func (m *pathByteFilter) candidateRules(path string) uint64 {
 	if m.at >= len(path) {
 		return m.short
 	}
@@ -61,14 +61,14 @@ func (s *resourceSet) possibleBytesAt(at int) (set byteSet, open bool) {
 	return set, false
 }
 
-// newPathMasks builds up to maxPathMasks filters, each of which rules out rules by one byte of the
+// newPathByteFilters builds up to maxPathByteFilters filters, each of which rules out rules by one byte of the
 // request's path. It picks the byte positions at which the most pairs of rules differ. The filters apply
-// only to the rules in the bit mask headed, and let all other rules pass.
-func newPathMasks(rules []rule, headed uint64) []pathMask {
-	// list holds the indexes of the rules whose bit is set in headed.
+// only to the rules in the bit mask eligible, and let all other rules pass.
+func newPathByteFilters(rules []rule, eligible uint64) []pathByteFilter {
+	// list holds the indexes of the rules whose bit is set in eligible.
 	var list []int
 	for i := range rules {
-		if headed>>i&1 != 0 {
+		if eligible>>i&1 != 0 {
 			list = append(list, i)
 		}
 	}
@@ -89,8 +89,8 @@ func newPathMasks(rules []rule, headed uint64) []pathMask {
 			alike = append(alike, pair{i, j})
 		}
 	}
-	var out []pathMask
-	for len(out) < maxPathMasks {
+	var out []pathByteFilter
+	for len(out) < maxPathByteFilters {
 		best, told := -1, 0
 		for at := range sets {
 			n := 0
@@ -113,17 +113,17 @@ func newPathMasks(rules []rule, headed uint64) []pathMask {
 			}
 		}
 		alike = left
-		out = append(out, newPathMask(rules, headed, best))
+		out = append(out, newPathByteFilter(rules, eligible, best))
 	}
 	return out
 }
 
-func newPathMask(rules []rule, headed uint64, at int) pathMask {
-	m := pathMask{at: at}
+func newPathByteFilter(rules []rule, eligible uint64, at int) pathByteFilter {
+	m := pathByteFilter{at: at}
 	var byByte [256]uint64
 	for i := range rules {
 		set, open := anyByte, true
-		if headed>>i&1 != 0 {
+		if eligible>>i&1 != 0 {
 			set, open = rules[i].resources.possibleBytesAt(at)
 		}
 		if open {
