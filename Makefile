@@ -59,21 +59,28 @@ test: ## the unit tests and one cluster of real processes; needs only Go
 	@echo "go test -short: the first time this takes some minutes"
 	@$(GO) test $(FAST_TOOLS) -short -vet=off -timeout 15m $(TESTFLAGS) $(QUICK)
 
-# The longest suites start first, so that they do not run alone at the end.
+# SLOW lists the packages in which `make test` leaves something out: the suites, and the packages whose tests look at -short
+# or need other programs. The longest start first, so that they do not run alone at the end.
+SLOW = ./test/release ./test/terraform ./test/procs ./test/readme ./test/stacks ./controlplane/emulator/cloudformation ./chaos ./test/... \
+	$(shell git grep -lE 'testing\.Short|postern/test/optional"' -- '*.go' ':!test' | xargs -n 1 dirname | sort -u | sed 's,^,./,')
+
+.PHONY: test-slow
+test-slow: ## the tests that `make test` leaves out; a test skips if a program that it drives is missing
+	$(GO) test -vet=off -timeout 30m $(TESTFLAGS) $(SLOW)
+
 .PHONY: test-all
-test-all: ## every test, including the long suites; a test skips if a program that it drives is missing
-	$(GO) test -vet=off -timeout 30m $(TESTFLAGS) ./test/terraform ./test/procs ./test/stacks ./test/agreement ./...
+test-all: test test-slow ## every test
 
 .PHONY: test-one-address
 test-one-address: ## `make test` where 127.0.0.1 is the only address on loopback, and without root
 	./test/hosts/one-address $(MAKE) test
 
 # The race detector needs its own build of every package, so it runs only where it can find something: in packages
-# that start goroutines or use locks. RACE_EXCLUDED lists those whose tests start processes or run on one goroutine.
+# whose code or tests start goroutines. RACE_EXCLUDED lists those whose tests start processes or run on one goroutine.
 RACE_EXCLUDED := test/.*|chaos|chaos/sim|cmd/postern|dataplane/policy(/.+)?
 RACE_EXCLUDED := $(RACE_EXCLUDED)|controlplane/service/(apigateway|ec2|iam|resolver|route53)(/.+)?
 RACE_EXCLUDED := $(RACE_EXCLUDED)|controlplane/emulator/(cloudformation|lambda)(/.+)?
-CONCURRENT = $(shell git grep -lE '^\s+go [a-z]|"sync(/atomic)?"|errgroup' -- '*.go' ':!:*/testdata/*' | xargs -n 1 dirname | sort -u | \
+CONCURRENT = $(shell git grep -lE '^\s+go [a-z]|\.Go\b|AfterFunc|RunParallel|httptest\.New(TLS|Unstarted)?Server' -- '*.go' ':!:*/testdata/*' | xargs -n 1 dirname | sort -u | \
 	grep -vxE '$(RACE_EXCLUDED)|proto/.*')
 
 .PHONY: race
