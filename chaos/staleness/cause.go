@@ -1,7 +1,6 @@
 package staleness
 
 import (
-	"net/http"
 	"slices"
 	"sort"
 	"strconv"
@@ -128,7 +127,10 @@ func (c *ChangeTracker) doubtAboutCause(old, fresh answer, isNew func(answer) bo
 	switch {
 	case early && !withCommit:
 		return "The answer changed before the edges had any of the command's commits."
-	case !withCommit && !c.config.cachesAnswers() && fresh.status != http.StatusTooManyRequests && c.onlyImmediateCommits():
+	case !withCommit && fresh.decision == history.Throttled:
+		return "The edges began to throttle some time after they had the command's commits, so the measurement's own requests " +
+			"may have used up a quota or a burst. A limit of 0 takes effect at once."
+	case !withCommit && !c.config.cachesAnswers() && c.onlyImmediateCommits():
 		return "The answer changed some time after the edges had the command's commits, although such commits take effect at once. " +
 			"A changed policy or method takes effect only when the API is deployed."
 	case c.expected.Body != "" && c.expected.Status == 0 && fresh.status >= 400 && fresh.status != old.status:

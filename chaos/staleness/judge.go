@@ -23,11 +23,14 @@ func (r Result) Judge(bound *time.Duration) evidence.Result {
 				"If a cache holds the old answer, measure for longer with --for.")
 		return result
 	}
-	changes.Observe("")
 	r.requireNewAnswers(result.Require("Every edge and DNS server gives %s", r.describeNewAnswer()), bound)
-	r.requireStableAnswers(result.Require("The new answer is stable"))
+	stable := result.Require("The new answer is stable")
 	cause := result.Require("The command's commits are the cause")
-	cause.Observe("")
+	if len(r.PlacesInStates(Changed, Alternating, MayRevert)) > 0 {
+		changes.Observe("")
+		r.requireStableAnswers(stable)
+		cause.Observe("")
+	}
 	if doubt := r.firstDoubt(); doubt != "" {
 		cause.Miss("%s", strings.TrimSpace(doubt))
 	}

@@ -33,6 +33,7 @@ func TestJudge(t *testing.T) {
 	closing := switching(2500, connected, refused)
 	staying := switching(0, connected, connected)
 	type places = map[string]behavior
+	throttled := history.Line{Kind: history.Request, Outcome: history.OK, Status: 429, Value: history.Throttled, Version: 2}
 	for name, test := range map[string]struct {
 		places   places
 		expected Expectation
@@ -71,8 +72,13 @@ func TestJudge(t *testing.T) {
 		"a rare canary is not ruled out": {
 			places: places{"edge1": always(denied)}, config: Configuration{CanaryPercent: 0.1}, code: 2, says: "of the 13809",
 		},
-		"a rate limit":        {places: places{"edge1": mostly(denied, served(429, 2, ""))}, code: 2, says: "alternates"},
-		"the edges disagree":  {places: places{"edge1": always(denied), "edge2": always(served(404, 2, ""))}, code: 2, says: "different"},
+		"a rate limit":       {places: places{"edge1": mostly(denied, served(429, 2, ""))}, code: 2, says: "alternates"},
+		"the edges disagree": {places: places{"edge1": always(denied), "edge2": always(served(404, 2, ""))}, code: 2, says: "different"},
+		"a quota runs out": {
+			places: places{"edge1": after(switching(3000, stillOpen, throttled))}, config: Configuration{Cached: true},
+			expected: Expectation{Status: 429}, code: 2, says: "own requests",
+		},
+		"a limit of zero":     {places: places{"edge1": always(throttled)}, expected: Expectation{Status: 429}},
 		"a later coincidence": {places: places{"edge1": after(switching(3000, stillOpen, newBody))}, code: 2, says: "some time after"},
 		"a cache expires":     {places: places{"edge1": after(switching(3000, stillOpen, newBody))}, config: Configuration{Cached: true}},
 		"a silent edge": {

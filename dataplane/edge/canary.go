@@ -199,6 +199,7 @@ func (c pendingCanaryRequest) countResult(q *request) {
 	if q.completed {
 		why.status = q.out.status
 	}
+	why.hiddenFailure = q.outgoing.BackendFailed && why.status < http.StatusMultipleChoices
 	failed, denied := why.failed(), why.denied()
 	if (denied || failed) && q.stage.IsCanary {
 		why.findResponsibleStatement(q, c.stats)
@@ -231,9 +232,9 @@ func (c pendingCanaryRequest) countResult(q *request) {
 }
 
 // failed reports whether the request got a 5xx response or no complete response. It also looks at the
-// verdict, because an API can replace the status of the edge's own responses.
+// verdict and the backend's status, because an API can replace any status.
 func (c errorCause) failed() bool {
-	return c.status == 0 || max(c.status, refusals[c.verdict].status) >= http.StatusInternalServerError
+	return c.status == 0 || c.hiddenFailure || max(c.status, refusals[c.verdict].status) >= http.StatusInternalServerError
 }
 
 // denied reports whether the edge or the backend refused a request that did not fail.

@@ -32,6 +32,8 @@ func getPets(e *Edge) {
 
 func TestCanaryCauses(t *testing.T) {
 	const denyAll = `{"Sid":"Nobody","Effect":"Deny","Principal":"*","Action":"*","Resource":"*"}`
+	failing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(500) }))
+	defer failing.Close()
 	narrowed := strings.Replace(allowPets, `"Resource":"*"`, `"Resource":"arn:aws:execute-api:*:*:*/*/POST/*"`, 1)
 	for _, tt := range []struct {
 		name   string
@@ -102,6 +104,17 @@ func TestCanaryCauses(t *testing.T) {
 			name:   "a redirect",
 			change: func(_, c *edgev1.Stage) { c.Routes[1].Method = mock(302) },
 			route:  &edgev1.RouteCounts{Route: "GET /pets", Requests: 2, Redirected: 2},
+		},
+		{
+			name: "the backend's 500, mapped to 200",
+			change: func(_, c *edgev1.Stage) {
+				c.Routes[1].Method = mock(200)
+				integration := c.Routes[1].Method.MethodIntegration
+				integration.Type = new("HTTP")
+				integration.HttpMethod = new("GET")
+				integration.Uri = &failing.URL
+			},
+			route: &edgev1.RouteCounts{Route: "GET /pets", Requests: 2, Failed: 2, Masked: 2},
 		},
 		{
 			name:   "the backend's 503",

@@ -75,6 +75,9 @@ type Call struct {
 
 	// Answered is set to the headers of the backend's response when it arrives.
 	Answered http.Header
+	// BackendFailed is set if the backend responds with a 5xx status, or the function fails. An integration response can
+	// hide that from the client.
+	BackendFailed bool
 
 	upload *upload
 	// unsent is set in a dry run.

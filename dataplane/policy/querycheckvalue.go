@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // This file finds malformed values, actions, resources and principals in queries.
@@ -42,12 +43,25 @@ func (k *queryCheck) checkOtherValues(name string, values Values) {
 	lower := strings.ToLower(name)
 	like, hasFormat := sameFormat[lower]
 	for _, v := range values {
-		if !hasFormat {
+		switch {
+		case hasFormat:
+			if ok, want := isPossibleKeyValue(like, v); !ok {
+				k.report("%s: %q is not %s", name, v, want)
+			}
+		case strings.HasPrefix(lower, "aws:principaltag/") && strings.ContainsFunc(v, isNotInIAMTag):
+			k.report("%s: %q is not the value of an IAM tag, which has only letters, digits, spaces and %s", name, v, iamTagSymbols)
+		case strings.ContainsFunc(v, unicode.IsControl):
+			k.report("%s: %q contains a control character, such as the carriage return of a Windows text file", name, v)
+		default:
 			k.checkMisplacedID(name, v)
-		} else if ok, want := isPossibleKeyValue(like, v); !ok {
-			k.report("%s: %q is not %s", name, v, want)
 		}
 	}
+}
+
+const iamTagSymbols = "_.:/=+-@"
+
+func isNotInIAMTag(r rune) bool {
+	return !unicode.In(r, unicode.L, unicode.Z, unicode.N) && !strings.ContainsRune(iamTagSymbols, r)
 }
 
 // checkMisplacedID reports an ID under an invented global key such as aws:VpceId, if the policies ignore that key, and

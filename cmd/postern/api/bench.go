@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"strings"
 	"time"
 
@@ -108,6 +109,13 @@ func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
 	report.propagation = propagation
 	report.canaryPercent = target.canaryPercent
 	report.Evidence = c.judge(report, ctx.Err() != nil)
+	if target.changingName != "" {
+		report.Evidence.Require("The URL's name has its final addresses").Miss(
+			"A change of %s is still propagating, so the load may have gone to old addresses. Run `postern wait` first.", target.changingName)
+	}
+	if c.Body != "" && client.Request().Method == http.MethodGet {
+		report.Evidence.Exclude("The body was sent with GET, because --body does not imply POST. Choose the method with -X.")
+	}
 	report.Evidence.NotCovered = append(report.Evidence.NotCovered, target.notCovered...)
 	report.Problems = problemsOf(report.Evidence)
 	if g.Output == "json" {
@@ -135,13 +143,7 @@ func (c *benchCmd) open(ctx context.Context, conn grpc.ClientConnInterface) (*be
 		return nil, err
 	}
 	if c.hasURL() {
-		client, err := c.connectURL(ctx, conn, cluster.GetPlaces())
-		if err != nil {
-			return nil, err
-		}
-		target := &benchTarget{client: client, addresses: client.Addresses()}
-		target.describeStage(c.stageOfURL(ctx, client.Request()))
-		return target, nil
+		return c.connectURL(ctx, conn, cluster.GetPlaces())
 	}
 	r, err := c.connect(ctx, conn, api, cluster.GetPlaces())
 	if err != nil {

@@ -60,7 +60,7 @@ func requireEdges(result *evidence.Result, r *benchReport) {
 		responds.Miss("No response came from %s. Check `postern status`, and that edges run with --postern-headers=on.",
 			strings.Join(r.Missing, ", "))
 	case len(r.expected) == 0 && !r.byAddress:
-		responds.Miss("The cluster did not list its edges, so some may have got no request.")
+		responds.Miss("The cluster did not list its edges, so some may have got no request. The caller needs postern:Status.")
 	default:
 		responds.Observe("")
 	}

@@ -21,6 +21,8 @@ type benchTarget struct {
 	notCovered []string
 	// canaryPercent is the share of the requests that go to the stage's canary.
 	canaryPercent float64
+	// changingName is the host name of a URL if a change of its addresses is still propagating.
+	changingName string
 }
 
 // stageTarget returns the target for a stage. Requests to a stage bypass DNS, so for a private API it compares the

@@ -13,6 +13,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/apigateway"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/traffic"
@@ -21,6 +22,7 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
@@ -58,9 +60,9 @@ func (f *callerFlags) urlRequest(ctx context.Context) (traffic.Request, uint16, 
 	return request, uint16(port), nil
 }
 
-// connectURL returns a client for the URL that the user gave. The client lists no edges if the URL does not lead
+// connectURL returns the target for the URL that the user gave. Its client lists no edges if the URL does not lead
 // directly to edges, as with a load balancer.
-func (f *callerFlags) connectURL(ctx context.Context, conn grpc.ClientConnInterface, places []*adminv1.Place) (*traffic.Client, error) {
+func (f *callerFlags) connectURL(ctx context.Context, conn grpc.ClientConnInterface, places []*adminv1.Place) (*benchTarget, error) {
 	request, port, err := f.urlRequest(ctx)
 	if err != nil {
 		return nil, err
@@ -106,7 +108,30 @@ func (f *callerFlags) connectURL(ctx context.Context, conn grpc.ClientConnInterf
 		client.Close()
 		return nil, fmt.Errorf("%s does not respond: %s; `postern vpc why %s %s` explains the path", f.Stage, last.Error, from, f.Stage)
 	}
-	return client, nil
+	target := &benchTarget{client: client, addresses: client.Addresses()}
+	target.describeStage(f.stageOfURL(ctx, request))
+	target.checkName(ctx, adminv1.NewAdminClient(conn), request.Host, r.client.VPC)
+	return target, nil
+}
+
+// checkName finds out whether a client in a VPC, or outside all VPCs, will soon get other addresses for a host.
+func (t *benchTarget) checkName(ctx context.Context, admin adminv1.AdminClient, host, vpc string) {
+	name := (&url.URL{Host: host}).Hostname()
+	if _, err := netip.ParseAddr(name); err == nil {
+		return
+	}
+	question := &dnsv1.Question{Name: name, Type: "A", Place: cmp.Or(vpc, "public"), FollowRules: true}
+	explained, err := admin.ExplainName(ctx, &adminv1.ExplainNameRequest{Question: question})
+	if err != nil {
+		t.exclude("A change of %s may still be propagating. The DNS servers could not be asked: %s.", name, status.Convert(err).Message())
+	}
+	for _, server := range explained.GetServers() {
+		for _, place := range server.GetExplanation().GetPlaces() {
+			if place.GetChangesAt() != 0 && !place.GetNotBefore() {
+				t.changingName = name
+			}
+		}
+	}
 }
 
 // stageOfURL returns the settings of the stage that a request to an API's own host name calls. It returns nil for any

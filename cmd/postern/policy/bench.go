@@ -25,8 +25,8 @@ type benchCmd struct {
 	Processors     []int          `help:"Numbers of CPU cores to measure with. The default is 1 when the command compares, saves or checks a limit, and otherwise every number from 1 to all cores." placeholder:"N"`
 	Save           string         `help:"Write all runs to this file in Go's benchmark format, for --baseline and for benchstat; - is standard output." placeholder:"FILE"`
 	Baseline       string         `help:"Compare with the runs that --save wrote to this file." placeholder:"FILE"`
-	MaxSlowdown    *percent       `help:"Exit with 1 if a decision takes this many percent more CPU time than with the old policy or in the baseline." placeholder:"PERCENT"`
-	MaxTime        *time.Duration `help:"Exit with 1 if a decision takes more CPU time than this, such as 500ns." placeholder:"DURATION"`
+	MaxSlowdown    *percent       `help:"Exit with 1 if a decision takes on average this many percent more CPU time than with the old policy or in the baseline." placeholder:"PERCENT"`
+	MaxTime        *time.Duration `help:"Exit with 1 if a decision takes on average more CPU time than this, such as 500ns." placeholder:"DURATION"`
 	SVG            string         `name:"svg" help:"Also write a chart to this file." placeholder:"FILE"`
 	kindFlag
 }

@@ -98,6 +98,7 @@ func (c *benchCmd) compare(subjects []*subject, baseline *savedRuns, result evid
 			Miss("The baseline's times are not comparable, because it used another method; save it again with this version.")
 	}
 	if c.MaxTime != nil || c.MaxSlowdown != nil {
+		all.Evidence.Exclude("The limits apply to the mean of all requests, so single requests can take much longer.")
 		all.Verdict = verdicts[all.Evidence.Status()]
 	}
 	return all
@@ -110,12 +111,12 @@ func (s *series) unmeasured() bool { return slices.Min(s.each(cpuOf)) <= 0 }
 func (c *benchCmd) checkLimits(one *comparison, old, now *series) []*evidence.Requirement {
 	var limits evidence.Result
 	if c.MaxTime != nil {
-		r := limits.Require("%s: a decision takes at most %v", one.name(), *c.MaxTime)
-		found := fmt.Sprintf("%s: a decision takes %s to %s ns", one.name(), short(one.New.Low), short(one.New.High))
+		r := limits.Require("%s: the mean time of a decision is at most %v", one.name(), *c.MaxTime)
+		found := fmt.Sprintf("%s: a decision takes on average %s to %s ns", one.name(), short(one.New.Low), short(one.New.High))
 		checkInterval(r, one.New, float64(*c.MaxTime), found, fmt.Sprint("--max-time ", *c.MaxTime))
 	}
 	if c.MaxSlowdown != nil {
-		r := limits.Require("%s: a decision is at most %g%% slower", one.name(), *c.MaxSlowdown)
+		r := limits.Require("%s: the mean time of a decision grows by at most %g%%", one.name(), *c.MaxSlowdown)
 		if one.Change != nil {
 			found := fmt.Sprintf("%s: the time changed by %+.1f%% to %+.1f%%", one.name(), one.Change.Low, one.Change.High)
 			checkInterval(r, *one.Change, float64(*c.MaxSlowdown), found, fmt.Sprintf("--max-slowdown %g%%", *c.MaxSlowdown))
