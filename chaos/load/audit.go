@@ -33,7 +33,9 @@ func (o *observer) recordForeignWrites(ctx context.Context) {
 				o.lastAuditID = e.GetId()
 				// Ignore calls of Postern's own services, which the experiment makes to inject faults, and
 				// events without an operation, which come from the nodes themselves.
-				own := e.GetUserAgent() == o.load.userAgent || e.GetOperation() == "" || strings.HasPrefix(e.GetOperation(), "postern:")
+				// gRPC appends its own name to the user agent.
+				agent, _, _ := strings.Cut(e.GetUserAgent(), " ")
+				own := agent == o.load.userAgent || e.GetOperation() == "" || strings.HasPrefix(e.GetOperation(), "postern:")
 				if !first && !own {
 					o.load.cfg.Record.AddEvent(history.Line{
 						Kind:    history.Others,

@@ -106,7 +106,7 @@ func (l *Load) createResources(ctx context.Context) error {
 			}
 		}
 	}
-	if err := l.private.createEndpointAndClient(ctx, nodes[0], l.cfg.Members(), l.cfg.EdgePort); err != nil {
+	if err := l.private.createEndpointAndClient(ctx, l, nodes[0]); err != nil {
 		return fmt.Errorf("connect the private API: %w", err)
 	}
 	return l.waitUntilEdgesReady(ctx)

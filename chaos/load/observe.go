@@ -90,11 +90,16 @@ func (o *observer) adminClient(m Member) adminv1.AdminClient {
 	return adminv1.NewAdminClient(conn)
 }
 
+// dialNode returns a gRPC connection whose writes the audit log attributes to the load.
+func (l *Load) dialNode(m Member) (*grpc.ClientConn, error) {
+	return channel.ToCluster("passthrough:///"+m.API, insecure.NewCredentials(), grpc.WithUserAgent(l.userAgent))
+}
+
 func (o *observer) conn(m Member) *grpc.ClientConn {
 	conn := o.conns[m.API]
 	if conn == nil {
 		var err error
-		if conn, err = channel.ToCluster("passthrough:///"+m.API, insecure.NewCredentials()); err != nil {
+		if conn, err = o.load.dialNode(m); err != nil {
 			return nil
 		}
 		if o.conns == nil {

@@ -11,12 +11,10 @@ import (
 	"strconv"
 	"time"
 
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/internal/aws/partition"
-	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/netx"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
@@ -43,8 +41,10 @@ func HasEdge(members []Member, zone string) bool {
 
 // createEndpointAndClient creates the endpoint and the client. It avoids availability zones without an edge, because
 // requests to such a zone fail without any fault.
-func (p *privateAPI) createEndpointAndClient(ctx context.Context, node Member, members []Member, port int) error {
-	conn, err := channel.ToCluster("passthrough:///"+node.API, insecure.NewCredentials())
+func (p *privateAPI) createEndpointAndClient(ctx context.Context, l *Load, node Member) error {
+	members := l.cfg.Members()
+	port := l.cfg.EdgePort
+	conn, err := l.dialNode(node)
 	if err != nil {
 		return err
 	}

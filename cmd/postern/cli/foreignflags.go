@@ -18,15 +18,19 @@ var foreignFlags = map[string]struct{ name, usage string }{
 var unknownFlag = pattern.Lazy(`^unknown flag --([a-z-]+)`)
 
 // explainForeignFlag replaces the parser's error about a flag of another program with an error that names Postern's
-// flag, provided that the selected command has that flag. parsed may be nil.
+// flag, unless the selected command lacks that flag. parsed may be nil.
 func explainForeignFlag(err error, parsed *kong.Context) error {
 	match := unknownFlag().FindStringSubmatch(err.Error())
 	if match == nil || parsed == nil {
 		return err
 	}
 	own, known := foreignFlags[match[1]]
-	if !known || !slices.ContainsFunc(parsed.Flags(), func(f *kong.Flag) bool { return f.Name == own.name }) {
-		return err
+	switch {
+	case !known:
+	case slices.ContainsFunc(parsed.Flags(), func(f *kong.Flag) bool { return f.Name == own.name }):
+		return fmt.Errorf("%s: use %s", match[0], own.usage)
+	case parsed.Selected() == nil:
+		return fmt.Errorf("%s: after the command, use %s", match[0], own.usage)
 	}
-	return fmt.Errorf("%s: use %s", match[0], own.usage)
+	return err
 }

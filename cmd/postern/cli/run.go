@@ -141,6 +141,7 @@ func newParser(ctx context.Context, a *application, only string, stdout, stderr 
 		kong.WithBeforeResolve(resolveFile),
 		kong.KindMapper(reflect.Bool, switchValue{}),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(durationValue)),
+		kong.NamedMapper("percent", kong.MapperFunc(percentValue)),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: 100}),
 		kong.Help(printHelp),
 		kong.ExplicitGroups([]kong.Group{

@@ -53,6 +53,19 @@ func durationValue(ctx *kong.DecodeContext, target reflect.Value) error {
 	return nil
 }
 
+// percentValue parses a flag with the tag type:"percent", whose numbers may end in a percent sign.
+func percentValue(ctx *kong.DecodeContext, target reflect.Value) error {
+	token, err := ctx.Scan.PopValue("percentage")
+	if err != nil {
+		return err
+	}
+	if text, ok := token.Value.(string); ok {
+		token.Value = strings.ReplaceAll(strings.TrimSuffix(text, "%"), "%,", ",")
+	}
+	numbers := kong.NewRegistry().RegisterDefaults().ForValue(target)
+	return numbers.Decode(ctx.WithScanner(kong.ScanFromTokens(token)), target)
+}
+
 func parseDuration(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
 	switch {

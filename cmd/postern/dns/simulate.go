@@ -103,6 +103,11 @@ func (c *simulateCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return cli.Usagef("%w", err)
 	}
+	for _, name := range []string{c.SVG, c.CSV} {
+		if _, err := os.Stat(filepath.Dir(name)); err != nil {
+			return fmt.Errorf("write %s: %w", name, err)
+		}
+	}
 	progress := simulationProgress(g, len(settings))
 	var all []played
 	var events uint64
