@@ -9,6 +9,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/service/admin"
 	"github.com/posternhq/postern/controlplane/service/apigateway"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/controlplane/service/iam"
@@ -42,6 +43,24 @@ func (s *Server) runServerExpiryLoop(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// outageExpiryInterval is how much longer than requested an outage can last.
+const outageExpiryInterval = 250 * time.Millisecond
+
+// runOutageExpiryLoop ends the outages whose time is over, while this node is the leader.
+func (s *Server) runOutageExpiryLoop(ctx context.Context) error {
+	for sched.Sleep(ctx, outageExpiryInterval) {
+		if !s.node.IsLeader() {
+			continue
+		}
+		attempt, cancel := context.WithTimeout(ctx, time.Minute)
+		if err := admin.ExpireOutages(attempt, s.serviceConfig); err != nil && ctx.Err() == nil {
+			s.cfg.Logger.Info("expired outages can't be ended; retrying", "component", "upkeep", "node", s.cfg.ID, "error", err)
+		}
+		cancel()
+	}
+	return nil
 }
 
 // runDNSChangePruneLoop deletes the DNS changes that are no longer needed, while this node is the leader. It

@@ -35,6 +35,7 @@ import (
 	"github.com/posternhq/postern/dataplane/stagelog"
 	"github.com/posternhq/postern/internal/clock"
 	"github.com/posternhq/postern/internal/delivery"
+	"github.com/posternhq/postern/internal/edgehealth"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/pki"
@@ -64,6 +65,8 @@ type Config struct {
 	Port    int
 	Public  string
 	Network netx.Network
+	// AdminAddress is the address at which DNS servers get HealthReport. It may be empty.
+	AdminAddress string
 	// Credentials are the AWS credentials that sign requests to Lambda functions.
 	Credentials aws.Credentials
 	// Faults injects disk faults into operations on Dir. It may be nil.
@@ -133,6 +136,7 @@ func New(cfg Config) (*Node, error) {
 		Headers:      !cfg.NoPosternHeaders,
 		Denials:      cfg.Denials,
 		BodyMemory:   cfg.BodyMemory,
+		OutageHit:    cfg.Faults.HitOutage,
 		Logs:         n.logs, Lab: cfg.Lab,
 	})
 	if err != nil {
@@ -144,6 +148,7 @@ func New(cfg Config) (*Node, error) {
 		Network:     cfg.Network,
 		Certificate: keeper.ForDomain,
 		Stale:       func() bool { return cfg.MaxStaleness > 0 && n.freshness() > cfg.MaxStaleness },
+		OutageHit:   cfg.Faults.HitOutage,
 		Logger:      logger.With("component", "balancer"),
 	})
 	first, _, _ := strings.Cut(cfg.Public, ",")
@@ -151,6 +156,7 @@ func New(cfg Config) (*Node, error) {
 		ID: cfg.ID, AZ: strings.Join(cfg.AZs, ","), Address: first, Port: uint16(cfg.Port), MaxStaleness: cfg.MaxStaleness, VPCs: cfg.VPCs,
 		Dir: cfg.Dir, Seal: cfg.Seal, Faults: cfg.Faults, Servers: cfg.Servers, Dial: cfg.Dial, Verify: cfg.Identity.Verify,
 		Certificates: func() []*syncv1.Certificate { return append(cfg.Identity.Certificates(), keeper.Certificates()...) },
+		AdminAddress: cfg.AdminAddress,
 		Installer:    n,
 		Health:       n.balancers.Health,
 		Decisions:    n.edge,
@@ -180,6 +186,11 @@ func (n *Node) Install(t *compile.Table) {
 	n.edge.Install(t)
 	n.balancers.Install(t)
 	n.timetable.Replace(t.Index(), n.lateInterfaces(t))
+}
+
+// HealthReport returns what DNS servers need to know about the edge.
+func (n *Node) HealthReport() edgehealth.Report {
+	return edgehealth.Report{Edge: n.cfg.ID, Unhealthy: n.balancers.UnhealthyTargets()}
 }
 
 // Feed returns the handler from which chaos experiments read the edge's requests.

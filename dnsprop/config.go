@@ -2,6 +2,7 @@ package dnsprop
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -16,6 +17,7 @@ import (
 	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/dnsprop/resolver"
 	"github.com/posternhq/postern/internal/clock"
+	"github.com/posternhq/postern/internal/edgehealth"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/sched"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -47,6 +49,9 @@ type Config struct {
 	Cache resolver.Options
 	// Resolvers adds named resolvers, and overrides the options of the default ones.
 	Resolvers []NamedResolver
+
+	// AskEdge returns the health of the edge with an ID and an admin address. If it is nil, all edges count as healthy.
+	AskEdge func(ctx context.Context, id, address string) (edgehealth.Report, error)
 
 	Network netx.Network
 	// Sched runs goroutines and timers. If it is nil, ordinary goroutines and real time are used.

@@ -14,6 +14,7 @@ import (
 	"github.com/posternhq/postern/dnsprop/resolver"
 	"github.com/posternhq/postern/dnsprop/zone"
 	"github.com/posternhq/postern/internal/delivery"
+	"github.com/posternhq/postern/internal/outage"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -39,6 +40,10 @@ type settings struct {
 	serials uint32
 	// era changes when the cluster is reset. Install then flushes all caches.
 	era uint64
+	// seed, edges and outages determine health.
+	seed    uint64
+	edges   []*dnsv1.Edge
+	outages outage.List
 }
 
 const settingsName = "settings"
@@ -81,6 +86,9 @@ func newSettings(m *dnsv1.Settings) (settings, error) {
 		// Truncating to 32 bits is correct, because SOA serials wrap around (RFC 1982).
 		serials: uint32(m.GetSerials()),
 		era:     m.GetEra(),
+		seed:    m.GetSeed(),
+		edges:   m.GetEdges(),
+		outages: m.GetOutages(),
 	}, nil
 }
 
@@ -145,6 +153,7 @@ func (s *Server) Install(ctx context.Context, u delivery.Update) []delivery.Reje
 	reset = s.forget(in.removed["change"]) || reset
 	s.installed.Store(true)
 	s.installVPCs(ctx, in, reject)
+	s.updateHealth(s.tracker.index == 0)
 	if reset {
 		// Flush the caches, because their answers date from before the cluster was reset.
 		s.public.Flush()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/dnsprop/authority"
+	"github.com/posternhq/postern/dnsprop/health"
 	"github.com/posternhq/postern/dnsprop/message"
 	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/dnsprop/resolver"
@@ -65,6 +66,7 @@ type Server struct {
 	// released is when release last freed the changes in forgotten.
 	released time.Time
 	vpcs     map[string]*vpc
+	health   health.Monitor
 	tracker  tracker
 	// timetable holds the zones and rules that do not apply yet. It can be read without mu.
 	timetable delivery.Timetable
@@ -218,6 +220,9 @@ func (s *Server) Run(ctx context.Context) error {
 	defer notifying.Wait()
 	for _, n := range s.secondaries {
 		notifying.Go(func() { n.run(ctx) })
+	}
+	if s.cfg.AskEdge != nil {
+		notifying.Go(func() { s.pollEdges(ctx) })
 	}
 	for {
 		pause, ok := s.pause()

@@ -56,6 +56,7 @@ func (s *Server) installVPCs(ctx context.Context, in sortedUpdate, reject func(s
 		if v := s.vpcs[id]; v != nil {
 			v.close()
 			delete(s.vpcs, id)
+			s.health.SetServices(id, "", nil)
 			s.metrics.resolverAnswers.DeletePartialMatch(prometheus.Labels{"place": s.vpcID(id)})
 			s.installNamed(id, resolver.VPC{})
 		}
@@ -130,6 +131,7 @@ func (s *Server) installVPC(ctx context.Context, id string, body []byte) error {
 	}
 	s.vpcs[id].network = n
 	s.vpcs[id].starts = startsOf(m)
+	s.health.SetServices(id, m.GetRegion(), m.GetServices())
 	s.installNamed(id, rules)
 	return s.openInbound(ctx, id, m.GetInboundAddresses(), octet)
 }
@@ -193,9 +195,10 @@ func newRules(m *dnsv1.Vpc, octet uint32) (resolver.VPC, error) {
 	}
 	for _, z := range m.GetPrivateZones() {
 		private := resolver.PrivateZone{
-			Name: z.GetName(),
-			TTL:  time.Duration(z.GetTtl()) * time.Second,
-			From: z.GetAvailableAt(),
+			Name:     z.GetName(),
+			TTL:      time.Duration(z.GetTtl()) * time.Second,
+			From:     z.GetAvailableAt(),
+			Endpoint: z.GetVpcEndpointId(),
 		}
 		for _, text := range z.GetAddresses() {
 			a, err := netip.ParseAddr(text)

@@ -24,7 +24,9 @@ type backendFaults struct {
 //	backend HOST:PORT   slow TIME [first N] | refuse [first N] | cut SIZE [first N]
 //	dns NAME            down | servfail | lag TIME | lost | reorder
 //	endpoints WHERE     late TIME
+//	zone ZONE           down
 //
+// The other outages work too: region, endpoint, target, function, peering and attachment.
 // HOST:PORT is the address in an integration's URI. Each edge counts the first N requests separately.
 //
 // The other kinds of faults need separate processes, which `postern cluster up` starts. AddFault returns an error for
@@ -39,7 +41,7 @@ func (c *Cluster) AddFault(ctx context.Context, text string) error {
 	case wanted.Kind == fault.Backend:
 		err = c.addBackendFault(wanted)
 	default:
-		return fmt.Errorf("fault %q: a cluster in one process has only backend, dns and endpoints faults; "+
+		return fmt.Errorf("fault %q: a cluster in one process has only backend, dns and endpoints faults, and outages; "+
 			"use StopLeader or StopEdge, or start separate processes with `postern cluster up`", text)
 	}
 	if err != nil {

@@ -120,7 +120,7 @@ func DelaysDNSChanges(f fault.Fault, lasts time.Duration) bool {
 		return f.Time > 0
 	case f.Kind == fault.Clock:
 		return f.Factor > 1 && (lasts == 0 || (f.Factor-1)*lasts.Seconds() > Quick.Seconds())
-	case f.Recorded():
+	case f.Recorded() && !f.IsOutage():
 		return f.Effect == fault.Lost || f.Effect == fault.Reorder || f.Time > Quick
 	}
 	return false

@@ -1,8 +1,9 @@
 // Package fis converts experiment templates of AWS Fault Injection Service to experiments for a Postern
 // cluster.
 //
-// The actions of a template disturb AWS instances, tasks, volumes and networks. Import converts each action
-// that has an equivalent Postern fault, and reports the rest. It preserves the template's timing and order.
+// The actions of a template disturb AWS instances, functions and networks. Import converts each action that has an
+// equivalent outage, and reports the rest. If the user names processes of the cluster as a target, the action becomes a
+// fault of these processes instead. Import preserves the template's timing and order.
 // Import is a pure function.
 package fis
 
@@ -39,12 +40,12 @@ type action struct {
 	startAfter []string
 	start      time.Duration
 	scheduled  bool
-	// provider is empty if the action has no equivalent.
-	provider string
+	// providers holds a provider for each resource that the action affects. It is empty if the action has no equivalent.
+	providers []string
 }
 
 // Import reads a template and returns the text of an experiment. targets maps the name of a template's
-// target to members of the cluster.
+// target to resources, or to members of the cluster.
 func Import(text []byte, targets map[string]string) (experiment []byte, left []Omission, err error) {
 	root, err := document.Parse(text, maxBytes)
 	if err != nil {
@@ -63,24 +64,28 @@ func Import(text []byte, targets map[string]string) (experiment []byte, left []O
 			return nil, nil, root.Errorf("the template has no target %q", name)
 		}
 	}
-	i := importer{root: root, targets: targets, left: []Omission{}, reportedTargets: map[string]bool{}}
+	i := importer{root: root, targets: targets, left: []Omission{}}
 	all := map[string]*action{}
 	var order []*action
-	var lacks []string
+	lacking := false
 	faults := 0
 	for _, f := range actions.Fields {
 		a := i.convertAction(f)
 		all[a.name] = a
 		order = append(order, a)
 		switch {
-		case a.provider == "":
-			lacks = append(lacks, a.id)
+		case len(a.providers) == 0:
+			lacking = true
 		case a.id != waitActionID:
 			faults++
 		}
 	}
-	if faults == 0 && len(lacks) > 0 {
-		return nil, nil, actions.Errorf("no action of the template has an equivalent in a Postern cluster: %s", strings.Join(lacks, ", "))
+	if faults == 0 && lacking {
+		var reasons []string
+		for _, o := range i.left {
+			reasons = append(reasons, "\n"+o.Part+": "+o.Reason)
+		}
+		return nil, nil, actions.Errorf("no action of the template can be imported:%s", strings.Join(reasons, ""))
 	}
 	for _, a := range order {
 		if err := computeStartTime(a, all, nil); err != nil {
@@ -118,9 +123,6 @@ type importer struct {
 	root    *document.Value
 	targets map[string]string
 	left    []Omission
-	// reportedTargets contains the template's targets that already have an entry in left, so that each is reported
-	// once.
-	reportedTargets map[string]bool
 }
 
 func (i *importer) reportUnsupported(at *document.Value, part, reason string, args ...any) {
@@ -197,38 +199,61 @@ func (i *importer) convertAction(f document.Field) *action {
 		}
 	}
 	if id == waitActionID {
-		a.provider = "postern, cluster: start all}\n  dry: true # it only waits"
+		a.providers = []string{"postern, cluster: start all}\n  dry: true # it only waits"}
 		return a
 	}
-	row, known := faultMappings[id]
-	if !known {
-		i.reportUnsupported(f.Value, "action "+a.name, "left out, because %s has no counterpart in a Postern cluster", id)
+	faults, err := i.faultsOf(id, v, take)
+	if err != nil {
+		i.reportUnsupported(f.Value, "action "+a.name, "left out, because %v", err)
 		return a
-	}
-	words := strings.ReplaceAll(row.fault, "TARGET", i.resolveTarget(v, row.defaultTarget))
-	for key, value := range row.defaults {
-		words = strings.ReplaceAll(words, key, cmp.Or(strings.TrimSuffix(take(key), "%"), value))
 	}
 	if len(given) > 0 {
 		i.reportUnsupported(f.Value, "action "+a.name, "without %s", strings.Join(slices.Sorted(maps.Keys(given)), ", "))
 	}
-	if operation, ok := strings.CutPrefix(words, "cluster "); ok {
-		// The operation is quoted, because it can contain commas.
-		a.provider = fmt.Sprintf("postern, cluster: %q}", operation)
-		return a
-	}
-	parsed, err := fault.Parse(words)
-	if err != nil {
-		i.reportUnsupported(f.Value, "action "+a.name, "left out: %v", err)
-		return a
-	}
-	a.provider = fmt.Sprintf("postern, fault: %q, for: %v}", parsed.String(), a.duration)
-	// Without a duration, stopped instances stay stopped, so leave out "for". The fault then lasts until
-	// the experiment's rollbacks.
-	if a.id == "aws:ec2:stop-instances" && !lasts {
-		a.provider = fmt.Sprintf("postern, fault: %q}", parsed.String())
+	for _, words := range faults {
+		if operation, ok := strings.CutPrefix(words, "cluster "); ok {
+			// The operation is quoted, because it can contain commas.
+			a.providers = append(a.providers, fmt.Sprintf("postern, cluster: %q}", operation))
+			continue
+		}
+		parsed, err := fault.Parse(words)
+		switch {
+		case err != nil:
+			i.reportUnsupported(f.Value, "action "+a.name, "left out: %v", err)
+		case a.id == "aws:ec2:stop-instances" && !lasts, a.id == "aws:ec2:terminate-instances" && parsed.IsOutage():
+			// The instances do not come back, so the fault lasts until the experiment's rollbacks.
+			a.providers = append(a.providers, fmt.Sprintf("postern, fault: %q}", parsed.String()))
+		default:
+			a.providers = append(a.providers, fmt.Sprintf("postern, fault: %q, for: %v}", parsed.String(), a.duration))
+		}
 	}
 	return a
+}
+
+// faultsOf returns the texts of the faults for an action with an ID. take returns one of the action's parameters.
+func (i *importer) faultsOf(id string, action *document.Value, take func(name string) string) ([]string, error) {
+	var target string
+	if names := action.Get("targets"); names != nil && len(names.Fields) > 0 {
+		target = names.Fields[0].Value.Text
+	}
+	if members := i.targets[target]; namesMembers(members) {
+		mapping, known := processMappings[id]
+		if !known {
+			return nil, fmt.Errorf("%s has no counterpart for the processes %s", id, members)
+		}
+		return mapping.faults([]string{members}, take), nil
+	}
+	mapping, known := outageMappings[id]
+	if !known {
+		return nil, fmt.Errorf("%s has no equivalent among Postern's outages", id)
+	}
+	if id == disruptConnectivity {
+		if scope := take("scope"); scope != "all" {
+			return nil, fmt.Errorf("the scope %q has no equivalent; only the scope all takes a zone down", scope)
+		}
+	}
+	resources, err := i.resourcesOf(target, id == disruptConnectivity)
+	return mapping.faults(resources, take), err
 }
 
 // flattenDocumentParameters flattens the parameters of an action that runs a Systems Manager document: it removes the
@@ -259,70 +284,6 @@ func itemsOf(v *document.Value) []*document.Value {
 	return v.Items
 }
 
-// clusterSize is the default number of nodes in a cluster.
-const clusterSize = 3
-
-// resolveTarget returns the cluster members, such as "follower", that stand in for the AWS resources that an
-// action targets. The user's mapping in i.targets takes precedence. Without a mapping, resolveTarget starts from
-// the default members in usual, applies the template's filters and selection mode, and adds a note about
-// its choice to i.left.
-func (i *importer) resolveTarget(v *document.Value, usual string) string {
-	names := v.Get("targets")
-	if names == nil || len(names.Fields) == 0 {
-		return usual
-	}
-	name := names.Fields[0].Value.Text
-	if given := i.targets[name]; given != "" {
-		return given
-	}
-	t := i.root.Get("targets").Get(name)
-	members := usual
-	if usual == "follower" {
-		members = []string{"follower", "followers", "nodes"}[selectedNodeCount(t)-1]
-	}
-	var by []string
-	for _, key := range []string{"resourceArns", "resourceTags", "parameters"} {
-		if t.Get(key) != nil {
-			by = append(by, key)
-		}
-	}
-	for _, filter := range itemsOf(t.Get("filters")) {
-		zones := itemsOf(filter.Get("values"))
-		if strings.HasSuffix(textOf(filter.Get("path")), "AvailabilityZone") && len(zones) > 0 && zones[0].Text != "" {
-			members = "az " + zones[0].Text[len(zones[0].Text)-1:]
-			for _, other := range zones[1:] {
-				by = append(by, "the zone "+other.Text)
-			}
-			continue
-		}
-		by = append(by, "the filter "+textOf(filter.Get("path")))
-	}
-	if !i.reportedTargets[name] && t != nil {
-		i.reportedTargets[name] = true
-		i.reportUnsupported(t, "target "+name, "%s became %q, whatever its %s; choose others by --target %s=MEMBERS",
-			cmp.Or(textOf(t.Get("selectionMode")), "ALL"), members, cmp.Or(strings.Join(by, " and "), "resources"), name)
-	}
-	return members
-}
-
-var selectionModePattern = pattern.Lazy(`^(COUNT|PERCENT)\((\d+)\)$`)
-
-// selectedNodeCount returns the number of cluster nodes that correspond to a template's target, based on its
-// resource ARNs and selection mode.
-func selectedNodeCount(target *document.Value) int {
-	of := clusterSize
-	if named := len(itemsOf(target.Get("resourceArns"))); named > 0 {
-		of = named
-	}
-	n := of
-	if m := selectionModePattern().FindStringSubmatch(textOf(target.Get("selectionMode"))); m != nil {
-		if n, _ = strconv.Atoi(m[2]); m[1] == "PERCENT" {
-			n = of * min(n, 100) / 100
-		}
-	}
-	return max(1, min(n, clusterSize))
-}
-
 // reportStopConditions reports the template's stop conditions, which are alarms that a Postern cluster lacks.
 func (i *importer) reportStopConditions() {
 	for _, stop := range itemsOf(i.root.Get("stopConditions")) {
@@ -344,75 +305,19 @@ func (i *importer) formatExperiment(order []*action) []byte {
 	for _, a := range order {
 		end = max(end, a.start+a.duration)
 	}
-	order = slices.DeleteFunc(order, func(a *action) bool { return a.provider == "" })
+	order = slices.DeleteFunc(order, func(a *action) bool { return len(a.providers) == 0 })
 	for n, a := range order {
-		pauses := fmt.Sprintf("before: %g", (a.start - now).Seconds())
-		if now = a.start; n == len(order)-1 {
-			pauses += fmt.Sprintf(", after: %g", (end - now).Seconds())
+		for k, provider := range a.providers {
+			pauses := fmt.Sprintf("before: %g", (a.start - now).Seconds())
+			if now = a.start; n == len(order)-1 && k == len(a.providers)-1 {
+				pauses += fmt.Sprintf(", after: %g", (end - now).Seconds())
+			}
+			name := a.name
+			if len(a.providers) > 1 {
+				name += fmt.Sprintf(" (%d)", k+1)
+			}
+			fmt.Fprintf(&b, "- type: action\n  name: %q\n  pauses: {%s}\n  provider: {type: %s\n", name, pauses, provider)
 		}
-		fmt.Fprintf(&b, "- type: action\n  name: %q\n  pauses: {%s}\n  provider: {type: %s\n", a.name, pauses, a.provider)
 	}
 	return []byte(b.String())
-}
-
-// faultMapping maps one FIS action to a Postern fault. In the fault's text, TARGET stands for the targeted members,
-// by default defaultTarget. Other capitalized words stand for the action's parameters, whose default values are in
-// defaults.
-type faultMapping struct {
-	fault         string
-	defaultTarget string
-	defaults      map[string]string
-}
-
-var (
-	kill    = faultMapping{fault: "process TARGET kill", defaultTarget: "follower"}
-	latency = faultMapping{
-		fault:         "links TARGET all delay DelayMillisecondsms",
-		defaultTarget: "follower",
-		defaults:      map[string]string{"DelayMilliseconds": "200"},
-	}
-	loss = faultMapping{
-		fault:         "links TARGET all loss LossPercent%",
-		defaultTarget: "follower",
-		defaults:      map[string]string{"LossPercent": "7"},
-	}
-	blackhole = faultMapping{fault: "links TARGET all blackhole", defaultTarget: "follower"}
-	slowDisk  = faultMapping{fault: "disk TARGET slow 50ms", defaultTarget: "follower"}
-)
-
-var faultMappings = map[string]faultMapping{
-	"aws:ec2:stop-instances":                kill,
-	"aws:ec2:terminate-instances":           kill,
-	"aws:ec2:reboot-instances":              {fault: "cluster restart TARGET", defaultTarget: "follower"},
-	"aws:ecs:stop-task":                     kill,
-	"aws:ecs:task-kill-process":             kill,
-	"aws:ecs:drain-container-instances":     {fault: "cluster restart TARGET", defaultTarget: "follower"},
-	"aws:eks:pod-delete":                    kill,
-	"aws:eks:terminate-nodegroup-instances": kill,
-	"aws:rds:failover-db-cluster":           {fault: "process TARGET kill", defaultTarget: "leader"},
-	"aws:rds:reboot-db-instances":           {fault: "cluster restart TARGET", defaultTarget: "leader"},
-	"aws:network:disrupt-connectivity":      {fault: "links TARGET all cut", defaultTarget: "follower"},
-	"aws:network:disrupt-vpc-endpoint":      {fault: "links clients TARGET cut", defaultTarget: "edges"},
-	"aws:ecs:task-network-latency":          latency,
-	"aws:eks:pod-network-latency":           latency,
-	"aws:ecs:task-network-packet-loss":      loss,
-	"aws:eks:pod-network-packet-loss":       loss,
-	"aws:ecs:task-network-blackhole-port":   blackhole,
-	"aws:eks:pod-network-blackhole-port":    blackhole,
-	"aws:ecs:task-io-stress":                slowDisk,
-	"aws:eks:pod-io-stress":                 slowDisk,
-	"aws:ebs:pause-volume-io":               {fault: "disk TARGET hang", defaultTarget: "follower"},
-	"aws:ebs:volume-io-latency": {
-		fault:         "disk TARGET slow ReadIOLatencyMillisecondsms",
-		defaultTarget: "follower",
-		defaults:      map[string]string{"ReadIOLatencyMilliseconds": "50"},
-	},
-
-	"aws:ssm:send-command AWSFIS-Run-Kill-Process":            kill,
-	"aws:ssm:send-command AWSFIS-Run-Network-Latency":         latency,
-	"aws:ssm:send-command AWSFIS-Run-Network-Latency-Sources": latency,
-	"aws:ssm:send-command AWSFIS-Run-Network-Packet-Loss":     loss,
-	"aws:ssm:send-command AWSFIS-Run-Network-Blackhole-Port":  blackhole,
-	"aws:ssm:send-command AWSFIS-Run-IO-Stress":               slowDisk,
-	"aws:ssm:send-command AWSFIS-Run-Disk-Fill":               {fault: "disk TARGET full", defaultTarget: "follower"},
 }

@@ -149,7 +149,7 @@ func edgesWithUnseenFailures(l history.Line) (edges []string) {
 	switch {
 	case err != nil, f.Kind == fault.Process:
 	case f.Kind == fault.Link && slices.Contains(l.Members, fault.Clients):
-	case f.Kind == fault.DNS && (f.Effect == fault.Down || f.Effect == fault.ServFail):
+	case f.Kind == fault.DNS && (f.Effect == fault.Down || f.Effect == fault.ServFail), f.IsOutage() && f.Kind != fault.Function:
 		return []string{""}
 	default:
 		return nil

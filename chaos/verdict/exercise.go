@@ -41,7 +41,8 @@ func (d disruption) whyIneffective(j *runner.Journal) string {
 	default:
 		return fmt.Sprintf("it lasted %.1f s, but %s; add pauses: {after: 5}", d.Impact.Duration().Seconds(), advice)
 	}
-	if d.Hits == 0 {
+	// The cluster refuses an outage of something that does not exist, and clients that avoid a total outage have survived it.
+	if d.Hits == 0 && !p.Fault.IsTotalOutage() {
 		return fmt.Sprintf("the fault %q hit nothing: %s", p.Fault, whyFaultHadNoHits(p.Fault))
 	}
 	return ""
@@ -65,6 +66,8 @@ func whyFaultHadNoHits(f fault.Fault) string {
 		return "no edge received a longer response from this address; check the size, and the address in the API's integration"
 	case f.Kind == fault.Backend:
 		return "no edge called this address; check the address in the API's integration, and call the API while the fault lasts"
+	case f.IsOutage():
+		return "no request went through it; check that your client uses it while the fault lasts"
 	case f.Kind == fault.Disk:
 		return "it affected no file operation; processes write when the configuration changes, and read mostly when they start"
 	case f.Kind == fault.Snapshots:

@@ -15,6 +15,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/snapshot"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dnsprop/propagation"
@@ -39,6 +40,8 @@ type Builder struct {
 	// regions counts the records in each region; located maps each counted record to its region.
 	regions map[string]int
 	located map[state.Key]string
+	// edges is nil if the DNS servers do not follow the health of edges.
+	edges []*dnsv1.Edge
 }
 
 var _ snapshot.Source = (*Builder)(nil)
@@ -61,6 +64,7 @@ func (b *Builder) all(v *state.View) {
 	for r := range v.All(statev1.Type_TYPE_DNS_CHANGE) {
 		b.change(state.KeyOf(r.GetKey()), r)
 	}
+	b.edges = monitoredEdges(v)
 	b.vpcs(v, nil)
 	b.settings(v)
 }
@@ -77,6 +81,9 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 		case statev1.Type_TYPE_DNS_CHANGE:
 			b.change(c.Key, r)
 		}
+	}
+	if slices.ContainsFunc(changes, func(c state.Change) bool { return c.Key.Type == statev1.Type_TYPE_PLACE }) {
+		b.edges = monitoredEdges(v)
 	}
 	b.vpcs(v, changes)
 	b.settings(v)
@@ -123,5 +130,7 @@ func (b *Builder) settings(v *state.View) {
 		Faults:        faults,
 		Serials:       history.GetSerials(),
 		Era:           1 + history.GetResets(),
+		Edges:         b.edges,
+		Outages:       reach.Outages(v),
 	})
 }

@@ -87,6 +87,7 @@ func (b *Builder) vpc(v *state.View, r *statev1.Record) *dnsv1.Vpc {
 		return strings.Compare(a.GetVpcEndpointId(), b.GetVpcEndpointId())
 	})
 	m.HostedZones = hostedZones(v, id)
+	m.Services = slices.Concat(endpointServices(v, id), balancerServices(v, id))
 	slices.SortFunc(m.HostedZones, func(a, b *dnsv1.HostedZone) int { return strings.Compare(a.GetId(), b.GetId()) })
 	m.ForwardRules, m.InboundAddresses = forwardRules(v, k), inbound(v, k)
 	return m

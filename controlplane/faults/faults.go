@@ -2,7 +2,7 @@
 // the console or the routes under /_postern/.
 //
 // Like `postern fault`, the package sends each request to the supervisor of `postern cluster up` if there is one, and
-// otherwise to the Admin service, which stores only DNS and endpoint faults. The Admin service authorizes its callers.
+// otherwise to the Admin service, which stores only outages, DNS faults and endpoint faults. The Admin service authorizes its callers.
 package faults
 
 import (
@@ -73,7 +73,7 @@ func (c Cluster) Add(ctx context.Context, wanted fault.Fault, lasts time.Duratio
 		return added, err
 	}
 	if !wanted.Recorded() {
-		return Added{}, apierr.Unsupported("%s: faults other than dns and endpoints act on separate processes. "+
+		return Added{}, apierr.Unsupported("%s: such a fault acts on separate processes. "+
 			"Only `postern cluster up` starts processes", wanted)
 	}
 	request := fault.Record(wanted)
@@ -104,10 +104,7 @@ func (c Cluster) List(ctx context.Context) ([]Active, error) {
 	}
 	all := append([]Active{}, supervised.Faults...)
 	for _, f := range status.GetDns().GetFaults() {
-		stored := Active{ID: f.GetId(), Fault: fault.Words(f)}
-		if ends := f.GetEndsAtUnixNano(); ends != 0 {
-			stored.LeftMS = max(time.Duration(ends-status.GetDns().GetNowUnixNano()).Milliseconds(), 1)
-		}
+		stored := Active{ID: f.GetId(), Fault: fault.Words(f), LeftMS: fault.RemainingMS(f, status.GetDns())}
 		// The supervisor stores its own DNS faults in the control plane, so both lists contain them.
 		if !slices.ContainsFunc(supervised.Faults, func(a Active) bool { return a.Fault == stored.Fault }) {
 			all = append(all, stored)

@@ -79,13 +79,13 @@ func (p *Publisher) registerPlaces(ctx context.Context, domain syncv1.Domain, h 
 			return false, 0, &refusedError{fmt.Sprintf("place %s is registered by another instance", info.GetId()), h.GetIndex() > 0}
 		case rec == nil || !sameRegistration(rec, h.GetCarrier(), info):
 			fresh = true
-		case rec.GetReadsNetworks() != readsNetworks:
+		case rec.GetReadsNetworks() != readsNetworks, rec.GetAdminAddress() != info.GetAdminAddress():
 			otherRelease = true
 		}
 		req.Places = append(req.Places, &adminv1.PlaceRegistration{
 			Id: info.GetId(), Kind: info.GetKind(), Az: info.GetAz(), Address: info.GetAddress(),
 			Instance: info.GetInstance(), MaxStalenessMs: info.GetMaxStalenessMs(), Carrier: h.GetCarrier(), VpcPort: info.GetVpcPort(),
-			ReadsNetworks: readsNetworks,
+			ReadsNetworks: readsNetworks, AdminAddress: info.GetAdminAddress(),
 		})
 	}
 	if req.GetExact() && !fresh {

@@ -12,6 +12,7 @@ import (
 	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/internal/netx"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -43,6 +44,22 @@ func (b *Builder) updateNetworkResources(v *state.View, changes []state.Change) 
 		b.updateSettingsResource(v)
 		return struct{}{}
 	})
+	type outagesKey struct{}
+	state.Memoize(v, outagesKey{}, func(v *state.View) struct{} {
+		b.updateOutagesResource(v)
+		return struct{}{}
+	})
+}
+
+// updateOutagesResource publishes the outages. An edge of an earlier release rejects the resource, and so reports that
+// it would ignore them.
+func (b *Builder) updateOutagesResource(v *state.View) {
+	const name = "outages/current"
+	if all := slices.Concat(reach.Outages(v), reach.StrandedFunctions(v)); len(all) > 0 {
+		b.SetResource(name, "", &outagev1.Outages{Outages: all})
+	} else {
+		b.SetResource(name, "", nil)
+	}
 }
 
 // hostBindAddress translates a VPC address to the address to bind on this host.

@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/posternhq/postern/dataplane/simpath"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/internal/outage"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
 )
 
@@ -36,18 +38,27 @@ func (s *Server) check(ctx context.Context, m *member) *elbv2v1.TargetHealth {
 		return &elbv2v1.TargetHealth{State: new(loadbalancer.Unhealthy), Reason: &reason, Description: &description}
 	}
 	b := m.group.balancer
-	path := simpath.Draw(m.GetChecks()[b.nodeIn(m.GetZone(), b.nodes[0]).GetId()])
+	path := m.GetChecks()[b.nodeIn(m.GetZone(), b.nodes[0]).GetId()]
+	var effect outage.Effect
+	if loadbalancer.IsHTTP(g.GetHealthCheckProtocol()) {
+		effect = outage.List(path.GetDegradations()).Draw(nil)
+	}
+	path = simpath.Draw(path)
 	if simpath.Drops(path) {
 		return unhealthy(reasonTimeout, "Request timed out: "+path.GetFailure())
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(g.GetHealthCheckTimeoutSeconds())*time.Second)
 	defer cancel()
+	if effect.Dropped || !effect.Wait(ctx) {
+		return unhealthy(reasonTimeout, fmt.Sprintf("Request timed out: the fault %q is in force", effect.Fault))
+	}
 	status := 0
 	conn, err := s.dial(ctx, path)
 	if err == nil {
 		defer conn.Close()
 		defer context.AfterFunc(ctx, func() { conn.Close() })()
 		status, err = probe(conn, m)
+		status = cmp.Or(effect.Status, status)
 	}
 	switch {
 	case err != nil && ctx.Err() != nil:

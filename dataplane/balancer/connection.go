@@ -14,6 +14,7 @@ import (
 	"github.com/posternhq/postern/dataplane/simpath"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/vpc/relay"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
@@ -53,12 +54,14 @@ func (s *Server) accept(ctx context.Context, socket net.Listener, address string
 				return
 			}
 			defer context.AfterFunc(ctx, func() { conn.Close() })()
-			s.serve(ctx, conn, address)
+			client := &clientConn{Conn: conn}
+			s.serve(ctx, client, address)
+			s.holdIfCut(client)
 		})
 	}
 }
 
-func (s *Server) serve(ctx context.Context, conn net.Conn, socket string) {
+func (s *Server) serve(ctx context.Context, conn *clientConn, socket string) {
 	peer, err := netip.ParseAddrPort(conn.RemoteAddr().String())
 	if err != nil || s.cfg.Stale != nil && s.cfg.Stale() {
 		return
@@ -68,7 +71,7 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, socket string) {
 	if e == nil {
 		return
 	}
-	admitted := flow{conn: conn, socket: socket, peer: peer, entrance: e}
+	admitted := flow{conn: conn, socket: socket, peer: peer, entrance: e, source: source}
 	defer s.track(&admitted)()
 	s.serveListener(ctx, e, admitted, client{Conn: conn, source: netip.AddrPortFrom(source, peer.Port()), socket: socket})
 }
@@ -147,6 +150,9 @@ func (s *Server) serveTCP(ctx context.Context, f flow, c client) error {
 	}
 	conn, err := s.dial(ctx, path)
 	if err != nil {
+		if path.GetDown() {
+			f.conn.cutSilently()
+		}
 		return err
 	}
 	defer conn.Close()
@@ -169,6 +175,8 @@ func (s *Server) serveTCP(ctx context.Context, f flow, c client) error {
 		}
 		upstream = secured
 	}
+	draw := func() outage.Effect { return s.drawForFlow(&f) }
+	upstream = &degradedConn{Conn: upstream, ctx: ctx, client: c.Conn, draw: draw}
 	relay.Both(c.Conn, c.Conn, upstream, seconds(e.listener.GetAttributes()[loadbalancer.TCPIdleTimeout], 350))
 	return nil
 }

@@ -1,7 +1,6 @@
 package balancer
 
 import (
-	"net"
 	"net/netip"
 	"slices"
 
@@ -16,13 +15,15 @@ import (
 // connections, so every new configuration must confirm these decisions. A flow is immutable.
 type flow struct {
 	// conn is the client's TCP connection.
-	conn     net.Conn
+	conn     *clientConn
 	socket   string
 	peer     netip.AddrPort
 	entrance *entrance
 	// target receives the connection's bytes. It is nil for an application load balancer, which chooses a target
 	// for each request from the current configuration, and before a network load balancer has chosen one.
 	target *member
+	// source is the client's address as the load balancer sees it.
+	source netip.Addr
 	// path leads to target.
 	path *edgev1.Path
 }
@@ -33,9 +34,7 @@ func (s *Server) track(f *flow) (release func()) {
 	s.flowsMu.Lock()
 	defer s.flowsMu.Unlock()
 	s.flows[f] = struct{}{}
-	if !s.current.Load().allows(f) {
-		f.conn.Close()
-	}
+	s.current.Load().endIfForbidden(f)
 	return func() {
 		s.flowsMu.Lock()
 		defer s.flowsMu.Unlock()
@@ -48,9 +47,19 @@ func (s *Server) closeForbidden(c *configuration) {
 	s.flowsMu.Lock()
 	defer s.flowsMu.Unlock()
 	for f := range s.flows {
-		if !c.allows(f) {
-			f.conn.Close()
-		}
+		c.endIfForbidden(f)
+	}
+}
+
+// endIfForbidden closes a flow that the configuration does not allow. If an outage is the reason, it cuts the flow
+// silently instead.
+func (c *configuration) endIfForbidden(f *flow) {
+	switch {
+	case c.allows(f):
+	case c.isDown(f):
+		f.conn.cutSilently()
+	default:
+		f.conn.Close()
 	}
 }
 
@@ -77,8 +86,14 @@ func (c *configuration) allows(f *flow) bool {
 		return false
 	}
 	path, _ := c.pathTo(now, m, source)
-	return proto.Equal(path, f.path) &&
+	return sameWay(path, f.path) &&
 		m.group.GetAttributes()[loadbalancer.ProxyProtocol] == f.target.group.GetAttributes()[loadbalancer.ProxyProtocol]
+}
+
+// sameWay reports whether two paths treat a connection alike. Degradations apply to each request, and do not count.
+func sameWay(a, b *edgev1.Path) bool {
+	return a.GetFrom() == b.GetFrom() && proto.Equal(a.GetTo(), b.GetTo()) &&
+		a.GetFailure() == b.GetFailure() && a.GetRefused() == b.GetRefused() && a.GetLoss() == b.GetLoss()
 }
 
 // defaultAction returns the action of a network load balancer's listener, which has no other rules.

@@ -47,6 +47,9 @@ func (s *Server) forward(w http.ResponseWriter, r *request, g *group) {
 	}
 	node := r.node.GetId()
 	path := t.GetTraffic()[node]
+	if !s.sufferDegradations(w, r, s.current.Load().degradations(r.entrance, r.client.source.Addr(), path)) {
+		return
+	}
 	proxy := &httputil.ReverseProxy{
 		Transport:     r.balancer.transports[node],
 		FlushInterval: -1,

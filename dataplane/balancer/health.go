@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/internal/edgehealth"
 	"github.com/posternhq/postern/internal/sched"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
@@ -130,6 +131,19 @@ func (t *target) state() *elbv2v1.TargetHealth {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.health
+}
+
+// UnhealthyTargets returns the targets that have failed their health checks.
+func (s *Server) UnhealthyTargets() []edgehealth.Target {
+	var unhealthy []edgehealth.Target
+	for arn, g := range s.current.Load().groups {
+		for _, m := range g.members {
+			if m.health.state().GetState() == loadbalancer.Unhealthy {
+				unhealthy = append(unhealthy, edgehealth.Target{Group: arn, Address: m.GetAddress(), Port: m.GetPort()})
+			}
+		}
+	}
+	return unhealthy
 }
 
 // reportPatience limits how long Health waits for a version and for checks. The control plane waits two seconds.

@@ -29,8 +29,10 @@ type Config struct {
 	// Certificate returns the certificate that the cluster's CA has issued to this edge for a name, or nil.
 	Certificate func(ctx context.Context, name string) *tls.Certificate
 	// Stale reports whether the configuration is too old to admit new connections. It may be nil.
-	Stale  func() bool
-	Logger *slog.Logger
+	Stale func() bool
+	// OutageHit, if set, is called with the text of each outage that affects a request.
+	OutageHit func(fault string)
+	Logger    *slog.Logger
 }
 
 // Server serves all load balancers of one edge.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/vpc/topology"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
@@ -12,7 +13,7 @@ import (
 // httpsPort is the port on which clients reach APIs, whatever port the edge binds.
 const httpsPort = 443
 
-// network gives package topology the facts in a table. Tables share it until a VPC, a gateway or --strict changes.
+// network gives package topology the facts in a table. Tables share it until a VPC, a gateway, an outage or --strict changes.
 //
 // A VPC has no facts if its resource comes from an earlier release, through a node or a cache file. The edge then admits
 // the clients that those resources list.
@@ -21,9 +22,10 @@ type network struct {
 	byOctet [256]*VPC
 }
 
-func newNetwork(vpcs shards[*VPC], gateways shards[*edgev1.TransitGateway], strict bool) *network {
+func newNetwork(vpcs shards[*VPC], gateways shards[*edgev1.TransitGateway], strict bool, outages outage.List) *network {
 	n := &network{}
 	n.Strict = strict
+	n.Outages = outages
 	n.VPC = func(id string) *edgev1.VpcNetwork {
 		if v, ok := vpcs.get(id); ok {
 			return v.facts
@@ -149,9 +151,12 @@ func (e *Endpoint) AdmitsPort(source netip.AddrPort, to netip.Addr) bool {
 // SameNetwork reports whether two tables share the facts from which they decide connections.
 func (t *Table) SameNetwork(other *Table) bool { return t.network == other.network }
 
-// Offline reports whether the rules of a peer's own VPC keep its connection from the public listener.
+// Offline reports whether an outage or the rules of a peer's own VPC keep its connection from the public listener.
 func (t *Table) Offline(peer netip.AddrPort) bool {
-	return t.Strict() && (t.settings.Offline[peer.Addr()] || !t.leaves(peer, netip.Addr{}, httpsPort))
+	if !t.Strict() && len(t.Outages()) == 0 {
+		return false
+	}
+	return t.Strict() && t.settings.Offline[peer.Addr()] || !t.leaves(peer, netip.Addr{}, httpsPort)
 }
 
 // leaves reports whether a connection to a public address can leave the peer's VPC, if the peer is in one.
@@ -185,7 +190,7 @@ func (t *Table) Admit(e *Entrance, peer netip.AddrPort) (source netip.Addr, ok b
 		arrives := passes(topology.End{}, t.network.FromInternet(node, e.port), peer.Port())
 		return topology.InternetClient, arrives && t.leaves(peer, e.public, e.port)
 	case peer.Addr() == e.privateLink:
-		return e.address, true
+		return e.address, t.network.OutagesAt(node).Total() == nil
 	}
 	return t.network.admit(peer, node, e.port)
 }

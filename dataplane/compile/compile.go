@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"github.com/posternhq/postern/internal/delivery"
+	"github.com/posternhq/postern/internal/outage"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
@@ -32,6 +33,7 @@ type next struct {
 	full bool
 
 	settings   Settings
+	outages    outage.List
 	regions    []string
 	apis       *edit[*API]
 	endpoints  *edit[*Endpoint]
@@ -58,7 +60,7 @@ type next struct {
 	// unresolved marks the VPC endpoints whose set of admitted client addresses must be recomputed.
 	unresolved map[string]bool
 	relisten   bool
-	// revpc is true if the update has changed a VPC or a transit gateway.
+	// revpc is true if the update has changed a VPC, a transit gateway or the outages.
 	revpc bool
 	// redomain is true if the update has changed a custom domain name or a load balancer, either of which
 	// can change the names to certify.
@@ -80,7 +82,7 @@ func newNext(prev *Table, full bool) *next {
 		callers: base.callers.edit(), principals: base.principals.edit(),
 		plans: base.plans.edit(), links: base.links.edit(), planKeys: base.planKeys.edit(), keysByHash: base.keysByHash.edit(),
 		domains: base.domains.edit(), domainsByKey: base.domainsByKey.edit(),
-		balancers: base.balancers.edit(), gateways: base.gateways.edit(),
+		balancers: base.balancers.edit(), gateways: base.gateways.edit(), outages: base.outages,
 		rejected: maps.Clone(base.rejected),
 		ownAPI:   map[string]bool{}, unresolved: map[string]bool{}, relisten: full, revpc: full, redomain: full,
 	}
@@ -131,7 +133,7 @@ func (n *next) finish(index uint64) *Table {
 		plans: n.plans.shards, links: n.links.shards, planKeys: n.planKeys.shards, keysByHash: n.keysByHash.shards,
 		domains: n.domains.shards, domainsByKey: n.domainsByKey.shards, certified: n.prev.certified,
 		balancers: n.balancers.shards, gateways: n.gateways.shards, network: n.prev.network,
-		listeners: n.prev.listeners, servers: n.prev.servers, rejected: n.rejected,
+		listeners: n.prev.listeners, servers: n.prev.servers, rejected: n.rejected, outages: n.outages,
 	}
 	if n.redomain {
 		t.certified = certified(&t.domains, &t.balancers)
@@ -140,7 +142,7 @@ func (n *next) finish(index uint64) *Table {
 		t.listeners = listenersOf(&t.endpoints)
 	}
 	if n.revpc || t.Strict() != n.prev.Strict() {
-		t.network = newNetwork(t.vpcs, t.gateways, t.Strict())
+		t.network = newNetwork(t.vpcs, t.gateways, t.Strict(), t.outages)
 		t.servers = serversOf(&t.vpcs)
 	}
 	return t

@@ -58,6 +58,12 @@ var kinds = map[string]kind{
 		remove: func(n *next, _ name) { n.settings = defaultSettings },
 		keep:   func(n *next, _ name) { n.settings = n.prev.settings },
 	},
+	"outages": {
+		named:  true,
+		put:    (*next).putOutages,
+		remove: func(n *next, _ name) { n.setOutages(nil) },
+		keep:   func(n *next, _ name) { n.setOutages(n.prev.outages) },
+	},
 	"api": plain(compileAPI, store[*API]{
 		set:    (*next).declare,
 		remove: (*next).undeclare,

@@ -6,9 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/posternhq/postern/internal/delivery"
-	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
-
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/route"
@@ -18,7 +15,10 @@ import (
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/aws/tlspolicy"
+	"github.com/posternhq/postern/internal/delivery"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/outage"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
 // Table is an edge's complete compiled configuration at one version: its APIs, VPC endpoints, callers and
@@ -27,6 +27,7 @@ import (
 type Table struct {
 	index     uint64
 	settings  Settings
+	outages   outage.List
 	regions   []string
 	apis      shards[*API]
 	endpoints shards[*Endpoint]

@@ -83,6 +83,7 @@ func (q *request) authorizerCallInput(r *http.Request) integration.Function {
 		TraceID:    traceID(r, q.time),
 		Time:       q.time,
 		Trace:      q.authorizerTrace(),
+		Outages:    q.snapshot.Outages(),
 	}
 }
 
@@ -134,7 +135,9 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 		client := context.WithoutCancel(r.Context())
 		asked := time.Now()
 		call := lambda.Call{ARN: plan.Function, Payload: event}
-		said, fault, err := e.cfg.Backends.Invoke(client, authorizer.Timeout, q.authorizerCallInput(r), call)
+		function := q.authorizerCallInput(r)
+		function.OutageHit = e.cfg.OutageHit
+		said, fault, err := e.cfg.Backends.Invoke(client, authorizer.Timeout, function, call)
 		q.authorizerLatency = time.Since(asked)
 		if fault != integration.None {
 			return nil, err

@@ -36,6 +36,8 @@ import (
 type Config struct {
 	// ID names the edge in its logs.
 	ID string
+	// OutageHit, if set, is called with the text of each outage that affects a request.
+	OutageHit func(fault string)
 	// AZs are the availability zones whose network interfaces are served. Empty means all zones.
 	AZs []string
 	// Port is the port of every network interface.

@@ -129,6 +129,8 @@ func (e *Edge) buildIntegrationCall(q *request, r *http.Request) verdict {
 			TraceID:    q.outgoing.TraceID,
 			Time:       q.time,
 			Trace:      q.outgoing.Trace,
+			Outages:    q.snapshot.Outages(),
+			OutageHit:  e.cfg.OutageHit,
 		}
 	}
 	if q.method.Integration.Service != nil {

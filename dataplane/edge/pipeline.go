@@ -24,10 +24,12 @@ type step struct {
 
 // These are the indexes of the steps.
 const (
-	stepSize = iota
+	stepPathOutage = iota
+	stepSize
 	stepVersion
 	stepSnapshot
 	stepAPI
+	stepRegionOutage
 	stepStage
 	stepMethod
 	stepAuthenticate
@@ -47,10 +49,12 @@ const (
 // steps lists everything that happens to a request, in order. The first step that refuses the request determines
 // the response. The last step writes the backend's response.
 var steps = [numSteps]step{
+	stepPathOutage:     {hopkind.Outage, sufferPathOutages, previewPathOutages, describeDelays},
 	stepSize:           {hopkind.Size, checkSize, checkSize, nil},
 	stepVersion:        {hopkind.Version, waitAndCheckMinVersion, checkMinVersion, nil},
 	stepSnapshot:       {hopkind.Edge, requireSnapshot, requireSnapshot, nil},
 	stepAPI:            {hopkind.API, resolveAPI, resolveAPI, describeAPI},
+	stepRegionOutage:   {hopkind.Outage, sufferRegionOutage, previewRegionOutage, nil},
 	stepStage:          {hopkind.Stage, resolveStageAndCountCanary, resolveStage, describeStage},
 	stepMethod:         {hopkind.Method, resolveMethod, resolveMethod, describeMethod},
 	stepAuthenticate:   {hopkind.Caller, authenticate, authenticate, describeCaller},

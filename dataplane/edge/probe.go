@@ -69,7 +69,11 @@ func (e *Edge) Probe(m *edgev1.Probe) (*edgev1.ProbeResult, error) {
 	} else {
 		result.Decision = newDenial("", q, r, v).explain(e.cfg.ID)
 		q.refused = v
-		q.writeRefusal(r, v)
+		if v == injectedByOutage && q.injectedStatus == 0 {
+			result.NoConnection = q.reason
+		} else {
+			q.writeRefusal(r, v)
+		}
 	}
 	if q.out.wrote {
 		result.Status = uint32(q.out.status)
@@ -127,7 +131,7 @@ func (e *Edge) dryRun(q *request, r *http.Request, result *edgev1.ProbeResult) v
 // legacyProbeStep returns the name by which nodes of earlier releases know a step.
 func legacyProbeStep(i int) edgev1.ProbeStep {
 	switch {
-	case i <= stepAPI:
+	case i <= stepRegionOutage:
 		return edgev1.ProbeStep_PROBE_STEP_API
 	case i <= stepStage:
 		return edgev1.ProbeStep_PROBE_STEP_STAGE

@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"log/slog"
@@ -43,7 +44,7 @@ func (q *request) writeRefusal(r *http.Request, v verdict) {
 		body = q.buildErrorBody(v)
 	}
 	header["Content-Length"] = []string{strconv.Itoa(len(body))}
-	q.out.WriteHeader(a.status)
+	q.out.WriteHeader(cmp.Or(q.injectedStatus, a.status))
 	q.out.Write([]byte(body)) // an error means that the client is gone
 }
 

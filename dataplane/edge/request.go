@@ -91,6 +91,8 @@ type request struct {
 	canaryTicket pendingCanaryRequest
 	// record collects the data for the stage's logs. It is nil if the stage has logging disabled.
 	record *logRecord
+	// injectedStatus is the status with which an outage replaces the response, or 0.
+	injectedStatus int
 	// hasForwardedHeaders is true once addForwardedHeaders has added its headers.
 	hasForwardedHeaders bool
 	missingParams       []string

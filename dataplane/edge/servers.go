@@ -3,6 +3,7 @@ package edge
 import (
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"strings"
 
 	"github.com/posternhq/postern/dataplane/compile"
@@ -36,13 +37,16 @@ func (q *request) FindServer(host string, port uint16) (integration.Server, bool
 	// Several servers with the same name are instances of one service, so start with a random one to spread
 	// the load.
 	first := rand.IntN(len(near))
+	failure := fmt.Errorf("server %s in %s: %w on port %d", host, near[0].VPC, integration.ErrNotListening, port)
 	for i := range near {
 		s := near[(first+i)%len(near)]
-		if at, ok := s.At(port); ok {
+		if o := q.snapshot.OutagesOnPath(netip.Addr{}, s.VPC, s.Address).Total(); o != nil {
+			failure = fmt.Errorf("server %s in %s: %w because of the fault %q", host, s.VPC, integration.ErrNotListening, o.GetFault())
+		} else if at, ok := s.At(port); ok {
 			return integration.Server{Name: host, At: at, From: s.From}, true, nil
 		}
 	}
-	return integration.Server{}, true, fmt.Errorf("server %s in %s: %w on port %d", host, near[0].VPC, integration.ErrNotListening, port)
+	return integration.Server{}, true, failure
 }
 
 func serversInVPC(vpc string, all []*compile.Server) (in []*compile.Server) {

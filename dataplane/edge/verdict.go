@@ -1,5 +1,9 @@
 package edge
 
+import (
+	"github.com/posternhq/postern/internal/outage"
+)
+
 // verdict is the result of checking a request: allowed, or the reason for refusing it. For every verdict
 // except allowed, the edge writes the response itself.
 type verdict uint8
@@ -65,6 +69,7 @@ const (
 	badPayload
 	functionFailed
 	functionMalformed
+	injectedByOutage
 
 	numVerdicts
 )
@@ -114,6 +119,7 @@ var (
 
 var refusals = [numVerdicts]refusal{
 	allowed:           {result: "allow"},
+	injectedByOutage:  {reply{503, "", "", outage.Body}, "outage", "an outage affects the request"},
 	noSnapshot:        {forbidden, "unready", "there is no snapshot"},
 	snapshotStale:     {forbidden, "stale", "the snapshot is older than max-staleness"},
 	unknownAPI:        {forbidden, "forbidden", "the request does not name an existing API"},

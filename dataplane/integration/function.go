@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/dataplane/permission"
 	"github.com/posternhq/postern/internal/aws/lambda"
+	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/tracing"
 )
 
@@ -29,6 +31,11 @@ type Function struct {
 	Time      time.Time
 	// Trace records the call for the logs. It may be nil.
 	Trace *Trace
+	// Outages lists the outages that are in force. OutageHit, if set, is called for each that affects the call.
+	Outages   outage.List
+	OutageHit func(fault string)
+	// isProxy is set if the function's result describes an HTTP response.
+	isProxy bool
 }
 
 func (p *Pool) serveFunction(w http.ResponseWriter, c *Call) (Fault, error) {
@@ -48,9 +55,13 @@ func (p *Pool) serveFunction(w http.ResponseWriter, c *Call) (Fault, error) {
 		if _, err := c.Function.Locate(call.ARN); err != nil {
 			return Misconfigured, err
 		}
+		if o := c.Function.Outages.OfFunction(call.ARN).Total(); o != nil {
+			return Timeout, errNoResponse(o.GetFault())
+		}
 		c.unsent.storeFunction(call.ARN)
 		return None, nil
 	}
+	c.Function.isProxy = c.Integration.Type == mapping.AWSProxy
 	invocation := lambda.Call{ARN: call.ARN, Payload: call.Payload, Header: call.Header}
 	answer, fault, err := p.Invoke(c.Request.Context(), c.Integration.Timeout, c.Function, invocation)
 	c.Answered = answer.Header
@@ -66,6 +77,20 @@ func (p *Pool) serveFunction(w http.ResponseWriter, c *Call) (Fault, error) {
 		c.Trace.Returned = reply.Status
 	}
 	return write(w, c, &reply, backendBody{})
+}
+
+func errNoResponse(fault string) error {
+	return fmt.Errorf("the function did not respond in time, because the fault %q is in force", fault)
+}
+
+// injectedAnswer returns the result of a function for which an outage has chosen a status. Only the result of a proxy
+// integration has a status, so any other call fails.
+func (f *Function) injectedAnswer(effect outage.Effect) lambda.Answer {
+	if f.isProxy {
+		return lambda.Answer{Payload: fmt.Appendf(nil, `{"statusCode":%d,"body":%q}`, effect.Status, outage.Body)}
+	}
+	message := strconv.Itoa(effect.Status) + " " + http.StatusText(effect.Status)
+	return lambda.Answer{Payload: fmt.Appendf(nil, `{"errorMessage":%q}`, message), Failed: true, Message: message}
 }
 
 // introduce adds the headers with which API Gateway identifies itself to a function.
@@ -104,6 +129,13 @@ func (p *Pool) Invoke(client context.Context, timeout time.Duration, f Function,
 	}
 	ctx := limit(client, timeout)
 	defer ctx.end()
+	switch effect := f.Outages.OfFunction(call.ARN).Draw(f.OutageHit); {
+	case !effect.Wait(ctx):
+		fault, _ := failure(client, ctx, ctx.Err())
+		return lambda.Answer{}, fault, errNoResponse(effect.Fault)
+	case effect.Status != 0:
+		return f.injectedAnswer(effect), None, nil
+	}
 	if call.Header == nil {
 		call.Header = make(map[string][]string, 6)
 	}

@@ -60,6 +60,8 @@ type Logs interface {
 
 // Config configures a Receiver.
 type Config struct {
+	// AdminAddress is the address at which the edge reports its health to DNS servers. It may be empty.
+	AdminAddress string
 	// ID is the edge's ID. Package syncclient distinguishes a process (Config.Carrier) from the servers
 	// that run in it (Place). An edge process runs exactly one server, so this ID is used for both.
 	ID      string
@@ -142,6 +144,7 @@ func New(cfg Config) (*Receiver, error) {
 		Faults:  cfg.Faults,
 		Places: []syncclient.Place{{
 			ID: cfg.ID, Kind: "edge", AZ: cfg.AZ, Address: cfg.Address, VPCPort: cfg.Port, MaxStaleness: cfg.MaxStaleness,
+			AdminAddress: cfg.AdminAddress,
 		}},
 		Servers:      cfg.Servers,
 		Dial:         cfg.Dial,

@@ -313,6 +313,7 @@ func (c *Cluster) assembleDNS(open *listeners) error {
 		Notify:     c.cfg.Notify,
 		Transfer:   c.cfg.Transfer,
 		Resolvers:  c.cfg.Resolvers,
+		AskEdge:    c.askEdge,
 		Logger:     c.cfg.Logger,
 		Registerer: c.registerer("server", dnsID),
 	}

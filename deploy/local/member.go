@@ -10,6 +10,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane"
 	"github.com/posternhq/postern/dataplane"
+	"github.com/posternhq/postern/internal/edgehealth"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
 )
@@ -150,4 +151,20 @@ func (c *Cluster) SetBackendFaults(faults []fault.Leased) error {
 		e.faults.Hold(faults...)
 	}
 	return nil
+}
+
+// askEdge implements dnsprop.Config.AskEdge. The edges share the process, so the DNS server needs no connection.
+func (c *Cluster) askEdge(_ context.Context, id, _ string) (edgehealth.Report, error) {
+	for _, e := range c.edges {
+		if e.id != id {
+			continue
+		}
+		select {
+		case <-e.done:
+			return edgehealth.Report{}, errors.New(id + " has stopped")
+		default:
+			return e.HealthReport(), nil
+		}
+	}
+	return edgehealth.Report{}, edgehealth.ErrUnknown
 }

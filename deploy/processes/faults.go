@@ -194,10 +194,10 @@ func (f *Faults) add(ctx context.Context, w Wanted) (Added, error) {
 		return Added{}, misuse("%w", err)
 	}
 	l := &lease{fault: resolved, renewed: !w.UntilCleared && w.ForMS <= 0, hits: map[string]int64{}}
-	switch resolved.Kind {
-	case fault.Process, fault.Certificate:
+	switch {
+	case resolved.Kind == fault.Process, resolved.Kind == fault.Certificate:
 		l.end, err = f.cfg.Impose(ctx, resolved)
-	case fault.DNS, fault.Endpoints:
+	case resolved.Recorded():
 		err = f.inRecord(ctx, l)
 	}
 	if err != nil && l.end == nil {

@@ -135,10 +135,12 @@ func (l *Layout) lay(s *State, binary, data string) error {
 	}
 	if fresh {
 		s.AZs = l.AZs
+		// Each availability zone gets a DNS server, so that the others keep working when the processes of one are killed.
+		dnsServers := max(defaults.DNS, len(l.AZs))
 		for _, role := range []struct {
 			fault.Role
 			wanted, otherwise int
-		}{{fault.Node, l.Nodes, defaults.Nodes}, {fault.Edge, l.Edges, defaults.Edges}, {fault.DNSServer, l.DNS, defaults.DNS}} {
+		}{{fault.Node, l.Nodes, defaults.Nodes}, {fault.Edge, l.Edges, defaults.Edges}, {fault.DNSServer, l.DNS, dnsServers}} {
 			for range cmp.Or(role.wanted, role.otherwise) {
 				// Mark the initial members as joined. The first nodes are started with each other's
 				// addresses (--peers), so they need not ask to join.

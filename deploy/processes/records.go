@@ -39,15 +39,19 @@ type recorded struct {
 }
 
 // target is the key that identifies a record in the cluster.
-type target struct{ kind, place, name, zone string }
+type target struct{ kind, place, name, zone, outageID string }
 
 func targetOf(r interface {
 	GetKind() string
 	GetPlace() string
 	GetName() string
 	GetZone() string
+	GetOutage() string
 }) target {
-	return target{r.GetKind(), r.GetPlace(), r.GetName(), r.GetZone()}
+	if f, err := fault.Parse(r.GetOutage()); err == nil {
+		return target{outageID: f.OutageID()}
+	}
+	return target{kind: r.GetKind(), place: r.GetPlace(), name: r.GetName(), zone: r.GetZone()}
 }
 
 // newest returns the most recently added fault that is stored under the key t, or nil if there is none.

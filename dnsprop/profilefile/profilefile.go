@@ -59,6 +59,8 @@ func (p *profile) key(key string, v *document.Value) (err error) {
 		c.Endpoint, err = p.distribution(v)
 	case "principal":
 		c.Principal, err = p.distribution(v)
+	case "detection":
+		c.Detection, err = p.distribution(v)
 	case "lost":
 		c.Lost, err = number(v)
 	case "positive-ttl":
@@ -76,7 +78,8 @@ func (p *profile) key(key string, v *document.Value) (err error) {
 			}
 		}
 	default:
-		return v.Errorf("unknown key %q: must be one of name, enqueue, sync, pending, principal, lost, positive-ttl, negative-ttl, reorder, lag, resolver", key)
+		return v.Errorf("unknown key %q: must be one of name, enqueue, sync, pending, principal, detection, "+
+			"lost, positive-ttl, negative-ttl, reorder, lag, resolver", key)
 	}
 	if err != nil {
 		return err

@@ -38,6 +38,7 @@ func ResolveProfile(name string, content *statev1.DnsProfile) (Profile, error) {
 		{"sync", content.GetSync(), &p.Sync},
 		{"pending", content.GetEndpoint(), &p.Endpoint},
 		{"principal", content.GetPrincipal(), &p.Principal},
+		{"detection", content.GetDetection(), &p.Detection},
 	} {
 		d, err := decodeDistribution(s.content)
 		if err != nil {

@@ -36,6 +36,9 @@ type Profile struct {
 	// Principal is the delay until a new user or role can be named in the policies of other services. The
 	// sample depends on the user's or role's ID.
 	Principal Distribution
+	// Detection is the delay until AWS notices that an interface of an endpoint or a load balancer has failed or
+	// recovered.
+	Detection Distribution
 	// Reorder and Lag are faults that are always active under this profile. With Reorder, an older change
 	// that arrives late can overwrite a newer one. Lag is an extra delay at one name server, which is
 	// chosen from the random seed.
@@ -53,6 +56,7 @@ var builtinProfiles = []Profile{
 		Sync:      Fixed(0),
 		Endpoint:  Fixed(0),
 		Principal: Fixed(0),
+		Detection: Fixed(0),
 	},
 	{
 		Name:        "fast",
@@ -62,6 +66,7 @@ var builtinProfiles = []Profile{
 		NegativeTTL: 5 * time.Second,
 		Endpoint:    Fixed(time.Second),
 		Principal:   Fixed(0),
+		Detection:   Fixed(time.Second),
 	},
 	{
 		Name:        "aws",
@@ -71,6 +76,7 @@ var builtinProfiles = []Profile{
 		NegativeTTL: 900 * time.Second,
 		Endpoint:    Fixed(60 * time.Second),
 		Principal:   Lognormal{5 * time.Second, 0.5},
+		Detection:   Fixed(30 * time.Second),
 	},
 	{
 		Name:        "hostile",
@@ -81,6 +87,7 @@ var builtinProfiles = []Profile{
 		NegativeTTL: 900 * time.Second,
 		Endpoint:    Uniform{60 * time.Second, 180 * time.Second},
 		Principal:   Uniform{5 * time.Second, 30 * time.Second},
+		Detection:   Uniform{30 * time.Second, 120 * time.Second},
 		Reorder:     true,
 		Lag:         2 * time.Minute,
 	},
@@ -132,6 +139,16 @@ func (p Profile) NewPrincipalDelay(seed uint64, id string) time.Duration {
 	return p.Principal.Quantile(hashToUnitInterval(seed, id, 0, stagePrincipal, 0))
 }
 
+// DetectionDelay returns how long a change of health goes unnoticed. event identifies the change.
+func (p Profile) DetectionDelay(seed uint64, event string) time.Duration {
+	return p.Detection.Quantile(hashToUnitInterval(seed, event, 0, stageDetection, 0))
+}
+
+// HealthDelay returns how long a noticed change of health takes to reach a name server. It waits in no queue.
+func (p Profile) HealthDelay(seed uint64, event string, authority int) time.Duration {
+	return p.Sync.Quantile(hashToUnitInterval(seed, event, 0, stageSync, authority))
+}
+
 func (p Profile) endpointDelay(seed uint64, endpoint string, s stage) time.Duration {
 	return p.Endpoint.Quantile(hashToUnitInterval(seed, endpoint, 0, s, 0))
 }
@@ -155,6 +172,7 @@ const (
 	stageLag      stage = 6
 
 	stagePrincipal stage = 7
+	stageDetection stage = 8
 )
 
 // hashToUnitInterval derives a deterministic pseudo-random number in (0, 1) by hashing its arguments. It applies

@@ -96,7 +96,7 @@ func (r *Resolver) considerEndpoint(p *PrivateZone, q message.Query, i Inquiry, 
 		}
 		return message.Reply{Rcode: dns.RcodeServerFailure}
 	}
-	return p.facts(i.Set).Reply(q, asRecorded)
+	return p.facts(i.Set, i.At).Reply(q, asRecorded)
 }
 
 func asRecorded(int, func(i, j int)) {}

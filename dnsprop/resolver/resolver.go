@@ -59,6 +59,8 @@ type PrivateZone struct {
 	// Hosted is the id of a user's private hosted zone, whose records are looked up in the zone.Set. It is
 	// empty for the zone of a VPC endpoint, which has Addresses instead.
 	Hosted string
+	// Endpoint is the ID of the VPC endpoint that has the Addresses.
+	Endpoint string
 }
 
 // Resolver is the resolver of one VPC, or the public one.
@@ -219,7 +221,7 @@ func (r *Resolver) step(rules *rules, q message.Query) (reply message.Reply, fol
 		if why := r.outage(set, q.Key, at); why != nil {
 			return message.Reply{Rcode: dns.RcodeServerFailure, Errors: why}, ""
 		}
-		return p.facts(set).Reply(q, r.cfg.Shuffle), ""
+		return p.facts(set, at).Reply(q, r.cfg.Shuffle), ""
 	}
 	return r.resolve(caches.hosted[p.Hosted], p.Hosted, q)
 }

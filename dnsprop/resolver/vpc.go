@@ -162,12 +162,13 @@ func (s *rules) private(name string, at int64) *PrivateZone {
 
 // facts returns the response data for a name in a VPC endpoint's private zone. Every name gets the same
 // addresses, because the zone's apex and its wildcard record both hold them (RFC 4592).
-func (p *PrivateZone) facts(set *zone.Set) message.Facts {
+func (p *PrivateZone) facts(set *zone.Set, at int64) message.Facts {
 	negative := set.Clock.WallTTLSeconds(set.NegativeTTL)
 	return message.Facts{
-		Apex:      p.Name,
-		Exists:    true,
-		Addresses: p.Addresses,
+		Apex:   p.Name,
+		Exists: true,
+		// No resolver caches this zone, so the choice of a name server would only make answers flicker.
+		Addresses: set.Health.HealthyAddresses(p.Endpoint, p.Addresses, 0, at),
 		TTL:       set.Clock.WallTTLSeconds(min(p.TTL, set.PositiveTTL)),
 		Serial:    1,
 		SOATTL:    negative,

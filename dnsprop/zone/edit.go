@@ -186,6 +186,7 @@ func (e *Edit) Set(at int64) *Set {
 		PositiveTTL: e.from.PositiveTTL,
 		NegativeTTL: e.from.NegativeTTL,
 		Faults:      e.from.Faults,
+		Health:      e.from.Health,
 		Serials:     e.Serials,
 		zones:       make(map[string]*Zone, len(e.zones)),
 		public:      maps.Clone(e.from.public),

@@ -167,6 +167,7 @@ const maxLinks = 8
 // public zone.
 func (s *Set) Lookup(z *Zone, name string, rtype uint16, authority int, at int64) Answer {
 	answer := z.Lookup(name, rtype, authority, at)
+	answer.RRset.Addresses = s.Health.HealthyAddresses(name, answer.RRset.Addresses, authority, at)
 	for answer.RRset.Alias != "" {
 		target := answer.RRset.Alias
 		answer.Aliases = append(answer.Aliases, target)
@@ -187,6 +188,7 @@ func (s *Set) Lookup(z *Zone, name string, rtype uint16, authority int, at int64
 			// there.
 			answer.RRset = other.Lookup(target, rtype, authority, at).RRset
 		}
+		answer.RRset.Addresses = s.Health.HealthyAddresses(target, answer.RRset.Addresses, authority, at)
 	}
 	return answer
 }

@@ -23,6 +23,8 @@ type Set struct {
 	// Serials is added to the SOA serials of all zones. A serial counts a zone's changes, so this offset
 	// keeps it from falling when old changes are deleted.
 	Serials uint32
+	// Health says which interfaces of endpoints and load balancers are left out of answers.
+	Health Health
 
 	zones map[string]*Zone
 	// public and private hold the users' hosted zones. Public zones are keyed by name, and private zones by

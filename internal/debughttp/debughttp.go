@@ -1,7 +1,7 @@
 // Package debughttp serves the admin endpoints of every role: liveness, readiness, metrics and profiles. It
 // has no authentication. Orchestrators and Prometheus may read the first three from anywhere, so the
 // listener need not be on loopback. Profiles expose the memory of the process and slow it down, so they are
-// served only to callers on this machine, as are faults and the request feed.
+// served only to callers on this machine, as are faults, the request feed and an edge's health.
 package debughttp
 
 import (
@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/posternhq/postern/internal/edgehealth"
 	"github.com/posternhq/postern/internal/httpguard"
 	"github.com/posternhq/postern/internal/requestfeed"
 )
@@ -31,6 +32,8 @@ type Config struct {
 	Faults http.Handler
 	// Requests, if not nil, serves an edge's request feed to callers on this machine.
 	Requests http.Handler
+	// Serving, if not nil, serves an edge's health to DNS servers on this machine.
+	Serving http.Handler
 }
 
 // Server serves /livez, /readyz, /metrics and /debug/pprof/.
@@ -56,6 +59,9 @@ func New(cfg Config) *Server {
 	}
 	if cfg.Requests != nil {
 		mux.HandleFunc("GET "+requestfeed.Path, local(cfg.Requests.ServeHTTP))
+	}
+	if cfg.Serving != nil {
+		mux.HandleFunc("GET "+edgehealth.Path, local(cfg.Serving.ServeHTTP))
 	}
 	server := httpguard.NewServer(mux)
 	server.MaxHeaderBytes = 16 << 10

@@ -16,6 +16,8 @@ type argument struct {
 	// after is the keyword that precedes the argument, if any.
 	after    string
 	optional bool
+	// isNext, if set, reports whether a word belongs to a later argument.
+	isNext func(word string) bool
 	// absent, if set, applies the default for an omitted argument.
 	absent func(f *Fault)
 	read   func(f *Fault, word string) error
@@ -43,7 +45,20 @@ var forms = map[Kind]map[Effect][]argument{
 	Backend:     {Slow: {howLong, first}, Refuse: {first}, Cut: {size, first}},
 	DNS:         {Down: nil, ServFail: nil, Lag: {howLong}, Lost: nil, Reorder: nil},
 	Endpoints:   {Late: {howLong}},
+	Zone:        {Down: nil},
+	Region:      {Down: nil},
+	Endpoint:    serverEffects,
+	Target:      serverEffects,
+	Function:    serverEffects,
+	Peering:     linkEffects,
+	Attachment:  linkEffects,
 }
+
+var (
+	serverEffects = map[Effect][]argument{Down: {perhaps}, Slow: {howLong, jitterBeforeShare, perhaps}, Respond: {statusCode, perhaps}}
+	// A link does not speak HTTP, so it has no status.
+	linkEffects = map[Effect][]argument{Down: {perhaps}, Slow: {howLong, jitterBeforeShare, perhaps}}
+)
 
 var (
 	howLong = argument{name: "TIME", read: func(f *Fault, word string) (err error) { f.Time, err = readTime(word); return err },
@@ -59,6 +74,10 @@ var (
 			}
 			return writeTime(f.Jitter)
 		}}
+	jitterBeforeShare = argument{name: jitter.name, optional: true, read: jitter.read, write: jitter.write,
+		isNext: func(word string) bool { return strings.HasSuffix(word, "%") }}
+	statusCode = argument{name: "STATUS", read: readStatus, write: func(f Fault) string { return strconv.Itoa(f.Status) }}
+
 	howFar = argument{name: "TIME", read: readJump, write: func(f Fault) string {
 		if f.Time < 0 {
 			return writeTime(f.Time)
@@ -141,6 +160,15 @@ func readFactor(f *Fault, word string) error {
 	}
 	// Abs turns -0 into 0.
 	f.Factor = math.Abs(r)
+	return nil
+}
+
+func readStatus(f *Fault, word string) error {
+	status, err := strconv.Atoi(word)
+	if err != nil || status < 400 || status > 599 {
+		return errors.New("must be an HTTP status from 400 to 599, such as 503")
+	}
+	f.Status = status
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"slices"
 	"strings"
 	"time"
 )
@@ -29,6 +30,22 @@ const (
 	// Endpoints affects the VPC endpoints that are created while the fault is active.
 	Endpoints Kind = "endpoints"
 )
+
+// The kinds of outages, which are faults of a user's simulated resources.
+const (
+	Zone     Kind = "zone"
+	Region   Kind = "region"
+	Endpoint Kind = "endpoint"
+	// Target affects a target of a load balancer.
+	Target   Kind = "target"
+	Function Kind = "function"
+	// Peering affects a VPC peering connection.
+	Peering Kind = "peering"
+	// Attachment affects the attachment of a VPC to a transit gateway.
+	Attachment Kind = "attachment"
+)
+
+var outageKinds = []Kind{Zone, Region, Endpoint, Target, Function, Peering, Attachment}
 
 // Effect is how a fault breaks its target.
 type Effect string
@@ -65,6 +82,7 @@ const (
 	ServFail     Effect = "servfail"
 	Lag          Effect = "lag"
 	Late         Effect = "late"
+	Respond      Effect = "status"
 )
 
 // Fault describes one fault, such as a delayed link or a full disk. In a Fault from Parse, the fields that
@@ -82,7 +100,7 @@ type Fault struct {
 	// Time is the duration for Delay, Slow, Loop, Lag and Late, or the size of a clock's jump, which may be
 	// negative.
 	Time time.Duration
-	// Jitter is how much a Delay may vary in either direction.
+	// Jitter is how much a Delay or Slow may vary in either direction.
 	Jitter time.Duration
 	// Percent is the percentage of traffic or operations that is affected.
 	Percent float64
@@ -94,12 +112,22 @@ type Fault struct {
 	// First limits a Backend fault to the first N requests that each edge sends, where N is its value. Zero
 	// means all requests.
 	First int64
+	// Status is the HTTP status for the effect Respond.
+	Status int
 }
 
-// Recorded reports whether the fault is stored in the cluster's replicated state, as DNS and endpoint
-// faults are. Such faults work on any cluster. All other faults need a supervisor process, which sends them
+// Recorded reports whether the fault is stored in the cluster's replicated state, as outages, DNS faults and
+// endpoint faults are. Such faults work on any cluster. All other faults need a supervisor process, which sends them
 // to each affected process.
-func (f Fault) Recorded() bool { return f.Kind == DNS || f.Kind == Endpoints }
+func (f Fault) Recorded() bool { return f.Kind == DNS || f.Kind == Endpoints || f.IsOutage() }
+
+// IsOutage reports whether the fault affects a user's simulated resources.
+func (f Fault) IsOutage() bool { return slices.Contains(outageKinds, f.Kind) }
+
+// IsTotalOutage reports whether the fault is an outage that leaves every request without a response.
+func (f Fault) IsTotalOutage() bool {
+	return f.IsOutage() && f.Effect == Down && (f.Percent == 0 || f.Percent == 100)
+}
 
 // SkewsClock reports whether the fault makes a clock wrong. That is true of all clock faults except "rate 1".
 func (f Fault) SkewsClock() bool { return f.Kind == Clock && (f.Effect == Jump || f.Factor != 1) }

@@ -83,7 +83,7 @@ func (p *parser) fault() (f Fault, err error) {
 		return f, oneOf("the effect", word, slices.Sorted(maps.Keys(effects)))
 	}
 	for _, a := range arguments {
-		if a.after != "" && p.peek() != a.after {
+		if a.after != "" && p.peek() != a.after || a.isNext != nil && a.isNext(p.peek()) {
 			continue
 		} else if a.after != "" {
 			p.next()
@@ -110,6 +110,10 @@ func (p *parser) fault() (f Fault, err error) {
 func (p *parser) whom(f *Fault) (err error) {
 	if _, effect := forms[f.Kind][Effect(p.peek())]; effect || p.peek() == "" {
 		return fmt.Errorf("the target is missing after %q, such as %s", f.Kind, examples[f.Kind])
+	}
+	if f.IsOutage() {
+		f.On = Targets{p.next()}
+		return checkOutageTarget(f.Kind, f.On[0])
 	}
 	switch f.Kind {
 	case Backend:
@@ -158,6 +162,13 @@ var examples = map[Kind]string{
 	Backend:     "127.0.0.1:9000",
 	DNS:         "ns2",
 	Endpoints:   "us-west-2a",
+	Zone:        "us-west-2a",
+	Region:      "us-west-2",
+	Endpoint:    "vpce-0123456789abcdef0",
+	Target:      "10.0.1.20",
+	Function:    "orders",
+	Peering:     "pcx-0123456789abcdef0",
+	Attachment:  "tgw-attach-0123456789abcdef0",
 }
 
 func checkAddress(address string) error {

@@ -10,7 +10,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Words formats a DNS or endpoint fault from the cluster's state in the syntax of `postern fault add`, if
+// Words formats a fault from the cluster's state in the syntax of `postern fault add`, if
 // that syntax can express the fault. It omits the end time, which means little because `postern cluster`
 // keeps extending it.
 func Words(r *adminv1.DnsFault) string {
@@ -23,12 +23,23 @@ func Words(r *adminv1.DnsFault) string {
 	return r.GetId() + " lag " + (time.Duration(r.GetLagMs()) * time.Millisecond).String()
 }
 
+// RemainingMS returns how many milliseconds a stored fault still lasts, or 0 if it lasts until it is cleared.
+func RemainingMS(r *adminv1.DnsFault, dns *adminv1.DnsStatus) int64 {
+	if ends := r.GetEndsAtUnixNano(); ends != 0 {
+		return max(time.Duration(ends-dns.GetNowUnixNano()).Milliseconds(), 1)
+	}
+	return r.GetOutageLeftMs()
+}
+
 // eniLate is the kind under which the cluster's state stores an "endpoints ... late" fault.
 const eniLate = "eni-late"
 
 // Record converts a fault to the request that stores it in the cluster's state. It requires that f.Recorded
 // is true.
 func Record(f Fault) *adminv1.SetDnsFaultRequest {
+	if f.IsOutage() {
+		return &adminv1.SetDnsFaultRequest{Outage: f.String()}
+	}
 	request := &adminv1.SetDnsFaultRequest{Kind: "dns-" + string(f.Effect), LagMs: f.Time.Milliseconds()}
 	target := f.On.String()
 	if f.Kind == Endpoints {
@@ -59,7 +70,7 @@ func Record(f Fault) *adminv1.SetDnsFaultRequest {
 // StoredAs reports whether record is the form in which the cluster's state stores the fault. The state has
 // one record for each kind and target, so the lag is not compared.
 func (f Fault) StoredAs(record *statev1.DnsFault) bool {
-	if !f.Recorded() {
+	if !f.Recorded() || f.IsOutage() {
 		return false
 	}
 	own := Record(f)
@@ -72,6 +83,10 @@ func fullName(name string) string { return strings.ToLower(strings.TrimSuffix(na
 // Recorded converts a fault that is stored in the cluster's state to a Fault. It returns false if no Fault
 // can express it, as for a fault of the endpoints in all regions below a domain.
 func Recorded(r *adminv1.DnsFault) (Fault, bool) {
+	if r.GetOutage() != "" {
+		f, err := Parse(r.GetOutage())
+		return f, err == nil
+	}
 	name := strings.TrimSuffix(r.GetName(), ".")
 	if r.GetZone() != "" {
 		name = "*." + strings.TrimSuffix(r.GetZone(), ".")

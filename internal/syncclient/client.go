@@ -109,6 +109,8 @@ type Place struct {
 	Address string
 	// VPCPort is the port to which clients in VPCs connect, or 0 if there is none.
 	VPCPort uint16
+	// AdminAddress is the address at which an edge reports its health to DNS servers. It may be empty.
+	AdminAddress string
 	// MaxStaleness is how long the server keeps serving without contact to the control plane. 0 means no
 	// limit.
 	MaxStaleness time.Duration

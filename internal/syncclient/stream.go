@@ -168,6 +168,7 @@ func (c *Client) hello() *syncv1.Hello {
 			Instance:       c.instance,
 			MaxStalenessMs: p.MaxStaleness.Milliseconds(),
 			VpcPort:        uint32(p.VPCPort),
+			AdminAddress:   p.AdminAddress,
 		})
 	}
 	return h

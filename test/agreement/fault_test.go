@@ -1,6 +1,7 @@
 package agreement
 
 import (
+	"fmt"
 	"time"
 
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -55,8 +56,17 @@ func kill(edges ...string) func(*cluster) func() {
 // record imposes a fault that the cluster stores in its state.
 func record(f *adminv1.SetDnsFaultRequest) func(*cluster) func() {
 	return func(c *cluster) func() {
-		must(c.admin.SetDnsFault(c.ctx, f))
-		return func() { must(c.admin.ClearDnsFaults(c.ctx, &adminv1.ClearDnsFaultsRequest{All: true})) }
+		set := must(c.admin.SetDnsFault(c.ctx, f))
+		return func() {
+			must(c.admin.ClearDnsFaults(c.ctx, &adminv1.ClearDnsFaultsRequest{Ids: []string{set.GetFault().GetId()}}))
+		}
+	}
+}
+
+// injectOutage returns a change that injects an outage of the resource with a logical ID.
+func injectOutage(format, logicalID string) func(*world) func() {
+	return func(w *world) func() {
+		return record(&adminv1.SetDnsFaultRequest{Outage: fmt.Sprintf(format, w.ids[logicalID])})(w.cluster)
 	}
 }
 

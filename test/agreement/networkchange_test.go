@@ -13,6 +13,26 @@ const everywhere = "0.0.0.0/0"
 
 var networkChanges = []*change{
 	{
+		name:    "endpoint is down",
+		subject: "endpoint's outage",
+		apply:   injectOutage("endpoint %s down", "Endpoint"),
+		affects: plainRequest(),
+		stopsAt: hopkind.Outage,
+	},
+	{
+		name:    "endpoint responds with 503",
+		subject: "endpoint's outage",
+		apply:   injectOutage("endpoint %s status 503", "Endpoint"),
+		affects: plainRequest(),
+		stopsAt: hopkind.Outage,
+	},
+	{
+		name:    "server is down",
+		apply:   injectOutage("target %s down", "Server"),
+		affects: plainRequest().to("server"),
+		stopsAt: hopkind.Outage,
+	},
+	{
 		name:    "endpoint admits nobody",
 		subject: "endpoint's ingress",
 		apply:   restrictIngress("EndpointGroup", nil),

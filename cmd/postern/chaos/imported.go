@@ -9,15 +9,17 @@ import (
 
 type importCmd struct {
 	File    string            `arg:"" help:"Experiment template in JSON: the input of aws fis create-experiment-template, or the output of get-experiment-template."`
-	Targets map[string]string `name:"target" help:"Cluster members to use for a target of the template, such as Instances=edge1." placeholder:"NAME=MEMBERS"`
+	Targets map[string]string `name:"target" help:"What a target of the template stands for: resources, such as Instances=i-0123,i-0456, or processes of the cluster, such as Instances=edge1." placeholder:"NAME=IDS"`
 }
 
 // Help is shown by `postern chaos import --help`.
 func (importCmd) Help() string {
-	return `Prints the experiment. Parts of the template that Postern omits or approximates are listed on standard error.
+	return `Prints the experiment. Actions become outages of your zones, endpoints, targets and functions. Parts of the template
+that Postern omits or approximates are listed on standard error.
 
-Example:
-  postern chaos import template.json --target Instances=az\ a > zone.yaml`
+Examples:
+  postern chaos import template.json > zone.yaml
+  postern chaos import template.json --target Functions=orders > slow.yaml`
 }
 
 func (c *importCmd) Run(g *cli.Globals) error {

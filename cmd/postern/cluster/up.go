@@ -24,7 +24,7 @@ type upCmd struct {
 	cli.Processes
 	Nodes      count    `help:"Number of control-plane nodes: 1, 3 or 5. A new cluster has 3." placeholder:"N"`
 	Edges      count    `help:"Number of edges. A new cluster has 2." placeholder:"N"`
-	DNS        count    `name:"dns" help:"Number of DNS servers. A new cluster has 1." placeholder:"N"`
+	DNS        count    `name:"dns" help:"Number of DNS servers. A new cluster has 1, or one for each zone of --azs." placeholder:"N"`
 	AZs        []string `name:"azs" help:"Availability zones across which the processes are distributed, such as a,b or us-west-2a,us-west-2b. Each edge then serves only the endpoints in its zone. By default every edge serves all zones." placeholder:"AZ"`
 	Accounts   int      `help:"Number of accounts to create, up to 5, each with an access key of its root user. The first is 123456789012, the second 444455556666." placeholder:"N"`
 	Foreground bool     `help:"Stay in the foreground, and stop the cluster at Ctrl-C."`

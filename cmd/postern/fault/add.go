@@ -26,8 +26,15 @@ type addCmd struct {
 
 // Help is shown by `postern fault add --help`.
 func (addCmd) Help() string {
-	return `The fault lasts until you stop this command with Ctrl-C. DNS and VPC endpoint faults work on any cluster:
+	return `The fault lasts until you stop this command with Ctrl-C. These faults work on any cluster:
 
+  zone ZONE           down
+  region REGION       down
+  endpoint ID         down [PERCENT] | slow TIME [JITTER] [PERCENT] | status CODE [PERCENT]
+  target ID           as for an endpoint; ID is the instance or the address of a load balancer's target
+  function NAME       as for an endpoint
+  peering ID          down [PERCENT] | slow TIME [JITTER] [PERCENT]
+  attachment ID       as for a peering connection; ID is the attachment of a VPC to a transit gateway
   dns NAME            down | servfail | lag TIME | lost | reorder
   endpoints WHERE     late TIME
 
@@ -42,7 +49,9 @@ The remaining faults require a cluster that was started with postern cluster up:
   certificate WHO     expired | wrong-name
   backend HOST:PORT   slow TIME [first N] | refuse [first N] | cut SIZE [first N]
 
-NAME is a name server (ns1 to ns4), a DNS name, a wildcard such as *.example.com, a name at one name server such as
+The first seven are outages of your own resources. What is down sends no response, and Postern's processes keep running.
+
+For dns, NAME is a name server (ns1 to ns4), a DNS name, a wildcard such as *.example.com, a name at one name server such as
 api.example.com@ns3, or all. While the fault is active, name servers do not answer (down) or answer SERVFAIL. Changes
 committed during the fault arrive late (lag), never (lost) or out of order (reorder), even after the fault has ended.
 WHERE is a region, an availability zone, or all. The network interfaces of endpoints created there start to accept
@@ -50,17 +59,20 @@ connections only some time after their names resolve.
 
 WHO, FROM and TO are names or roles, separated by commas: n1, edge2, dns1, leader, follower, followers, majority,
 minority, nodes, edges, dns, all, edges of n2, az a. A link can also end at an address outside the cluster, or at
-clients, which means everything outside the cluster. Roles are resolved when the fault begins.
+clients, which means everything outside the cluster. Roles are resolved when the fault begins. az a selects only Postern's
+own processes: to lose your resources in a zone, use zone.
 
 The loop fault kills the process every TIME, and the memory fault kills it whenever it uses more than SIZE; the
 process restarts each time. With first N, only the first N requests of each edge fail, which tests whether your client
 retries. The rate of a link is in bytes per second. TCP hides some effects: lost packets arrive late, nothing arrives
 twice or out of order, and corruption breaks the TLS connection.
 
-On a cluster that was not started with postern cluster up, --for is measured on the DNS clock. If this command is
-killed there, the fault stays until postern fault clear.
+On a cluster that was not started with postern cluster up, --for is measured on the DNS clock, except for outages. If this
+command is killed there, the fault stays until postern fault clear.
 
 Examples:
+  postern fault add zone us-west-2a down -- ./my-test.sh
+  postern fault add function orders status 503 10% --for 1m
   postern fault add dns ns3 lag 5m
   postern fault add dns ns2 down --for 10m
   postern fault add endpoints us-west-2a late 30s -- ./my-test.sh
@@ -143,7 +155,7 @@ func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {
 		if err == nil {
 			err = errors.New("the cluster in the default directory has a different API address; select that cluster with --dir")
 		}
-		return fmt.Errorf("%s: faults other than dns and endpoints need a cluster that `postern cluster up` has started: %w", wanted, err)
+		return fmt.Errorf("%s: such a fault needs a cluster that `postern cluster up` has started: %w", wanted, err)
 	case err != nil:
 		return err
 	default:

@@ -11,10 +11,11 @@ type Commands struct {
 
 // Help is shown by `postern fault --help`.
 func (Commands) Help() string {
-	return `Injects faults into the name servers and VPC endpoints of any cluster. Faults of links, disks, processes, clocks,
+	return `Injects outages of zones, regions and your resources, and faults of name servers, into any cluster. Faults of links, disks, processes, clocks,
 snapshots, certificates and backends require a cluster that ` + "`postern cluster up`" + ` has started. On such a cluster, a fault ends automatically when the command that holds it exits or is killed.
 
 Examples:
+  postern fault add zone us-west-2a down
   postern fault add dns ns3 lag 5m
   postern fault add link leader followers delay 100ms 20ms
   postern fault list

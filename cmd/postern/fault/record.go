@@ -75,11 +75,7 @@ func (c *listCmd) records(ctx context.Context, g *cli.Globals) error {
 	}
 	faults := []recorded{}
 	for _, f := range answer.GetDns().GetFaults() {
-		r := recorded{ID: f.GetId(), Fault: fault.Words(f)}
-		if ends := f.GetEndsAtUnixNano(); ends != 0 {
-			r.LeftMS = max(time.Duration(ends-answer.GetDns().GetNowUnixNano()).Milliseconds(), 1)
-		}
-		faults = append(faults, r)
+		faults = append(faults, recorded{ID: f.GetId(), Fault: fault.Words(f), LeftMS: fault.RemainingMS(f, answer.GetDns())})
 	}
 	switch {
 	case g.Output == "json":

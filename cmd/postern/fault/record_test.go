@@ -80,7 +80,7 @@ func TestFaultsOfAnyCluster(t *testing.T) {
 	did("no faults\n", "clear")
 
 	_, stderr, code := postern("add", "disk", "leader", "hang", "--for", "1s")
-	if code != cli.ExitCouldNot || !strings.Contains(stderr, "faults other than dns and endpoints need a cluster that `postern cluster up` has started") {
+	if code != cli.ExitCouldNot || !strings.Contains(stderr, "such a fault needs a cluster that `postern cluster up` has started") {
 		t.Errorf("a fault of processes: exit %d, %s", code, stderr)
 	}
 }

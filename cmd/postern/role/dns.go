@@ -11,6 +11,7 @@ import (
 	"github.com/posternhq/postern/dnsprop"
 	"github.com/posternhq/postern/dnsprop/receive"
 	"github.com/posternhq/postern/internal/channel"
+	"github.com/posternhq/postern/internal/edgehealth"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/pki"
 )
@@ -79,6 +80,7 @@ func (c *DNS) Run(ctx context.Context, g *cli.Globals) error {
 		Logger:      g.Logger(slog.LevelInfo),
 		Registerer:  registry,
 		FaultHit:    faults.HitRecorded,
+		AskEdge:     edgehealth.Fetch,
 	}
 	server, err := dnsprop.New(cfg)
 	if err != nil {

@@ -18,6 +18,8 @@ import (
 	"github.com/posternhq/postern/dataplane"
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/channel"
+	"github.com/posternhq/postern/internal/edgehealth"
+	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/pki"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -117,6 +119,7 @@ func (c *Edge) Run(ctx context.Context, g *cli.Globals) error {
 		VPCs:             c.VPC,
 		Port:             c.Port,
 		Public:           c.Public,
+		AdminAddress:     c.localAdminAddress(),
 		Credentials:      lambda.Environment(),
 		Network:          network,
 		Faults:           faults,
@@ -134,8 +137,19 @@ func (c *Edge) Run(ctx context.Context, g *cli.Globals) error {
 		return err
 	}
 	c.requests = edge.Feed()
+	c.serving = edgehealth.Handler(edge.HealthReport)
 	return c.serve(ctx, g, identity, registry, faults, edge.Ready,
 		c.trusting(identity, network, pki.RoleEdge, c.Servers, edge.Ready, edge.Run))
+}
+
+// localAdminAddress returns the address at which a DNS server on this machine reaches the admin listener, or an empty
+// string if that is not a known loopback address.
+func (c *Edge) localAdminAddress() string {
+	address, err := netip.ParseAddrPort(netx.FromHere(c.Admin))
+	if err != nil || !address.Addr().IsLoopback() || address.Port() == 0 {
+		return ""
+	}
+	return address.String()
 }
 
 // leave returns a function that unregisters the edge from the cluster, so that `postern wait` no longer

@@ -29,6 +29,8 @@ type flags struct {
 
 	// requests is the request feed of an edge. It is nil for other roles.
 	requests http.Handler
+	// serving reports the health of an edge. It is nil for other roles.
+	serving http.Handler
 }
 
 // Validate is called by kong.

@@ -84,7 +84,14 @@ func (f *flags) serve(
 	}
 	defer stop()
 	registry.MustRegister(pki.Expiries{identity})
-	admin := debughttp.New(debughttp.Config{Listener: ln, Gatherer: registry, Ready: ready, Faults: handler, Requests: f.requests})
+	admin := debughttp.New(debughttp.Config{
+		Listener: ln,
+		Gatherer: registry,
+		Ready:    ready,
+		Faults:   handler,
+		Requests: f.requests,
+		Serving:  f.serving,
+	})
 	logger := g.Logger(slog.LevelInfo)
 	if folder := netx.SocketDir(); folder != "" {
 		// On this machine the loopback interface lacks the VPC addresses, so sockets in this directory

@@ -54,7 +54,7 @@ func BalancerAt(v *state.View, at Interface) *Balancer {
 	if at.kind != topology.ApplicationBalancer && at.kind != topology.NetworkBalancer {
 		return nil
 	}
-	for _, r := range balancersIn(v, at.VPC().GetId()) {
+	for _, r := range BalancersIn(v, at.VPC().GetId()) {
 		if slices.ContainsFunc(r.GetLoadBalancer().GetInterfaces(), func(i *statev1.BalancerInterface) bool { return i.GetId() == at.id }) {
 			return BalancerOf(v, r)
 		}
@@ -62,7 +62,8 @@ func BalancerAt(v *state.View, at Interface) *Balancer {
 	return nil
 }
 
-func balancersIn(v *state.View, vpc string) []*statev1.Record {
+// BalancersIn returns the records of the load balancers in a VPC.
+func BalancersIn(v *state.View, vpc string) []*statev1.Record {
 	type key string
 	return state.Memoize(v, key(vpc), func(v *state.View) []*statev1.Record {
 		return v.Where(statev1.Type_TYPE_LOAD_BALANCER, func(r *statev1.Record) bool {

@@ -25,6 +25,7 @@ func Topology(v *state.View) *topology.Network {
 		VPC:     func(id string) *edgev1.VpcNetwork { return VPCFacts(v, id) },
 		Gateway: func(id string) *edgev1.TransitGateway { return GatewayFacts(v, id) },
 		Strict:  v.Settings().GetStrict(),
+		Outages: Outages(v),
 	}
 }
 
@@ -47,6 +48,7 @@ func VPCFacts(v *state.View, id string) *edgev1.VpcNetwork {
 		m.Gateways = gatewaysOf(v, id)
 		addSubnets(v, vpc, m)
 		addInterfaces(v, k, m)
+		addNATGateways(v, k, m)
 		return m
 	})
 }
@@ -96,6 +98,13 @@ func addInterfaces(v *state.View, vpc state.Key, m *edgev1.VpcNetwork) {
 		}
 	}
 	m.Groups = groupRules(v, vpc, used)
+}
+
+func addNATGateways(v *state.View, vpc state.Key, m *edgev1.VpcNetwork) {
+	m.NatGateways = map[string]string{}
+	for r := range v.List(statev1.Type_TYPE_NAT_GATEWAY, vpc.Account, vpc.Region, vpc.ID+"/") {
+		m.NatGateways[r.GetNatGateway().GetNatGatewayId()] = r.GetNatGateway().GetSubnetId()
+	}
 }
 
 func groupIDs(eni *ec2v1.NetworkInterface) []string {

@@ -84,6 +84,9 @@ func (i Interface) End(v *state.View) topology.End {
 // Groups returns the IDs of the interface's security groups.
 func (i Interface) Groups() []string { return i.groups }
 
+// ID returns the ID of the network interface.
+func (i Interface) ID() string { return i.id }
+
 // Subnet returns the ID of the interface's subnet.
 func (i Interface) Subnet() string { return i.subnet }
 

@@ -54,7 +54,7 @@ func Link(v *state.View, r *statev1.Record) *edgev1.VpcLink {
 // linkedBalancers returns the records of the load balancers that a link can lead to. A missing balancer has a nil record.
 func linkedBalancers(v *state.View, link *statev1.Record) []*statev1.Record {
 	if v2 := link.GetVpcLinkV2(); v2 != nil {
-		return balancersIn(v, v2.GetVpcId())
+		return BalancersIn(v, v2.GetVpcId())
 	}
 	var all []*statev1.Record
 	for _, arn := range link.GetVpcLink().GetTargetArns() {
@@ -95,6 +95,10 @@ func (b *Balancer) FromLink(link *statev1.Record, port int32) []Leg {
 			}
 		}
 	}
+	// AWS manages both ends, and stops using the interfaces that are down.
+	if up := slices.DeleteFunc(slices.Clone(legs), Leg.isStoppedByOutage); len(up) > 0 {
+		legs = up
+	}
 	for i := range legs {
 		legs[i].Hops = slices.Insert(legs[i].Hops, 0, first)
 		if b.GetSlot() == 0 {
@@ -120,5 +124,10 @@ func (b *Balancer) FromPrivateLink(node Interface, port int32) Leg {
 			"the link connects from addresses outside the VPC: allow TCP %d from 0.0.0.0/0, or set %s to off",
 			port, "EnforceSecurityGroupInboundRulesOnPrivateLinkTraffic")}}
 	}
+	if node.isDown(b.view) {
+		leg.Hops = FromOutside(b.view, netip.Addr{}, node, port)
+	}
 	return b.listen(leg, node.address.String(), port)
 }
+
+func (l Leg) isStoppedByOutage() bool { return topology.Obstacle(l.Hops).Kind == topology.KindOutage }

@@ -61,7 +61,9 @@ func WayOut(v *state.View, from Interface, host string, port int32) Way {
 }
 
 // Stopped reports whether the connection fails in this cluster.
-func (w *Way) Stopped() bool { return w.Failure != "" && w.view.Settings().GetStrict() }
+func (w *Way) Stopped() bool {
+	return w.Failure != "" && (w.view.Settings().GetStrict() || topology.Obstacle(w.Hops).Kind == topology.KindOutage)
+}
 
 // Origin returns the endpoint and the source address that the destination's policies see.
 func (w *Way) Origin() *statev1.CallOrigin {

@@ -168,7 +168,7 @@ func (a *server) status(ctx context.Context, req *adminv1.StatusRequest) (*admin
 			Speed:       clock.Speed,
 			NowUnixNano: clock.Now(a.cfg.Now()).UnixNano(),
 			Frozen:      clock.Speed == 0,
-			Faults:      faultsInForce(v, clock.Now(a.cfg.Now())),
+			Faults:      a.faultsInForce(v),
 		},
 	}, nil
 }

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,6 +32,9 @@ func (a *server) SetDnsFault(ctx context.Context, req *adminv1.SetDnsFaultReques
 	}
 	if ms := req.GetDurationMs(); ms < 0 || ms > maxFaultDuration.Milliseconds() {
 		return nil, apierr.BadRequest("Invalid duration %d ms: must be at most ten years", ms)
+	}
+	if req.GetOutage() != "" {
+		return a.setOutage(ctx, req)
 	}
 	f := &statev1.DnsFault{
 		Kind: req.GetKind(), Name: canonical(req.GetName()), Zone: canonical(req.GetZone()), Place: req.GetPlace(),
@@ -72,16 +76,16 @@ func (a *server) SetDnsFault(ctx context.Context, req *adminv1.SetDnsFaultReques
 	return &adminv1.SetDnsFaultResponse{Fault: faultAnswer(f), Index: index}, err
 }
 
-// ListDnsFaults lists the injected DNS faults that are currently active.
+// ListDnsFaults lists the DNS faults and the outages that are currently active.
 func (a *server) ListDnsFaults(ctx context.Context, _ *adminv1.ListDnsFaultsRequest) (*adminv1.ListDnsFaultsResponse, error) {
 	v, err := service.ReadView(ctx, a.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
-	return &adminv1.ListDnsFaultsResponse{Faults: faultsInForce(v, dnschange.Now(a.cfg.Config, v))}, nil
+	return &adminv1.ListDnsFaultsResponse{Faults: a.faultsInForce(v)}, nil
 }
 
-// ClearDnsFaults ends injected DNS faults. If one of the IDs is not an active fault, it returns an error
+// ClearDnsFaults ends DNS faults and outages. If one of the IDs is not an active fault, it returns an error
 // and clears nothing, so that a typo is not reported as success.
 func (a *server) ClearDnsFaults(ctx context.Context, req *adminv1.ClearDnsFaultsRequest) (*adminv1.ClearDnsFaultsResponse, error) {
 	if req.GetAll() == (len(req.GetIds()) > 0) {
@@ -108,6 +112,13 @@ func (a *server) ClearDnsFaults(ctx context.Context, req *adminv1.ClearDnsFaults
 				cleared = append(cleared, faultAnswer(f))
 			}
 		}
+		for r := range v.All(statev1.Type_TYPE_OUTAGE) {
+			if id := r.GetKey().GetId(); req.GetAll() || wanted[id] {
+				forget(txn, r)
+				delete(wanted, id)
+				cleared = append(cleared, describeOutage(r, a.cfg.Now()))
+			}
+		}
 		for _, id := range req.GetIds() {
 			if wanted[id] {
 				return nil, apierr.New(apierr.KindNotFound, "", "no active fault has the id %q", id)
@@ -118,7 +129,11 @@ func (a *server) ClearDnsFaults(ctx context.Context, req *adminv1.ClearDnsFaults
 		}
 		return txn, nil
 	})
-	if err == nil && len(cleared) > 0 {
+	switch {
+	case err != nil, len(cleared) == 0:
+	case slices.ContainsFunc(cleared, func(f *adminv1.DnsFault) bool { return f.GetOutage() != "" }):
+		a.awaitOutages(ctx, index)
+	default:
 		a.followed(ctx, index)
 	}
 	return &adminv1.ClearDnsFaultsResponse{Cleared: cleared, Index: index}, err
@@ -144,8 +159,9 @@ func canonical(name string) string {
 	return strings.ToLower(strings.TrimSuffix(name, ".")) + "."
 }
 
-func faultsInForce(v *state.View, now time.Time) []*adminv1.DnsFault {
-	var out []*adminv1.DnsFault
+func (a *server) faultsInForce(v *state.View) []*adminv1.DnsFault {
+	out := outagesInForce(v, a.cfg.Now())
+	now := dnschange.Now(a.cfg.Config, v)
 	for _, f := range dnschange.Faults(v) {
 		if propagation.IsFaultActive(f, now.UnixNano()) {
 			out = append(out, faultAnswer(f))

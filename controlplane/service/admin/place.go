@@ -47,7 +47,7 @@ func (a *server) RegisterPlaces(ctx context.Context, req *adminv1.RegisterPlaces
 			place := &statev1.Place{
 				Id: p.GetId(), Kind: p.GetKind(), Az: p.GetAz(), Address: p.GetAddress(),
 				Instance: p.GetInstance(), MaxStalenessMs: p.GetMaxStalenessMs(), Carrier: p.GetCarrier(), VpcPort: p.GetVpcPort(),
-				ReadsNetworks: p.GetReadsNetworks(),
+				ReadsNetworks: p.GetReadsNetworks(), AdminAddress: p.GetAdminAddress(),
 			}
 			known := v.Get(key)
 			if known != nil {

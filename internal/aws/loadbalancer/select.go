@@ -22,8 +22,8 @@ type Node struct {
 // empty if the target serves all zones, and whether the target is healthy.
 //
 // Without cross-zone load balancing, a node uses only the targets in its own zone. As on AWS, they all take turns if none
-// is healthy. AWS also removes such a node of a network load balancer from the DNS name. Postern's DNS does not follow
-// health checks, so the node passes its connections to the zones that the name would list.
+// is healthy. Such a node of a network load balancer also leaves the DNS name. VPC links do not use the simulated DNS,
+// so the node passes its connections to the zones that the name lists.
 func Select[T any](node Node, targets []T, describe func(T) (zone string, healthy bool)) []T {
 	var local, localHealthy, remoteHealthy []T
 	for _, t := range targets {

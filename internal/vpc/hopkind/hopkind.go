@@ -21,6 +21,7 @@ const (
 
 // These hops are the steps of a request at an edge, in order.
 const (
+	Outage      = "outage"
 	Size        = "size"
 	Version     = "version"
 	API         = "API"

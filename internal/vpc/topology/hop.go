@@ -5,7 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/internal/outage"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 )
 
 // These are the kinds of checks (hops) that a connection passes, in the order in which they apply.
@@ -15,6 +17,7 @@ const (
 	KindGateway     = "transit gateway"
 	KindBack        = "return route"
 	KindGatewayBack = "transit gateway, return"
+	KindOutage      = "outage"
 	KindACL         = "network ACLs"
 	KindEgress      = "egress rules"
 	KindIngress     = "ingress rules"
@@ -36,6 +39,8 @@ type Hop struct {
 	Partial bool
 	Loss    float64
 	Detail  string
+	// Degradation is set if the hop is an outage that lets connections pass, but affects their requests.
+	Degradation *outagev1.Outage
 }
 
 // Stops reports whether the hops stop every connection.
@@ -62,12 +67,23 @@ func (h Hop) Reason() string { return strings.TrimSpace(h.Kind+" "+h.Subject) + 
 func Path(hops []Hop, from string, to *edgev1.Socket) *edgev1.Path {
 	switch obstacle := Obstacle(hops); obstacle.Loss {
 	case 0:
-		return &edgev1.Path{From: from, To: to}
+		return &edgev1.Path{From: from, To: to, Degradations: Degradations(hops)}
 	case 1:
-		return &edgev1.Path{Failure: obstacle.Reason()}
+		return &edgev1.Path{Failure: obstacle.Reason(), Down: obstacle.Kind == KindOutage}
 	default:
-		return &edgev1.Path{From: from, To: to, Failure: obstacle.Reason(), Loss: obstacle.Loss}
+		return &edgev1.Path{From: from, To: to, Failure: obstacle.Reason(), Loss: obstacle.Loss, Degradations: Degradations(hops)}
 	}
+}
+
+// Degradations returns the outages among hops that affect single requests.
+func Degradations(hops []Hop) outage.List {
+	var all outage.List
+	for _, hop := range hops {
+		if hop.Degradation != nil {
+			all = append(all, hop.Degradation)
+		}
+	}
+	return all
 }
 
 // Drops reports whether the connection from a port of this host belongs to the lost share of connections. The host
@@ -82,7 +98,7 @@ func Drops(loss float64, port uint16) bool {
 // Lenient turns a hop that stops connections on AWS into the hop that this cluster has: without --strict, the
 // connections pass.
 func (n *Network) Lenient(hop Hop) Hop {
-	if n.Strict || hop.Passes && !hop.Partial {
+	if n.Strict || hop.Passes && !hop.Partial || hop.Kind == KindOutage {
 		return hop
 	}
 	detail := hop.Detail + ", which stops the connection on AWS; Postern enforces this only with --strict"

@@ -3,6 +3,7 @@ package topology
 import (
 	"net/netip"
 
+	"github.com/posternhq/postern/internal/outage"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
@@ -11,7 +12,8 @@ type Network struct {
 	VPC     func(id string) *edgev1.VpcNetwork
 	Gateway func(id string) *edgev1.TransitGateway
 	// Strict is set if the cluster runs with --strict.
-	Strict bool
+	Strict  bool
+	Outages outage.List
 }
 
 // Connect returns the hops of a connection to a port of a network interface. If the source is outside all VPCs, the
@@ -20,6 +22,9 @@ func (n *Network) Connect(from, to End, port int32) []Hop {
 	var hops []Hop
 	if from.VPC != nil {
 		hops = n.Route(from, to)
+	}
+	if !Stops(hops) {
+		hops = append(hops, n.outageHops(from, to)...)
 	}
 	if Stops(hops) {
 		return hops
@@ -48,8 +53,11 @@ func (n *Network) filter(from, to End, port int32, sourcePorts portRange) []Hop 
 }
 
 // Outbound returns the hops at which a connection to a host outside all VPCs leaves its source: the subnet's network ACL
-// and the egress rules. They apply only under --strict.
+// and the egress rules. They apply only under --strict, whereas an outage of the source or its NAT gateway always does.
 func (n *Network) Outbound(from, to End, port int32) []Hop {
+	if hop, stopped := n.outageOnWayOut(from, to); stopped {
+		return []Hop{hop}
+	}
 	hops := []Hop{n.Lenient(n.ACLs(from, to, port))}
 	if Stops(hops) {
 		return hops
@@ -74,6 +82,9 @@ func (n *Network) Preserved(client netip.Addr, node, to End, port int32) []Hop {
 		return []Hop{{Kind: KindBack, Detail: detail}}
 	}
 	hops := n.Route(node, to)
+	if !Stops(hops) {
+		hops = append(hops, n.outageHops(node, to)...)
+	}
 	if Stops(hops) {
 		return hops
 	}

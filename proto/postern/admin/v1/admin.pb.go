@@ -1189,6 +1189,7 @@ type PlaceRegistration struct {
 	Carrier        string                 `protobuf:"bytes,7,opt,name=carrier,proto3" json:"carrier,omitempty"`
 	VpcPort        uint32                 `protobuf:"varint,8,opt,name=vpc_port,json=vpcPort,proto3" json:"vpc_port,omitempty"` // as in postern.state.v1.Place
 	ReadsNetworks  bool                   `protobuf:"varint,140,opt,name=reads_networks,json=readsNetworks,proto3" json:"reads_networks,omitempty"`
+	AdminAddress   string                 `protobuf:"bytes,160,opt,name=admin_address,json=adminAddress,proto3" json:"admin_address,omitempty"` // as in postern.state.v1.Place
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1284,6 +1285,13 @@ func (x *PlaceRegistration) GetReadsNetworks() bool {
 		return x.ReadsNetworks
 	}
 	return false
+}
+
+func (x *PlaceRegistration) GetAdminAddress() string {
+	if x != nil {
+		return x.AdminAddress
+	}
+	return ""
 }
 
 type RegisterPlacesRequest struct {
@@ -2578,8 +2586,12 @@ type DnsFault struct {
 	// Instants of the DNS clock.
 	SetAtUnixNano  int64 `protobuf:"varint,7,opt,name=set_at_unix_nano,json=setAtUnixNano,proto3" json:"set_at_unix_nano,omitempty"`
 	EndsAtUnixNano int64 `protobuf:"varint,8,opt,name=ends_at_unix_nano,json=endsAtUnixNano,proto3" json:"ends_at_unix_nano,omitempty"` // 0 means when it is cleared
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// If set, the fault is an outage, and this is its text. An outage has no kind, and ends on the wall clock.
+	Outage string `protobuf:"bytes,9,opt,name=outage,proto3" json:"outage,omitempty"`
+	// The remaining time of an outage, or 0 if it lasts until it is cleared.
+	OutageLeftMs  int64 `protobuf:"varint,10,opt,name=outage_left_ms,json=outageLeftMs,proto3" json:"outage_left_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DnsFault) Reset() {
@@ -2668,6 +2680,20 @@ func (x *DnsFault) GetEndsAtUnixNano() int64 {
 	return 0
 }
 
+func (x *DnsFault) GetOutage() string {
+	if x != nil {
+		return x.Outage
+	}
+	return ""
+}
+
+func (x *DnsFault) GetOutageLeftMs() int64 {
+	if x != nil {
+		return x.OutageLeftMs
+	}
+	return 0
+}
+
 type SetDnsFaultRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
@@ -2677,7 +2703,9 @@ type SetDnsFaultRequest struct {
 	Place string `protobuf:"bytes,4,opt,name=place,proto3" json:"place,omitempty"`
 	LagMs int64  `protobuf:"varint,5,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`
 	// On the DNS clock; 0 means until cleared.
-	DurationMs    int64 `protobuf:"varint,6,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"`
+	DurationMs int64 `protobuf:"varint,6,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"`
+	// An outage in the syntax of `postern fault add`, instead of a fault of DNS. Its duration is on the wall clock.
+	Outage        string `protobuf:"bytes,7,opt,name=outage,proto3" json:"outage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2752,6 +2780,13 @@ func (x *SetDnsFaultRequest) GetDurationMs() int64 {
 		return x.DurationMs
 	}
 	return 0
+}
+
+func (x *SetDnsFaultRequest) GetOutage() string {
+	if x != nil {
+		return x.Outage
+	}
+	return ""
 }
 
 type SetDnsFaultResponse struct {
@@ -7009,7 +7044,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x12RemovePeerResponse\"'\n" +
 	"\x15TransferLeaderRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x18\n" +
-	"\x16TransferLeaderResponse\"\x84\x02\n" +
+	"\x16TransferLeaderResponse\"\xaa\x02\n" +
 	"\x11PlaceRegistration\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +
@@ -7019,7 +7054,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x10max_staleness_ms\x18\x06 \x01(\x03R\x0emaxStalenessMs\x12\x18\n" +
 	"\acarrier\x18\a \x01(\tR\acarrier\x12\x19\n" +
 	"\bvpc_port\x18\b \x01(\rR\avpcPort\x12&\n" +
-	"\x0ereads_networks\x18\x8c\x01 \x01(\bR\rreadsNetworks\"j\n" +
+	"\x0ereads_networks\x18\x8c\x01 \x01(\bR\rreadsNetworks\x12$\n" +
+	"\radmin_address\x18\xa0\x01 \x01(\tR\fadminAddress\"j\n" +
 	"\x15RegisterPlacesRequest\x12;\n" +
 	"\x06places\x18\x01 \x03(\v2#.postern.admin.v1.PlaceRegistrationR\x06places\x12\x14\n" +
 	"\x05exact\x18\x02 \x01(\bR\x05exact\".\n" +
@@ -7144,7 +7180,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"rejections\x18\n" +
 	" \x03(\v2\x1b.postern.admin.v1.RejectionR\n" +
-	"rejections\"\xd7\x01\n" +
+	"rejections\"\x95\x02\n" +
 	"\bDnsFault\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x12\n" +
@@ -7153,7 +7189,10 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x05place\x18\x05 \x01(\tR\x05place\x12\x15\n" +
 	"\x06lag_ms\x18\x06 \x01(\x03R\x05lagMs\x12'\n" +
 	"\x10set_at_unix_nano\x18\a \x01(\x03R\rsetAtUnixNano\x12)\n" +
-	"\x11ends_at_unix_nano\x18\b \x01(\x03R\x0eendsAtUnixNano\"\x9e\x01\n" +
+	"\x11ends_at_unix_nano\x18\b \x01(\x03R\x0eendsAtUnixNano\x12\x16\n" +
+	"\x06outage\x18\t \x01(\tR\x06outage\x12$\n" +
+	"\x0eoutage_left_ms\x18\n" +
+	" \x01(\x03R\foutageLeftMs\"\xb6\x01\n" +
 	"\x12SetDnsFaultRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -7161,7 +7200,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x05place\x18\x04 \x01(\tR\x05place\x12\x15\n" +
 	"\x06lag_ms\x18\x05 \x01(\x03R\x05lagMs\x12\x1f\n" +
 	"\vduration_ms\x18\x06 \x01(\x03R\n" +
-	"durationMs\"]\n" +
+	"durationMs\x12\x16\n" +
+	"\x06outage\x18\a \x01(\tR\x06outage\"]\n" +
 	"\x13SetDnsFaultResponse\x120\n" +
 	"\x05fault\x18\x01 \x01(\v2\x1a.postern.admin.v1.DnsFaultR\x05fault\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"\x16\n" +

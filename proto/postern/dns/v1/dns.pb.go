@@ -9,6 +9,7 @@
 package dnsv1
 
 import (
+	v11 "github.com/posternhq/postern/proto/postern/outage/v1"
 	v1 "github.com/posternhq/postern/proto/postern/state/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -107,8 +108,10 @@ type Vpc struct {
 	ForwardRules []*ForwardRule `protobuf:"bytes,60,rep,name=forward_rules,json=forwardRules,proto3" json:"forward_rules,omitempty"`
 	// Addresses of inbound Resolver endpoints in the VPC.
 	InboundAddresses []string `protobuf:"bytes,61,rep,name=inbound_addresses,json=inboundAddresses,proto3" json:"inbound_addresses,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The endpoints and load balancers that have several interfaces in the VPC.
+	Services      []*Service `protobuf:"bytes,160,rep,name=services,proto3" json:"services,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Vpc) Reset() {
@@ -225,6 +228,322 @@ func (x *Vpc) GetInboundAddresses() []string {
 	return nil
 }
 
+func (x *Vpc) GetServices() []*Service {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
+// Service is a VPC endpoint or a load balancer. Its names resolve only to its healthy interfaces.
+type Service struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ID of an endpoint, or the ARN of a load balancer.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The DNS name of a load balancer, in lower case with a trailing dot.
+	Name       string              `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Interfaces []*ServiceInterface `protobuf:"bytes,3,rep,name=interfaces,proto3" json:"interfaces,omitempty"`
+	// The target groups without cross-zone load balancing, of a network load balancer.
+	Groups        []*ServiceGroup `protobuf:"bytes,4,rep,name=groups,proto3" json:"groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Service) Reset() {
+	*x = Service{}
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Service) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Service) ProtoMessage() {}
+
+func (x *Service) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Service.ProtoReflect.Descriptor instead.
+func (*Service) Descriptor() ([]byte, []int) {
+	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Service) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Service) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Service) GetInterfaces() []*ServiceInterface {
+	if x != nil {
+		return x.Interfaces
+	}
+	return nil
+}
+
+func (x *Service) GetGroups() []*ServiceGroup {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+type ServiceInterface struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Zone  string                 `protobuf:"bytes,2,opt,name=zone,proto3" json:"zone,omitempty"`
+	// The address in DNS answers.
+	Address       string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ServiceInterface) Reset() {
+	*x = ServiceInterface{}
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServiceInterface) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServiceInterface) ProtoMessage() {}
+
+func (x *ServiceInterface) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServiceInterface.ProtoReflect.Descriptor instead.
+func (*ServiceInterface) Descriptor() ([]byte, []int) {
+	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ServiceInterface) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ServiceInterface) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *ServiceInterface) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+// ServiceGroup is a target group. An interface is unhealthy if the group has no healthy target in the interface's zone.
+type ServiceGroup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Arn           string                 `protobuf:"bytes,1,opt,name=arn,proto3" json:"arn,omitempty"`
+	Targets       []*ServiceTarget       `protobuf:"bytes,2,rep,name=targets,proto3" json:"targets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ServiceGroup) Reset() {
+	*x = ServiceGroup{}
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServiceGroup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServiceGroup) ProtoMessage() {}
+
+func (x *ServiceGroup) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServiceGroup.ProtoReflect.Descriptor instead.
+func (*ServiceGroup) Descriptor() ([]byte, []int) {
+	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ServiceGroup) GetArn() string {
+	if x != nil {
+		return x.Arn
+	}
+	return ""
+}
+
+func (x *ServiceGroup) GetTargets() []*ServiceTarget {
+	if x != nil {
+		return x.Targets
+	}
+	return nil
+}
+
+type ServiceTarget struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Address string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	Port    uint32                 `protobuf:"varint,2,opt,name=port,proto3" json:"port,omitempty"`
+	// The availability zone, or empty for a target that serves all zones.
+	Zone          string `protobuf:"bytes,3,opt,name=zone,proto3" json:"zone,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ServiceTarget) Reset() {
+	*x = ServiceTarget{}
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServiceTarget) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServiceTarget) ProtoMessage() {}
+
+func (x *ServiceTarget) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServiceTarget.ProtoReflect.Descriptor instead.
+func (*ServiceTarget) Descriptor() ([]byte, []int) {
+	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ServiceTarget) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *ServiceTarget) GetPort() uint32 {
+	if x != nil {
+		return x.Port
+	}
+	return 0
+}
+
+func (x *ServiceTarget) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+// Edge says where a DNS server can ask an edge for its health.
+type Edge struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The availability zones that the edge serves. Empty means all.
+	Zones         []string `protobuf:"bytes,2,rep,name=zones,proto3" json:"zones,omitempty"`
+	AdminAddress  string   `protobuf:"bytes,3,opt,name=admin_address,json=adminAddress,proto3" json:"admin_address,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Edge) Reset() {
+	*x = Edge{}
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Edge) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Edge) ProtoMessage() {}
+
+func (x *Edge) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Edge.ProtoReflect.Descriptor instead.
+func (*Edge) Descriptor() ([]byte, []int) {
+	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Edge) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Edge) GetZones() []string {
+	if x != nil {
+		return x.Zones
+	}
+	return nil
+}
+
+func (x *Edge) GetAdminAddress() string {
+	if x != nil {
+		return x.AdminAddress
+	}
+	return ""
+}
+
 // ForwardRule says who answers for a domain and all names below it.
 type ForwardRule struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -240,7 +559,7 @@ type ForwardRule struct {
 
 func (x *ForwardRule) Reset() {
 	*x = ForwardRule{}
-	mi := &file_postern_dns_v1_dns_proto_msgTypes[2]
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -252,7 +571,7 @@ func (x *ForwardRule) String() string {
 func (*ForwardRule) ProtoMessage() {}
 
 func (x *ForwardRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_dns_proto_msgTypes[2]
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -265,7 +584,7 @@ func (x *ForwardRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardRule.ProtoReflect.Descriptor instead.
 func (*ForwardRule) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{2}
+	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ForwardRule) GetId() string {
@@ -310,7 +629,7 @@ type ForwardTarget struct {
 
 func (x *ForwardTarget) Reset() {
 	*x = ForwardTarget{}
-	mi := &file_postern_dns_v1_dns_proto_msgTypes[3]
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -322,7 +641,7 @@ func (x *ForwardTarget) String() string {
 func (*ForwardTarget) ProtoMessage() {}
 
 func (x *ForwardTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_dns_proto_msgTypes[3]
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -335,7 +654,7 @@ func (x *ForwardTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardTarget.ProtoReflect.Descriptor instead.
 func (*ForwardTarget) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{3}
+	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ForwardTarget) GetAddress() string {
@@ -373,7 +692,7 @@ type HostedZone struct {
 
 func (x *HostedZone) Reset() {
 	*x = HostedZone{}
-	mi := &file_postern_dns_v1_dns_proto_msgTypes[4]
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -385,7 +704,7 @@ func (x *HostedZone) String() string {
 func (*HostedZone) ProtoMessage() {}
 
 func (x *HostedZone) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_dns_proto_msgTypes[4]
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -398,7 +717,7 @@ func (x *HostedZone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostedZone.ProtoReflect.Descriptor instead.
 func (*HostedZone) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{4}
+	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *HostedZone) GetId() string {
@@ -433,7 +752,7 @@ type Subnet struct {
 
 func (x *Subnet) Reset() {
 	*x = Subnet{}
-	mi := &file_postern_dns_v1_dns_proto_msgTypes[5]
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -445,7 +764,7 @@ func (x *Subnet) String() string {
 func (*Subnet) ProtoMessage() {}
 
 func (x *Subnet) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_dns_proto_msgTypes[5]
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -458,7 +777,7 @@ func (x *Subnet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subnet.ProtoReflect.Descriptor instead.
 func (*Subnet) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{5}
+	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Subnet) GetId() string {
@@ -498,7 +817,7 @@ type PrivateZone struct {
 
 func (x *PrivateZone) Reset() {
 	*x = PrivateZone{}
-	mi := &file_postern_dns_v1_dns_proto_msgTypes[6]
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -510,7 +829,7 @@ func (x *PrivateZone) String() string {
 func (*PrivateZone) ProtoMessage() {}
 
 func (x *PrivateZone) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_dns_proto_msgTypes[6]
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -523,7 +842,7 @@ func (x *PrivateZone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrivateZone.ProtoReflect.Descriptor instead.
 func (*PrivateZone) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{6}
+	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PrivateZone) GetId() string {
@@ -587,14 +906,17 @@ type Settings struct {
 	// Changes whenever all changes were deleted at once, which invalidates cached
 	// answers. A change that is removed while the era stays the same was only
 	// forgotten. 0 means that the control plane forgets no changes.
-	Era           uint64 `protobuf:"varint,8,opt,name=era,proto3" json:"era,omitempty"`
+	Era uint64 `protobuf:"varint,8,opt,name=era,proto3" json:"era,omitempty"`
+	// The edges whose health the DNS servers follow.
+	Edges         []*Edge       `protobuf:"bytes,160,rep,name=edges,proto3" json:"edges,omitempty"`
+	Outages       []*v11.Outage `protobuf:"bytes,161,rep,name=outages,proto3" json:"outages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_postern_dns_v1_dns_proto_msgTypes[7]
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -606,7 +928,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_dns_proto_msgTypes[7]
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -619,7 +941,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{7}
+	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Settings) GetClock() *v1.DnsClock {
@@ -678,15 +1000,29 @@ func (x *Settings) GetEra() uint64 {
 	return 0
 }
 
+func (x *Settings) GetEdges() []*Edge {
+	if x != nil {
+		return x.Edges
+	}
+	return nil
+}
+
+func (x *Settings) GetOutages() []*v11.Outage {
+	if x != nil {
+		return x.Outages
+	}
+	return nil
+}
+
 var File_postern_dns_v1_dns_proto protoreflect.FileDescriptor
 
 const file_postern_dns_v1_dns_proto_rawDesc = "" +
 	"\n" +
-	"\x18postern/dns/v1/dns.proto\x12\x0epostern.dns.v1\x1a\x1cpostern/state/v1/state.proto\"v\n" +
+	"\x18postern/dns/v1/dns.proto\x12\x0epostern.dns.v1\x1a\x1epostern/outage/v1/outage.proto\x1a\x1cpostern/state/v1/state.proto\"v\n" +
 	"\x06Change\x123\n" +
 	"\x06change\x18\x01 \x01(\v2\x1b.postern.state.v1.DnsChangeR\x06change\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12!\n" +
-	"\fmodify_index\x18\x03 \x01(\x04R\vmodifyIndex\"\x86\x04\n" +
+	"\fmodify_index\x18\x03 \x01(\x04R\vmodifyIndex\"\xbc\x04\n" +
 	"\x03Vpc\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x16\n" +
@@ -700,7 +1036,30 @@ const file_postern_dns_v1_dns_proto_rawDesc = "" +
 	"\fhosted_zones\x18\n" +
 	" \x03(\v2\x1a.postern.dns.v1.HostedZoneR\vhostedZones\x12@\n" +
 	"\rforward_rules\x18< \x03(\v2\x1b.postern.dns.v1.ForwardRuleR\fforwardRules\x12+\n" +
-	"\x11inbound_addresses\x18= \x03(\tR\x10inboundAddresses\"\x82\x01\n" +
+	"\x11inbound_addresses\x18= \x03(\tR\x10inboundAddresses\x124\n" +
+	"\bservices\x18\xa0\x01 \x03(\v2\x17.postern.dns.v1.ServiceR\bservices\"\xa5\x01\n" +
+	"\aService\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12@\n" +
+	"\n" +
+	"interfaces\x18\x03 \x03(\v2 .postern.dns.v1.ServiceInterfaceR\n" +
+	"interfaces\x124\n" +
+	"\x06groups\x18\x04 \x03(\v2\x1c.postern.dns.v1.ServiceGroupR\x06groups\"P\n" +
+	"\x10ServiceInterface\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x18\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\"Y\n" +
+	"\fServiceGroup\x12\x10\n" +
+	"\x03arn\x18\x01 \x01(\tR\x03arn\x127\n" +
+	"\atargets\x18\x02 \x03(\v2\x1d.postern.dns.v1.ServiceTargetR\atargets\"Q\n" +
+	"\rServiceTarget\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
+	"\x04port\x18\x02 \x01(\rR\x04port\x12\x12\n" +
+	"\x04zone\x18\x03 \x01(\tR\x04zone\"Q\n" +
+	"\x04Edge\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"\x05zones\x18\x02 \x03(\tR\x05zones\x12#\n" +
+	"\radmin_address\x18\x03 \x01(\tR\fadminAddress\"\x82\x01\n" +
 	"\vForwardRule\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\x12\x12\n" +
@@ -725,7 +1084,7 @@ const file_postern_dns_v1_dns_proto_rawDesc = "" +
 	"\x03ttl\x18\x03 \x01(\rR\x03ttl\x12\x1c\n" +
 	"\taddresses\x18\x04 \x03(\tR\taddresses\x12&\n" +
 	"\x0fvpc_endpoint_id\x18\x05 \x01(\tR\rvpcEndpointId\x12!\n" +
-	"\favailable_at\x18\x06 \x01(\x03R\vavailableAt\"\xa9\x02\n" +
+	"\favailable_at\x18\x06 \x01(\x03R\vavailableAt\"\x8c\x03\n" +
 	"\bSettings\x120\n" +
 	"\x05clock\x18\x01 \x01(\v2\x1a.postern.state.v1.DnsClockR\x05clock\x12\x18\n" +
 	"\aprofile\x18\x02 \x01(\tR\aprofile\x12\x12\n" +
@@ -734,7 +1093,9 @@ const file_postern_dns_v1_dns_proto_rawDesc = "" +
 	"\x0ecustom_profile\x18\x05 \x01(\v2\x1c.postern.state.v1.DnsProfileR\rcustomProfile\x122\n" +
 	"\x06faults\x18\x06 \x03(\v2\x1a.postern.state.v1.DnsFaultR\x06faults\x12\x18\n" +
 	"\aserials\x18\a \x01(\x04R\aserials\x12\x10\n" +
-	"\x03era\x18\b \x01(\x04R\x03eraB9Z7github.com/posternhq/postern/proto/postern/dns/v1;dnsv1b\x06proto3"
+	"\x03era\x18\b \x01(\x04R\x03era\x12+\n" +
+	"\x05edges\x18\xa0\x01 \x03(\v2\x14.postern.dns.v1.EdgeR\x05edges\x124\n" +
+	"\aoutages\x18\xa1\x01 \x03(\v2\x19.postern.outage.v1.OutageR\aoutagesB9Z7github.com/posternhq/postern/proto/postern/dns/v1;dnsv1b\x06proto3"
 
 var (
 	file_postern_dns_v1_dns_proto_rawDescOnce sync.Once
@@ -748,36 +1109,48 @@ func file_postern_dns_v1_dns_proto_rawDescGZIP() []byte {
 	return file_postern_dns_v1_dns_proto_rawDescData
 }
 
-var file_postern_dns_v1_dns_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_postern_dns_v1_dns_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_postern_dns_v1_dns_proto_goTypes = []any{
-	(*Change)(nil),        // 0: postern.dns.v1.Change
-	(*Vpc)(nil),           // 1: postern.dns.v1.Vpc
-	(*ForwardRule)(nil),   // 2: postern.dns.v1.ForwardRule
-	(*ForwardTarget)(nil), // 3: postern.dns.v1.ForwardTarget
-	(*HostedZone)(nil),    // 4: postern.dns.v1.HostedZone
-	(*Subnet)(nil),        // 5: postern.dns.v1.Subnet
-	(*PrivateZone)(nil),   // 6: postern.dns.v1.PrivateZone
-	(*Settings)(nil),      // 7: postern.dns.v1.Settings
-	(*v1.DnsChange)(nil),  // 8: postern.state.v1.DnsChange
-	(*v1.DnsClock)(nil),   // 9: postern.state.v1.DnsClock
-	(*v1.DnsProfile)(nil), // 10: postern.state.v1.DnsProfile
-	(*v1.DnsFault)(nil),   // 11: postern.state.v1.DnsFault
+	(*Change)(nil),           // 0: postern.dns.v1.Change
+	(*Vpc)(nil),              // 1: postern.dns.v1.Vpc
+	(*Service)(nil),          // 2: postern.dns.v1.Service
+	(*ServiceInterface)(nil), // 3: postern.dns.v1.ServiceInterface
+	(*ServiceGroup)(nil),     // 4: postern.dns.v1.ServiceGroup
+	(*ServiceTarget)(nil),    // 5: postern.dns.v1.ServiceTarget
+	(*Edge)(nil),             // 6: postern.dns.v1.Edge
+	(*ForwardRule)(nil),      // 7: postern.dns.v1.ForwardRule
+	(*ForwardTarget)(nil),    // 8: postern.dns.v1.ForwardTarget
+	(*HostedZone)(nil),       // 9: postern.dns.v1.HostedZone
+	(*Subnet)(nil),           // 10: postern.dns.v1.Subnet
+	(*PrivateZone)(nil),      // 11: postern.dns.v1.PrivateZone
+	(*Settings)(nil),         // 12: postern.dns.v1.Settings
+	(*v1.DnsChange)(nil),     // 13: postern.state.v1.DnsChange
+	(*v1.DnsClock)(nil),      // 14: postern.state.v1.DnsClock
+	(*v1.DnsProfile)(nil),    // 15: postern.state.v1.DnsProfile
+	(*v1.DnsFault)(nil),      // 16: postern.state.v1.DnsFault
+	(*v11.Outage)(nil),       // 17: postern.outage.v1.Outage
 }
 var file_postern_dns_v1_dns_proto_depIdxs = []int32{
-	8,  // 0: postern.dns.v1.Change.change:type_name -> postern.state.v1.DnsChange
-	5,  // 1: postern.dns.v1.Vpc.subnets:type_name -> postern.dns.v1.Subnet
-	6,  // 2: postern.dns.v1.Vpc.private_zones:type_name -> postern.dns.v1.PrivateZone
-	4,  // 3: postern.dns.v1.Vpc.hosted_zones:type_name -> postern.dns.v1.HostedZone
-	2,  // 4: postern.dns.v1.Vpc.forward_rules:type_name -> postern.dns.v1.ForwardRule
-	3,  // 5: postern.dns.v1.ForwardRule.targets:type_name -> postern.dns.v1.ForwardTarget
-	9,  // 6: postern.dns.v1.Settings.clock:type_name -> postern.state.v1.DnsClock
-	10, // 7: postern.dns.v1.Settings.custom_profile:type_name -> postern.state.v1.DnsProfile
-	11, // 8: postern.dns.v1.Settings.faults:type_name -> postern.state.v1.DnsFault
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	13, // 0: postern.dns.v1.Change.change:type_name -> postern.state.v1.DnsChange
+	10, // 1: postern.dns.v1.Vpc.subnets:type_name -> postern.dns.v1.Subnet
+	11, // 2: postern.dns.v1.Vpc.private_zones:type_name -> postern.dns.v1.PrivateZone
+	9,  // 3: postern.dns.v1.Vpc.hosted_zones:type_name -> postern.dns.v1.HostedZone
+	7,  // 4: postern.dns.v1.Vpc.forward_rules:type_name -> postern.dns.v1.ForwardRule
+	2,  // 5: postern.dns.v1.Vpc.services:type_name -> postern.dns.v1.Service
+	3,  // 6: postern.dns.v1.Service.interfaces:type_name -> postern.dns.v1.ServiceInterface
+	4,  // 7: postern.dns.v1.Service.groups:type_name -> postern.dns.v1.ServiceGroup
+	5,  // 8: postern.dns.v1.ServiceGroup.targets:type_name -> postern.dns.v1.ServiceTarget
+	8,  // 9: postern.dns.v1.ForwardRule.targets:type_name -> postern.dns.v1.ForwardTarget
+	14, // 10: postern.dns.v1.Settings.clock:type_name -> postern.state.v1.DnsClock
+	15, // 11: postern.dns.v1.Settings.custom_profile:type_name -> postern.state.v1.DnsProfile
+	16, // 12: postern.dns.v1.Settings.faults:type_name -> postern.state.v1.DnsFault
+	6,  // 13: postern.dns.v1.Settings.edges:type_name -> postern.dns.v1.Edge
+	17, // 14: postern.dns.v1.Settings.outages:type_name -> postern.outage.v1.Outage
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_postern_dns_v1_dns_proto_init() }
@@ -791,7 +1164,7 @@ func file_postern_dns_v1_dns_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_dns_v1_dns_proto_rawDesc), len(file_postern_dns_v1_dns_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -10,6 +10,7 @@ package edgev1
 
 import (
 	v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
+	v11 "github.com/posternhq/postern/proto/postern/outage/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -696,7 +697,11 @@ type Path struct {
 	// Set if the destination refuses the connection. Other failures drop it, so that it times out.
 	Refused bool `protobuf:"varint,4,opt,name=refused,proto3" json:"refused,omitempty"`
 	// The share of the connections that are dropped although to is set. failure then holds the reason.
-	Loss          float64 `protobuf:"fixed64,5,opt,name=loss,proto3" json:"loss,omitempty"`
+	Loss float64 `protobuf:"fixed64,5,opt,name=loss,proto3" json:"loss,omitempty"`
+	// The outages that delay, answer or drop requests on the connection.
+	Degradations []*v11.Outage `protobuf:"bytes,6,rep,name=degradations,proto3" json:"degradations,omitempty"`
+	// Set if an outage is the reason why the connection fails.
+	Down          bool `protobuf:"varint,7,opt,name=down,proto3" json:"down,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -764,6 +769,20 @@ func (x *Path) GetLoss() float64 {
 		return x.Loss
 	}
 	return 0
+}
+
+func (x *Path) GetDegradations() []*v11.Outage {
+	if x != nil {
+		return x.Degradations
+	}
+	return nil
+}
+
+func (x *Path) GetDown() bool {
+	if x != nil {
+		return x.Down
+	}
+	return false
 }
 
 // LinkRoute holds the paths from a VPC link to one listener of a load balancer. Port 0 holds the
@@ -940,7 +959,7 @@ var File_postern_edge_v1_balancer_proto protoreflect.FileDescriptor
 
 const file_postern_edge_v1_balancer_proto_rawDesc = "" +
 	"\n" +
-	"\x1epostern/edge/v1/balancer.proto\x12\x0fpostern.edge.v1\x1a\x1cpostern/elbv2/v1/elbv2.proto\"\x88\x03\n" +
+	"\x1epostern/edge/v1/balancer.proto\x12\x0fpostern.edge.v1\x1a\x1cpostern/elbv2/v1/elbv2.proto\x1a\x1epostern/outage/v1/outage.proto\"\x88\x03\n" +
 	"\bBalancer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03arn\x18\x02 \x01(\tR\x03arn\x12B\n" +
@@ -1026,13 +1045,15 @@ const file_postern_edge_v1_balancer_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x15.postern.edge.v1.PathR\x05value:\x028\x01\x1aT\n" +
 	"\x0fUnfilteredEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
-	"\x05value\x18\x02 \x01(\v2\x15.postern.edge.v1.PathR\x05value:\x028\x01\"\x8b\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.postern.edge.v1.PathR\x05value:\x028\x01\"\xde\x01\n" +
 	"\x04Path\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12'\n" +
 	"\x02to\x18\x02 \x01(\v2\x17.postern.edge.v1.SocketR\x02to\x12\x18\n" +
 	"\afailure\x18\x03 \x01(\tR\afailure\x12\x18\n" +
 	"\arefused\x18\x04 \x01(\bR\arefused\x12\x12\n" +
-	"\x04loss\x18\x05 \x01(\x01R\x04loss\"\xb9\x01\n" +
+	"\x04loss\x18\x05 \x01(\x01R\x04loss\x12=\n" +
+	"\fdegradations\x18\x06 \x03(\v2\x19.postern.outage.v1.OutageR\fdegradations\x12\x12\n" +
+	"\x04down\x18\a \x01(\bR\x04down\"\xb9\x01\n" +
 	"\tLinkRoute\x12!\n" +
 	"\fbalancer_arn\x18\x01 \x01(\tR\vbalancerArn\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\x12+\n" +
@@ -1080,7 +1101,8 @@ var file_postern_edge_v1_balancer_proto_goTypes = []any{
 	nil,                                // 18: postern.edge.v1.Target.UnfilteredEntry
 	(*v1.Rule)(nil),                    // 19: postern.elbv2.v1.Rule
 	(*v1.TargetGroup)(nil),             // 20: postern.elbv2.v1.TargetGroup
-	(*v1.TargetHealthDescription)(nil), // 21: postern.elbv2.v1.TargetHealthDescription
+	(*v11.Outage)(nil),                 // 21: postern.outage.v1.Outage
+	(*v1.TargetHealthDescription)(nil), // 22: postern.elbv2.v1.TargetHealthDescription
 }
 var file_postern_edge_v1_balancer_proto_depIdxs = []int32{
 	1,  // 0: postern.edge.v1.Balancer.interfaces:type_name -> postern.edge.v1.BalancerInterface
@@ -1100,17 +1122,18 @@ var file_postern_edge_v1_balancer_proto_depIdxs = []int32{
 	17, // 14: postern.edge.v1.Target.checks:type_name -> postern.edge.v1.Target.ChecksEntry
 	18, // 15: postern.edge.v1.Target.unfiltered:type_name -> postern.edge.v1.Target.UnfilteredEntry
 	2,  // 16: postern.edge.v1.Path.to:type_name -> postern.edge.v1.Socket
-	8,  // 17: postern.edge.v1.LinkRoute.paths:type_name -> postern.edge.v1.Path
-	5,  // 18: postern.edge.v1.LinkRoute.certificates:type_name -> postern.edge.v1.BalancerCertificate
-	21, // 19: postern.edge.v1.HealthReport.targets:type_name -> postern.elbv2.v1.TargetHealthDescription
-	8,  // 20: postern.edge.v1.Target.TrafficEntry.value:type_name -> postern.edge.v1.Path
-	8,  // 21: postern.edge.v1.Target.ChecksEntry.value:type_name -> postern.edge.v1.Path
-	8,  // 22: postern.edge.v1.Target.UnfilteredEntry.value:type_name -> postern.edge.v1.Path
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	21, // 17: postern.edge.v1.Path.degradations:type_name -> postern.outage.v1.Outage
+	8,  // 18: postern.edge.v1.LinkRoute.paths:type_name -> postern.edge.v1.Path
+	5,  // 19: postern.edge.v1.LinkRoute.certificates:type_name -> postern.edge.v1.BalancerCertificate
+	22, // 20: postern.edge.v1.HealthReport.targets:type_name -> postern.elbv2.v1.TargetHealthDescription
+	8,  // 21: postern.edge.v1.Target.TrafficEntry.value:type_name -> postern.edge.v1.Path
+	8,  // 22: postern.edge.v1.Target.ChecksEntry.value:type_name -> postern.edge.v1.Path
+	8,  // 23: postern.edge.v1.Target.UnfilteredEntry.value:type_name -> postern.edge.v1.Path
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_postern_edge_v1_balancer_proto_init() }

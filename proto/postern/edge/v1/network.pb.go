@@ -108,7 +108,9 @@ type VpcNetwork struct {
 	// The IDs of the transit gateways to which the VPC has an available attachment.
 	Gateways []string `protobuf:"bytes,12,rep,name=gateways,proto3" json:"gateways,omitempty"`
 	// The addresses of the on-premises clients that have a route to the VPC.
-	OnPremises    []string `protobuf:"bytes,13,rep,name=on_premises,json=onPremises,proto3" json:"on_premises,omitempty"`
+	OnPremises []string `protobuf:"bytes,13,rep,name=on_premises,json=onPremises,proto3" json:"on_premises,omitempty"`
+	// The subnet of each NAT gateway.
+	NatGateways   map[string]string `protobuf:"bytes,14,rep,name=nat_gateways,json=natGateways,proto3" json:"nat_gateways,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -230,6 +232,13 @@ func (x *VpcNetwork) GetGateways() []string {
 func (x *VpcNetwork) GetOnPremises() []string {
 	if x != nil {
 		return x.OnPremises
+	}
+	return nil
+}
+
+func (x *VpcNetwork) GetNatGateways() map[string]string {
+	if x != nil {
+		return x.NatGateways
 	}
 	return nil
 }
@@ -771,8 +780,7 @@ var File_postern_edge_v1_network_proto protoreflect.FileDescriptor
 
 const file_postern_edge_v1_network_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpostern/edge/v1/network.proto\x12\x0fpostern.edge.v1\x1a\x1apostern/ec2/v1/types.proto\"\x98\n" +
-	"\n" +
+	"\x1dpostern/edge/v1/network.proto\x12\x0fpostern.edge.v1\x1a\x1apostern/ec2/v1/types.proto\"\xa9\v\n" +
 	"\n" +
 	"VpcNetwork\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
@@ -791,7 +799,8 @@ const file_postern_edge_v1_network_proto_rawDesc = "" +
 	"\bpeerings\x18\v \x03(\v2).postern.edge.v1.VpcNetwork.PeeringsEntryR\bpeerings\x12\x1a\n" +
 	"\bgateways\x18\f \x03(\tR\bgateways\x12\x1f\n" +
 	"\von_premises\x18\r \x03(\tR\n" +
-	"onPremises\x1aS\n" +
+	"onPremises\x12O\n" +
+	"\fnat_gateways\x18\x0e \x03(\v2,.postern.edge.v1.VpcNetwork.NatGatewaysEntryR\vnatGateways\x1aS\n" +
 	"\fSubnetsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12-\n" +
 	"\x05value\x18\x02 \x01(\v2\x17.postern.edge.v1.SubnetR\x05value:\x028\x01\x1aZ\n" +
@@ -812,7 +821,10 @@ const file_postern_edge_v1_network_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1b.postern.edge.v1.PrefixListR\x05value:\x028\x01\x1aU\n" +
 	"\rPeeringsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12.\n" +
-	"\x05value\x18\x02 \x01(\v2\x18.postern.edge.v1.PeeringR\x05value:\x028\x01\"c\n" +
+	"\x05value\x18\x02 \x01(\v2\x18.postern.edge.v1.PeeringR\x05value:\x028\x01\x1a>\n" +
+	"\x10NatGatewaysEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"c\n" +
 	"\x06Subnet\x12\x12\n" +
 	"\x04cidr\x18\x01 \x01(\tR\x04cidr\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x1f\n" +
@@ -883,7 +895,7 @@ func file_postern_edge_v1_network_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_edge_v1_network_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_postern_edge_v1_network_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_postern_edge_v1_network_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_postern_edge_v1_network_proto_goTypes = []any{
 	(InterfaceKind)(0),           // 0: postern.edge.v1.InterfaceKind
 	(*VpcNetwork)(nil),           // 1: postern.edge.v1.VpcNetwork
@@ -903,13 +915,14 @@ var file_postern_edge_v1_network_proto_goTypes = []any{
 	nil,                          // 15: postern.edge.v1.VpcNetwork.GroupsEntry
 	nil,                          // 16: postern.edge.v1.VpcNetwork.PrefixListsEntry
 	nil,                          // 17: postern.edge.v1.VpcNetwork.PeeringsEntry
-	nil,                          // 18: postern.edge.v1.GroupRules.PrefixListsEntry
-	nil,                          // 19: postern.edge.v1.TransitGateway.AttachmentsEntry
-	nil,                          // 20: postern.edge.v1.TransitGateway.TablesEntry
-	nil,                          // 21: postern.edge.v1.TransitTable.RoutesEntry
-	(*v1.SecurityGroupRule)(nil), // 22: postern.ec2.v1.SecurityGroupRule
-	(*v1.RouteTable)(nil),        // 23: postern.ec2.v1.RouteTable
-	(*v1.NetworkAcl)(nil),        // 24: postern.ec2.v1.NetworkAcl
+	nil,                          // 18: postern.edge.v1.VpcNetwork.NatGatewaysEntry
+	nil,                          // 19: postern.edge.v1.GroupRules.PrefixListsEntry
+	nil,                          // 20: postern.edge.v1.TransitGateway.AttachmentsEntry
+	nil,                          // 21: postern.edge.v1.TransitGateway.TablesEntry
+	nil,                          // 22: postern.edge.v1.TransitTable.RoutesEntry
+	(*v1.SecurityGroupRule)(nil), // 23: postern.ec2.v1.SecurityGroupRule
+	(*v1.RouteTable)(nil),        // 24: postern.ec2.v1.RouteTable
+	(*v1.NetworkAcl)(nil),        // 25: postern.ec2.v1.NetworkAcl
 }
 var file_postern_edge_v1_network_proto_depIdxs = []int32{
 	11, // 0: postern.edge.v1.VpcNetwork.subnets:type_name -> postern.edge.v1.VpcNetwork.SubnetsEntry
@@ -919,28 +932,29 @@ var file_postern_edge_v1_network_proto_depIdxs = []int32{
 	15, // 4: postern.edge.v1.VpcNetwork.groups:type_name -> postern.edge.v1.VpcNetwork.GroupsEntry
 	16, // 5: postern.edge.v1.VpcNetwork.prefix_lists:type_name -> postern.edge.v1.VpcNetwork.PrefixListsEntry
 	17, // 6: postern.edge.v1.VpcNetwork.peerings:type_name -> postern.edge.v1.VpcNetwork.PeeringsEntry
-	0,  // 7: postern.edge.v1.NetworkInterface.kind:type_name -> postern.edge.v1.InterfaceKind
-	22, // 8: postern.edge.v1.GroupRules.rules:type_name -> postern.ec2.v1.SecurityGroupRule
-	18, // 9: postern.edge.v1.GroupRules.prefix_lists:type_name -> postern.edge.v1.GroupRules.PrefixListsEntry
-	19, // 10: postern.edge.v1.TransitGateway.attachments:type_name -> postern.edge.v1.TransitGateway.AttachmentsEntry
-	20, // 11: postern.edge.v1.TransitGateway.tables:type_name -> postern.edge.v1.TransitGateway.TablesEntry
-	21, // 12: postern.edge.v1.TransitTable.routes:type_name -> postern.edge.v1.TransitTable.RoutesEntry
-	2,  // 13: postern.edge.v1.VpcNetwork.SubnetsEntry.value:type_name -> postern.edge.v1.Subnet
-	23, // 14: postern.edge.v1.VpcNetwork.RouteTablesEntry.value:type_name -> postern.ec2.v1.RouteTable
-	24, // 15: postern.edge.v1.VpcNetwork.AclsEntry.value:type_name -> postern.ec2.v1.NetworkAcl
-	3,  // 16: postern.edge.v1.VpcNetwork.InterfacesEntry.value:type_name -> postern.edge.v1.NetworkInterface
-	4,  // 17: postern.edge.v1.VpcNetwork.GroupsEntry.value:type_name -> postern.edge.v1.GroupRules
-	5,  // 18: postern.edge.v1.VpcNetwork.PrefixListsEntry.value:type_name -> postern.edge.v1.PrefixList
-	6,  // 19: postern.edge.v1.VpcNetwork.PeeringsEntry.value:type_name -> postern.edge.v1.Peering
-	5,  // 20: postern.edge.v1.GroupRules.PrefixListsEntry.value:type_name -> postern.edge.v1.PrefixList
-	8,  // 21: postern.edge.v1.TransitGateway.AttachmentsEntry.value:type_name -> postern.edge.v1.TransitAttachment
-	9,  // 22: postern.edge.v1.TransitGateway.TablesEntry.value:type_name -> postern.edge.v1.TransitTable
-	10, // 23: postern.edge.v1.TransitTable.RoutesEntry.value:type_name -> postern.edge.v1.TransitRoute
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	18, // 7: postern.edge.v1.VpcNetwork.nat_gateways:type_name -> postern.edge.v1.VpcNetwork.NatGatewaysEntry
+	0,  // 8: postern.edge.v1.NetworkInterface.kind:type_name -> postern.edge.v1.InterfaceKind
+	23, // 9: postern.edge.v1.GroupRules.rules:type_name -> postern.ec2.v1.SecurityGroupRule
+	19, // 10: postern.edge.v1.GroupRules.prefix_lists:type_name -> postern.edge.v1.GroupRules.PrefixListsEntry
+	20, // 11: postern.edge.v1.TransitGateway.attachments:type_name -> postern.edge.v1.TransitGateway.AttachmentsEntry
+	21, // 12: postern.edge.v1.TransitGateway.tables:type_name -> postern.edge.v1.TransitGateway.TablesEntry
+	22, // 13: postern.edge.v1.TransitTable.routes:type_name -> postern.edge.v1.TransitTable.RoutesEntry
+	2,  // 14: postern.edge.v1.VpcNetwork.SubnetsEntry.value:type_name -> postern.edge.v1.Subnet
+	24, // 15: postern.edge.v1.VpcNetwork.RouteTablesEntry.value:type_name -> postern.ec2.v1.RouteTable
+	25, // 16: postern.edge.v1.VpcNetwork.AclsEntry.value:type_name -> postern.ec2.v1.NetworkAcl
+	3,  // 17: postern.edge.v1.VpcNetwork.InterfacesEntry.value:type_name -> postern.edge.v1.NetworkInterface
+	4,  // 18: postern.edge.v1.VpcNetwork.GroupsEntry.value:type_name -> postern.edge.v1.GroupRules
+	5,  // 19: postern.edge.v1.VpcNetwork.PrefixListsEntry.value:type_name -> postern.edge.v1.PrefixList
+	6,  // 20: postern.edge.v1.VpcNetwork.PeeringsEntry.value:type_name -> postern.edge.v1.Peering
+	5,  // 21: postern.edge.v1.GroupRules.PrefixListsEntry.value:type_name -> postern.edge.v1.PrefixList
+	8,  // 22: postern.edge.v1.TransitGateway.AttachmentsEntry.value:type_name -> postern.edge.v1.TransitAttachment
+	9,  // 23: postern.edge.v1.TransitGateway.TablesEntry.value:type_name -> postern.edge.v1.TransitTable
+	10, // 24: postern.edge.v1.TransitTable.RoutesEntry.value:type_name -> postern.edge.v1.TransitRoute
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_postern_edge_v1_network_proto_init() }
@@ -954,7 +968,7 @@ func file_postern_edge_v1_network_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_edge_v1_network_proto_rawDesc), len(file_postern_edge_v1_network_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -16,9 +16,10 @@ import (
 	v14 "github.com/posternhq/postern/proto/postern/ecr/v1"
 	v16 "github.com/posternhq/postern/proto/postern/lambda/v1"
 	v13 "github.com/posternhq/postern/proto/postern/logs/v1"
-	v17 "github.com/posternhq/postern/proto/postern/route53resolver/v1"
+	v17 "github.com/posternhq/postern/proto/postern/outage/v1"
+	v18 "github.com/posternhq/postern/proto/postern/route53resolver/v1"
 	v12 "github.com/posternhq/postern/proto/postern/s3/v1"
-	v18 "github.com/posternhq/postern/proto/postern/ssm/v1"
+	v19 "github.com/posternhq/postern/proto/postern/ssm/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -138,6 +139,7 @@ const (
 	Type_TYPE_LAYER_VERSION               Type = 97  // id: name ":" version, 10 digits
 	Type_TYPE_LAST_VERSION                Type = 150 // id: "function:" or "layer:", followed by the name
 	Type_TYPE_SEALING                     Type = 98  // id: "sealing"; account and region empty
+	Type_TYPE_OUTAGE                      Type = 160 // id: the kind and the target of the fault, such as zone/us-west-2a; account and region empty
 	Type_TYPE_LOAD_BALANCER               Type = 110 // id: name
 	Type_TYPE_TARGET_GROUP                Type = 111 // id: name
 	Type_TYPE_VPC_LINK_V2                 Type = 112 // id: VPC link id
@@ -239,6 +241,7 @@ var (
 		97:  "TYPE_LAYER_VERSION",
 		150: "TYPE_LAST_VERSION",
 		98:  "TYPE_SEALING",
+		160: "TYPE_OUTAGE",
 		110: "TYPE_LOAD_BALANCER",
 		111: "TYPE_TARGET_GROUP",
 		112: "TYPE_VPC_LINK_V2",
@@ -337,6 +340,7 @@ var (
 		"TYPE_LAYER_VERSION":                     97,
 		"TYPE_LAST_VERSION":                      150,
 		"TYPE_SEALING":                           98,
+		"TYPE_OUTAGE":                            160,
 		"TYPE_LOAD_BALANCER":                     110,
 		"TYPE_TARGET_GROUP":                      111,
 		"TYPE_VPC_LINK_V2":                       112,
@@ -543,6 +547,7 @@ type Record struct {
 	//	*Record_LayerVersion
 	//	*Record_LastVersion
 	//	*Record_Sealing
+	//	*Record_Outage
 	//	*Record_LoadBalancer
 	//	*Record_TargetGroup
 	//	*Record_VpcLinkV2
@@ -1427,6 +1432,15 @@ func (x *Record) GetSealing() *Sealing {
 	return nil
 }
 
+func (x *Record) GetOutage() *v17.StoredOutage {
+	if x != nil {
+		if x, ok := x.Value.(*Record_Outage); ok {
+			return x.Outage
+		}
+	}
+	return nil
+}
+
 func (x *Record) GetLoadBalancer() *LoadBalancer {
 	if x != nil {
 		if x, ok := x.Value.(*Record_LoadBalancer); ok {
@@ -1831,6 +1845,10 @@ type Record_Sealing struct {
 	Sealing *Sealing `protobuf:"bytes,107,opt,name=sealing,proto3,oneof"`
 }
 
+type Record_Outage struct {
+	Outage *v17.StoredOutage `protobuf:"bytes,160,opt,name=outage,proto3,oneof"`
+}
+
 type Record_LoadBalancer struct {
 	LoadBalancer *LoadBalancer `protobuf:"bytes,210,opt,name=load_balancer,json=loadBalancer,proto3,oneof"`
 }
@@ -2026,6 +2044,8 @@ func (*Record_LayerVersion) isRecord_Value() {}
 func (*Record_LastVersion) isRecord_Value() {}
 
 func (*Record_Sealing) isRecord_Value() {}
+
+func (*Record_Outage) isRecord_Value() {}
 
 func (*Record_LoadBalancer) isRecord_Value() {}
 
@@ -4173,10 +4193,10 @@ func (x *LateInterface) GetAcceptsAt() int64 {
 // ResolverEndpoint is an endpoint of Route 53 Resolver. Its status follows from the DNS clock.
 type ResolverEndpoint struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
-	Endpoint *v17.ResolverEndpoint  `protobuf:"bytes,1,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
+	Endpoint *v18.ResolverEndpoint  `protobuf:"bytes,1,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
 	// The id of an address equals the id of its network interface, except for the prefix.
-	Addresses []*v17.IpAddressResponse `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
-	Tags      []*v17.Tag               `protobuf:"bytes,3,rep,name=tags,proto3" json:"tags,omitempty"`
+	Addresses []*v18.IpAddressResponse `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	Tags      []*v18.Tag               `protobuf:"bytes,3,rep,name=tags,proto3" json:"tags,omitempty"`
 	// DNS-clock instant, in Unix nanoseconds, from which the endpoint is operational.
 	ReadyAt       int64 `protobuf:"varint,4,opt,name=ready_at,json=readyAt,proto3" json:"ready_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -4213,21 +4233,21 @@ func (*ResolverEndpoint) Descriptor() ([]byte, []int) {
 	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{34}
 }
 
-func (x *ResolverEndpoint) GetEndpoint() *v17.ResolverEndpoint {
+func (x *ResolverEndpoint) GetEndpoint() *v18.ResolverEndpoint {
 	if x != nil {
 		return x.Endpoint
 	}
 	return nil
 }
 
-func (x *ResolverEndpoint) GetAddresses() []*v17.IpAddressResponse {
+func (x *ResolverEndpoint) GetAddresses() []*v18.IpAddressResponse {
 	if x != nil {
 		return x.Addresses
 	}
 	return nil
 }
 
-func (x *ResolverEndpoint) GetTags() []*v17.Tag {
+func (x *ResolverEndpoint) GetTags() []*v18.Tag {
 	if x != nil {
 		return x.Tags
 	}
@@ -4243,8 +4263,8 @@ func (x *ResolverEndpoint) GetReadyAt() int64 {
 
 type ResolverRule struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Rule          *v17.ResolverRule      `protobuf:"bytes,1,opt,name=rule,proto3" json:"rule,omitempty"`
-	Tags          []*v17.Tag             `protobuf:"bytes,2,rep,name=tags,proto3" json:"tags,omitempty"`
+	Rule          *v18.ResolverRule      `protobuf:"bytes,1,opt,name=rule,proto3" json:"rule,omitempty"`
+	Tags          []*v18.Tag             `protobuf:"bytes,2,rep,name=tags,proto3" json:"tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4279,14 +4299,14 @@ func (*ResolverRule) Descriptor() ([]byte, []int) {
 	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{35}
 }
 
-func (x *ResolverRule) GetRule() *v17.ResolverRule {
+func (x *ResolverRule) GetRule() *v18.ResolverRule {
 	if x != nil {
 		return x.Rule
 	}
 	return nil
 }
 
-func (x *ResolverRule) GetTags() []*v17.Tag {
+func (x *ResolverRule) GetTags() []*v18.Tag {
 	if x != nil {
 		return x.Tags
 	}
@@ -4295,7 +4315,7 @@ func (x *ResolverRule) GetTags() []*v17.Tag {
 
 type ResolverRuleAssociation struct {
 	state       protoimpl.MessageState       `protogen:"open.v1"`
-	Association *v17.ResolverRuleAssociation `protobuf:"bytes,1,opt,name=association,proto3" json:"association,omitempty"`
+	Association *v18.ResolverRuleAssociation `protobuf:"bytes,1,opt,name=association,proto3" json:"association,omitempty"`
 	// DNS-clock instant, in Unix nanoseconds, from which the rule applies to the VPC.
 	ReadyAt       int64 `protobuf:"varint,2,opt,name=ready_at,json=readyAt,proto3" json:"ready_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -4332,7 +4352,7 @@ func (*ResolverRuleAssociation) Descriptor() ([]byte, []int) {
 	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{36}
 }
 
-func (x *ResolverRuleAssociation) GetAssociation() *v17.ResolverRuleAssociation {
+func (x *ResolverRuleAssociation) GetAssociation() *v18.ResolverRuleAssociation {
 	if x != nil {
 		return x.Association
 	}
@@ -4725,6 +4745,8 @@ type Place struct {
 	VpcPort uint32 `protobuf:"varint,8,opt,name=vpc_port,json=vpcPort,proto3" json:"vpc_port,omitempty"`
 	// Set for an edge that decides connections from the networks of VPCs. Edges of earlier releases do not.
 	ReadsNetworks bool `protobuf:"varint,140,opt,name=reads_networks,json=readsNetworks,proto3" json:"reads_networks,omitempty"`
+	// The address of an edge's admin listener, at which DNS servers ask for its health.
+	AdminAddress  string `protobuf:"bytes,160,opt,name=admin_address,json=adminAddress,proto3" json:"admin_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4820,6 +4842,13 @@ func (x *Place) GetReadsNetworks() bool {
 		return x.ReadsNetworks
 	}
 	return false
+}
+
+func (x *Place) GetAdminAddress() string {
+	if x != nil {
+		return x.AdminAddress
+	}
+	return ""
 }
 
 // RRset is the record set of a name and type. An empty one means that there is none.
@@ -5703,7 +5732,9 @@ type DnsProfile struct {
 	Lag      int64  `protobuf:"varint,8,opt,name=lag,proto3" json:"lag,omitempty"`
 	Resolver string `protobuf:"bytes,9,opt,name=resolver,proto3" json:"resolver,omitempty"` // cache options of the default resolvers, in the format of --resolver
 	// The delay until policies may name a new user or role.
-	Principal     *DelayDistribution `protobuf:"bytes,10,opt,name=principal,proto3" json:"principal,omitempty"`
+	Principal *DelayDistribution `protobuf:"bytes,10,opt,name=principal,proto3" json:"principal,omitempty"`
+	// The delay until AWS notices that an interface of an endpoint or a load balancer has failed or recovered.
+	Detection     *DelayDistribution `protobuf:"bytes,11,opt,name=detection,proto3" json:"detection,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5804,6 +5835,13 @@ func (x *DnsProfile) GetResolver() string {
 func (x *DnsProfile) GetPrincipal() *DelayDistribution {
 	if x != nil {
 		return x.Principal
+	}
+	return nil
+}
+
+func (x *DnsProfile) GetDetection() *DelayDistribution {
+	if x != nil {
+		return x.Detection
 	}
 	return nil
 }
@@ -6234,11 +6272,11 @@ func (x *ServerPort) GetBind() string {
 type Parameter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The version, without its value if it is a SecureString.
-	Version *v18.ParameterHistory `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	Version *v19.ParameterHistory `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
 	// The encrypted value of a SecureString.
 	Secret *Sealed `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
 	// The tags. They are stored with the current version.
-	Tags          []*v18.Tag `protobuf:"bytes,3,rep,name=tags,proto3" json:"tags,omitempty"`
+	Tags          []*v19.Tag `protobuf:"bytes,3,rep,name=tags,proto3" json:"tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6273,7 +6311,7 @@ func (*Parameter) Descriptor() ([]byte, []int) {
 	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{57}
 }
 
-func (x *Parameter) GetVersion() *v18.ParameterHistory {
+func (x *Parameter) GetVersion() *v19.ParameterHistory {
 	if x != nil {
 		return x.Version
 	}
@@ -6287,7 +6325,7 @@ func (x *Parameter) GetSecret() *Sealed {
 	return nil
 }
 
-func (x *Parameter) GetTags() []*v18.Tag {
+func (x *Parameter) GetTags() []*v19.Tag {
 	if x != nil {
 		return x.Tags
 	}
@@ -6298,12 +6336,12 @@ var File_postern_state_v1_state_proto protoreflect.FileDescriptor
 
 const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\n" +
-	"\x1cpostern/state/v1/state.proto\x12\x10postern.state.v1\x1a&postern/apigateway/v1/domainname.proto\x1a!postern/apigateway/v1/types.proto\x1a.postern/cloudformation/v1/cloudformation.proto\x1a&postern/ec2/v1/blockpublicaccess.proto\x1a postern/ec2/v1/dhcpoptions.proto\x1a\x1cpostern/ec2/v1/flowlog.proto\x1a\x1cpostern/ec2/v1/gateway.proto\x1a\x1dpostern/ec2/v1/instance.proto\x1a\x1cpostern/ec2/v1/peering.proto\x1a\x1fpostern/ec2/v1/prefixlist.proto\x1a#postern/ec2/v1/transitgateway.proto\x1a\x1apostern/ec2/v1/types.proto\x1a\x1fpostern/ec2/v1/vpngateway.proto\x1a\x18postern/ecr/v1/ecr.proto\x1a\x1epostern/lambda/v1/lambda.proto\x1a\x1apostern/logs/v1/logs.proto\x1a0postern/route53resolver/v1/route53resolver.proto\x1a\x16postern/s3/v1/s3.proto\x1a\x18postern/ssm/v1/ssm.proto\x1a\x1fpostern/state/v1/balancer.proto\x1a\x1apostern/state/v1/hub.proto\x1a\x1fpostern/state/v1/identity.proto\x1a\x1fpostern/state/v1/instance.proto\x1a\x1cpostern/state/v1/stack.proto\"s\n" +
+	"\x1cpostern/state/v1/state.proto\x12\x10postern.state.v1\x1a&postern/apigateway/v1/domainname.proto\x1a!postern/apigateway/v1/types.proto\x1a.postern/cloudformation/v1/cloudformation.proto\x1a&postern/ec2/v1/blockpublicaccess.proto\x1a postern/ec2/v1/dhcpoptions.proto\x1a\x1cpostern/ec2/v1/flowlog.proto\x1a\x1cpostern/ec2/v1/gateway.proto\x1a\x1dpostern/ec2/v1/instance.proto\x1a\x1cpostern/ec2/v1/peering.proto\x1a\x1fpostern/ec2/v1/prefixlist.proto\x1a#postern/ec2/v1/transitgateway.proto\x1a\x1apostern/ec2/v1/types.proto\x1a\x1fpostern/ec2/v1/vpngateway.proto\x1a\x18postern/ecr/v1/ecr.proto\x1a\x1epostern/lambda/v1/lambda.proto\x1a\x1apostern/logs/v1/logs.proto\x1a\x1epostern/outage/v1/outage.proto\x1a0postern/route53resolver/v1/route53resolver.proto\x1a\x16postern/s3/v1/s3.proto\x1a\x18postern/ssm/v1/ssm.proto\x1a\x1fpostern/state/v1/balancer.proto\x1a\x1apostern/state/v1/hub.proto\x1a\x1fpostern/state/v1/identity.proto\x1a\x1fpostern/state/v1/instance.proto\x1a\x1cpostern/state/v1/stack.proto\"s\n" +
 	"\x03Key\x12*\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x16.postern.state.v1.TypeR\x04type\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x16\n" +
 	"\x06region\x18\x03 \x01(\tR\x06region\x12\x0e\n" +
-	"\x02id\x18\x04 \x01(\tR\x02id\"\xeb3\n" +
+	"\x02id\x18\x04 \x01(\tR\x02id\"\xa74\n" +
 	"\x06Record\x12'\n" +
 	"\x03key\x18\x01 \x01(\v2\x15.postern.state.v1.KeyR\x03key\x12!\n" +
 	"\fcreate_index\x18\x02 \x01(\x04R\vcreateIndex\x12!\n" +
@@ -6421,7 +6459,8 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\bfunction\x18i \x01(\v2\x1a.postern.state.v1.FunctionH\x00R\bfunction\x12F\n" +
 	"\rlayer_version\x18j \x01(\v2\x1f.postern.lambda.v1.LayerVersionH\x00R\flayerVersion\x12C\n" +
 	"\flast_version\x18\xfa\x01 \x01(\v2\x1d.postern.state.v1.LastVersionH\x00R\vlastVersion\x125\n" +
-	"\asealing\x18k \x01(\v2\x19.postern.state.v1.SealingH\x00R\asealing\x12F\n" +
+	"\asealing\x18k \x01(\v2\x19.postern.state.v1.SealingH\x00R\asealing\x12:\n" +
+	"\x06outage\x18\xa0\x01 \x01(\v2\x1f.postern.outage.v1.StoredOutageH\x00R\x06outage\x12F\n" +
 	"\rload_balancer\x18\xd2\x01 \x01(\v2\x1e.postern.state.v1.LoadBalancerH\x00R\floadBalancer\x12C\n" +
 	"\ftarget_group\x18\xd3\x01 \x01(\v2\x1d.postern.state.v1.TargetGroupH\x00R\vtargetGroup\x12>\n" +
 	"\vvpc_link_v2\x18\xd4\x01 \x01(\v2\x1b.postern.state.v1.VpcLinkV2H\x00R\tvpcLinkV2\x12L\n" +
@@ -6653,7 +6692,7 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fRevokedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xf8\x01\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x9e\x02\n" +
 	"\x05Place\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +
@@ -6663,7 +6702,8 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x10max_staleness_ms\x18\x06 \x01(\x03R\x0emaxStalenessMs\x12\x18\n" +
 	"\acarrier\x18\a \x01(\tR\acarrier\x12\x19\n" +
 	"\bvpc_port\x18\b \x01(\rR\avpcPort\x12&\n" +
-	"\x0ereads_networks\x18\x8c\x01 \x01(\bR\rreadsNetworks\"e\n" +
+	"\x0ereads_networks\x18\x8c\x01 \x01(\bR\rreadsNetworks\x12$\n" +
+	"\radmin_address\x18\xa0\x01 \x01(\tR\fadminAddress\"e\n" +
 	"\x05RRset\x12\x10\n" +
 	"\x03ttl\x18\x01 \x01(\rR\x03ttl\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x16\n" +
@@ -6737,7 +6777,7 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x05place\x18\x05 \x01(\tR\x05place\x12\x10\n" +
 	"\x03lag\x18\x06 \x01(\x03R\x03lag\x12\x15\n" +
 	"\x06set_at\x18\a \x01(\x03R\x05setAt\x12\x17\n" +
-	"\aends_at\x18\b \x01(\x03R\x06endsAt\"\xaa\x03\n" +
+	"\aends_at\x18\b \x01(\x03R\x06endsAt\"\xed\x03\n" +
 	"\n" +
 	"DnsProfile\x12=\n" +
 	"\aenqueue\x18\x01 \x01(\v2#.postern.state.v1.DelayDistributionR\aenqueue\x127\n" +
@@ -6750,7 +6790,8 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x03lag\x18\b \x01(\x03R\x03lag\x12\x1a\n" +
 	"\bresolver\x18\t \x01(\tR\bresolver\x12A\n" +
 	"\tprincipal\x18\n" +
-	" \x01(\v2#.postern.state.v1.DelayDistributionR\tprincipal\"U\n" +
+	" \x01(\v2#.postern.state.v1.DelayDistributionR\tprincipal\x12A\n" +
+	"\tdetection\x18\v \x01(\v2#.postern.state.v1.DelayDistributionR\tdetection\"U\n" +
 	"\x11DelayDistribution\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06values\x18\x02 \x03(\x03R\x06values\x12\x14\n" +
@@ -6793,7 +6834,7 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\tParameter\x12:\n" +
 	"\aversion\x18\x01 \x01(\v2 .postern.ssm.v1.ParameterHistoryR\aversion\x120\n" +
 	"\x06secret\x18\x02 \x01(\v2\x18.postern.state.v1.SealedR\x06secret\x12'\n" +
-	"\x04tags\x18\x03 \x03(\v2\x13.postern.ssm.v1.TagR\x04tags*\xb8\x11\n" +
+	"\x04tags\x18\x03 \x03(\v2\x13.postern.ssm.v1.TagR\x04tags*\xca\x11\n" +
 	"\x04Type\x12\x14\n" +
 	"\x10TYPE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rTYPE_REST_API\x10\x01\x12\x11\n" +
@@ -6895,7 +6936,8 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x15TYPE_FUNCTION_VERSION\x10`\x12\x16\n" +
 	"\x12TYPE_LAYER_VERSION\x10a\x12\x16\n" +
 	"\x11TYPE_LAST_VERSION\x10\x96\x01\x12\x10\n" +
-	"\fTYPE_SEALING\x10b\x12\x16\n" +
+	"\fTYPE_SEALING\x10b\x12\x10\n" +
+	"\vTYPE_OUTAGE\x10\xa0\x01\x12\x16\n" +
 	"\x12TYPE_LOAD_BALANCER\x10n\x12\x15\n" +
 	"\x11TYPE_TARGET_GROUP\x10o\x12\x14\n" +
 	"\x10TYPE_VPC_LINK_V2\x10p\x12\x18\n" +
@@ -7044,34 +7086,35 @@ var file_postern_state_v1_state_proto_goTypes = []any{
 	(*ChangeSet)(nil),                         // 125: postern.state.v1.ChangeSet
 	(*StackUndo)(nil),                         // 126: postern.state.v1.StackUndo
 	(*v16.LayerVersion)(nil),                  // 127: postern.lambda.v1.LayerVersion
-	(*LoadBalancer)(nil),                      // 128: postern.state.v1.LoadBalancer
-	(*TargetGroup)(nil),                       // 129: postern.state.v1.TargetGroup
-	(*VpcLinkV2)(nil),                         // 130: postern.state.v1.VpcLinkV2
-	(*AcmCertificate)(nil),                    // 131: postern.state.v1.AcmCertificate
-	(*v16.FunctionConfiguration)(nil),         // 132: postern.lambda.v1.FunctionConfiguration
-	(*v16.AliasConfiguration)(nil),            // 133: postern.lambda.v1.AliasConfiguration
-	(*v16.FunctionUrlConfig)(nil),             // 134: postern.lambda.v1.FunctionUrlConfig
-	(*v16.FunctionEventInvokeConfig)(nil),     // 135: postern.lambda.v1.FunctionEventInvokeConfig
-	(*v16.ProvisionedConcurrencyConfig)(nil),  // 136: postern.lambda.v1.ProvisionedConcurrencyConfig
-	(*v1.Deployment)(nil),                     // 137: postern.apigateway.v1.Deployment
-	(*v1.DocumentationVersion)(nil),           // 138: postern.apigateway.v1.DocumentationVersion
-	(*v1.ClientCertificate)(nil),              // 139: postern.apigateway.v1.ClientCertificate
-	(*v1.ApiKey)(nil),                         // 140: postern.apigateway.v1.ApiKey
-	(*v1.DomainName)(nil),                     // 141: postern.apigateway.v1.DomainName
-	(*v1.DomainNameAccessAssociation)(nil),    // 142: postern.apigateway.v1.DomainNameAccessAssociation
-	(*v11.Vpc)(nil),                           // 143: postern.ec2.v1.Vpc
-	(*v11.SecurityGroup)(nil),                 // 144: postern.ec2.v1.SecurityGroup
-	(*v11.SecurityGroupRule)(nil),             // 145: postern.ec2.v1.SecurityGroupRule
-	(*v11.ManagedPrefixList)(nil),             // 146: postern.ec2.v1.ManagedPrefixList
-	(*v11.PrefixListEntry)(nil),               // 147: postern.ec2.v1.PrefixListEntry
-	(*v11.VpcEndpoint)(nil),                   // 148: postern.ec2.v1.VpcEndpoint
-	(*v17.ResolverEndpoint)(nil),              // 149: postern.route53resolver.v1.ResolverEndpoint
-	(*v17.IpAddressResponse)(nil),             // 150: postern.route53resolver.v1.IpAddressResponse
-	(*v17.Tag)(nil),                           // 151: postern.route53resolver.v1.Tag
-	(*v17.ResolverRule)(nil),                  // 152: postern.route53resolver.v1.ResolverRule
-	(*v17.ResolverRuleAssociation)(nil),       // 153: postern.route53resolver.v1.ResolverRuleAssociation
-	(*v18.ParameterHistory)(nil),              // 154: postern.ssm.v1.ParameterHistory
-	(*v18.Tag)(nil),                           // 155: postern.ssm.v1.Tag
+	(*v17.StoredOutage)(nil),                  // 128: postern.outage.v1.StoredOutage
+	(*LoadBalancer)(nil),                      // 129: postern.state.v1.LoadBalancer
+	(*TargetGroup)(nil),                       // 130: postern.state.v1.TargetGroup
+	(*VpcLinkV2)(nil),                         // 131: postern.state.v1.VpcLinkV2
+	(*AcmCertificate)(nil),                    // 132: postern.state.v1.AcmCertificate
+	(*v16.FunctionConfiguration)(nil),         // 133: postern.lambda.v1.FunctionConfiguration
+	(*v16.AliasConfiguration)(nil),            // 134: postern.lambda.v1.AliasConfiguration
+	(*v16.FunctionUrlConfig)(nil),             // 135: postern.lambda.v1.FunctionUrlConfig
+	(*v16.FunctionEventInvokeConfig)(nil),     // 136: postern.lambda.v1.FunctionEventInvokeConfig
+	(*v16.ProvisionedConcurrencyConfig)(nil),  // 137: postern.lambda.v1.ProvisionedConcurrencyConfig
+	(*v1.Deployment)(nil),                     // 138: postern.apigateway.v1.Deployment
+	(*v1.DocumentationVersion)(nil),           // 139: postern.apigateway.v1.DocumentationVersion
+	(*v1.ClientCertificate)(nil),              // 140: postern.apigateway.v1.ClientCertificate
+	(*v1.ApiKey)(nil),                         // 141: postern.apigateway.v1.ApiKey
+	(*v1.DomainName)(nil),                     // 142: postern.apigateway.v1.DomainName
+	(*v1.DomainNameAccessAssociation)(nil),    // 143: postern.apigateway.v1.DomainNameAccessAssociation
+	(*v11.Vpc)(nil),                           // 144: postern.ec2.v1.Vpc
+	(*v11.SecurityGroup)(nil),                 // 145: postern.ec2.v1.SecurityGroup
+	(*v11.SecurityGroupRule)(nil),             // 146: postern.ec2.v1.SecurityGroupRule
+	(*v11.ManagedPrefixList)(nil),             // 147: postern.ec2.v1.ManagedPrefixList
+	(*v11.PrefixListEntry)(nil),               // 148: postern.ec2.v1.PrefixListEntry
+	(*v11.VpcEndpoint)(nil),                   // 149: postern.ec2.v1.VpcEndpoint
+	(*v18.ResolverEndpoint)(nil),              // 150: postern.route53resolver.v1.ResolverEndpoint
+	(*v18.IpAddressResponse)(nil),             // 151: postern.route53resolver.v1.IpAddressResponse
+	(*v18.Tag)(nil),                           // 152: postern.route53resolver.v1.Tag
+	(*v18.ResolverRule)(nil),                  // 153: postern.route53resolver.v1.ResolverRule
+	(*v18.ResolverRuleAssociation)(nil),       // 154: postern.route53resolver.v1.ResolverRuleAssociation
+	(*v19.ParameterHistory)(nil),              // 155: postern.ssm.v1.ParameterHistory
+	(*v19.Tag)(nil),                           // 156: postern.ssm.v1.Tag
 }
 var file_postern_state_v1_state_proto_depIdxs = []int32{
 	0,   // 0: postern.state.v1.Key.type:type_name -> postern.state.v1.Type
@@ -7167,99 +7210,101 @@ var file_postern_state_v1_state_proto_depIdxs = []int32{
 	127, // 90: postern.state.v1.Record.layer_version:type_name -> postern.lambda.v1.LayerVersion
 	15,  // 91: postern.state.v1.Record.last_version:type_name -> postern.state.v1.LastVersion
 	3,   // 92: postern.state.v1.Record.sealing:type_name -> postern.state.v1.Sealing
-	128, // 93: postern.state.v1.Record.load_balancer:type_name -> postern.state.v1.LoadBalancer
-	129, // 94: postern.state.v1.Record.target_group:type_name -> postern.state.v1.TargetGroup
-	130, // 95: postern.state.v1.Record.vpc_link_v2:type_name -> postern.state.v1.VpcLinkV2
-	131, // 96: postern.state.v1.Record.acm_certificate:type_name -> postern.state.v1.AcmCertificate
-	1,   // 97: postern.state.v1.Guard.key:type_name -> postern.state.v1.Key
-	4,   // 98: postern.state.v1.Txn.guards:type_name -> postern.state.v1.Guard
-	2,   // 99: postern.state.v1.Txn.puts:type_name -> postern.state.v1.Record
-	1,   // 100: postern.state.v1.Txn.deletes:type_name -> postern.state.v1.Key
-	0,   // 101: postern.state.v1.Txn.wipe_keeps:type_name -> postern.state.v1.Type
-	54,  // 102: postern.state.v1.Txn.audit:type_name -> postern.state.v1.AuditEvent
-	6,   // 103: postern.state.v1.Txn.receipt:type_name -> postern.state.v1.Receipt
-	38,  // 104: postern.state.v1.Receipt.answer:type_name -> postern.state.v1.Token
-	5,   // 105: postern.state.v1.Entry.txns:type_name -> postern.state.v1.Txn
-	9,   // 106: postern.state.v1.RaftSnapshotFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
-	10,  // 107: postern.state.v1.RaftSnapshotFrame.records:type_name -> postern.state.v1.RaftSnapshotRecords
-	11,  // 108: postern.state.v1.RaftSnapshotFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
-	2,   // 109: postern.state.v1.RaftSnapshotRecords.records:type_name -> postern.state.v1.Record
-	9,   // 110: postern.state.v1.EncodedFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
-	13,  // 111: postern.state.v1.EncodedFrame.records:type_name -> postern.state.v1.EncodedRecords
-	11,  // 112: postern.state.v1.EncodedFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
-	132, // 113: postern.state.v1.Function.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
-	67,  // 114: postern.state.v1.Function.environment:type_name -> postern.state.v1.Sealed
-	59,  // 115: postern.state.v1.Function.tags:type_name -> postern.state.v1.Function.TagsEntry
-	133, // 116: postern.state.v1.Function.aliases:type_name -> postern.lambda.v1.AliasConfiguration
-	17,  // 117: postern.state.v1.Function.permissions:type_name -> postern.state.v1.Permission
-	16,  // 118: postern.state.v1.Function.settings:type_name -> postern.state.v1.QualifierSettings
-	60,  // 119: postern.state.v1.Function.layer_code:type_name -> postern.state.v1.Function.LayerCodeEntry
-	134, // 120: postern.state.v1.QualifierSettings.url:type_name -> postern.lambda.v1.FunctionUrlConfig
-	135, // 121: postern.state.v1.QualifierSettings.events:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
-	136, // 122: postern.state.v1.QualifierSettings.provisioned:type_name -> postern.lambda.v1.ProvisionedConcurrencyConfig
-	137, // 123: postern.state.v1.Deployment.deployment:type_name -> postern.apigateway.v1.Deployment
-	68,  // 124: postern.state.v1.Deployment.rest_api:type_name -> postern.apigateway.v1.RestApi
-	69,  // 125: postern.state.v1.Deployment.resources:type_name -> postern.apigateway.v1.Resource
-	72,  // 126: postern.state.v1.Deployment.models:type_name -> postern.apigateway.v1.Model
-	73,  // 127: postern.state.v1.Deployment.request_validators:type_name -> postern.apigateway.v1.RequestValidator
-	74,  // 128: postern.state.v1.Deployment.authorizers:type_name -> postern.apigateway.v1.Authorizer
-	75,  // 129: postern.state.v1.Deployment.gateway_responses:type_name -> postern.apigateway.v1.GatewayResponse
-	138, // 130: postern.state.v1.DocumentationVersion.version:type_name -> postern.apigateway.v1.DocumentationVersion
-	87,  // 131: postern.state.v1.DocumentationVersion.parts:type_name -> postern.apigateway.v1.DocumentationPart
-	139, // 132: postern.state.v1.ClientCertificate.certificate:type_name -> postern.apigateway.v1.ClientCertificate
-	67,  // 133: postern.state.v1.ClientCertificate.private_key:type_name -> postern.state.v1.Sealed
-	140, // 134: postern.state.v1.ApiKey.key:type_name -> postern.apigateway.v1.ApiKey
-	67,  // 135: postern.state.v1.ApiKey.sealed:type_name -> postern.state.v1.Sealed
-	26,  // 136: postern.state.v1.Usage.days:type_name -> postern.state.v1.UsageDay
-	25,  // 137: postern.state.v1.Usage.last_report:type_name -> postern.state.v1.UsageReport
-	141, // 138: postern.state.v1.DomainName.domain:type_name -> postern.apigateway.v1.DomainName
-	29,  // 139: postern.state.v1.DomainName.certificate:type_name -> postern.state.v1.Certificate
-	142, // 140: postern.state.v1.DomainNameAccessAssociation.association:type_name -> postern.apigateway.v1.DomainNameAccessAssociation
-	67,  // 141: postern.state.v1.Certificate.private_key:type_name -> postern.state.v1.Sealed
-	143, // 142: postern.state.v1.Vpc.vpc:type_name -> postern.ec2.v1.Vpc
-	144, // 143: postern.state.v1.SecurityGroup.group:type_name -> postern.ec2.v1.SecurityGroup
-	145, // 144: postern.state.v1.SecurityGroup.rules:type_name -> postern.ec2.v1.SecurityGroupRule
-	146, // 145: postern.state.v1.PrefixList.list:type_name -> postern.ec2.v1.ManagedPrefixList
-	147, // 146: postern.state.v1.PrefixList.entries:type_name -> postern.ec2.v1.PrefixListEntry
-	148, // 147: postern.state.v1.VpcEndpoint.endpoint:type_name -> postern.ec2.v1.VpcEndpoint
-	34,  // 148: postern.state.v1.VpcEndpoint.late:type_name -> postern.state.v1.LateInterface
-	149, // 149: postern.state.v1.ResolverEndpoint.endpoint:type_name -> postern.route53resolver.v1.ResolverEndpoint
-	150, // 150: postern.state.v1.ResolverEndpoint.addresses:type_name -> postern.route53resolver.v1.IpAddressResponse
-	151, // 151: postern.state.v1.ResolverEndpoint.tags:type_name -> postern.route53resolver.v1.Tag
-	152, // 152: postern.state.v1.ResolverRule.rule:type_name -> postern.route53resolver.v1.ResolverRule
-	151, // 153: postern.state.v1.ResolverRule.tags:type_name -> postern.route53resolver.v1.Tag
-	153, // 154: postern.state.v1.ResolverRuleAssociation.association:type_name -> postern.route53resolver.v1.ResolverRuleAssociation
-	39,  // 155: postern.state.v1.Settings.dns_clock:type_name -> postern.state.v1.DnsClock
-	52,  // 156: postern.state.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
-	61,  // 157: postern.state.v1.Settings.functions:type_name -> postern.state.v1.Settings.FunctionsEntry
-	62,  // 158: postern.state.v1.Settings.issuers:type_name -> postern.state.v1.Settings.IssuersEntry
-	63,  // 159: postern.state.v1.Settings.load_balancers:type_name -> postern.state.v1.Settings.LoadBalancersEntry
-	64,  // 160: postern.state.v1.Settings.organizations:type_name -> postern.state.v1.Settings.OrganizationsEntry
-	65,  // 161: postern.state.v1.Settings.revoked:type_name -> postern.state.v1.Settings.RevokedEntry
-	42,  // 162: postern.state.v1.RecordChange.before:type_name -> postern.state.v1.RRset
-	42,  // 163: postern.state.v1.RecordChange.after:type_name -> postern.state.v1.RRset
-	43,  // 164: postern.state.v1.DnsChange.records:type_name -> postern.state.v1.RecordChange
-	52,  // 165: postern.state.v1.DnsChange.custom_profile:type_name -> postern.state.v1.DnsProfile
-	46,  // 166: postern.state.v1.DnsChange.zone:type_name -> postern.state.v1.ZoneRef
-	48,  // 167: postern.state.v1.HostedZone.vpcs:type_name -> postern.state.v1.ZoneVpc
-	66,  // 168: postern.state.v1.HostedZone.tags:type_name -> postern.state.v1.HostedZone.TagsEntry
-	48,  // 169: postern.state.v1.HostedZone.authorized_vpcs:type_name -> postern.state.v1.ZoneVpc
-	50,  // 170: postern.state.v1.ResourceRecordSet.alias:type_name -> postern.state.v1.ZoneAlias
-	53,  // 171: postern.state.v1.DnsProfile.enqueue:type_name -> postern.state.v1.DelayDistribution
-	53,  // 172: postern.state.v1.DnsProfile.sync:type_name -> postern.state.v1.DelayDistribution
-	53,  // 173: postern.state.v1.DnsProfile.endpoint:type_name -> postern.state.v1.DelayDistribution
-	53,  // 174: postern.state.v1.DnsProfile.principal:type_name -> postern.state.v1.DelayDistribution
-	55,  // 175: postern.state.v1.AuditEvent.changes:type_name -> postern.state.v1.AuditChange
-	1,   // 176: postern.state.v1.AuditChange.key:type_name -> postern.state.v1.Key
-	57,  // 177: postern.state.v1.Server.ports:type_name -> postern.state.v1.ServerPort
-	154, // 178: postern.state.v1.Parameter.version:type_name -> postern.ssm.v1.ParameterHistory
-	67,  // 179: postern.state.v1.Parameter.secret:type_name -> postern.state.v1.Sealed
-	155, // 180: postern.state.v1.Parameter.tags:type_name -> postern.ssm.v1.Tag
-	181, // [181:181] is the sub-list for method output_type
-	181, // [181:181] is the sub-list for method input_type
-	181, // [181:181] is the sub-list for extension type_name
-	181, // [181:181] is the sub-list for extension extendee
-	0,   // [0:181] is the sub-list for field type_name
+	128, // 93: postern.state.v1.Record.outage:type_name -> postern.outage.v1.StoredOutage
+	129, // 94: postern.state.v1.Record.load_balancer:type_name -> postern.state.v1.LoadBalancer
+	130, // 95: postern.state.v1.Record.target_group:type_name -> postern.state.v1.TargetGroup
+	131, // 96: postern.state.v1.Record.vpc_link_v2:type_name -> postern.state.v1.VpcLinkV2
+	132, // 97: postern.state.v1.Record.acm_certificate:type_name -> postern.state.v1.AcmCertificate
+	1,   // 98: postern.state.v1.Guard.key:type_name -> postern.state.v1.Key
+	4,   // 99: postern.state.v1.Txn.guards:type_name -> postern.state.v1.Guard
+	2,   // 100: postern.state.v1.Txn.puts:type_name -> postern.state.v1.Record
+	1,   // 101: postern.state.v1.Txn.deletes:type_name -> postern.state.v1.Key
+	0,   // 102: postern.state.v1.Txn.wipe_keeps:type_name -> postern.state.v1.Type
+	54,  // 103: postern.state.v1.Txn.audit:type_name -> postern.state.v1.AuditEvent
+	6,   // 104: postern.state.v1.Txn.receipt:type_name -> postern.state.v1.Receipt
+	38,  // 105: postern.state.v1.Receipt.answer:type_name -> postern.state.v1.Token
+	5,   // 106: postern.state.v1.Entry.txns:type_name -> postern.state.v1.Txn
+	9,   // 107: postern.state.v1.RaftSnapshotFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
+	10,  // 108: postern.state.v1.RaftSnapshotFrame.records:type_name -> postern.state.v1.RaftSnapshotRecords
+	11,  // 109: postern.state.v1.RaftSnapshotFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
+	2,   // 110: postern.state.v1.RaftSnapshotRecords.records:type_name -> postern.state.v1.Record
+	9,   // 111: postern.state.v1.EncodedFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
+	13,  // 112: postern.state.v1.EncodedFrame.records:type_name -> postern.state.v1.EncodedRecords
+	11,  // 113: postern.state.v1.EncodedFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
+	133, // 114: postern.state.v1.Function.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
+	67,  // 115: postern.state.v1.Function.environment:type_name -> postern.state.v1.Sealed
+	59,  // 116: postern.state.v1.Function.tags:type_name -> postern.state.v1.Function.TagsEntry
+	134, // 117: postern.state.v1.Function.aliases:type_name -> postern.lambda.v1.AliasConfiguration
+	17,  // 118: postern.state.v1.Function.permissions:type_name -> postern.state.v1.Permission
+	16,  // 119: postern.state.v1.Function.settings:type_name -> postern.state.v1.QualifierSettings
+	60,  // 120: postern.state.v1.Function.layer_code:type_name -> postern.state.v1.Function.LayerCodeEntry
+	135, // 121: postern.state.v1.QualifierSettings.url:type_name -> postern.lambda.v1.FunctionUrlConfig
+	136, // 122: postern.state.v1.QualifierSettings.events:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
+	137, // 123: postern.state.v1.QualifierSettings.provisioned:type_name -> postern.lambda.v1.ProvisionedConcurrencyConfig
+	138, // 124: postern.state.v1.Deployment.deployment:type_name -> postern.apigateway.v1.Deployment
+	68,  // 125: postern.state.v1.Deployment.rest_api:type_name -> postern.apigateway.v1.RestApi
+	69,  // 126: postern.state.v1.Deployment.resources:type_name -> postern.apigateway.v1.Resource
+	72,  // 127: postern.state.v1.Deployment.models:type_name -> postern.apigateway.v1.Model
+	73,  // 128: postern.state.v1.Deployment.request_validators:type_name -> postern.apigateway.v1.RequestValidator
+	74,  // 129: postern.state.v1.Deployment.authorizers:type_name -> postern.apigateway.v1.Authorizer
+	75,  // 130: postern.state.v1.Deployment.gateway_responses:type_name -> postern.apigateway.v1.GatewayResponse
+	139, // 131: postern.state.v1.DocumentationVersion.version:type_name -> postern.apigateway.v1.DocumentationVersion
+	87,  // 132: postern.state.v1.DocumentationVersion.parts:type_name -> postern.apigateway.v1.DocumentationPart
+	140, // 133: postern.state.v1.ClientCertificate.certificate:type_name -> postern.apigateway.v1.ClientCertificate
+	67,  // 134: postern.state.v1.ClientCertificate.private_key:type_name -> postern.state.v1.Sealed
+	141, // 135: postern.state.v1.ApiKey.key:type_name -> postern.apigateway.v1.ApiKey
+	67,  // 136: postern.state.v1.ApiKey.sealed:type_name -> postern.state.v1.Sealed
+	26,  // 137: postern.state.v1.Usage.days:type_name -> postern.state.v1.UsageDay
+	25,  // 138: postern.state.v1.Usage.last_report:type_name -> postern.state.v1.UsageReport
+	142, // 139: postern.state.v1.DomainName.domain:type_name -> postern.apigateway.v1.DomainName
+	29,  // 140: postern.state.v1.DomainName.certificate:type_name -> postern.state.v1.Certificate
+	143, // 141: postern.state.v1.DomainNameAccessAssociation.association:type_name -> postern.apigateway.v1.DomainNameAccessAssociation
+	67,  // 142: postern.state.v1.Certificate.private_key:type_name -> postern.state.v1.Sealed
+	144, // 143: postern.state.v1.Vpc.vpc:type_name -> postern.ec2.v1.Vpc
+	145, // 144: postern.state.v1.SecurityGroup.group:type_name -> postern.ec2.v1.SecurityGroup
+	146, // 145: postern.state.v1.SecurityGroup.rules:type_name -> postern.ec2.v1.SecurityGroupRule
+	147, // 146: postern.state.v1.PrefixList.list:type_name -> postern.ec2.v1.ManagedPrefixList
+	148, // 147: postern.state.v1.PrefixList.entries:type_name -> postern.ec2.v1.PrefixListEntry
+	149, // 148: postern.state.v1.VpcEndpoint.endpoint:type_name -> postern.ec2.v1.VpcEndpoint
+	34,  // 149: postern.state.v1.VpcEndpoint.late:type_name -> postern.state.v1.LateInterface
+	150, // 150: postern.state.v1.ResolverEndpoint.endpoint:type_name -> postern.route53resolver.v1.ResolverEndpoint
+	151, // 151: postern.state.v1.ResolverEndpoint.addresses:type_name -> postern.route53resolver.v1.IpAddressResponse
+	152, // 152: postern.state.v1.ResolverEndpoint.tags:type_name -> postern.route53resolver.v1.Tag
+	153, // 153: postern.state.v1.ResolverRule.rule:type_name -> postern.route53resolver.v1.ResolverRule
+	152, // 154: postern.state.v1.ResolverRule.tags:type_name -> postern.route53resolver.v1.Tag
+	154, // 155: postern.state.v1.ResolverRuleAssociation.association:type_name -> postern.route53resolver.v1.ResolverRuleAssociation
+	39,  // 156: postern.state.v1.Settings.dns_clock:type_name -> postern.state.v1.DnsClock
+	52,  // 157: postern.state.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	61,  // 158: postern.state.v1.Settings.functions:type_name -> postern.state.v1.Settings.FunctionsEntry
+	62,  // 159: postern.state.v1.Settings.issuers:type_name -> postern.state.v1.Settings.IssuersEntry
+	63,  // 160: postern.state.v1.Settings.load_balancers:type_name -> postern.state.v1.Settings.LoadBalancersEntry
+	64,  // 161: postern.state.v1.Settings.organizations:type_name -> postern.state.v1.Settings.OrganizationsEntry
+	65,  // 162: postern.state.v1.Settings.revoked:type_name -> postern.state.v1.Settings.RevokedEntry
+	42,  // 163: postern.state.v1.RecordChange.before:type_name -> postern.state.v1.RRset
+	42,  // 164: postern.state.v1.RecordChange.after:type_name -> postern.state.v1.RRset
+	43,  // 165: postern.state.v1.DnsChange.records:type_name -> postern.state.v1.RecordChange
+	52,  // 166: postern.state.v1.DnsChange.custom_profile:type_name -> postern.state.v1.DnsProfile
+	46,  // 167: postern.state.v1.DnsChange.zone:type_name -> postern.state.v1.ZoneRef
+	48,  // 168: postern.state.v1.HostedZone.vpcs:type_name -> postern.state.v1.ZoneVpc
+	66,  // 169: postern.state.v1.HostedZone.tags:type_name -> postern.state.v1.HostedZone.TagsEntry
+	48,  // 170: postern.state.v1.HostedZone.authorized_vpcs:type_name -> postern.state.v1.ZoneVpc
+	50,  // 171: postern.state.v1.ResourceRecordSet.alias:type_name -> postern.state.v1.ZoneAlias
+	53,  // 172: postern.state.v1.DnsProfile.enqueue:type_name -> postern.state.v1.DelayDistribution
+	53,  // 173: postern.state.v1.DnsProfile.sync:type_name -> postern.state.v1.DelayDistribution
+	53,  // 174: postern.state.v1.DnsProfile.endpoint:type_name -> postern.state.v1.DelayDistribution
+	53,  // 175: postern.state.v1.DnsProfile.principal:type_name -> postern.state.v1.DelayDistribution
+	53,  // 176: postern.state.v1.DnsProfile.detection:type_name -> postern.state.v1.DelayDistribution
+	55,  // 177: postern.state.v1.AuditEvent.changes:type_name -> postern.state.v1.AuditChange
+	1,   // 178: postern.state.v1.AuditChange.key:type_name -> postern.state.v1.Key
+	57,  // 179: postern.state.v1.Server.ports:type_name -> postern.state.v1.ServerPort
+	155, // 180: postern.state.v1.Parameter.version:type_name -> postern.ssm.v1.ParameterHistory
+	67,  // 181: postern.state.v1.Parameter.secret:type_name -> postern.state.v1.Sealed
+	156, // 182: postern.state.v1.Parameter.tags:type_name -> postern.ssm.v1.Tag
+	183, // [183:183] is the sub-list for method output_type
+	183, // [183:183] is the sub-list for method input_type
+	183, // [183:183] is the sub-list for extension type_name
+	183, // [183:183] is the sub-list for extension extendee
+	0,   // [0:183] is the sub-list for field type_name
 }
 
 func init() { file_postern_state_v1_state_proto_init() }
@@ -7363,6 +7408,7 @@ func file_postern_state_v1_state_proto_init() {
 		(*Record_LayerVersion)(nil),
 		(*Record_LastVersion)(nil),
 		(*Record_Sealing)(nil),
+		(*Record_Outage)(nil),
 		(*Record_LoadBalancer)(nil),
 		(*Record_TargetGroup)(nil),
 		(*Record_VpcLinkV2)(nil),

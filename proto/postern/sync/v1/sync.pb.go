@@ -337,7 +337,8 @@ type PlaceInfo struct {
 	Address        string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
 	Instance       string                 `protobuf:"bytes,5,opt,name=instance,proto3" json:"instance,omitempty"`
 	MaxStalenessMs int64                  `protobuf:"varint,6,opt,name=max_staleness_ms,json=maxStalenessMs,proto3" json:"max_staleness_ms,omitempty"`
-	VpcPort        uint32                 `protobuf:"varint,7,opt,name=vpc_port,json=vpcPort,proto3" json:"vpc_port,omitempty"` // as in postern.state.v1.Place
+	VpcPort        uint32                 `protobuf:"varint,7,opt,name=vpc_port,json=vpcPort,proto3" json:"vpc_port,omitempty"`                 // as in postern.state.v1.Place
+	AdminAddress   string                 `protobuf:"bytes,160,opt,name=admin_address,json=adminAddress,proto3" json:"admin_address,omitempty"` // as in postern.state.v1.Place
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -419,6 +420,13 @@ func (x *PlaceInfo) GetVpcPort() uint32 {
 		return x.VpcPort
 	}
 	return 0
+}
+
+func (x *PlaceInfo) GetAdminAddress() string {
+	if x != nil {
+		return x.AdminAddress
+	}
+	return ""
 }
 
 // Ack says that each named place shows `index` or later. Without versions it is a heartbeat.
@@ -2149,7 +2157,7 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\x05kinds\x18\t \x03(\tR\x05kinds\x1a9\n" +
 	"\vHashesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xba\x01\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xe0\x01\n" +
 	"\tPlaceInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +
@@ -2157,7 +2165,8 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x1a\n" +
 	"\binstance\x18\x05 \x01(\tR\binstance\x12(\n" +
 	"\x10max_staleness_ms\x18\x06 \x01(\x03R\x0emaxStalenessMs\x12\x19\n" +
-	"\bvpc_port\x18\a \x01(\rR\avpcPort\"\xa9\x01\n" +
+	"\bvpc_port\x18\a \x01(\rR\avpcPort\x12$\n" +
+	"\radmin_address\x18\xa0\x01 \x01(\tR\fadminAddress\"\xa9\x01\n" +
 	"\x03Ack\x129\n" +
 	"\bversions\x18\x01 \x03(\v2\x1d.postern.sync.v1.PlaceVersionR\bversions\x12\x17\n" +
 	"\asent_at\x18\x02 \x01(\x04R\x06sentAt\x12\x1a\n" +

@@ -1,0 +1,103 @@
+package dnsfeed
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/model/balancing"
+	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// maxMonitoredEdges limits the edges that every DNS server asks for their health, several times a second.
+const maxMonitoredEdges = 32
+
+// monitoredEdges returns the edges whose health the DNS servers follow. Edges report only on their own machine, so
+// there are none in a cluster with real addresses.
+func monitoredEdges(v *state.View) []*dnsv1.Edge {
+	if v.Settings().GetAddresses() == "as-is" {
+		return nil
+	}
+	var edges []*dnsv1.Edge
+	for r := range v.All(statev1.Type_TYPE_PLACE) {
+		p := r.GetPlace()
+		if p.GetKind() != "edge" {
+			continue
+		}
+		if len(edges) == maxMonitoredEdges {
+			return nil
+		}
+		zones := strings.FieldsFunc(p.GetAz(), func(r rune) bool { return r == ',' })
+		edges = append(edges, &dnsv1.Edge{Id: p.GetId(), Zones: zones, AdminAddress: p.GetAdminAddress()})
+	}
+	return edges
+}
+
+// endpointServices returns the VPC's endpoints that have several interfaces. A name keeps its only address.
+func endpointServices(v *state.View, vpc string) []*dnsv1.Service {
+	var services []*dnsv1.Service
+	isInVPC := func(r *statev1.Record) bool { return r.GetVpcEndpoint().GetEndpoint().GetVpcId() == vpc }
+	for _, r := range v.Where(statev1.Type_TYPE_VPC_ENDPOINT, isInVPC) {
+		ids := r.GetVpcEndpoint().GetEndpoint().GetNetworkInterfaceIds()
+		if len(ids) < 2 {
+			continue
+		}
+		service := &dnsv1.Service{Id: r.GetKey().GetId()}
+		for _, id := range ids {
+			eni := v.Find(statev1.Type_TYPE_NETWORK_INTERFACE, r.GetKey().GetRegion(), vpc+"/"+id).GetNetworkInterface()
+			described := &dnsv1.ServiceInterface{Id: id, Zone: eni.GetAvailabilityZone(), Address: eni.GetPrivateIpAddress()}
+			service.Interfaces = append(service.Interfaces, described)
+		}
+		services = append(services, service)
+	}
+	return sortedByID(services)
+}
+
+// balancerServices returns the VPC's load balancers that have several interfaces.
+func balancerServices(v *state.View, vpc string) []*dnsv1.Service {
+	var services []*dnsv1.Service
+	for _, r := range reach.BalancersIn(v, vpc) {
+		b := r.GetLoadBalancer()
+		if len(b.GetInterfaces()) < 2 {
+			continue
+		}
+		service := &dnsv1.Service{Id: b.GetBalancer().GetLoadBalancerArn(), Name: strings.ToLower(b.GetBalancer().GetDnsName()) + "."}
+		for _, i := range b.GetInterfaces() {
+			address := cmp.Or(i.GetPublicAddress(), i.GetAddress())
+			service.Interfaces = append(service.Interfaces, &dnsv1.ServiceInterface{Id: i.GetId(), Zone: i.GetZone(), Address: address})
+		}
+		service.Groups = zonalGroups(v, r)
+		services = append(services, service)
+	}
+	return sortedByID(services)
+}
+
+// zonalGroups returns the target groups of a network load balancer that do not cross zones.
+func zonalGroups(v *state.View, balancer *statev1.Record) []*dnsv1.ServiceGroup {
+	b := balancer.GetLoadBalancer()
+	if b.GetBalancer().GetType() != balancing.Network {
+		return nil
+	}
+	var groups []*dnsv1.ServiceGroup
+	for _, arn := range balancing.Groups(b) {
+		r := balancing.Beside(v, balancer, arn)
+		if loadbalancer.CrossesZones(balancing.BalancerAttributes(b), balancing.GroupAttributes(r.GetTargetGroup())) {
+			continue
+		}
+		group := &dnsv1.ServiceGroup{Arn: arn}
+		for _, m := range balancing.Members(v, b, r) {
+			group.Targets = append(group.Targets, &dnsv1.ServiceTarget{Address: m.Address, Port: uint32(m.Target.GetPort()), Zone: m.Zone})
+		}
+		groups = append(groups, group)
+	}
+	return groups
+}
+
+func sortedByID(services []*dnsv1.Service) []*dnsv1.Service {
+	slices.SortFunc(services, func(a, b *dnsv1.Service) int { return strings.Compare(a.GetId(), b.GetId()) })
+	return services
+}

@@ -1,0 +1,127 @@
+package admin
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/balancing"
+	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/lambda"
+	"github.com/posternhq/postern/internal/fault"
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// resolveOutageTarget records in o what a fault affects. It refuses a target that does not exist, because a test with
+// a misspelt target would pass without having broken anything.
+func resolveOutageTarget(v *state.View, f fault.Fault, o *outagev1.Outage) error {
+	name := f.On[0]
+	switch f.Kind {
+	case fault.Zone:
+		o.Zone = name
+		return requireAmong(name, zonesInUse(v), "no subnet is in the zone %s")
+	case fault.Region:
+		o.Region = name
+		return requireAmong(name, regionsInUse(v), "no VPC, API or function is in the region %s")
+	case fault.Endpoint:
+		o.Interfaces = v.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", name).GetVpcEndpoint().GetEndpoint().GetNetworkInterfaceIds()
+		if len(o.GetInterfaces()) == 0 {
+			return apierr.NotFound("no interface endpoint has the id %q", name)
+		}
+	case fault.Target:
+		var err error
+		o.Interfaces, err = interfacesOfTarget(v, name)
+		return err
+	case fault.Function:
+		o.Function = name
+		if !functionExists(v, name) {
+			return apierr.NotFound("no function has the name or the unqualified ARN %q", name)
+		}
+	case fault.Peering:
+		o.Link = name
+		if v.Find(statev1.Type_TYPE_VPC_PEERING_CONNECTION, "", name) == nil {
+			return apierr.NotFound("no peering connection has the id %q", name)
+		}
+	case fault.Attachment:
+		o.Link = name
+		isNamed := func(r *statev1.Record) bool { return strings.HasSuffix(r.GetKey().GetId(), "/"+name) }
+		if len(v.Where(statev1.Type_TYPE_TRANSIT_GATEWAY_ATTACHMENT, isNamed)) == 0 {
+			return apierr.NotFound("no attachment of a transit gateway has the id %q", name)
+		}
+	}
+	return nil
+}
+
+// requireAmong returns an error unless name is in the set. The error has the format's text, followed by the set.
+func requireAmong(name string, set map[string]bool, format string) error {
+	switch {
+	case set[name]:
+		return nil
+	case len(set) == 0:
+		return apierr.NotFound(format+"; deploy the application first", name)
+	}
+	return apierr.NotFound(format+"; choose one of %s", name, strings.Join(slices.Sorted(maps.Keys(set)), ", "))
+}
+
+func zonesInUse(v *state.View) map[string]bool {
+	zones := map[string]bool{}
+	for r := range v.All(statev1.Type_TYPE_SUBNET) {
+		zones[r.GetSubnet().GetAvailabilityZone()] = true
+	}
+	return zones
+}
+
+func regionsInUse(v *state.View) map[string]bool {
+	regions := map[string]bool{}
+	for _, t := range []statev1.Type{statev1.Type_TYPE_VPC, statev1.Type_TYPE_REST_API, statev1.Type_TYPE_FUNCTION} {
+		for r := range v.All(t) {
+			regions[r.GetKey().GetRegion()] = true
+		}
+	}
+	return regions
+}
+
+// interfacesOfTarget returns the IDs of the network interfaces of a load balancer's target. The name is the target's
+// ID in its group, its address, or the ID of its interface.
+func interfacesOfTarget(v *state.View, name string) ([]string, error) {
+	vpcOf := map[string]string{}
+	for r := range v.All(statev1.Type_TYPE_LOAD_BALANCER) {
+		b := reach.BalancerOf(v, r)
+		if b == nil || len(b.Nodes) == 0 {
+			continue
+		}
+		for _, arn := range balancing.Groups(b.LoadBalancer) {
+			for _, m := range balancing.Members(v, b.LoadBalancer, balancing.Beside(v, r, arn)) {
+				to := b.Unfiltered(b.Nodes[0], m.Address, m.Target.GetPort()).To
+				if to.ID() != "" && slices.Contains([]string{m.Target.GetId(), m.Address, to.ID()}, name) {
+					vpcOf[to.ID()] = to.VPC().GetId()
+				}
+			}
+		}
+	}
+	ids := slices.Sorted(maps.Keys(vpcOf))
+	switch vpcs := slices.Compact(slices.Sorted(maps.Values(vpcOf))); len(vpcs) {
+	case 0:
+		return nil, apierr.NotFound("no load balancer has a simulated target with the id or the address %q", name)
+	case 1:
+		return ids, nil
+	}
+	return nil, apierr.BadRequest("targets in several VPCs have the address %s; name the interface instead: %s", name, strings.Join(ids, " or "))
+}
+
+// functionExists reports whether a function is deployed, or has a server that was registered for it.
+func functionExists(v *state.View, nameOrARN string) bool {
+	name, qualifier := lambda.Split(nameOrARN)
+	if qualifier != "" {
+		return false
+	}
+	if _, registered := lambda.CompileEndpoints(v.Settings().GetFunctions()).Find(nameOrARN); registered {
+		return true
+	}
+	return len(v.Where(statev1.Type_TYPE_FUNCTION, func(r *statev1.Record) bool {
+		return r.GetKey().GetId() == name && (name == nameOrARN || r.GetFunction().GetConfiguration().GetFunctionArn() == nameOrARN)
+	})) > 0
+}

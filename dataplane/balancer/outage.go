@@ -1,0 +1,219 @@
+package balancer
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/posternhq/postern/internal/outage"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+)
+
+// clientConn is the TCP connection of a client. An outage cuts the connection instead of closing it, because a host
+// without power cannot tell its clients that it is gone.
+type clientConn struct {
+	net.Conn
+	cut atomic.Bool
+}
+
+var errCut = errors.New("an outage has cut the connection")
+
+// cutSilently makes reads and writes fail, without the client noticing.
+func (c *clientConn) cutSilently() {
+	c.cut.Store(true)
+	c.Conn.SetDeadline(time.Now())
+}
+
+func (c *clientConn) Read(p []byte) (int, error) {
+	if c.cut.Load() {
+		return 0, errCut
+	}
+	n, err := c.Conn.Read(p)
+	if c.cut.Load() {
+		return 0, errCut
+	}
+	return n, err
+}
+
+func (c *clientConn) Write(p []byte) (int, error) {
+	if c.cut.Load() {
+		return 0, errCut
+	}
+	return c.Conn.Write(p)
+}
+
+func (c *clientConn) CloseWrite() error {
+	if c.cut.Load() {
+		return errCut
+	}
+	return closeWrite(c.Conn)
+}
+
+func (c *clientConn) Close() error {
+	if c.cut.Load() {
+		return nil
+	}
+	return c.Conn.Close()
+}
+
+func closeWrite(conn net.Conn) error {
+	if half, ok := conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return errors.ErrUnsupported
+}
+
+// holdIfCut keeps a cut connection open until the client gives up or all outages are over.
+func (s *Server) holdIfCut(c *clientConn) {
+	const pollInterval = 100 * time.Millisecond
+	for began := time.Now(); c.cut.Load() && len(s.current.Load().table.Outages()) > 0 && time.Since(began) < outage.Silence; {
+		c.Conn.SetDeadline(time.Now().Add(pollInterval))
+		_, err := io.Copy(io.Discard, c.Conn)
+		if timeout, ok := errors.AsType[net.Error](err); !ok || !timeout.Timeout() {
+			return
+		}
+	}
+}
+
+// degradations returns the outages that affect a client's requests on their way through an entrance and along a path.
+func (c *configuration) degradations(e *entrance, client netip.Addr, path *edgev1.Path) outage.List {
+	if len(c.table.Outages()) == 0 {
+		return nil
+	}
+	all := path.GetDegradations()
+	// A degraded load balancer is the target of another one, which has applied the degradation already.
+	for _, o := range c.table.OutagesToEntrance(client, e.Entrance) {
+		if o.GetLink() != "" {
+			all = append(slices.Clip(all), o)
+		}
+	}
+	return all
+}
+
+// sufferDegradations applies outages to an HTTP request. It reports whether the request still goes to the target.
+func (s *Server) sufferDegradations(w http.ResponseWriter, r *request, outages outage.List) bool {
+	if len(outages) == 0 {
+		return true
+	}
+	effect := outages.Draw(s.cfg.OutageHit)
+	ctx, cancel := context.WithTimeout(r.Context(), r.balancer.idleTimeout())
+	defer cancel()
+	switch {
+	case !effect.Wait(ctx):
+		r.respondWithPage(w, http.StatusGatewayTimeout)
+	case effect.Status != 0:
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(effect.Status)
+		w.Write([]byte(outage.Body))
+	default:
+		return true
+	}
+	return false
+}
+
+// degradedConn is a connection from a network load balancer to a target. The load balancer does not parse requests, so
+// a request is taken to begin when the client sends first, or after the target has sent something.
+type degradedConn struct {
+	net.Conn
+	ctx    context.Context
+	client io.Writer
+	// draw decides what happens to the next request.
+	draw func() outage.Effect
+	// inRequest is set from the start of a request until the target responds.
+	inRequest atomic.Bool
+	// dropping is set once a request was dropped. Later bytes would be out of order, so they are dropped too.
+	dropping bool
+	// encrypted is set if the client's first bytes begin a TLS handshake.
+	encrypted, started bool
+}
+
+// tlsHandshakeRecord is the first byte of a TLS connection.
+const tlsHandshakeRecord = 0x16
+
+var errInjected = errors.New("an outage has replaced the response")
+
+func (c *degradedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 {
+		c.inRequest.Store(false)
+	}
+	return n, err
+}
+
+func (c *degradedConn) Write(p []byte) (int, error) {
+	if !c.started {
+		c.started = true
+		c.encrypted = bytes.HasPrefix(p, []byte{tlsHandshakeRecord})
+	}
+	if !c.dropping && !c.inRequest.Swap(true) {
+		switch effect := c.draw(); {
+		case effect.Dropped:
+			c.dropping = true
+		case !effect.Wait(c.ctx):
+			return 0, c.ctx.Err()
+		case effect.Status != 0:
+			return 0, c.respond(effect.Status)
+		}
+	}
+	if c.dropping {
+		return len(p), nil
+	}
+	return c.Conn.Write(p)
+}
+
+// respond sends the client a response, unless the client has encrypted the connection to the target. It returns the
+// error that ends the connection.
+func (c *degradedConn) respond(status int) error {
+	if c.encrypted {
+		return errInjected
+	}
+	response := &http.Response{
+		StatusCode:    status,
+		ProtoMajor:    1,
+		ProtoMinor:    1,
+		Header:        http.Header{"Content-Type": {"application/json"}},
+		Body:          io.NopCloser(strings.NewReader(outage.Body)),
+		ContentLength: int64(len(outage.Body)),
+		Close:         true,
+	}
+	return errors.Join(errInjected, response.Write(c.client))
+}
+
+func (c *degradedConn) CloseWrite() error { return closeWrite(c.Conn) }
+
+// drawForFlow decides what the current outages do to the next request on a flow.
+func (s *Server) drawForFlow(f *flow) outage.Effect {
+	c := s.current.Load()
+	e := c.entrances[f.socket]
+	if len(c.table.Outages()) == 0 || e == nil {
+		return outage.Effect{}
+	}
+	return c.degradations(e, f.source, c.currentPath(e, f)).Draw(s.cfg.OutageHit)
+}
+
+// isDown reports whether a total outage lies on the way of a flow.
+func (c *configuration) isDown(f *flow) bool {
+	e := c.entrances[f.socket]
+	return e != nil && (c.table.OutagesToEntrance(f.source, e.Entrance).Total() != nil || c.currentPath(e, f).GetDown())
+}
+
+// currentPath returns the path that leads to a flow's target now, or nil if there is none.
+func (c *configuration) currentPath(e *entrance, f *flow) *edgev1.Path {
+	if f.target == nil {
+		return nil
+	}
+	m := e.forwardsTo(f.target.key())
+	if m == nil {
+		return nil
+	}
+	path, _ := c.pathTo(e, m, f.source)
+	return path
+}

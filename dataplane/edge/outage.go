@@ -1,0 +1,112 @@
+package edge
+
+import (
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/posternhq/postern/dataplane/compile"
+	"github.com/posternhq/postern/internal/outage"
+	"github.com/posternhq/postern/internal/sched"
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
+)
+
+// outageFinder returns the outages in a table that affect a request.
+type outageFinder func(q *request, t *compile.Table) outage.List
+
+// pathOutages returns the outages between the client and the endpoint. A total outage also keeps new connections from
+// being admitted, but open connections meet it only here.
+func pathOutages(q *request, t *compile.Table) outage.List {
+	if len(t.Outages()) == 0 || q.arrival == nil || !q.arrival.Private() {
+		return nil
+	}
+	return t.OutagesOnPath(q.arrival.Source, q.arrival.VPC, q.arrival.Interface)
+}
+
+// regionOutages returns the outage of the API's region. The public APIs of all regions share a listener.
+func regionOutages(q *request, t *compile.Table) outage.List {
+	if len(t.Outages()) == 0 || q.api == nil {
+		return nil
+	}
+	return t.Outages().InRegion(q.api.Region)
+}
+
+func sufferPathOutages(e *Edge, q *request, r *http.Request) verdict {
+	return e.sufferOutages(q, r, pathOutages)
+}
+
+func sufferRegionOutage(e *Edge, q *request, r *http.Request) verdict {
+	return e.sufferOutages(q, r, regionOutages)
+}
+
+func previewPathOutages(_ *Edge, q *request, _ *http.Request) verdict {
+	return q.previewOutages(pathOutages)
+}
+
+func previewRegionOutage(_ *Edge, q *request, _ *http.Request) verdict {
+	return q.previewOutages(regionOutages)
+}
+
+// outagePollInterval is how often a dropped request checks whether its outage is over.
+const outagePollInterval = 50 * time.Millisecond
+
+// sufferOutages delays a request, replaces its response, or leaves it without a response.
+func (e *Edge) sufferOutages(q *request, r *http.Request, find outageFinder) verdict {
+	if q.snapshot == nil {
+		return allowed
+	}
+	outages := find(q, q.snapshot.Table)
+	if len(outages) == 0 {
+		return allowed
+	}
+	effect := outages.Draw(e.cfg.OutageHit)
+	if effect.Dropped {
+		isCause := func(o *outagev1.Outage) bool { return o.GetFault() == effect.Fault }
+		for began := time.Now(); len(find(q, e.Table()).Where(isCause)) > 0; {
+			if !sched.Sleep(r.Context(), outagePollInterval) || e.listen.Draining() || time.Since(began) > outage.Silence {
+				panic(http.ErrAbortHandler)
+			}
+		}
+		if q.api == nil {
+			// The client's system repeats dropped packets, so the request arrives now. A region has lost its requests.
+			q.snapshot = e.current.Load()
+			return allowed
+		}
+		panic(http.ErrAbortHandler)
+	}
+	if !effect.Wait(r.Context()) {
+		panic(http.ErrAbortHandler)
+	}
+	return q.injectResponse(effect)
+}
+
+// injectResponse refuses the request if an effect replaces or drops the response.
+func (q *request) injectResponse(effect outage.Effect) verdict {
+	if effect.Status == 0 && !effect.Dropped {
+		return allowed
+	}
+	q.injectedStatus = effect.Status
+	q.reason = fmt.Sprintf("the fault %q is in force", effect.Fault)
+	return injectedByOutage
+}
+
+// previewOutages decides as sufferOutages does. It cannot decide for an outage that fails only some requests.
+func (q *request) previewOutages(find outageFinder) verdict {
+	failing := find(q, q.snapshot.Table).Where(func(o *outagev1.Outage) bool { return o.GetDelayNanos() == 0 })
+	for _, o := range failing {
+		if o.GetShare() < 1 {
+			q.probe.unchecked = fmt.Sprintf("the fault %q fails some of the requests", o.GetFault())
+		}
+	}
+	return q.injectResponse(failing.Where(func(o *outagev1.Outage) bool { return o.GetShare() >= 1 }).Draw(nil))
+}
+
+// describeDelays names an outage that slows the request down.
+func describeDelays(q *request) (subject, detail string) {
+	for _, o := range pathOutages(q, q.snapshot.Table) {
+		if o.GetDelayNanos() > 0 {
+			detail = fmt.Sprintf("the fault %q delays requests", o.GetFault())
+		}
+	}
+	return "", detail
+}

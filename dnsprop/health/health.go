@@ -1,0 +1,203 @@
+// Package health decides which interfaces of VPC endpoints and load balancers leave their DNS names, and when.
+//
+// An interface is unhealthy if an outage has taken it down, if no running edge serves its availability zone, or if a
+// target group has no healthy target in that zone. Each DNS server decides for itself, from its snapshot and from what
+// the edges tell it directly. Health therefore needs no control plane, and losing contact with one changes nothing.
+//
+// The package does no I/O and reads no clock.
+package health
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/posternhq/postern/dnsprop/propagation"
+	"github.com/posternhq/postern/dnsprop/zone"
+	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/edgehealth"
+	"github.com/posternhq/postern/internal/outage"
+	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
+)
+
+// Monitor follows the health of interfaces. The zero value is ready for use. It is not safe for concurrent use.
+type Monitor struct {
+	// vpcs holds the VPCs that have services, by ID.
+	vpcs map[string]vpc
+	// failures counts the consecutive requests to which each edge has not responded.
+	failures         map[string]int
+	unhealthyTargets map[edgehealth.Target]bool
+	health           zone.Health
+}
+
+type vpc struct {
+	region   string
+	services []*dnsv1.Service
+}
+
+// SetServices replaces the endpoints and load balancers of a VPC.
+func (m *Monitor) SetServices(id, region string, services []*dnsv1.Service) {
+	if len(services) == 0 {
+		delete(m.vpcs, id)
+		return
+	}
+	if m.vpcs == nil {
+		m.vpcs = map[string]vpc{}
+	}
+	m.vpcs[id] = vpc{region: region, services: services}
+}
+
+// HasServices reports whether any name can lose an address.
+func (m *Monitor) HasServices() bool { return len(m.vpcs) > 0 }
+
+// Response is the result of asking one edge for its health.
+type Response struct {
+	Edge   string
+	Report edgehealth.Report
+	Err    error
+}
+
+// failureThreshold is the number of consecutive requests without a response after which an edge counts as down.
+const failureThreshold = 3
+
+// RecordResponses records the responses of all edges. A target is unhealthy if any edge says so.
+func (m *Monitor) RecordResponses(responses []Response) {
+	failures := map[string]int{}
+	m.unhealthyTargets = map[edgehealth.Target]bool{}
+	for _, r := range responses {
+		if r.Err != nil && !errors.Is(r.Err, edgehealth.ErrUnknown) {
+			failures[r.Edge] = m.failures[r.Edge] + 1
+		}
+		for _, target := range r.Report.Unhealthy {
+			m.unhealthyTargets[target] = true
+		}
+	}
+	m.failures = failures
+}
+
+// Conditions holds the inputs of Update that come from the snapshot and the clock.
+type Conditions struct {
+	Edges   []*dnsv1.Edge
+	Outages outage.List
+	Profile propagation.Profile
+	Seed    uint64
+	// Now is the current instant of the DNS clock.
+	Now int64
+	// AtOnce makes changes take effect without the profile's delays.
+	AtOnce bool
+}
+
+// Update returns the health that name servers must follow from now on, and reports whether it has changed.
+func (m *Monitor) Update(c Conditions) (health zone.Health, changed bool) {
+	if len(m.health) == 0 && len(c.Outages) == 0 && len(m.failures) == 0 && len(m.unhealthyTargets) == 0 {
+		return nil, false
+	}
+	next := zone.Health{}
+	for _, v := range m.vpcs {
+		for _, service := range v.services {
+			key := cmp.Or(service.GetName(), service.GetId())
+			for _, i := range service.GetInterfaces() {
+				address, err := netip.ParseAddr(i.GetAddress())
+				if err != nil {
+					continue
+				}
+				timeline := c.advance(m.health[key][address], i.GetId(), m.observe(c, v.region, service, i))
+				if len(timeline) == 0 {
+					continue
+				}
+				if next[key] == nil {
+					next[key] = map[netip.Addr]zone.Timeline{}
+				}
+				next[key][address] = timeline
+			}
+		}
+	}
+	changed = !maps.EqualFunc(m.health, next, func(a, b map[netip.Addr]zone.Timeline) bool { return maps.EqualFunc(a, b, slices.Equal) })
+	m.health = next
+	return next, changed
+}
+
+// observation is the current condition of an interface.
+type observation int
+
+const (
+	healthy observation = iota
+	// down means that the interface does not respond, which AWS needs time to notice.
+	down
+	// withoutTargets is known at once, because the load balancer's health checks have already taken their time.
+	withoutTargets
+)
+
+func (m *Monitor) observe(c Conditions, region string, service *dnsv1.Service, i *dnsv1.ServiceInterface) observation {
+	if c.Outages.AtInterface(region, i.GetZone(), i.GetId()).Total() != nil || m.hasLostEdges(c.Edges, i.GetZone()) {
+		return down
+	}
+	for _, g := range service.GetGroups() {
+		// The control plane has already removed the interfaces in zones without any target.
+		local, failing := 0, 0
+		for _, t := range g.GetTargets() {
+			if t.GetZone() != "" && t.GetZone() != i.GetZone() {
+				continue
+			}
+			local++
+			if m.unhealthyTargets[edgehealth.Target{Group: g.GetArn(), Address: t.GetAddress(), Port: t.GetPort()}] {
+				failing++
+			}
+		}
+		if local > 0 && failing == local {
+			return withoutTargets
+		}
+	}
+	return healthy
+}
+
+// hasLostEdges reports whether a zone has edges, and all of them are down.
+func (m *Monitor) hasLostEdges(edges []*dnsv1.Edge, zone string) bool {
+	lost := false
+	for _, edge := range edges {
+		if !partition.Covers(edge.GetZones(), zone) {
+			continue
+		}
+		if m.failures[edge.GetId()] < failureThreshold {
+			return false
+		}
+		lost = true
+	}
+	return lost
+}
+
+// advance returns the timeline of the interface with an ID after an observation. It does not modify the argument.
+func (c Conditions) advance(t zone.Timeline, id string, observed observation) zone.Timeline {
+	// Forget the transitions that a later one has replaced at every name server.
+	for len(t) > 1 && slices.Max(t[1].Shown[:]) <= c.Now {
+		t = t[1:]
+	}
+	last := zone.Transition{Healthy: true}
+	if len(t) > 0 {
+		last = t[len(t)-1]
+	}
+	switch {
+	case last.Healthy && observed == healthy && slices.Max(last.Shown[:]) <= c.Now:
+		return nil
+	case last.Healthy == (observed == healthy):
+		return t
+	case last.Detected > c.Now:
+		// The change has ended before it was noticed.
+		return t[:len(t)-1]
+	}
+	next := zone.Transition{Healthy: observed == healthy}
+	if !c.AtOnce {
+		event := fmt.Sprint(id, next.Healthy)
+		next.Detected = c.Now
+		if observed != withoutTargets {
+			next.Detected += int64(c.Profile.DetectionDelay(c.Seed, event))
+		}
+		for a := range next.Shown {
+			next.Shown[a] = max(next.Detected+int64(c.Profile.HealthDelay(c.Seed, event, a)), last.Shown[a])
+		}
+	}
+	return append(slices.Clip(t), next)
+}

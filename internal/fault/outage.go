@@ -1,0 +1,43 @@
+package fault
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"unicode"
+
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
+)
+
+// checkOutageTarget checks the form of an outage's target. Only the cluster knows whether the target exists.
+func checkOutageTarget(kind Kind, word string) error {
+	endsInLetter := strings.TrimRightFunc(word, unicode.IsLetter) != word
+	switch {
+	case kind == Zone && !(region().MatchString(word) && endsInLetter):
+		return fmt.Errorf("%q: must be the full name of an availability zone, such as %s", word, examples[Zone])
+	case kind == Region && !(region().MatchString(word) && !endsInLetter):
+		return fmt.Errorf("%q: must be a region, such as %s", word, examples[Region])
+	case word == ",":
+		return fmt.Errorf("the target is missing after %q, such as %s", kind, examples[kind])
+	}
+	return nil
+}
+
+// OutageID returns the ID under which the cluster stores an outage. A target has only one outage at a time.
+func (f Fault) OutageID() string { return string(f.Kind) + "/" + f.On.String() }
+
+// Outage returns the effect of an outage. The caller must add what the outage affects.
+func (f Fault) Outage() *outagev1.Outage {
+	return &outagev1.Outage{
+		Fault:       f.String(),
+		Share:       cmp.Or(f.Percent, 100) / 100,
+		DelayNanos:  int64(f.Time),
+		JitterNanos: int64(f.Jitter),
+		Status:      uint32(f.Status),
+	}
+}
+
+// HitOutage counts a request that the outage with this text has affected.
+func (s *Set) HitOutage(text string) {
+	s.hitIf(func(f Fault) bool { return f.IsOutage() && f.String() == text })
+}

@@ -1,0 +1,38 @@
+package fault
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestOutageSyntax(t *testing.T) {
+	for text, total := range map[string]bool{
+		"zone us-west-2a down":                 true,
+		"region us-west-2 down":                true,
+		"endpoint vpce-1 down":                 true,
+		"endpoint vpce-1 down 5%":              false,
+		"target 10.0.1.5 slow 2s":              false,
+		"target i-1 slow 2s 10%":               false,
+		"peering pcx-1 slow 2s 500ms 10%":      false,
+		"attachment tgw-attach-1 slow 2s 1s":   false,
+		"function arn:aws:lambda:a status 429": false,
+	} {
+		f, err := Parse(text)
+		if err != nil || f.String() != text || f.IsTotalOutage() != total {
+			t.Errorf("Parse(%q) = %q, %v with IsTotalOutage %v, want the same text and %v", text, f, err, f.IsTotalOutage(), total)
+		}
+	}
+	for text, want := range map[string]string{
+		"zone a down":                "full name of an availability zone",
+		"zone us-west-2 down":        "full name of an availability zone",
+		"region us-west-2a down":     "must be a region",
+		"zone us-west-2a slow 1s":    "must be down",
+		"peering pcx-1 status 503":   "must be down or slow",
+		"function orders status 200": "400 to 599",
+		"endpoint down":              "the target is missing",
+	} {
+		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("Parse(%q) fails with %v, want %q", text, err, want)
+		}
+	}
+}

@@ -1,0 +1,127 @@
+// Package outage decides what the outages of a user's simulated resources affect, and what they do to a request.
+//
+// The control plane stores outages and sends them to edges and DNS servers. Package topology finds those on the path of a
+// connection. An outage is total if no request gets a response, and is otherwise a degradation.
+package outage
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/internal/sched"
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
+)
+
+// Silence is how long a client waits for a response that an outage drops. Linux gives up after about this time.
+const Silence = 130 * time.Second
+
+// List is an immutable list of outages.
+type List []*outagev1.Outage
+
+// IsTotal reports whether an outage leaves every request without a response.
+func IsTotal(o *outagev1.Outage) bool {
+	return o.GetShare() >= 1 && o.GetDelayNanos() == 0 && o.GetStatus() == 0
+}
+
+// Where returns the outages that match.
+func (l List) Where(matches func(*outagev1.Outage) bool) List {
+	var found List
+	for _, o := range l {
+		if matches(o) {
+			found = append(found, o)
+		}
+	}
+	return found
+}
+
+// Total returns the first total outage, or nil.
+func (l List) Total() *outagev1.Outage {
+	if i := slices.IndexFunc(l, IsTotal); i >= 0 {
+		return l[i]
+	}
+	return nil
+}
+
+// InRegion returns the outages of a whole region.
+func (l List) InRegion(region string) List {
+	return l.Where(func(o *outagev1.Outage) bool { return region != "" && o.GetRegion() == region })
+}
+
+// AtInterface returns the outages of a network interface, its zone and its region. id may be empty.
+func (l List) AtInterface(region, zone, id string) List {
+	return l.Where(func(o *outagev1.Outage) bool {
+		return region != "" && o.GetRegion() == region || zone != "" && o.GetZone() == zone || slices.Contains(o.GetInterfaces(), id)
+	})
+}
+
+// OnLinks returns the outages of peering connections and transit gateway attachments.
+func (l List) OnLinks(ids ...string) List {
+	return l.Where(func(o *outagev1.Outage) bool { return o.GetLink() != "" && slices.Contains(ids, o.GetLink()) })
+}
+
+// OfFunction returns the outages of the function with an ARN, which may have a qualifier, and those of its region.
+func (l List) OfFunction(arn string) List {
+	const regionPart, namePart = 3, 6
+	if len(l) == 0 {
+		return nil
+	}
+	parts := strings.Split(arn, ":")
+	if len(parts) <= namePart {
+		return nil
+	}
+	names := []string{parts[namePart], strings.Join(parts[:namePart+1], ":")}
+	return l.Where(func(o *outagev1.Outage) bool {
+		return o.GetRegion() == parts[regionPart] || slices.Contains(names, o.GetFunction())
+	})
+}
+
+// Effect is what outages do to one request. The zero Effect does nothing.
+type Effect struct {
+	// Delay precedes everything else.
+	Delay time.Duration
+	// Dropped is set if the request gets no response. Otherwise, a Status other than 0 replaces the response.
+	Dropped bool
+	Status  int
+	// Fault is the text of the last outage that has affected the request.
+	Fault string
+}
+
+// Draw decides what the outages do to one request. It calls hit, which may be nil, for each outage that affects it.
+func (l List) Draw(hit func(fault string)) Effect {
+	var effect Effect
+	for _, o := range l {
+		if rand.Float64() >= o.GetShare() {
+			continue
+		}
+		effect.Fault = o.GetFault()
+		if hit != nil {
+			hit(o.GetFault())
+		}
+		switch {
+		case o.GetDelayNanos() > 0:
+			jitter := rand.Int64N(2*o.GetJitterNanos()+1) - o.GetJitterNanos()
+			effect.Delay += time.Duration(max(o.GetDelayNanos()+jitter, 0))
+		case o.GetStatus() != 0:
+			effect.Status = int(o.GetStatus())
+		default:
+			effect.Dropped = true
+			return effect
+		}
+	}
+	return effect
+}
+
+// Wait waits for the delay or, if the request is dropped, until ctx ends. It reports whether the request goes on.
+func (e Effect) Wait(ctx context.Context) bool {
+	if e.Dropped {
+		<-ctx.Done()
+		return false
+	}
+	return e.Delay == 0 || sched.Sleep(ctx, e.Delay)
+}
+
+// Body is the body of a response whose status an outage has chosen.
+const Body = `{"message":"Postern injected this response"}`

@@ -1,0 +1,49 @@
+package outage
+
+import (
+	"testing"
+	"time"
+)
+
+func TestOfFunction(t *testing.T) {
+	const arn = "arn:aws:lambda:us-west-2:111122223333:function:orders"
+	for _, test := range []struct {
+		outages List
+		want    int
+	}{
+		{List{{Function: "orders"}}, 1},
+		{List{{Function: arn}}, 1},
+		{List{{Region: "us-west-2"}}, 1},
+		{List{{Function: "order"}, {Region: "us-east-1"}, {Zone: "us-west-2a"}}, 0},
+		{List{{Function: "arn:aws:lambda:us-east-1:111122223333:function:orders"}}, 0},
+	} {
+		for _, called := range []string{arn, arn + ":live"} {
+			if got := len(test.outages.OfFunction(called)); got != test.want {
+				t.Errorf("%d of the outages %v affect %s, want %d", got, test.outages, called, test.want)
+			}
+		}
+	}
+}
+
+func TestDraw(t *testing.T) {
+	const draws = 10_000
+	outages := List{
+		{Fault: "slow", Share: 1, DelayNanos: int64(time.Second), JitterNanos: int64(time.Second / 2)},
+		{Fault: "status", Share: 0.25, Status: 503},
+	}
+	hits := map[string]int{}
+	replaced := 0
+	for range draws {
+		effect := outages.Draw(func(fault string) { hits[fault]++ })
+		if effect.Delay < time.Second/2 || effect.Delay > 3*time.Second/2 || effect.Dropped {
+			t.Fatalf("Draw() = %+v, want a delay of 0.5 s to 1.5 s", effect)
+		}
+		if effect.Status == 503 {
+			replaced++
+		}
+	}
+	// The bounds are more than ten standard deviations from the mean.
+	if replaced < 2000 || replaced > 3000 || hits["status"] != replaced || hits["slow"] != draws {
+		t.Errorf("%d of %d responses were replaced, with the hits %v, want a quarter", replaced, draws, hits)
+	}
+}

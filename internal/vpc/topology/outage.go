@@ -1,0 +1,84 @@
+package topology
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/posternhq/postern/internal/outage"
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
+)
+
+// OutagesAt returns the outages of a host, its zone and its region.
+func (n *Network) OutagesAt(e End) outage.List {
+	if len(n.Outages) == 0 || e.VPC == nil {
+		return nil
+	}
+	return n.Outages.AtInterface(e.VPC.GetRegion(), e.zone(), e.VPC.GetInterfaces()[e.Address.String()].GetId())
+}
+
+// OutagesBetween returns the outages that affect a connection: those of both ends, and of the links between their VPCs.
+func (n *Network) OutagesBetween(from, to End) outage.List {
+	if len(n.Outages) == 0 {
+		return nil
+	}
+	// A degraded host responds badly, but its own requests are not affected.
+	all := slices.Concat(n.OutagesAt(from).Where(outage.IsTotal), n.OutagesAt(to))
+	if from.VPC != nil && to.VPC != nil && from.VPC.GetId() != to.VPC.GetId() {
+		all = append(all, n.Outages.OnLinks(slices.Concat(n.links(from, to), n.links(to, from))...)...)
+	}
+	return all
+}
+
+// links returns the IDs of the peering connection or the attachments that packets cross in one direction.
+func (n *Network) links(from, to End) []string {
+	r, _ := from.RouteTo(to.Address)
+	if id := r.GetTransitGatewayId(); id != "" {
+		attachments := n.Gateway(id).GetAttachments()
+		return []string{attachments[from.VPC.GetId()].GetId(), attachments[to.VPC.GetId()].GetId()}
+	}
+	return []string{r.GetVpcPeeringConnectionId()}
+}
+
+// outageHops returns the hops for the outages that affect a connection.
+func (n *Network) outageHops(from, to End) []Hop {
+	outages := n.OutagesBetween(from, to)
+	if total := outages.Total(); total != nil {
+		return []Hop{stoppedBy(total)}
+	}
+	// Load balancers apply the degradations of their own connections. An edge applies and reports those of the requests
+	// to an endpoint. Nothing applies them between two programs.
+	if to.Kind == Passive || !from.isBalancer() && !to.isBalancer() {
+		return nil
+	}
+	var hops []Hop
+	for _, o := range outages {
+		failsRequests := o.GetDelayNanos() == 0
+		hops = append(hops, Hop{Kind: KindOutage, Passes: true, Partial: failsRequests, Detail: describeOutage(o), Degradation: o})
+	}
+	return hops
+}
+
+// anyPublicAddress stands for a public host whose address is unknown. No prefix list of AWS contains it.
+var anyPublicAddress = netip.AddrFrom4([4]byte{192, 88, 99, 1})
+
+// outageOnWayOut returns the hop of an outage that keeps a host from the internet, if there is one.
+func (n *Network) outageOnWayOut(from, to End) (hop Hop, stopped bool) {
+	if len(n.Outages) == 0 {
+		return Hop{}, false
+	}
+	outages := n.OutagesAt(from)
+	r, _ := from.RouteTo(cmp.Or(to.Address, anyPublicAddress))
+	if subnet := from.VPC.GetNatGateways()[r.GetNatGatewayId()]; subnet != "" {
+		outages = append(outages, n.OutagesAt(End{VPC: from.VPC, Subnet: subnet})...)
+	}
+	outages = append(outages, n.Outages.OnLinks(n.Gateway(r.GetTransitGatewayId()).GetAttachments()[from.VPC.GetId()].GetId())...)
+	total := outages.Total()
+	return stoppedBy(total), total != nil
+}
+
+func stoppedBy(o *outagev1.Outage) Hop { return Hop{Kind: KindOutage, Detail: describeOutage(o)} }
+
+func describeOutage(o *outagev1.Outage) string {
+	return "the fault \"" + o.GetFault() + "\" is in force"
+}
