@@ -3,7 +3,12 @@
 package runner
 
 import (
+	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
 	"syscall"
 )
 
@@ -20,7 +25,29 @@ var signals = map[string]syscall.Signal{
 	"resume": syscall.SIGCONT,
 }
 
-// signal sends the signal for an operation to the program's process group.
+// signal sends the signal for an operation to the program's process group, and to its descendants in other groups.
 func (p *program) signal(operation string) error {
+	for _, pid := range processesWithVariable(p.marker) {
+		if group, err := syscall.Getpgid(pid); err == nil && group != p.cmd.Process.Pid {
+			// The process may have exited in the meantime.
+			_ = syscall.Kill(pid, signals[operation])
+		}
+	}
 	return syscall.Kill(-p.cmd.Process.Pid, signals[operation])
+}
+
+// processesWithVariable returns the processes that were started with an entry in their environment. It finds none on a
+// system without Linux's /proc.
+func processesWithVariable(entry string) []int {
+	files, _ := filepath.Glob("/proc/[0-9]*/environ")
+	var pids []int
+	for _, file := range files {
+		// The environment of another user's process cannot be read.
+		environment, _ := os.ReadFile(file)
+		pid, err := strconv.Atoi(filepath.Base(filepath.Dir(file)))
+		if err == nil && slices.Contains(strings.Split(string(environment), "\x00"), entry) {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
 }

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -37,6 +38,9 @@ type program struct {
 	exitedAt time.Time
 	out      *Run
 	output   [2]*limitedBuffer
+	// marker is an entry of the program's environment, by which its descendants are found. Wrappers such as timeout and
+	// setsid take their children out of the program's process group.
+	marker string
 }
 
 // startPrograms starts the programs of the experiment. The function end stops them, and writes their output
@@ -67,6 +71,8 @@ func (p *program) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	p.marker = "POSTERN_EXPERIMENT_PROGRAM=" + rand.Text()
+	cmd.Env = append(cmd.Environ(), p.marker)
 	p.output = [2]*limitedBuffer{{}, {}}
 	cmd.Stdout, cmd.Stderr = p.output[0], p.output[1]
 	terminateWithParent(cmd)

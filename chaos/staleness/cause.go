@@ -110,27 +110,14 @@ func (c *ChangeTracker) commitTime(commit history.Line) int64 {
 // doubtAboutCause says why something other than the command's commits may have caused the edges' new answer. It returns
 // an empty string if there is no such doubt.
 func (c *ChangeTracker) doubtAboutCause(old, fresh answer, isNew func(answer) bool) string {
-	var early, withCommit bool
-	for _, s := range c.edges {
-		i := slices.IndexFunc(*s, func(one sample) bool { return isNew(one.answer) })
-		if i <= 0 {
-			continue
-		}
-		before := (*s)[i-1].version
-		after := (*s)[i].version
-		early = early || after < c.commits[0].Version
-		// Concurrent requests can overtake each other, so the neighbor before the switch may have the commit already.
-		before = min(before, (*s)[max(i-2, 0)].version)
-		arrived := func(l history.Line) bool { return before < l.Version && l.Version <= after }
-		withCommit = withCommit || slices.ContainsFunc(c.commits, arrived)
-	}
+	early, withCommit := c.timingOfChange(isNew)
 	switch {
 	case early && !withCommit:
 		return "The answer changed before the edges had any of the command's commits."
 	case !withCommit && fresh.decision == history.Throttled:
 		return "The edges began to throttle some time after they had the command's commits, so the measurement's own requests " +
 			"may have used up a quota or a burst. A limit of 0 takes effect at once."
-	case !withCommit && !c.config.cachesAnswers() && c.onlyImmediateCommits():
+	case !withCommit && !c.config.cacheCanDelay(fresh) && c.onlyImmediateCommits():
 		return "The answer changed some time after the edges had the command's commits, although such commits take effect at once. " +
 			"A changed policy or method takes effect only when the API is deployed."
 	case c.expected.Body != "" && c.expected.Status == 0 && fresh.status >= 400 && fresh.status != old.status:
@@ -150,6 +137,25 @@ func (c *ChangeTracker) doubtAboutCause(old, fresh answer, isNew func(answer) bo
 			"If the new answer is the intended effect, name it with --expect or --expect-body."
 	}
 	return ""
+}
+
+// timingOfChange reports whether an edge gave the new answer before it had any commit, and whether one gave it as soon as
+// a commit arrived.
+func (c *ChangeTracker) timingOfChange(isNew func(answer) bool) (early, withCommit bool) {
+	for _, s := range c.edges {
+		i := slices.IndexFunc(*s, func(one sample) bool { return isNew(one.answer) })
+		if i <= 0 {
+			continue
+		}
+		before := (*s)[i-1].version
+		after := (*s)[i].version
+		early = early || after < c.commits[0].Version
+		// Concurrent requests can overtake each other, so the neighbor before the switch may have the commit already.
+		before = min(before, (*s)[max(i-2, 0)].version)
+		arrived := func(l history.Line) bool { return before < l.Version && l.Version <= after }
+		withCommit = withCommit || slices.ContainsFunc(c.commits, arrived)
+	}
+	return early, withCommit
 }
 
 // mayBeDelayed reports whether an edge that has a commit can need more time to give the new answer. It can have cached a

@@ -44,6 +44,8 @@ type Configuration struct {
 	Cached bool
 	// AuthorizerCached is true if an authorizer of the API may cache its results.
 	AuthorizerCached bool
+	// AuthorizersChanged is true if the command may have deployed other authorizers.
+	AuthorizersChanged bool
 	// AccessChanged is true if the command may have changed who can call the API.
 	AccessChanged bool
 	// Blocked lists the endpoint's addresses to which the network now allows no connection. Restricted is true if it
@@ -56,6 +58,12 @@ type Configuration struct {
 
 // cachesAnswers reports whether an edge that has a commit can still give an answer from before the commit.
 func (c Configuration) cachesAnswers() bool { return c.Cached || c.AuthorizerCached }
+
+// cacheCanDelay reports whether a cache can explain why an answer follows a change of the API itself late. A stage's
+// cache holds no denials, and an authorizer's cache delays only a change of the authorizer.
+func (c Configuration) cacheCanDelay(fresh answer) bool {
+	return c.Cached && fresh.decision != history.Denied || c.AuthorizerCached && c.AuthorizersChanged
+}
 
 // splitsTraffic reports whether the stage and its canary both get requests.
 func (c Configuration) splitsTraffic() bool { return c.CanaryPercent > 0 && c.CanaryPercent < 100 }

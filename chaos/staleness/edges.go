@@ -90,6 +90,8 @@ func (c *ChangeTracker) measureRequestWindows(blocked bool) Question {
 	}
 	if next.found || expecting {
 		q.Doubt = c.doubtAboutCause(old[ids[0]], next.fresh, isNew)
+		_, withCommit := c.timingOfChange(isNew)
+		q.delayed = !withCommit
 	}
 	if q.Doubt == "" && !next.known {
 		q.Doubt = "No edge has responded from the command's newest version."

@@ -159,8 +159,9 @@ func (r Result) requireWithinBound(within *evidence.Requirement, bound time.Dura
 			switch {
 			case w.State != Changed && w.State != Unchanged:
 				within.Miss("The bound is not proven for %s.", w.Place)
-			case time.Duration(w.NewAfter-q.Resolution) > bound:
-				within.Miss("The bound is not proven, because there is no response from %s between %v and %v after the commit.",
+			case time.Duration(w.NewAfter) > bound:
+				within.Miss("The bound is not proven, because there is no response from %s between %v and %v after the commit. "+
+					"A shorter --interval narrows that gap.",
 					w.Place, w.Old, w.NewAfter)
 			}
 		}
@@ -172,6 +173,9 @@ func (r Result) addCoverageLimits(result *evidence.Result) {
 	request := r.Questions[0]
 	result.Exclude("Other requests than %s, and other callers.", request.Text)
 	result.Exclude("An old answer that returns after the measurement, which --for prolongs.")
+	if request.delayed {
+		result.Exclude("Another cause of the new answer, such as a token that has expired. The answer did not change with the commit, but later.")
+	}
 	for _, q := range r.Questions {
 		if s := q.Stability; s != nil && s.stable() {
 			result.Exclude("An old answer to less than %.2g%% of %s.", 100*s.detectableShare(), q.describeSamples())

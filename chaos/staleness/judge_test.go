@@ -78,6 +78,14 @@ func TestJudge(t *testing.T) {
 			places: places{"edge1": after(switching(3000, stillOpen, throttled))}, config: Configuration{Cached: true},
 			expected: Expectation{Status: 429}, code: 2, says: "own requests",
 		},
+		"a token expires": {
+			places: places{"edge1": after(switching(3000, stillOpen, denied))}, config: Configuration{Cached: true, AuthorizerCached: true},
+			expected: Expectation{Status: 403}, code: 2, says: "some time after",
+		},
+		"another authorizer takes over": {
+			places: places{"edge1": after(switching(3000, stillOpen, denied))},
+			config: Configuration{AuthorizerCached: true, AuthorizersChanged: true}, expected: Expectation{Status: 403},
+		},
 		"a limit of zero":     {places: places{"edge1": always(throttled)}, expected: Expectation{Status: 429}},
 		"a later coincidence": {places: places{"edge1": after(switching(3000, stillOpen, newBody))}, code: 2, says: "some time after"},
 		"a cache expires":     {places: places{"edge1": after(switching(3000, stillOpen, newBody))}, config: Configuration{Cached: true}},

@@ -64,6 +64,8 @@ type Question struct {
 	Doubt string `json:"doubt,omitempty"`
 
 	canaryPercent float64
+	// delayed is true if the edges gave the new answer only some time after they had the commits.
+	delayed bool
 }
 
 // Window describes how long one edge, name server or resolver kept giving the old answer.

@@ -199,7 +199,9 @@ func (c pendingCanaryRequest) countResult(q *request) {
 	if q.completed {
 		why.status = q.out.status
 	}
-	why.hiddenFailure = q.outgoing.BackendFailed && why.status < http.StatusMultipleChoices
+	if q.outgoing.BackendStatus >= http.StatusBadRequest && why.status < http.StatusBadRequest {
+		why.hiddenStatus = q.outgoing.BackendStatus
+	}
 	failed, denied := why.failed(), why.denied()
 	if (denied || failed) && q.stage.IsCanary {
 		why.findResponsibleStatement(q, c.stats)
@@ -215,7 +217,7 @@ func (c pendingCanaryRequest) countResult(q *request) {
 		counts.Failed++
 	case denied:
 		counts.Denied++
-	case why.status >= http.StatusBadRequest:
+	case max(why.status, why.hiddenStatus) >= http.StatusBadRequest:
 		counts.Rejected++
 	case why.status >= http.StatusMultipleChoices:
 		counts.Redirected++
@@ -234,7 +236,7 @@ func (c pendingCanaryRequest) countResult(q *request) {
 // failed reports whether the request got a 5xx response or no complete response. It also looks at the
 // verdict and the backend's status, because an API can replace any status.
 func (c errorCause) failed() bool {
-	return c.status == 0 || c.hiddenFailure || max(c.status, refusals[c.verdict].status) >= http.StatusInternalServerError
+	return c.status == 0 || max(c.status, c.hiddenStatus, refusals[c.verdict].status) >= http.StatusInternalServerError
 }
 
 // denied reports whether the edge or the backend refused a request that did not fail.
@@ -242,7 +244,8 @@ func (c errorCause) denied() bool {
 	if c.failed() {
 		return false
 	}
-	return c.verdict != allowed || c.status == http.StatusUnauthorized || c.status == http.StatusForbidden
+	status := max(c.status, c.hiddenStatus)
+	return c.verdict != allowed || status == http.StatusUnauthorized || status == http.StatusForbidden
 }
 
 // CanaryCounts returns how a stage and its canary have answered since the edge received the stage's

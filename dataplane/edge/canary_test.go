@@ -32,8 +32,17 @@ func getPets(e *Edge) {
 
 func TestCanaryCauses(t *testing.T) {
 	const denyAll = `{"Sid":"Nobody","Effect":"Deny","Principal":"*","Action":"*","Resource":"*"}`
-	failing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(500) }))
-	defer failing.Close()
+	mappedTo200 := func(status int) func(_, c *edgev1.Stage) {
+		backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+		t.Cleanup(backend.Close)
+		return func(_, c *edgev1.Stage) {
+			c.Routes[1].Method = mock(200)
+			integration := c.Routes[1].Method.MethodIntegration
+			integration.Type = new("HTTP")
+			integration.HttpMethod = new("GET")
+			integration.Uri = &backend.URL
+		}
+	}
 	narrowed := strings.Replace(allowPets, `"Resource":"*"`, `"Resource":"arn:aws:execute-api:*:*:*/*/POST/*"`, 1)
 	for _, tt := range []struct {
 		name   string
@@ -106,15 +115,19 @@ func TestCanaryCauses(t *testing.T) {
 			route:  &edgev1.RouteCounts{Route: "GET /pets", Requests: 2, Redirected: 2},
 		},
 		{
-			name: "the backend's 500, mapped to 200",
-			change: func(_, c *edgev1.Stage) {
-				c.Routes[1].Method = mock(200)
-				integration := c.Routes[1].Method.MethodIntegration
-				integration.Type = new("HTTP")
-				integration.HttpMethod = new("GET")
-				integration.Uri = &failing.URL
-			},
-			route: &edgev1.RouteCounts{Route: "GET /pets", Requests: 2, Failed: 2, Masked: 2},
+			name:   "the backend's 500, mapped to 200",
+			change: mappedTo200(500),
+			route:  &edgev1.RouteCounts{Route: "GET /pets", Requests: 2, Failed: 2, Masked: 2},
+		},
+		{
+			name:   "the backend's 403, mapped to 200",
+			change: mappedTo200(403),
+			route:  &edgev1.RouteCounts{Route: "GET /pets", Requests: 2, Denied: 2, Masked: 2},
+		},
+		{
+			name:   "the backend's 404, mapped to 200",
+			change: mappedTo200(404),
+			route:  &edgev1.RouteCounts{Route: "GET /pets", Requests: 2, Rejected: 2, Masked: 2},
 		},
 		{
 			name:   "the backend's 503",

@@ -18,8 +18,8 @@ type errorCause struct {
 	verdict verdict
 	// status is the response's HTTP status, or 0 if the response was not completed.
 	status int
-	// hiddenFailure is true if an integration response has given a failure of the backend a 2xx status.
-	hiddenFailure bool
+	// hiddenStatus is the backend's error status if an integration response has turned it into a success, or 0.
+	hiddenStatus int
 	// newlyDenied is true if the stage's own resource policy would have let the canary's request through.
 	newlyDenied bool
 	// deniedBy is the index of the Deny statement in the canary's resource policy, or -1.

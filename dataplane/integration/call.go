@@ -75,9 +75,9 @@ type Call struct {
 
 	// Answered is set to the headers of the backend's response when it arrives.
 	Answered http.Header
-	// BackendFailed is set if the backend responds with a 5xx status, or the function fails. An integration response can
-	// hide that from the client.
-	BackendFailed bool
+	// BackendStatus is set to the backend's status, or to 500 if a function fails. An integration response can hide that
+	// status from the client.
+	BackendStatus int
 
 	upload *upload
 	// unsent is set in a dry run.

@@ -65,7 +65,9 @@ func (p *Pool) serveFunction(w http.ResponseWriter, c *Call) (Fault, error) {
 	invocation := lambda.Call{ARN: call.ARN, Payload: call.Payload, Header: call.Header}
 	answer, fault, err := p.Invoke(c.Request.Context(), c.Integration.Timeout, c.Function, invocation)
 	c.Answered = answer.Header
-	c.BackendFailed = answer.Failed
+	if answer.Failed {
+		c.BackendStatus = http.StatusInternalServerError
+	}
 	if fault != None {
 		return fault, err
 	}

@@ -68,7 +68,7 @@ func (p *Pool) exchange(w http.ResponseWriter, c *Call) (Fault, error) {
 		res.Body = untilClosed{res.Body}
 	}
 	c.Answered = res.Header
-	c.BackendFailed = res.StatusCode >= http.StatusInternalServerError
+	c.BackendStatus = res.StatusCode
 	if res.StatusCode < 200 {
 		return Network, fmt.Errorf("backend answered %d", res.StatusCode)
 	}

@@ -56,7 +56,7 @@ func (p *Pool) serveService(w http.ResponseWriter, c *Call) (Fault, error) {
 	}
 	defer res.Body.Close()
 	c.Answered = res.Header
-	c.BackendFailed = res.StatusCode >= http.StatusInternalServerError
+	c.BackendStatus = res.StatusCode
 	return answer(ctx, w, c, res)
 }
 

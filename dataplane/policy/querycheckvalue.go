@@ -244,6 +244,8 @@ func explainImpossibleMethodARN(parts [arnParts]string) string {
 		return "it ends at the method; append / for the root"
 	case strings.HasPrefix(path, "/"):
 		return "only one slash follows the method, because edges merge the slashes at the start of a path"
+	case slices.Contains(strings.Split(path, "/"), "*"):
+		return "only policies have wildcards; write the path of one request"
 	case strings.ContainsAny(path, "?#"):
 		return "the ARN of a request contains neither the query string nor the fragment"
 	case hasSpaceOrNonASCII(path):

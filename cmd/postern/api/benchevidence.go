@@ -43,6 +43,7 @@ func (c *benchCmd) judge(r *benchReport, interrupted bool) evidence.Result {
 			100*(1-math.Pow(missProbability, 1/float64(r.Requests))), r.Requests)
 	}
 	result.Exclude("Other requests than %s were not sent, and response bodies were not checked.", r.Request)
+	result.Exclude("A backend's error counts as a success if an integration response gives it a status below 400.")
 	return result
 }
 

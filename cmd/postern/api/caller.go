@@ -34,7 +34,7 @@ type callerFlags struct {
 	Path     string   `help:"Path below the stage, with an optional query. By default it is the API's shortest path without parameters that has the method." placeholder:"/PATH"`
 	Method   string   `short:"X" default:"GET" help:"HTTP method of the request."`
 	Header   []string `short:"H" sep:"none" help:"Header of the request. Repeatable." placeholder:"'NAME: VALUE'"`
-	Body     string   `help:"Body of the request, or @FILE to read the body from a file." placeholder:"TEXT"`
+	Body     string   `empty:"allowed" help:"Body of the request, or @FILE to read the body from a file." placeholder:"TEXT"`
 	Sign     bool     `help:"Sign the request with the AWS CLI's access key. This is the default for a method with AWS_IAM authorization."`
 }
 
@@ -125,7 +125,7 @@ func (f *callerFlags) request() (traffic.Request, error) {
 			return request, cli.Usagef("--header %q: must be NAME: VALUE", header)
 		}
 		if strings.EqualFold(name, "Host") {
-			return request, cli.Usagef("--header Host: requests always go to the API's default host name")
+			return request, cli.Usagef("--header Host: the target determines the host name; `postern api bench` accepts a URL")
 		}
 		request.Header.Add(name, value)
 	}

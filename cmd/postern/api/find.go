@@ -71,7 +71,7 @@ func findByName(ctx context.Context, client *apigateway.Client, name string) (st
 	case 1:
 		return ids[0], nil
 	}
-	return "", fmt.Errorf("there are several APIs with the name %s: choose one with --id, such as %s",
+	return "", fmt.Errorf("there are several APIs with the name %s: choose one by its id, such as %s",
 		cli.Word(name), strings.Join(ids, " or "))
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/apigateway"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/chaos/staleness"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -74,6 +75,7 @@ func (i *inspector) inspect(ctx context.Context) (staleness.Configuration, error
 		// A canary's deployment cannot be exported, so its access rules are unknown.
 		c.AccessChanged = c.CanaryPercent > 0 || accessDiffers(i.before, after)
 		c.AuthorizerCached = mayCacheAuthorizations(i.before) || mayCacheAuthorizations(after)
+		c.AuthorizersChanged = c.CanaryPercent > 0 || authorizersDiffer(i.before, after)
 	}
 	if i.endpoint != "" {
 		i.inspectNetwork(ctx, &c)
@@ -112,6 +114,12 @@ func accessDiffers(before, after *statev1.Deployment) bool {
 		}
 	}
 	return false
+}
+
+// authorizersDiffer reports whether two deployments may differ in their authorizers. A nil deployment is unknown.
+func authorizersDiffer(before, after *statev1.Deployment) bool {
+	return before == nil || after == nil ||
+		!proto.Equal(&statev1.Deployment{Authorizers: before.GetAuthorizers()}, &statev1.Deployment{Authorizers: after.GetAuthorizers()})
 }
 
 // mayCacheAuthorizations reports whether a deployment may have an authorizer with a cache. A nil deployment is unknown.

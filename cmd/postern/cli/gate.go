@@ -1,7 +1,11 @@
 package cli
 
 import (
+	"fmt"
 	"io"
+	"reflect"
+
+	"github.com/alecthomas/kong"
 
 	"github.com/posternhq/postern/internal/evidence"
 )
@@ -14,6 +18,33 @@ func (Gate) isGate() {}
 
 // gate is a command that embeds a Gate.
 type gate interface{ isGate() }
+
+// optionalGate is a command that acts as a gate only with some flags.
+type optionalGate interface{ ActsAsGate() bool }
+
+// checkEmptyValues rejects an empty value on the command line of a gate. Such a value usually comes from a variable that
+// is not set, and the gate would test its default instead of what the user meant. A flag with the tag empty:"allowed" is
+// exempt.
+func checkEmptyValues(parsed *kong.Context) error {
+	command := parsed.Selected().Target.Addr().Interface()
+	_, isGate := command.(gate)
+	if optional, ok := command.(optionalGate); !isGate && (!ok || !optional.ActsAsGate()) {
+		return nil
+	}
+	for _, step := range parsed.Path {
+		value := step.Positional
+		if step.Flag != nil {
+			value = step.Flag.Value
+		}
+		if value == nil || step.Resolved || value.Tag.Has("empty") || value.Target.Kind() != reflect.String {
+			continue
+		}
+		if value.Target.String() == "" {
+			return fmt.Errorf("%s is empty; if it comes from a variable, check that the variable is set", value.ShortSummary())
+		}
+	}
+	return nil
+}
 
 // ExitCodeOf returns the exit code for the result of a gate.
 func ExitCodeOf(result evidence.Result) ExitCode { return ExitCode(result.Status().ExitCode()) }

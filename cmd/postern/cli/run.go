@@ -76,7 +76,7 @@ func Run(ctx context.Context, commands any, args []string, stdout, stderr io.Wri
 	if err != nil {
 		err = explainPasted(explainForeignCommand(explainForeignFlag(err, parsed), parsed), args)
 	} else {
-		err = checkPasted(args, parsed.Selected())
+		err = cmp.Or(checkPasted(args, parsed.Selected()), checkEmptyValues(parsed))
 	}
 	if err != nil {
 		if parsed != nil && parsed.Selected() != nil {

@@ -210,3 +210,6 @@ func statementName(doc *policy.Document, i int) string {
 	}
 	return fmt.Sprintf("statement %d", i)
 }
+
+// ActsAsGate reports whether the exit code is the command's result.
+func (c *evalCmd) ActsAsGate() bool { return c.ExitCode }

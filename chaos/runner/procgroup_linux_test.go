@@ -1,0 +1,40 @@
+package runner
+
+import (
+	"bufio"
+	"io"
+	"os/exec"
+	"syscall"
+	"testing"
+)
+
+func TestKillReachesOtherProcessGroups(t *testing.T) {
+	p := &program{marker: "POSTERN_EXPERIMENT_PROGRAM=" + t.TempDir()}
+	start := func() (*exec.Cmd, io.Reader) {
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", "echo started; read line")
+		cmd.Env = append(cmd.Environ(), p.marker)
+		useOwnProcessGroup(cmd)
+		output, _ := cmd.StdoutPipe()
+		if _, err := cmd.StdinPipe(); err != nil {
+			t.Fatal(err)
+		}
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		return cmd, output
+	}
+	p.cmd, _ = start()
+	escaped, output := start()
+	if _, err := bufio.NewReader(output).ReadString('\n'); err != nil {
+		t.Fatal(err)
+	}
+	if err := p.signal("kill"); err != nil {
+		t.Fatal(err)
+	}
+	for _, cmd := range []*exec.Cmd{p.cmd, escaped} {
+		err := cmd.Wait()
+		if cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
+			t.Errorf("process %d ended with %v, want SIGKILL", cmd.Process.Pid, err)
+		}
+	}
+}
