@@ -27,6 +27,18 @@ var networkChanges = []*change{
 		stopsAt: hopkind.Outage,
 	},
 	{
+		name:    "peering is down",
+		apply:   injectOutage("peering %s down", "Peering"),
+		affects: plainRequest().from("peer").to("endpoint alias"),
+		stopsAt: hopkind.Outage,
+	},
+	{
+		name:    "attachment is down",
+		apply:   injectOutage("attachment %s down", "SpokeAttachment"),
+		affects: plainRequest().from("spoke").to("endpoint alias"),
+		stopsAt: hopkind.Outage,
+	},
+	{
 		name:    "server is down",
 		apply:   injectOutage("target %s down", "Server"),
 		affects: plainRequest().to("server"),
