@@ -86,7 +86,7 @@ func TestEveryStoredFieldIsServedOrNamed(t *testing.T) {
 		Address                 allocation_id association_id domain network_interface_id network_interface_owner_id private_ip_address tags
 		Address                 public_ipv4_pool network_border_group instance_id public_ip
 		NatGateway              create_time delete_time failure_code failure_message nat_gateway_addresses nat_gateway_id subnet_id vpc_id tags
-		NatGateway              connectivity_type
+		NatGateway              connectivity_type availability_mode
 		NatGatewayAddress       allocation_id network_interface_id private_ip public_ip association_id is_primary failure_message status
 		VpcPeeringConnection    expiration_time tags vpc_peering_connection_id
 		VpcPeeringConnectionVpcInfo cidr_block cidr_blocks owner_id peering_options region
