@@ -219,6 +219,10 @@ func TestResources(t *testing.T) {
 		Id: "Z1", Name: "execute-api.us-west-2.amazonaws.com.", Ttl: 60, Addresses: []string{"10.7.1.10", "10.7.2.10"},
 		VpcEndpointId: vpceID, AvailableAt: 77,
 	}}
+	want.Services = []*dnsv1.Service{{
+		Id:         vpceID,
+		Interfaces: []*dnsv1.ServiceInterface{{Id: "eni-2", Address: "10.7.2.10"}, {Id: "eni-1", Address: "10.7.1.10"}},
+	}}
 	if diff := cmp.Diff(want, get(w, "vpc/"+vpcID, &dnsv1.Vpc{}), protocmp.Transform()); diff != "" {
 		t.Errorf("vpc with private DNS (-want +got):\n%s", diff)
 	}
