@@ -3,12 +3,15 @@ package traffic
 import (
 	"bytes"
 	"cmp"
+	"compress/gzip"
+	"compress/zlib"
 	"context"
 	"hash/fnv"
 	"io"
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/posternhq/postern/chaos/history"
 )
@@ -67,7 +70,7 @@ func (r Request) roundTrip(ctx context.Context, conn http.RoundTripper, line *hi
 		if err != nil {
 			return err
 		}
-		line.Matched = bytes.Contains(start, []byte(r.Expected))
+		line.Matched = bytes.Contains(decompress(start, response.Header), []byte(r.Expected))
 	}
 	if _, err := io.Copy(body, response.Body); err != nil {
 		return err
@@ -83,6 +86,26 @@ func (r Request) roundTrip(ctx context.Context, conn http.RoundTripper, line *hi
 	line.Value = classifyDecision(response)
 	line.Digest = strconv.FormatUint(body.Sum64(), 16)
 	return nil
+}
+
+// decompress undoes the Content-Encoding of a body, up to maxSearchedBytes. It returns the body itself if the encoding is
+// unknown, and the part that it could read if the body is damaged.
+func decompress(body []byte, header http.Header) []byte {
+	var plain io.Reader
+	var err error
+	switch strings.ToLower(header.Get("Content-Encoding")) {
+	case "gzip":
+		plain, err = gzip.NewReader(bytes.NewReader(body))
+	case "deflate":
+		plain, err = zlib.NewReader(bytes.NewReader(body))
+	default:
+		return body
+	}
+	if err != nil {
+		return nil
+	}
+	start, _ := io.ReadAll(io.LimitReader(plain, maxSearchedBytes))
+	return start
 }
 
 // NoEdge is the Target and the Value of a response that did not come from an edge, such as a load balancer's redirect.

@@ -67,6 +67,8 @@ func TestQueryChecker(t *testing.T) {
 		{"app:tier", context(`"aws:SecureTransport":"no"`), "not a boolean"},
 		{"app:tier", context(`"aws:CurrentTime":"2020-07-01 00:00:00"`), "not a date"},
 		{"app:tier", context(`"aws:EpochTime":1593561600000`), "number of seconds"},
+		{"app:tier", context(`"aws:EpochTime":20200701`), "number of seconds"},
+		{"app:tier", context(`"aws:CurrentTime":"20200701"`), "not a date"},
 		{"app:tier", context(`"aws:PrincipalAccount":12345678901`), "12 digits"},
 		{"app:tier", context(`"aws:UserAgent":"curl "`), "white space"},
 		{"app:tier", context(`"aws:PrincipalArn":"arn:aws:sts::123456789012:assumed-role/ci/run"`), "the role's ARN"},
@@ -88,7 +90,7 @@ func TestQueryChecker(t *testing.T) {
 
 		{"app:tier", user + context(`"aws:PrincipalAccount":"111122223333"`), "contradicts the principal"},
 		{"app:tier", context(`"aws:RequestedRegion":"eu-west-1"`), "contradicts the resource"},
-		{"app:tier", context(`"aws:CurrentTime":"2020-07-01T00:00:00Z","aws:EpochTime":1`), "contradicts aws:CurrentTime"},
+		{"app:tier", context(`"aws:CurrentTime":"2020-07-01T00:00:00Z","aws:EpochTime":1000000000`), "contradicts aws:CurrentTime"},
 		{"aws:VpcSourceIp", context(`"aws:SourceVpce":"vpce-1"`), "every request with aws:SourceVpce"},
 		{"aws:VpcSourceIp", context(`"aws:SourceIp":"10.9.0.1"`), "private address"},
 		{"aws:VpcSourceIp", pets, "the caller's address"},

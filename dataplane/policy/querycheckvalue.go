@@ -13,6 +13,8 @@ const (
 	accountDigits = 12
 	// maxEpochDigits is enough for seconds until the year 5138. A longer time is in milliseconds.
 	maxEpochDigits = 11
+	// minEpochDigits excludes the times before 1973. A shorter number is usually a date such as 20200701.
+	minEpochDigits = 9
 )
 
 func (k *queryCheck) checkValues(key Key, values Values) {
@@ -94,8 +96,10 @@ func isPossibleKeyValue(key Key, v string) (ok bool, want string) {
 		return parseBool(v) >= 0, "a boolean; write true or false"
 	case KeyCurrentTime, KeyTokenIssueTime:
 		_, ok = parseInstant(v)
-		return ok && (!isDigits(v) || len(v) <= maxEpochDigits), "a date such as 2020-07-01T00:00:00Z"
-	case KeyEpochTime, KeyMultiFactorAuthAge:
+		return ok && (!isDigits(v) || isEpochTime(v)), "a date such as 2020-07-01T00:00:00Z"
+	case KeyEpochTime:
+		return isEpochTime(v), "a whole number of seconds since 1970, such as 1593561600"
+	case KeyMultiFactorAuthAge:
 		return isDigits(v) && len(v) <= maxEpochDigits, "a whole number of seconds"
 	case KeySourceVpcARN:
 		return isVPCARN(v), "the ARN of a VPC, such as arn:aws:ec2:us-west-2:123456789012:vpc/vpc-0123456789abcdef0"
@@ -275,4 +279,9 @@ func (k *queryCheck) checkPrincipal() {
 			k.checkKeyMatchesDerived(KeyPrincipalARN, cmp.Or(p.RoleARN, p.ARN), "principal")
 		}
 	}
+}
+
+// isEpochTime reports whether v is a plausible time of a request, in seconds since 1970.
+func isEpochTime(v string) bool {
+	return isDigits(v) && len(v) >= minEpochDigits && len(v) <= maxEpochDigits
 }

@@ -29,10 +29,10 @@ type callerFlags struct {
 	cli.Client
 	cli.Regional
 	Stage    string   `arg:"" name:"api/stage" help:"Id or name of the API, and its stage. postern api bench also accepts a URL."`
-	From     string   `help:"Id or Name tag of the VPC from which a private API is called. It may be omitted if only one VPC has an endpoint for APIs." placeholder:"VPC"`
-	Endpoint string   `help:"VPC endpoint through which a private API is called. By default it is an endpoint in the VPC of --from." placeholder:"ID"`
-	Path     string   `help:"Path below the stage, with an optional query. By default it is the API's shortest path without parameters that has the method." placeholder:"/PATH"`
-	Method   string   `short:"X" default:"GET" help:"HTTP method of the request."`
+	From     string   `once:"" help:"Id or Name tag of the VPC from which a private API is called. It may be omitted if only one VPC has an endpoint for APIs." placeholder:"VPC"`
+	Endpoint string   `once:"" help:"VPC endpoint through which a private API is called. By default it is an endpoint in the VPC of --from." placeholder:"ID"`
+	Path     string   `once:"" help:"Path below the stage, with an optional query. By default it is the API's shortest path without parameters that has the method." placeholder:"/PATH"`
+	Method   string   `once:"" short:"X" default:"GET" help:"HTTP method of the request."`
 	Header   []string `short:"H" sep:"none" help:"Header of the request. Repeatable." placeholder:"'NAME: VALUE'"`
 	Body     string   `empty:"allowed" help:"Body of the request, or @FILE to read the body from a file." placeholder:"TEXT"`
 	Sign     bool     `help:"Sign the request with the AWS CLI's access key. This is the default for a method with AWS_IAM authorization."`

@@ -32,8 +32,8 @@ type Staleness struct {
 	cli.Gate
 	callerFlags
 	Command    []string       `arg:"" passthrough:"" help:"The program that makes the change, and its arguments, after --."`
-	Expect     *string        `help:"The intended new answer: an HTTP status such as 403, or the word blocked if new connections must fail." placeholder:"STATUS"`
-	ExpectBody *string        `help:"A string that the body of the new answer contains, and that of the old answer lacks." placeholder:"TEXT"`
+	Expect     *string        `once:"" help:"The intended new answer: an HTTP status such as 403, or the word blocked if new connections must fail." placeholder:"STATUS"`
+	ExpectBody *string        `once:"" help:"A string that the body of the new answer contains, and that of the old answer lacks." placeholder:"TEXT"`
 	Max        *time.Duration `help:"Exit with code 1 if an old answer outlives the commit by more than this. For DNS names, the time is on the DNS clock." placeholder:"DURATION"`
 	Name       []string       `help:"Another DNS name to resolve, such as a custom domain name. Repeatable." placeholder:"NAME"`
 	Interval   time.Duration  `default:"50ms" help:"Time between two requests to one edge, and between two queries for one name at one DNS server." placeholder:"DURATION"`

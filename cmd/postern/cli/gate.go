@@ -46,6 +46,23 @@ func checkEmptyValues(parsed *kong.Context) error {
 	return nil
 }
 
+// checkRepeatedFlags rejects a second value for a flag with the tag once, which names what a command examines. Kong would
+// use only the last value, so the command could succeed without having looked at the first one.
+func checkRepeatedFlags(parsed *kong.Context) error {
+	seen := map[*kong.Flag]bool{}
+	for _, step := range parsed.Path {
+		flag := step.Flag
+		if flag == nil || step.Resolved || !flag.Tag.Has("once") {
+			continue
+		}
+		if seen[flag] {
+			return fmt.Errorf("--%s is given more than once, but takes only one value", flag.Name)
+		}
+		seen[flag] = true
+	}
+	return nil
+}
+
 // ExitCodeOf returns the exit code for the result of a gate.
 func ExitCodeOf(result evidence.Result) ExitCode { return ExitCode(result.Status().ExitCode()) }
 

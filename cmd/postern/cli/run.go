@@ -76,7 +76,7 @@ func Run(ctx context.Context, commands any, args []string, stdout, stderr io.Wri
 	if err != nil {
 		err = explainPasted(explainForeignCommand(explainForeignFlag(err, parsed), parsed), args)
 	} else {
-		err = cmp.Or(checkPasted(args, parsed.Selected()), checkEmptyValues(parsed))
+		err = cmp.Or(checkPasted(args, parsed.Selected()), checkEmptyValues(parsed), checkRepeatedFlags(parsed))
 	}
 	if err != nil {
 		if parsed != nil && parsed.Selected() != nil {

@@ -16,18 +16,18 @@ type benchCmd struct {
 	cli.Gate
 	File           string         `arg:"" optional:"" help:"File with the policy; - is standard input."`
 	Policy         []string       `sep:"none" help:"The same as the argument. Give it twice to compare an old policy with a new one." placeholder:"FILE"`
-	EndpointPolicy string         `help:"Also evaluate this VPC endpoint policy for each request." placeholder:"FILE"`
+	EndpointPolicy string         `once:"" help:"Also evaluate this VPC endpoint policy for each request." placeholder:"FILE"`
 	IdentityPolicy []string       `sep:"none" help:"Also evaluate this identity policy for each request that has a principal. Repeatable." placeholder:"FILE"`
-	Requests       string         `aliases:"request" help:"File with requests, one JSON object per line, as for policy eval; - is standard input. By default, the command makes requests that reach each statement." placeholder:"FILE"`
+	Requests       string         `once:"" aliases:"request" help:"File with requests, one JSON object per line, as for policy eval; - is standard input. By default, the command makes requests that reach each statement." placeholder:"FILE"`
 	Bind           []string       `sep:"none" help:"Specialize the policy for a value that all requests share: action, resource (the beginning of the ARN) or a condition key. A condition key without a value means that it is absent, and anonymous means anonymous callers. A request that contradicts the value is an error. Repeatable." placeholder:"KEY[=VALUE]"`
 	Duration       time.Duration  `name:"for" aliases:"duration" default:"2s" help:"Duration of the measurement for each policy and number of CPU cores. It is divided among the runs. Also spelled --duration."`
 	Count          *int           `help:"Number of runs. The default is 10." placeholder:"N"`
 	Processors     []int          `help:"Numbers of CPU cores to measure with. The default is 1 when the command compares, saves or checks a limit, and otherwise every number from 1 to all cores." placeholder:"N"`
-	Save           string         `help:"Write all runs to this file in Go's benchmark format, for --baseline and for benchstat; - is standard output." placeholder:"FILE"`
-	Baseline       string         `help:"Compare with the runs that --save wrote to this file." placeholder:"FILE"`
+	Save           string         `once:"" help:"Write all runs to this file in Go's benchmark format, for --baseline and for benchstat; - is standard output." placeholder:"FILE"`
+	Baseline       string         `once:"" help:"Compare with the runs that --save wrote to this file." placeholder:"FILE"`
 	MaxSlowdown    *percent       `help:"Exit with 1 if a decision takes on average this many percent more CPU time than with the old policy or in the baseline." placeholder:"PERCENT"`
 	MaxTime        *time.Duration `help:"Exit with 1 if a decision takes on average more CPU time than this, such as 500ns." placeholder:"DURATION"`
-	SVG            string         `name:"svg" help:"Also write a chart to this file." placeholder:"FILE"`
+	SVG            string         `once:"" name:"svg" help:"Also write a chart to this file." placeholder:"FILE"`
 	kindFlag
 }
 

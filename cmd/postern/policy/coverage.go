@@ -24,6 +24,9 @@ func (c *benchCmd) coverage(g *cli.Globals, subjects []*subject) evidence.Result
 	if c.MaxSlowdown == nil && c.MaxTime == nil {
 		result.Exclude("No limit was checked. Set a limit with --max-time or --max-slowdown.")
 	}
+	if len(c.Bind) > 0 {
+		result.Exclude("An edge can be slower, because it binds only the action, the stage, the region, the endpoint and its VPC.")
+	}
 	result.Exclude("The times exclude building requests, verifying signatures and compiling policies.")
 	return result
 }

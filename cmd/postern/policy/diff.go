@@ -14,8 +14,8 @@ type diffCmd struct {
 	Old       string `arg:"" help:"File with the current policy; - is standard input. An empty file means no policy."`
 	New       string `arg:"" optional:"" help:"File with the changed policy."`
 	Live      string `help:"Compare the given policy with this stage's deployed policy, on the latest requests that the edges have recorded. Pass only the changed policy." placeholder:"API/STAGE"`
-	Context   string `help:"Compare only requests with the values in this file: a request as for policy eval, in which every member is optional and an empty list means an absent key." placeholder:"FILE"`
-	Under     string `help:"Compare only requests for resources whose ARN begins with this text." placeholder:"ARN"`
+	Context   string `once:"" help:"Compare only requests with the values in this file: a request as for policy eval, in which every member is optional and an empty list means an absent key." placeholder:"FILE"`
+	Under     string `once:"" help:"Compare only requests for resources whose ARN begins with this text." placeholder:"ARN"`
 	Anonymous bool   `help:"Compare only requests by anonymous callers."`
 	ExitCode  bool   `name:"exit-code" help:"Exit with 1 unless the policies are equal."`
 	kindFlag

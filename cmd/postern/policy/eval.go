@@ -13,10 +13,10 @@ import (
 
 // requestFlags describe one request, or name a file of requests.
 type requestFlags struct {
-	Request   string   `aliases:"requests" help:"File with one request, or one per line, in JSON; - is standard input." placeholder:"FILE"`
-	Principal string   `help:"ARN of the caller: a user, role, role session, federated user or account root. Service:NAME or Federated:NAME is a service or an identity provider. The caller is anonymous by default." placeholder:"ARN"`
+	Request   string   `once:"" aliases:"requests" help:"File with one request, or one per line, in JSON; - is standard input." placeholder:"FILE"`
+	Principal string   `once:"" help:"ARN of the caller: a user, role, role session, federated user or account root. Service:NAME or Federated:NAME is a service or an identity provider. The caller is anonymous by default." placeholder:"ARN"`
 	Action    string   `help:"Requested action; execute-api:Invoke by default." placeholder:"SERVICE:NAME"`
-	Resource  string   `help:"ARN of the called method: arn:aws:execute-api:REGION:ACCOUNT:API/STAGE/METHOD/PATH." placeholder:"ARN"`
+	Resource  string   `once:"" help:"ARN of the called method: arn:aws:execute-api:REGION:ACCOUNT:API/STAGE/METHOD/PATH." placeholder:"ARN"`
 	Context   []string `short:"c" sep:"none" help:"Condition key with its value, such as aws:SourceVpce=vpce-1. Repeatable; a repeated key holds a list." placeholder:"KEY=VALUE"`
 }
 

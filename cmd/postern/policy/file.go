@@ -48,7 +48,7 @@ func ofEndpoint(c policy.ConditionView) bool {
 // policyFlag accepts the name of a policy file, either as a positional argument or as --policy.
 type policyFlag struct {
 	File   string `arg:"" optional:"" help:"File with the policy; - is standard input."`
-	Policy string `help:"The same as the argument." placeholder:"FILE"`
+	Policy string `once:"" help:"The same as the argument." placeholder:"FILE"`
 }
 
 // take copies the positional argument into the flag.

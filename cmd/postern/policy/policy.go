@@ -11,8 +11,6 @@ import (
 	"io"
 	"os"
 
-	"github.com/alecthomas/kong"
-
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/internal/file/textfile"
@@ -26,23 +24,6 @@ type Commands struct {
 	Diff     diffCmd     `cmd:"" help:"Show what a changed policy newly allows and denies."`
 	Bench    benchCmd    `cmd:"" help:"Measure how fast a policy is evaluated."`
 	Template templateCmd `cmd:"" help:"Print a template of a resource policy for a private API."`
-}
-
-// AfterApply is called by kong. It refuses a second value for a flag that names one file or one ARN. Kong would use
-// only the last value, so the command could succeed without having looked at the first one.
-func (Commands) AfterApply(k *kong.Context) error {
-	seen := map[*kong.Flag]bool{}
-	for _, step := range k.Path {
-		f := step.Flag
-		if f == nil || step.Resolved || f.IsSlice() || f.PlaceHolder != "FILE" && f.PlaceHolder != "ARN" {
-			continue
-		}
-		if seen[f] {
-			return cli.Usagef("--%s is given more than once, but takes only one %s", f.Name, f.PlaceHolder)
-		}
-		seen[f] = true
-	}
-	return nil
 }
 
 // maxInputFile is the maximum size of a file, or of standard input, that is

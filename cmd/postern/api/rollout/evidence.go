@@ -34,8 +34,13 @@ func (r *run) rolloutEvidence() evidence.Result {
 	if r.cached {
 		result.Exclude("The stage's cache was not tested, because the canary does not use it. A wrong cache key goes unnoticed.")
 	}
-	result.Exclude("Successes that fell by less than %.2g percentage points can go unnoticed. A higher --min-requests narrows that.",
-		100*r.largeRise())
+	result.Exclude("Successes that are less than %.2g percentage points below the old deployment's can go unnoticed. "+
+		"A higher --min-requests narrows that.", 100*r.largeRise())
+	if old := r.passedOld; old.unsuccessful() > 0 {
+		result.Exclude("The old deployment got errors for %s of its requests, and was not observed before the rollout. "+
+			"If the new deployment causes these errors, for example through a shared database, that goes unnoticed.",
+			rate{old.unsuccessful(), old.Requests})
+	}
 	result.Exclude("Response bodies, headers and latencies were not compared, and newly allowed requests count as successes.")
 	result.Exclude("Callers that sent no request during the rollout were not tested.")
 	return result
