@@ -55,8 +55,8 @@ func (n *Network) filter(from, to End, port int32, sourcePorts portRange) []Hop 
 // Outbound returns the hops at which a connection to a host outside all VPCs leaves its source: the subnet's network ACL
 // and the egress rules. They apply only under --strict, whereas an outage of the source or its NAT gateway always does.
 func (n *Network) Outbound(from, to End, port int32) []Hop {
-	if hop, stopped := n.outageOnWayOut(from, to); stopped {
-		return []Hop{hop}
+	if total := n.OutagesOnWayOut(from, to.Address).Total(); total != nil {
+		return []Hop{stoppedBy(total)}
 	}
 	hops := []Hop{n.Lenient(n.ACLs(from, to, port))}
 	if Stops(hops) {

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/posternhq/postern/internal/outage"
+	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 )
 
@@ -53,6 +55,10 @@ func (n *Network) outageHops(from, to End) []Hop {
 	}
 	var hops []Hop
 	for _, o := range outages {
+		if o.GetLink() == "" && !from.isBalancer() {
+			// A load balancer is degraded only as the target of another one.
+			continue
+		}
 		failsRequests := o.GetDelayNanos() == 0
 		hops = append(hops, Hop{Kind: KindOutage, Passes: true, Partial: failsRequests, Detail: describeOutage(o), Degradation: o})
 	}
@@ -62,19 +68,43 @@ func (n *Network) outageHops(from, to End) []Hop {
 // anyPublicAddress stands for a public host whose address is unknown. No prefix list of AWS contains it.
 var anyPublicAddress = netip.AddrFrom4([4]byte{192, 88, 99, 1})
 
-// outageOnWayOut returns the hop of an outage that keeps a host from the internet, if there is one.
-func (n *Network) outageOnWayOut(from, to End) (hop Hop, stopped bool) {
+// OutagesOnWayOut returns the total outages that keep a host from a public address: those of the host, of the transit
+// gateway attachments on its way, and of its NAT device. An invalid address stands for a public API.
+func (n *Network) OutagesOnWayOut(from End, to netip.Addr) outage.List {
 	if len(n.Outages) == 0 {
-		return Hop{}, false
+		return nil
 	}
-	outages := n.OutagesAt(from)
-	r, _ := from.RouteTo(cmp.Or(to.Address, anyPublicAddress))
-	if subnet := from.VPC.GetNatGateways()[r.GetNatGatewayId()]; subnet != "" {
-		outages = append(outages, n.OutagesAt(End{VPC: from.VPC, Subnet: subnet})...)
+	to = cmp.Or(to, anyPublicAddress)
+	all := n.OutagesAt(from)
+	r, _ := from.RouteTo(to)
+	if id := r.GetTransitGatewayId(); id != "" {
+		g := n.Gateway(id)
+		exit := End{VPC: n.VPC(n.nextVPC(from, to))}
+		entrance := g.GetAttachments()[from.VPC.GetId()]
+		attachment := g.GetAttachments()[exit.VPC.GetId()]
+		all = append(all, n.Outages.OnLinks(entrance.GetId(), attachment.GetId())...)
+		// The gateway keeps a connection in its availability zone if it can.
+		exit.Subnet = cmp.Or(AttachmentSubnet(g, exit.VPC, from.zone()), cmp.Or(attachment.GetSubnets()...))
+		from = exit
+		r, _ = from.RouteTo(to)
 	}
-	outages = append(outages, n.Outages.OnLinks(n.Gateway(r.GetTransitGatewayId()).GetAttachments()[from.VPC.GetId()].GetId())...)
-	total := outages.Total()
-	return stoppedBy(total), total != nil
+	return append(all, n.OutagesAt(translatorOf(from.VPC, r))...).Where(outage.IsTotal)
+}
+
+// translatorOf returns the NAT gateway or the NAT instance to which a route leads. Its VPC is nil if there is none.
+func translatorOf(vpc *edgev1.VpcNetwork, r *ec2v1.Route) End {
+	if subnet := vpc.GetNatGateways()[r.GetNatGatewayId()]; subnet != "" {
+		return End{VPC: vpc, Subnet: subnet}
+	}
+	if r.GetNetworkInterfaceId() == "" {
+		return End{}
+	}
+	for text, eni := range vpc.GetInterfaces() {
+		if address, err := netip.ParseAddr(text); err == nil && eni.GetId() == r.GetNetworkInterfaceId() {
+			return Host(vpc, address)
+		}
+	}
+	return End{}
 }
 
 func stoppedBy(o *outagev1.Outage) Hop { return Hop{Kind: KindOutage, Detail: describeOutage(o)} }
