@@ -202,7 +202,7 @@ func (s *Server) drawForFlow(f *flow) outage.Effect {
 // isDown reports whether a total outage lies on the way of a flow.
 func (c *configuration) isDown(f *flow) bool {
 	e := c.entrances[f.socket]
-	return e != nil && (c.table.OutagesToEntrance(f.source, e.Entrance).Total() != nil || c.currentPath(e, f).GetDown())
+	return e != nil && (c.table.IsCutOff(f.peer.Addr(), f.source, e.Entrance) || c.currentPath(e, f).GetDown())
 }
 
 // currentPath returns the path that leads to a flow's target now, or nil if there is none.

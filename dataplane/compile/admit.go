@@ -161,22 +161,25 @@ func (t *Table) Offline(peer netip.AddrPort) bool {
 
 // leaves reports whether a connection to a public address can leave the peer's VPC, if the peer is in one.
 func (t *Table) leaves(peer netip.AddrPort, to netip.Addr, port int32) bool {
+	from, found := t.hostOf(peer.Addr())
+	return !found || passes(from, t.network.Outbound(from, topology.End{Address: to}, port), peer.Port())
+}
+
+// hostOf returns the host in a VPC that connects to public addresses from an address, or false if there is none.
+func (t *Table) hostOf(peer netip.Addr) (topology.End, bool) {
 	if t.network == nil {
-		return true
+		return topology.End{}, false
 	}
-	from, found := topology.Interface(t.network.unbind(peer.Addr()))
-	if !peer.Addr().IsLoopback() {
+	from, found := topology.Interface(t.network.unbind(peer))
+	if !peer.IsLoopback() {
 		for v := range t.VPCs() {
 			if !found && v.LoopbackOctet == 0 {
-				from, found = topology.Interface(v.facts, peer.Addr())
+				from, found = topology.Interface(v.facts, peer)
 			}
 		}
 	}
 	// With real addresses, the address of an endpoint also belongs to the other programs on an edge's machine.
-	if !found || from.Kind == topology.Passive {
-		return true
-	}
-	return passes(from, t.network.Outbound(from, topology.End{Address: to}, port), peer.Port())
+	return from, found && from.Kind != topology.Passive
 }
 
 // Admit decides a connection from a peer on this host to a load balancer. It also returns the client's address as the

@@ -46,3 +46,22 @@ func (t *Table) OutagesOnPath(source netip.Addr, vpc string, to netip.Addr) outa
 func (t *Table) OutagesToEntrance(source netip.Addr, e *Entrance) outage.List {
 	return t.OutagesOnPath(source, e.vpc, e.address)
 }
+
+// OutagesOnWayOut returns the total outages that keep a peer on this host from a public address, if the peer is in a VPC.
+// An invalid address stands for the public listener.
+func (t *Table) OutagesOnWayOut(peer, to netip.Addr) outage.List {
+	if len(t.Outages()) == 0 {
+		return nil
+	}
+	from, found := t.hostOf(peer.Unmap())
+	if !found {
+		return nil
+	}
+	return t.network.OutagesOnWayOut(from, to)
+}
+
+// IsCutOff reports whether a total outage lies between a peer on this host and a load balancer. source is the peer's
+// address as the load balancer sees it.
+func (t *Table) IsCutOff(peer, source netip.Addr, e *Entrance) bool {
+	return t.OutagesToEntrance(source, e).Total() != nil || e.public.IsValid() && len(t.OutagesOnWayOut(peer, e.public)) > 0
+}

@@ -3,6 +3,7 @@ package edge
 import (
 	"fmt"
 	"net/http"
+	"net/netip"
 	"time"
 
 	"github.com/posternhq/postern/dataplane/compile"
@@ -14,11 +15,14 @@ import (
 // outageFinder returns the outages in a table that affect a request.
 type outageFinder func(q *request, t *compile.Table) outage.List
 
-// pathOutages returns the outages between the client and the endpoint. A total outage also keeps new connections from
-// being admitted, but open connections meet it only here.
+// pathOutages returns the outages between the client and the endpoint or the public listener. A total outage also keeps
+// new connections from being admitted, but open connections meet it only here.
 func pathOutages(q *request, t *compile.Table) outage.List {
-	if len(t.Outages()) == 0 || q.arrival == nil || !q.arrival.Private() {
+	if len(t.Outages()) == 0 || q.arrival == nil {
 		return nil
+	}
+	if !q.arrival.Private() {
+		return t.OutagesOnWayOut(q.arrival.Source, netip.Addr{})
 	}
 	return t.OutagesOnPath(q.arrival.Source, q.arrival.VPC, q.arrival.Interface)
 }
