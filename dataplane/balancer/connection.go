@@ -151,7 +151,7 @@ func (s *Server) serveTCP(ctx context.Context, f flow, c client) error {
 	conn, err := s.dial(ctx, path)
 	if err != nil {
 		if path.GetDown() {
-			f.conn.cutSilently()
+			f.cutSilently()
 		}
 		return err
 	}

@@ -57,7 +57,7 @@ func (c *configuration) endIfForbidden(f *flow) {
 	switch {
 	case c.allows(f):
 	case c.isDown(f):
-		f.conn.cutSilently()
+		f.cutSilently()
 	default:
 		f.conn.Close()
 	}

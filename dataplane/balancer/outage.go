@@ -21,44 +21,47 @@ import (
 // without power cannot tell its clients that it is gone.
 type clientConn struct {
 	net.Conn
-	cut atomic.Bool
+	// cut is the flow that an outage has cut, or nil.
+	cut atomic.Pointer[flow]
 }
 
 var errCut = errors.New("an outage has cut the connection")
 
 // cutSilently makes reads and writes fail, without the client noticing.
-func (c *clientConn) cutSilently() {
-	c.cut.Store(true)
-	c.Conn.SetDeadline(time.Now())
+func (f *flow) cutSilently() {
+	f.conn.cut.Store(f)
+	f.conn.Conn.SetDeadline(time.Now())
 }
 
+func (c *clientConn) isCut() bool { return c.cut.Load() != nil }
+
 func (c *clientConn) Read(p []byte) (int, error) {
-	if c.cut.Load() {
+	if c.isCut() {
 		return 0, errCut
 	}
 	n, err := c.Conn.Read(p)
-	if c.cut.Load() {
+	if c.isCut() {
 		return 0, errCut
 	}
 	return n, err
 }
 
 func (c *clientConn) Write(p []byte) (int, error) {
-	if c.cut.Load() {
+	if c.isCut() {
 		return 0, errCut
 	}
 	return c.Conn.Write(p)
 }
 
 func (c *clientConn) CloseWrite() error {
-	if c.cut.Load() {
+	if c.isCut() {
 		return errCut
 	}
 	return closeWrite(c.Conn)
 }
 
 func (c *clientConn) Close() error {
-	if c.cut.Load() {
+	if c.isCut() {
 		return nil
 	}
 	return c.Conn.Close()
@@ -71,10 +74,10 @@ func closeWrite(conn net.Conn) error {
 	return errors.ErrUnsupported
 }
 
-// holdIfCut keeps a cut connection open until the client gives up or all outages are over.
+// holdIfCut keeps a cut connection open until the client gives up or its way is no longer down.
 func (s *Server) holdIfCut(c *clientConn) {
 	const pollInterval = 100 * time.Millisecond
-	for began := time.Now(); c.cut.Load() && len(s.current.Load().table.Outages()) > 0 && time.Since(began) < outage.Silence; {
+	for began := time.Now(); c.isCut() && s.current.Load().isDown(c.cut.Load()) && time.Since(began) < outage.Silence; {
 		c.Conn.SetDeadline(time.Now().Add(pollInterval))
 		_, err := io.Copy(io.Discard, c.Conn)
 		if timeout, ok := errors.AsType[net.Error](err); !ok || !timeout.Timeout() {
