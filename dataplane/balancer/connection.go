@@ -38,6 +38,8 @@ type client struct {
 	source netip.AddrPort
 	// socket is the address at which the connection arrived, which is the key of its entrance.
 	socket string
+	// via is the flow through a network load balancer that has handed the connection over, or nil.
+	via *flow
 }
 
 func (s *Server) accept(ctx context.Context, socket net.Listener, address string) {
@@ -145,6 +147,7 @@ func (s *Server) serveTCP(ctx context.Context, f flow, c client) error {
 	if next := current.entrances[socket]; next != nil && preserved && !proxyProtocol {
 		// The target is an application load balancer. A new connection would hide the client's address from it.
 		c.socket = socket
+		c.via = &f
 		s.serveListener(ctx, next, f, c)
 		return nil
 	}

@@ -47,7 +47,7 @@ func (s *Server) forward(w http.ResponseWriter, r *request, g *group) {
 	}
 	node := r.node.GetId()
 	path := t.GetTraffic()[node]
-	if !s.sufferDegradations(w, r, s.current.Load().degradations(r.entrance, r.client.source.Addr(), path)) {
+	if !s.sufferDegradations(w, r, path.GetDegradations()) {
 		return
 	}
 	proxy := &httputil.ReverseProxy{

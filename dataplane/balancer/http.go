@@ -38,7 +38,9 @@ func (s *Server) serveHTTP(ctx context.Context, e *entrance, c client) {
 			if now == nil || now.balancer.GetArn() != e.balancer.GetArn() {
 				panic(http.ErrAbortHandler)
 			}
-			s.serveRequest(w, &request{Request: r, entrance: now, client: c})
+			if arrived := (&request{Request: r, entrance: now, client: c}); s.sufferOnArrival(w, arrived) {
+				s.serveRequest(w, arrived)
+			}
 		}),
 		BaseContext:       func(net.Listener) context.Context { return ctx },
 		ReadHeaderTimeout: e.balancer.idleTimeout(),

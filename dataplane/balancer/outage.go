@@ -101,7 +101,37 @@ func (c *configuration) degradations(e *entrance, client netip.Addr, path *edgev
 	return all
 }
 
-// sufferDegradations applies outages to an HTTP request. It reports whether the request still goes to the target.
+// sufferOnArrival applies the outages that a request meets before it reaches an application load balancer. It reports
+// whether the load balancer gets the request.
+func (s *Server) sufferOnArrival(w http.ResponseWriter, r *request) bool {
+	c := s.current.Load()
+	if len(c.table.Outages()) == 0 {
+		return true
+	}
+	var effect outage.Effect
+	if r.client.via != nil {
+		effect = s.drawForFlow(r.client.via)
+	} else {
+		effect = c.degradations(r.entrance, r.client.source.Addr(), nil).Draw(s.cfg.OutageHit)
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), effect.Delay+outage.Silence)
+	defer cancel()
+	if !effect.Wait(ctx) {
+		panic(http.ErrAbortHandler)
+	}
+	if effect.Status != 0 {
+		injectResponse(w, effect.Status)
+	}
+	return effect.Status == 0
+}
+
+func injectResponse(w http.ResponseWriter, status int) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	w.Write([]byte(outage.Body))
+}
+
+// sufferDegradations applies the outages on the way to a target. It reports whether the request still goes there.
 func (s *Server) sufferDegradations(w http.ResponseWriter, r *request, outages outage.List) bool {
 	if len(outages) == 0 {
 		return true
@@ -113,9 +143,7 @@ func (s *Server) sufferDegradations(w http.ResponseWriter, r *request, outages o
 	case !effect.Wait(ctx):
 		r.respondWithPage(w, http.StatusGatewayTimeout)
 	case effect.Status != 0:
-		w.Header().Set("Content-Type", "application/json")
-		w.WriteHeader(effect.Status)
-		w.Write([]byte(outage.Body))
+		injectResponse(w, effect.Status)
 	default:
 		return true
 	}
