@@ -65,6 +65,11 @@ func (s *Server) forward(w http.ResponseWriter, r *request, g *group) {
 			r.addForwardedHeaders(p.Out.Header)
 		},
 		ModifyResponse: func(response *http.Response) error {
+			x := exchange{server: s, request: r, target: t}
+			if err := x.stallIfDown(); err != nil {
+				return err
+			}
+			response.Body = x.watch(response.Body)
 			r.addResponseHeaders(response.Header)
 			return nil
 		},

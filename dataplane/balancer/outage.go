@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -67,7 +68,7 @@ func (c *clientConn) Close() error {
 	return c.Conn.Close()
 }
 
-func closeWrite(conn net.Conn) error {
+func closeWrite(conn io.Writer) error {
 	if half, ok := conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
 	}
@@ -149,6 +150,80 @@ func (s *Server) sufferDegradations(w http.ResponseWriter, r *request, outages o
 	}
 	return false
 }
+
+// exchange is a request that an application load balancer has sent to a target. An outage can begin while the target
+// responds, which takes long for a stream or a WebSocket.
+type exchange struct {
+	server  *Server
+	request *request
+	target  *member
+}
+
+// stallIfDown returns nil at once unless the target is down. It then waits until the outage is over or the load
+// balancer gives up, and returns a timeout.
+func (x exchange) stallIfDown() error {
+	c := x.server.current.Load()
+	if !x.isDownIn(c) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(x.request.Context(), x.request.balancer.idleTimeout())
+	defer cancel()
+	for ; x.isDownIn(c) && ctx.Err() == nil; c = x.server.current.Load() {
+		select {
+		case <-c.replaced:
+		case <-ctx.Done():
+		}
+	}
+	return os.ErrDeadlineExceeded
+}
+
+func (x exchange) isDownIn(c *configuration) bool {
+	if len(c.table.Outages()) == 0 {
+		return false
+	}
+	key := x.target.key()
+	g := c.groups[key.group]
+	return g != nil && slices.ContainsFunc(g.members, func(m *member) bool {
+		return m.key() == key && m.GetTraffic()[x.request.node.GetId()].GetDown()
+	})
+}
+
+// watch makes the body of a response stall when the target goes down.
+func (x exchange) watch(body io.ReadCloser) io.ReadCloser {
+	watched := watchedBody{ReadCloser: body, exchange: x}
+	if upgraded, ok := body.(io.Writer); ok {
+		return watchedStream{watchedBody: watched, out: upgraded}
+	}
+	return watched
+}
+
+type watchedBody struct {
+	io.ReadCloser
+	exchange
+}
+
+func (b watchedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if down := b.stallIfDown(); down != nil {
+		return 0, down
+	}
+	return n, err
+}
+
+// watchedStream is the body of a response that has switched protocols.
+type watchedStream struct {
+	watchedBody
+	out io.Writer
+}
+
+func (s watchedStream) Write(p []byte) (int, error) {
+	if err := s.stallIfDown(); err != nil {
+		return 0, err
+	}
+	return s.out.Write(p)
+}
+
+func (s watchedStream) CloseWrite() error { return closeWrite(s.out) }
 
 // degradedConn is a connection from a network load balancer to a target. The load balancer does not parse requests, so
 // a request is taken to begin when the client sends first, or after the target has sent something.
