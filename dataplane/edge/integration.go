@@ -70,7 +70,10 @@ func previewIntegration(e *Edge, q *request, r *http.Request) verdict {
 		}
 		return verdictForFault(fault)
 	}
-	return p.backendFailure
+	if p.backendFailure != allowed {
+		return p.backendFailure
+	}
+	return q.previewFunctionOutages()
 }
 
 // missingDryRunInput names an input of the integration's mappings that a dry run lacks. It returns "" if there is none.

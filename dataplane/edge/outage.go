@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/dataplane/compile"
+	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/sched"
 	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
@@ -105,12 +106,43 @@ func (q *request) previewOutages(find outageFinder) verdict {
 	return q.injectResponse(failing.Where(func(o *outagev1.Outage) bool { return o.GetShare() >= 1 }).Draw(nil))
 }
 
+// previewFunctionOutages decides for the outages of the function that a dry run would call.
+func (q *request) previewFunctionOutages() verdict {
+	outages := q.snapshot.Outages().OfFunction(q.probe.backend.GetFunctionArn())
+	for _, o := range outages {
+		switch delay := time.Duration(o.GetDelayNanos()); {
+		case delay == 0:
+		case delay+time.Duration(o.GetJitterNanos()) < q.method.Integration.Timeout:
+			q.probe.unchecked = describeDelay(o)
+		case o.GetShare() < 1 || delay-time.Duration(o.GetJitterNanos()) < q.method.Integration.Timeout:
+			q.probe.unchecked = describeDelay(o) + ", some of them beyond the integration's timeout"
+		default:
+			q.reason = describeDelay(o) + " beyond the integration's timeout"
+			return backendTimeout
+		}
+		if o.GetStatus() != 0 && q.method.Integration.Type != mapping.AWSProxy {
+			q.probe.unchecked = fmt.Sprintf("the fault %q makes the function fail, so an integration response decides", o.GetFault())
+			return allowed
+		}
+	}
+	v := q.previewOutages(func(*request, *compile.Table) outage.List { return outages })
+	if v != allowed {
+		// Discard the status that the dry run has assumed for the function.
+		q.out.wrote = false
+	}
+	return v
+}
+
 // describeDelays names an outage that slows the request down.
 func describeDelays(q *request) (subject, detail string) {
 	for _, o := range pathOutages(q, q.snapshot.Table) {
 		if o.GetDelayNanos() > 0 {
-			detail = fmt.Sprintf("the fault %q delays requests", o.GetFault())
+			detail = describeDelay(o)
 		}
 	}
 	return "", detail
+}
+
+func describeDelay(o *outagev1.Outage) string {
+	return fmt.Sprintf("the fault %q delays requests", o.GetFault())
 }
