@@ -23,6 +23,7 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 	"github.com/posternhq/postern/test/poll"
 )
 
@@ -45,6 +46,7 @@ type lab struct {
 	*testing.T
 	*Server
 	balancer *edgev1.Balancer
+	outages  []*outagev1.Outage
 	index    uint64
 	url      string
 }
@@ -93,12 +95,16 @@ func newLab(t *testing.T, protocol string, targets ...*edgev1.Target) *lab {
 }
 
 func (l *lab) install() {
-	body, err := proto.Marshal(l.balancer)
-	if err != nil {
-		l.Fatal(err)
-	}
 	l.index++
-	table, rejected := compile.Compile(nil, delivery.Update{Index: l.index, Changed: []delivery.Resource{{Name: "balancer/b", Body: body}}})
+	update := delivery.Update{Index: l.index}
+	for name, m := range map[string]proto.Message{"balancer/b": l.balancer, "outages/current": &outagev1.Outages{Outages: l.outages}} {
+		body, err := proto.Marshal(m)
+		if err != nil {
+			l.Fatal(err)
+		}
+		update.Changed = append(update.Changed, delivery.Resource{Name: name, Body: body})
+	}
+	table, rejected := compile.Compile(nil, update)
 	if len(rejected) > 0 {
 		l.Fatal(rejected)
 	}

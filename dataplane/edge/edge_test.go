@@ -29,6 +29,7 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 	"github.com/posternhq/postern/test/optional"
 	"github.com/posternhq/postern/test/poll"
 )
@@ -69,6 +70,7 @@ type world struct {
 	planKeys []*edgev1.UsagePlanKey
 	links    []*edgev1.VpcLink
 	domains  []*edgev1.Domain
+	outages  []*outagev1.Outage
 }
 
 func newWorld() *world {
@@ -182,6 +184,9 @@ func (w *world) update(t testing.TB, index uint64) delivery.Update {
 	}
 	for _, m := range w.domains {
 		add("domain/"+m.Id, m)
+	}
+	if len(w.outages) > 0 {
+		add("outages/current", &outagev1.Outages{Outages: w.outages})
 	}
 	return u
 }

@@ -1,0 +1,163 @@
+package edge
+
+import (
+	"bufio"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/posternhq/postern/internal/netx"
+	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
+)
+
+// zonedWorld returns a world in which the endpoint of VPC A is in zone a, and its client in zone b.
+func zonedWorld() *world {
+	w := newWorld()
+	w.vpcs[0].Network = openNetwork()
+	return w
+}
+
+func TestOutageSilencesOpenConnection(t *testing.T) {
+	for _, row := range []struct {
+		name, to, host string
+		outage         *outagev1.Outage
+		// resumes is set if the request arrives after the outage. Otherwise it is lost.
+		resumes bool
+	}{
+		{"zone of the endpoint", eniA, privateHost, &outagev1.Outage{Zone: region + "a"}, true},
+		{"zone of the client", eniA, privateHost, &outagev1.Outage{Zone: region + "b"}, true},
+		{"zone of a public API's client", "127.0.0.1", publicHost, &outagev1.Outage{Zone: region + "b"}, true},
+		{"region of a public API", "127.0.0.1", publicHost, &outagev1.Outage{Region: region}, false},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			w := zonedWorld()
+			r := start(t, w, nil)
+			source := clientA
+			if row.outage.GetRegion() != "" {
+				source = "127.0.0.1"
+			}
+			raw, err := netx.Host().Dial(t.Context(), "tcp", net.JoinHostPort(row.to, portText(r.port)), from(source))
+			if err != nil {
+				t.Fatalf("connecting failed: %v", err)
+			}
+			conn := tls.Client(raw, &tls.Config{RootCAs: r.pool, ServerName: row.host})
+			defer conn.Close()
+			in := bufio.NewReader(conn)
+			send := func() { fmt.Fprintf(conn, "GET /prod/pets HTTP/1.1\r\nHost: %s\r\n\r\n", row.host) }
+			receive := func(within time.Duration) string {
+				conn.SetReadDeadline(time.Now().Add(within))
+				if _, err := in.Peek(1); errors.Is(err, os.ErrDeadlineExceeded) {
+					return "silence"
+				}
+				res, err := http.ReadResponse(in, nil)
+				if err != nil {
+					return "a closed connection"
+				}
+				defer res.Body.Close()
+				io.Copy(io.Discard, res.Body)
+				return res.Status
+			}
+			conn.SetDeadline(time.Now().Add(time.Minute))
+			send()
+			if got := receive(time.Minute); got != "200 OK" {
+				t.Fatalf("before the outage: got %s, want 200 OK", got)
+			}
+
+			row.outage.Fault = row.name
+			row.outage.Share = 1
+			w.outages = []*outagev1.Outage{row.outage}
+			r.install(w)
+			send()
+			if got := receive(200 * time.Millisecond); got != "silence" {
+				t.Fatalf("during the outage: got %s, want silence", got)
+			}
+
+			w.outages = nil
+			r.install(w)
+			// A request that the edge reads only now succeeds in any case.
+			if got := receive(time.Minute); got != "200 OK" && (row.resumes || got != "a closed connection") {
+				t.Errorf("after the outage: got %s, want 200 OK or, for a region, a closed connection", got)
+			}
+		})
+	}
+}
+
+func TestFunctionOutages(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, `{"statusCode":200}`)
+	}))
+	defer server.Close()
+	w := functional(newWorld(), server.URL)
+	r := start(t, w, nil)
+	c := privateCall()
+	c.path = "/prod/fn/1"
+	for _, row := range []struct {
+		name      string
+		outage    *outagev1.Outage
+		timeoutMS int32
+		want      int
+	}{
+		{"down", &outagev1.Outage{Function: "pets"}, 50, http.StatusGatewayTimeout},
+		{"status", &outagev1.Outage{Function: pets, Status: 429}, 29000, http.StatusTooManyRequests},
+		{"slow", &outagev1.Outage{Function: "pets", DelayNanos: int64(time.Millisecond)}, 29000, http.StatusOK},
+		{"too slow", &outagev1.Outage{Function: "pets", DelayNanos: int64(time.Hour)}, 50, http.StatusGatewayTimeout},
+		{"another function", &outagev1.Outage{Function: "other"}, 29000, http.StatusOK},
+		{"another account", &outagev1.Outage{Function: strings.Replace(pets, account, "444455556666", 1)}, 29000, http.StatusOK},
+	} {
+		row.outage.Fault = row.name
+		row.outage.Share = 1
+		w.outages = []*outagev1.Outage{row.outage}
+		w.route(0, "ANY", "/fn/{id}").Method.MethodIntegration.TimeoutInMillis = &row.timeoutMS
+		r.install(w)
+		if got := r.must(c).status; got != row.want {
+			t.Errorf("%s: got status %d, want %d", row.name, got, row.want)
+		}
+		if got := int(r.predict(c).GetStatus()); row.want != http.StatusOK && got != row.want {
+			t.Errorf("%s: the dry run predicts status %d, want %d", row.name, got, row.want)
+		}
+	}
+}
+
+// openNetwork returns facts of VPC A whose routes and rules allow everything.
+func openNetwork() *edgev1.VpcNetwork {
+	const everywhere = "0.0.0.0/0"
+	acl := &ec2v1.NetworkAcl{}
+	rules := &edgev1.GroupRules{}
+	for _, egress := range []bool{false, true} {
+		acl.Entrys = append(acl.Entrys, &ec2v1.NetworkAclEntry{
+			Egress:     &egress,
+			CidrBlock:  new(everywhere),
+			Protocol:   new("-1"),
+			RuleAction: new("allow"),
+		})
+		rules.Rules = append(rules.Rules, &ec2v1.SecurityGroupRule{IsEgress: &egress, CidrIpv4: new(everywhere), IpProtocol: new("-1")})
+	}
+	local := &ec2v1.Route{DestinationCidrBlock: new("10.61.0.0/16"), GatewayId: new("local"), State: new("active")}
+	return &edgev1.VpcNetwork{
+		Id:            vpcA,
+		Region:        region,
+		Cidrs:         []string{"10.61.0.0/16"},
+		LoopbackOctet: 61,
+		Subnets: map[string]*edgev1.Subnet{
+			"a": {Cidr: "10.61.0.0/27", Zone: region + "a", RouteTable: "main", Acl: "open"},
+			"b": {Cidr: "10.61.0.32/27", Zone: region + "b", RouteTable: "main", Acl: "open"},
+		},
+		RouteTables: map[string]*ec2v1.RouteTable{"main": {Routes: []*ec2v1.Route{local}}},
+		Acls:        map[string]*ec2v1.NetworkAcl{"open": acl},
+		Groups:      map[string]*edgev1.GroupRules{"open": rules},
+		Interfaces: map[string]*edgev1.NetworkInterface{
+			"10.61.0.10": {Id: "eni-endpoint", Subnet: "a", Groups: []string{"open"}, Kind: edgev1.InterfaceKind_INTERFACE_KIND_PASSIVE},
+			"10.61.0.50": {Id: "eni-client", Subnet: "b", Groups: []string{"open"}},
+		},
+	}
+}
