@@ -443,7 +443,8 @@ func concerns(f fault.Fault, name string) bool {
 		// edge calls backends, and every DNS server answers queries.
 		return true
 	}
-	return false
+	// Any edge may count the hits of an outage.
+	return f.IsOutage()
 }
 
 func (f *Faults) has(name string) bool {
