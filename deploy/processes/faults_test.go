@@ -189,7 +189,7 @@ func TestFaultsExpire(t *testing.T) {
 	if code := call("PUT", "/faults/1", `{}`, &refusal); code != 400 || refusal.Error.Kind != Usage {
 		t.Errorf("renew an ended fault: %d, %+v", code, refusal)
 	}
-	for body, want := range map[string]string{`{"fault":"link n1 n9 cut"}`: "must be one of n1, n2", `{"fault":"x"}`: `must be backend`, `{}`: "must be the text"} {
+	for body, want := range map[string]string{`{"fault":"link n1 n9 cut"}`: "must be one of n1, n2", `{"fault":"x"}`: `"x": must be`, `{}`: "must be the text"} {
 		if code := call("POST", "/faults", body, &refusal); code != 400 || !strings.Contains(refusal.Error.Message, want) {
 			t.Errorf("POST /faults %s = %d, %+v; want 400 with %q", body, code, refusal, want)
 		}

@@ -62,8 +62,8 @@ func TestParse(t *testing.T) {
 // An error names the invalid word and the possible alternatives.
 func TestParseErrors(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                         "what is faulty is missing: backend, certificate, clock, disk, dns, endpoints, link, links, process or snapshots",
-		"disc n1 hang":             `"disc": must be backend,`,
+		"":                         "what is faulty is missing: attachment, backend, certificate, clock, disk, dns, endpoint, endpoints, function",
+		"disc n1 hang":             `"disc": must be attachment, backend,`,
 		"disk":                     `the target is missing after "disk", such as leader`,
 		"disk hang":                `the target is missing after "disk"`,
 		"disk n1":                  "the effect is missing: flip, full, hang,",
@@ -112,6 +112,12 @@ func anyFault(t *rapid.T) Fault {
 		f.On = Targets{rapid.SampledFrom([]string{"all", "ns3", "a.b", "*.a.b@ns4"}).Draw(t, "place")}
 	case Endpoints:
 		f.On = Targets{rapid.SampledFrom([]string{"all", "us-west-2", "us-gov-east-1a"}).Draw(t, "region")}
+	case Zone:
+		f.On = Targets{"us-west-2a"}
+	case Region:
+		f.On = Targets{"us-gov-east-1"}
+	case Endpoint, Target, Function, Peering, Attachment:
+		f.On = Targets{rapid.SampledFrom([]string{"orders", "vpce-0123456789abcdef0", "10.0.1.5"}).Draw(t, "resource")}
 	default:
 		f.On = targets("on", false)
 	}
@@ -127,6 +133,8 @@ func anyFault(t *rapid.T) Fault {
 			f.Jitter = time.Duration(rapid.Int64Min(0).Draw(t, "jitter"))
 		case share.name:
 			f.Percent = rapid.Float64Range(1e-9, 100).Draw(t, "percent")
+		case statusCode.name:
+			f.Status = rapid.IntRange(400, 599).Draw(t, "status")
 		case size.name:
 			f.Bytes = rapid.Int64Range(1, 1<<53).Draw(t, "size")
 		case factor.name:

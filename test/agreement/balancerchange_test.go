@@ -80,6 +80,7 @@ var balancerChanges = []*change{
 	},
 	{
 		name:    "server is stopped",
+		subject: "server",
 		apply:   stopServer,
 		affects: plainRequest().to("ALB to server"),
 		stopsAt: reach.KindHealth,

@@ -28,6 +28,7 @@ var networkChanges = []*change{
 	},
 	{
 		name:    "peering is down",
+		subject: "peering",
 		apply:   injectOutage("peering %s down", "Peering"),
 		affects: plainRequest().from("peer").to("endpoint alias"),
 		stopsAt: hopkind.Outage,
@@ -40,6 +41,7 @@ var networkChanges = []*change{
 	},
 	{
 		name:    "server is down",
+		subject: "server",
 		apply:   injectOutage("target %s down", "Server"),
 		affects: plainRequest().to("server"),
 		stopsAt: hopkind.Outage,
