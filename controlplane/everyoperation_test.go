@@ -322,7 +322,7 @@ func (e *estate) walkOtherRoutes() {
 	} {
 		for _, key := range []aws.Credentials{e.nobody, e.stranger} {
 			if code, text := (s3Client{e.T, key}).do(e.node, route[0], route[1], nil); code < 400 {
-				e.Errorf("%s: %d %s", route, code, text)
+				e.Errorf("%s: got %d %s, want an error status", route, code, text)
 			}
 		}
 	}

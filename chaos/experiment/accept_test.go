@@ -115,7 +115,7 @@ func TestFilledIn(t *testing.T) {
 			t.Errorf("--var t=%s: %v", value, mistakes)
 		}
 		if _, mistakes := Parse([]byte(step + fmt.Sprintf("configuration: {t: %q}", value))); len(mistakes) != 1 {
-			t.Errorf("t: %q: %v", value, mistakes)
+			t.Errorf("the setting %q: got the mistakes %v, want one", value, mistakes)
 		}
 		e, mistakes := Parse([]byte(step + "configuration: {t: {type: env, key: T}}"))
 		if len(mistakes) > 0 {

@@ -152,9 +152,9 @@ const (
 // monitorLeaderContact checks about once a second whether this node can reach a leader. If not, it marks the node as
 // cut off, which its RPC server, its health check and its snapshot publisher act on.
 func (n *node) monitorLeaderContact(ctx context.Context) {
-	for patience := firstContactTimeout; ; patience = 3 * heartbeatTimeout {
+	for timeout := firstContactTimeout; ; timeout = 3 * heartbeatTimeout {
 		changed := n.consensus.LeadershipChanged()
-		asking, cancel := sched.WithTimeout(ctx, n.p, patience, nil)
+		asking, cancel := sched.WithTimeout(ctx, n.p, timeout, nil)
 		_, err := n.consensus.LatestIndex(asking)
 		cancel()
 		n.cutOff = err != nil

@@ -68,7 +68,7 @@ func TestCompletionInBash(t *testing.T) {
 	dir := t.TempDir()
 	binary := filepath.Join(dir, "postern")
 	if out, err := exec.Command("go", "build", "-o", binary, ".").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("go build: %v\n%s", err, out)
 	}
 	var script strings.Builder
 	script.WriteString("PATH=" + dir + ":$PATH\nsource <(postern completion bash)\n")
@@ -77,7 +77,7 @@ func TestCompletionInBash(t *testing.T) {
 	}
 	out, err := exec.Command(bash, "-c", script.String()).CombinedOutput()
 	if err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("bash: %v\n%s", err, out)
 	}
 	answers := strings.Split(string(out), "\n")
 	if len(answers) != len(completions)+1 {
@@ -99,7 +99,7 @@ func TestCompletionScripts(t *testing.T) {
 			check := exec.Command(optional.Tool(t, shell), "-n")
 			check.Stdin = &out
 			if said, err := check.CombinedOutput(); err != nil {
-				t.Errorf("%v\n%s", err, said)
+				t.Errorf("the shell rejects the completion script: %v\n%s", err, said)
 			}
 		})
 	}

@@ -20,6 +20,6 @@ func TestRootsWithoutSystem(t *testing.T) {
 	again := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
 	again.Env = append(os.Environ(), inside+"=1", "SSL_CERT_FILE=/nonexistent", "SSL_CERT_DIR=/nonexistent")
 	if out, err := again.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("the test failed in a child process: %v\n%s", err, out)
 	}
 }

@@ -138,7 +138,7 @@ func TestNodesOfferTheSameSet(t *testing.T) {
 	one, oneNames := hashes(l.nodes[0])
 	two, twoNames := hashes(l.nodes[1])
 	if !bytes.Equal(one, two) || !slices.Equal(oneNames, twoNames) {
-		t.Fatalf("%v\n%v", oneNames, twoNames)
+		t.Fatalf("two nodes offer different sets:\n%v\n%v", oneNames, twoNames)
 	}
 }
 

@@ -153,7 +153,7 @@ func expect[M proto.Message](f *feed, name string, m, want M) {
 	}
 	// The tests in test/network check the facts about VPCs by the decisions that follow from them.
 	if diff := cmp.Diff(want, m, protocmp.Transform(), protocmp.IgnoreFields(&edgev1.Vpc{}, "network")); diff != "" {
-		f.t.Fatalf("%s:\n%s", name, diff)
+		f.t.Fatalf("%s (-want +got):\n%s", name, diff)
 	}
 }
 

@@ -151,8 +151,8 @@ func TestOutageStallsUpgradedConnection(t *testing.T) {
 			return
 		}
 		defer conn.Close()
-		io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n")
-		io.Copy(conn, buffered)
+		_, _ = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n")
+		_, _ = io.Copy(conn, buffered)
 	}))
 	t.Cleanup(echo.Close)
 	at := netip.MustParseAddrPort(echo.Listener.Addr().String())

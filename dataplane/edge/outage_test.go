@@ -64,7 +64,7 @@ func TestOutageSilencesOpenConnection(t *testing.T) {
 					return "a closed connection"
 				}
 				defer res.Body.Close()
-				io.Copy(io.Discard, res.Body)
+				_, _ = io.Copy(io.Discard, res.Body)
 				return res.Status
 			}
 			conn.SetDeadline(time.Now().Add(time.Minute))
@@ -94,7 +94,7 @@ func TestOutageSilencesOpenConnection(t *testing.T) {
 
 func TestFunctionOutages(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		io.WriteString(w, `{"statusCode":200}`)
+		_, _ = io.WriteString(w, `{"statusCode":200}`)
 	}))
 	defer server.Close()
 	w := functional(newWorld(), server.URL)

@@ -40,7 +40,7 @@ func BenchmarkRequest(b *testing.B) {
 						return
 					}
 					if n, err := conn.Read(answer); err != nil || string(answer[n-len(body):n]) != body {
-						b.Errorf("%q, %v", answer[:n], err)
+						b.Errorf("read the response: got %q, %v; want the handler's body", answer[:n], err)
 						return
 					}
 				}

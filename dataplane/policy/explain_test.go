@@ -65,14 +65,14 @@ func compileAny(t *testing.T, doc []byte) *policy.Program {
 	t.Helper()
 	d, err := policy.Parse(doc)
 	if err != nil {
-		t.Fatalf("%v\n%s", err, doc)
+		t.Fatalf("the policy was refused: %v\n%s", err, doc)
 	}
 	if p, err := policy.Compile(d); err == nil {
 		return p
 	}
 	p, err := policy.CompileIdentity(d)
 	if err != nil {
-		t.Fatalf("%v\n%s", err, doc)
+		t.Fatalf("the policy was refused: %v\n%s", err, doc)
 	}
 	return p
 }

@@ -148,7 +148,7 @@ func (r *run) concurrently(n int, f func(int)) {
 			defer func() {
 				if err := recover(); err != nil {
 					r.tally.add(labelBroken)
-					r.Errorf("%v\n%s", err, debug.Stack())
+					r.Errorf("the round panicked: %v\n%s", err, debug.Stack())
 				}
 			}()
 			f(i)

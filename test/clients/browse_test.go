@@ -22,7 +22,7 @@ func TestBrowse(t *testing.T) {
 		var page, log bytes.Buffer
 		run.Stdout, run.Stderr = &page, &log
 		if err := run.Run(); err != nil || !strings.Contains(page.String(), tenant.Body) {
-			t.Errorf("%v\n%s\n%s", err, page.String(), log.String())
+			t.Errorf("the client ended with %v; want the API's body in\n%s\n%s", err, page.String(), log.String())
 		}
 		if strings.Contains(log.String(), "postern: ") {
 			t.Errorf("the proxy reports a connection that the page does not need:\n%s", log.String())

@@ -96,6 +96,6 @@ func (l *lab) page(t *testing.T, where, url string) {
 	var page, log bytes.Buffer
 	run.Stdout, run.Stderr = &page, &log
 	if err := run.Run(); err != nil || !strings.Contains(page.String(), "100 went well") {
-		t.Errorf("%v\n%s\n%s", err, page.String(), log.String())
+		t.Errorf("the client ended with %v; want 100 successes in\n%s\n%s", err, page.String(), log.String())
 	}
 }

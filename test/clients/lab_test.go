@@ -126,7 +126,7 @@ func each(t *testing.T, test func(t *testing.T, l *lab)) {
 		t.Run(l.user.name, func(t *testing.T) {
 			l.once.Do(func() { l.err = l.start(t.Context()) })
 			if l.err != nil {
-				t.Fatalf("%v\n%s", l.err, l.output.String())
+				t.Fatalf("set up the cluster: %v\n%s", l.err, l.output.String())
 			}
 			test(t, l)
 		})

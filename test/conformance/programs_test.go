@@ -91,7 +91,7 @@ func (c awsCLI) run(command string) map[string]any {
 	c.t.Helper()
 	stdout, stderr, ok := c.output("sh", "-c", prelude+command)
 	if !ok {
-		c.t.Fatalf("%s\n%s", command, stderr)
+		c.t.Fatalf("the command failed: %s\n%s", command, stderr)
 	}
 	out := make(map[string]any)
 	c.decode(stdout, &out)
@@ -102,7 +102,7 @@ func (c awsCLI) run(command string) map[string]any {
 func (c awsCLI) silent(command string) {
 	c.t.Helper()
 	if _, stderr, ok := c.output("sh", "-c", prelude+command); !ok {
-		c.t.Fatalf("%s\n%s", command, stderr)
+		c.t.Fatalf("the command failed: %s\n%s", command, stderr)
 	}
 }
 

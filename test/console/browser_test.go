@@ -106,7 +106,7 @@ func (b *tab) do(steps ...chromedp.Action[chromedp.Void]) {
 	ctx, cancel := context.WithTimeout(b.ctx, patience)
 	defer cancel()
 	if err := chromedp.Do(ctx, steps...); err != nil {
-		b.Fatalf("%v\n%s", err, b.text())
+		b.Fatalf("the browser's steps failed: %v\n%s", err, b.text())
 	}
 }
 

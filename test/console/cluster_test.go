@@ -55,7 +55,7 @@ func (r reader) shows(path, want string) {
 func (r reader) press(command string) {
 	r.Helper()
 	if status, text := r.read("/console/cluster/run", url.Values{"command": {command}}); status != http.StatusOK || !strings.Contains(text, "<title>Cluster") {
-		r.Errorf("%s: %d %s", command, status, text)
+		r.Errorf("run %s: got %d %s, want the cluster page", command, status, text)
 	}
 }
 

@@ -70,7 +70,7 @@ rollbacks:
 	b.until("was stopped by the console after")
 	var exit *exec.ExitError
 	if err := run.Wait(); !errors.As(err, &exit) || exit.ExitCode() != 2 {
-		t.Errorf("%v\n%s", err, said.String())
+		t.Errorf("the experiment ended with %v, want exit code 2\n%s", err, said.String())
 	}
 	if _, err := os.Stat(door); err != nil {
 		t.Errorf("it did not roll back: %v", err)

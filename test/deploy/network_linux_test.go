@@ -49,7 +49,7 @@ func alone(t *testing.T) (n *network, inside bool) {
 	again.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	out, err := again.CombinedOutput()
 	if err != nil {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("the command failed: %v\n%s", err, out)
 	} else if bytes.Contains(out, []byte("--- SKIP")) {
 		t.Skipf("%s", out)
 	}

@@ -44,12 +44,12 @@ func TestUnitsAreValid(t *testing.T) {
 		files = append(files, file)
 	}
 	if out, err := exec.CommandContext(t.Context(), analyze, files...).CombinedOutput(); err != nil || len(out) > 0 {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("systemd-analyze: %v, want no complaint\n%s", err, out)
 	}
 	// The threshold is on a scale from 0 to 100, where systemd-analyze prints 100 as 10.0.
 	files = append([]string{"security", "--offline=yes", "--threshold=30"}, files[2:]...)
 	if out, err := exec.CommandContext(t.Context(), analyze, files...).CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("systemd-analyze: %v\n%s", err, out)
 	}
 }
 

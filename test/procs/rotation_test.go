@@ -80,7 +80,7 @@ func TestSealingKeyRotation(t *testing.T) {
 	add := exec.CommandContext(within(t, patience), bash, "-e", "-c", string(step[1]))
 	add.Dir = filepath.Dir(c.Dir)
 	if out, err := add.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("the command failed: %v\n%s", err, out)
 	}
 	restart()
 

@@ -27,7 +27,7 @@ func TestCIPage(t *testing.T) {
 	run.Env = append(os.Environ(), "PATH="+filepath.Join(dir, "bin")+string(os.PathListSeparator)+os.Getenv("PATH"), "AWS_PAGER=", "AWS_EC2_METADATA_DISABLED=true")
 	out, err := run.CombinedOutput()
 	if err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("the example failed: %v\n%s", err, out)
 	}
 	if !strings.Contains(string(out), "111122223333") {
 		t.Errorf("the account's VPC is missing:\n%s", out)

@@ -229,7 +229,7 @@ func (r *run) inPlace(plan string, replaced []string) {
 			}
 		}
 		if err := json.Unmarshal([]byte(line), &event); err != nil {
-			r.Fatalf("%v: %s", err, line)
+			r.Fatalf("decode Terraform's output: %v: %s", err, line)
 		}
 		if event.Type != "planned_change" {
 			continue

@@ -319,7 +319,7 @@ func FuzzEC2Query(f *testing.F) {
 				continue
 			}
 			if _, err := proto.Marshal(msg.Interface()); err != nil {
-				t.Fatalf("%T: %v", m, err)
+				t.Fatalf("marshal the decoded %T: %v", m, err)
 			}
 		}
 	})

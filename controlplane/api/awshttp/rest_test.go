@@ -378,7 +378,7 @@ func FuzzJSON(f *testing.F) {
 			}
 			// A decoded message can be marshaled and encoded, and decodes to the same message again.
 			if _, err := proto.Marshal(msg.Interface()); err != nil {
-				t.Fatalf("%T: %v", m, err)
+				t.Fatalf("marshal the decoded %T: %v", m, err)
 			}
 			text := appendJSON(nil, msg)
 			if !json.Valid(text) {

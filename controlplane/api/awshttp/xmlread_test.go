@@ -151,7 +151,7 @@ func FuzzXML(f *testing.F) {
 				continue
 			}
 			if _, err := proto.Marshal(msg.Interface()); err != nil {
-				t.Fatalf("%T: %v", m, err)
+				t.Fatalf("marshal the decoded %T: %v", m, err)
 			}
 			// When encoded like a response, the message decodes to the same message again.
 			name := string(msg.Descriptor().Name())

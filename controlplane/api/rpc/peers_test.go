@@ -71,7 +71,7 @@ func TestPeersUseNoProxy(t *testing.T) {
 	url := "http://" + proxy.Addr().String()
 	child.Env = append(os.Environ(), proxyTest+"=1", "HTTPS_PROXY="+url, "HTTP_PROXY="+url, "ALL_PROXY="+url, "NO_PROXY=")
 	if out, err := child.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("the test failed in a child process: %v\n%s", err, out)
 	}
 	// The call has ended, so a connection to the proxy would be waiting here.
 	if err := proxy.(*net.TCPListener).SetDeadline(time.Now()); err != nil {

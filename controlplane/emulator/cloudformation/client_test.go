@@ -52,7 +52,7 @@ func (s stacks) deploy(name, template, want string, pairs ...string) {
 		_, err = s.CreateStack(ctx, &cloudformationv1.CreateStackRequest{StackName: &name, TemplateBody: &template, Capabilities: capabilities, Parameters: parameters(pairs...)})
 	}
 	if err != nil {
-		s.Fatalf("%v\n%s", err, template)
+		s.Fatalf("the template was refused: %v\n%s", err, template)
 	}
 	s.ends(name, want)
 }

@@ -138,7 +138,7 @@ func TestCustomResourceAnswersAreChecked(t *testing.T) {
 	} {
 		name := fmt.Sprint("s", i)
 		if s.deploy(name, template("make", c[0]), "ROLLBACK_COMPLETE"); !strings.Contains(s.reasons(name), c[1]) {
-			t.Errorf("%.50s: %s", c[0], s.reasons(name))
+			t.Errorf("%.50s: the stack rolled back for other reasons than expected: %s", c[0], s.reasons(name))
 		}
 	}
 	s.deploy("shop", template("make", good), "CREATE_COMPLETE")

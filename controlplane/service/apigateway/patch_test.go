@@ -181,7 +181,7 @@ func fuzzTable[M proto.Message](t *testing.T, table *patchTable[M], m M, list []
 	}
 	if err != nil {
 		if asAPIError(err).Kind == apierr.KindInternal {
-			t.Errorf("%T: %v", m, err)
+			t.Errorf("patch %T: got the internal error %v, want success or a client error", m, err)
 		}
 		return
 	}

@@ -21,7 +21,7 @@ func parse(t testing.TB, text []byte) *policy.Document {
 	t.Helper()
 	d, err := policy.Parse(text)
 	if err != nil {
-		t.Fatalf("%v\n%s", err, text)
+		t.Fatalf("parse the policy: %v\n%s", err, text)
 	}
 	return d
 }
@@ -30,7 +30,7 @@ func compare(t testing.TB, old, new []byte, o diff.Options) diff.Result {
 	t.Helper()
 	r, err := diff.Compare(parse(t, old), parse(t, new), o)
 	if err != nil {
-		t.Fatalf("%v\n%s\n%s", err, old, new)
+		t.Fatalf("compare the policies: %v\n%s\n%s", err, old, new)
 	}
 	return r
 }

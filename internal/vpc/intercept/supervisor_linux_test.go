@@ -247,7 +247,7 @@ func TestInterrupted(t *testing.T) {
 		t.Run(program, func(t *testing.T) {
 			out, err := intercepted(t, Config{Route: slow}, program, "tcp", far)
 			if err != nil || !strings.Contains(out, "hello") {
-				t.Errorf("%v: %.300s", err, out)
+				t.Errorf("the program ended with %v and printed %.300q, want hello", err, out)
 			}
 		})
 	}
@@ -284,7 +284,7 @@ func TestDatagram(t *testing.T) {
 		return Route{To: netip.MustParseAddrPort(server.LocalAddr().String())}, network == "udp" && a.String() == "192.0.2.53:53", nil
 	}
 	if out, err := intercepted(t, Config{Route: route}, "datagram"); err != nil || out != "answer to query" {
-		t.Errorf("%v: %.300s", err, out)
+		t.Errorf("the program ended with %v and printed %.300q, want the answer to its datagram", err, out)
 	}
 }
 
@@ -376,7 +376,7 @@ func TestLeft(t *testing.T) {
 	}
 	release.Close()
 	if err := run.Wait(); err != nil || !strings.Contains(out.String(), "hello") {
-		t.Errorf("%v: %.300s", err, out.String())
+		t.Errorf("the program ended with %v and printed %.300q, want hello", err, out.String())
 	}
 	if err := <-passed; err != nil {
 		t.Error(err)

@@ -58,7 +58,7 @@ func TestReport(t *testing.T) {
 	}
 	var b bytes.Buffer
 	if err := r.print(&b); err != nil || !strings.Contains(b.String(), "MISSED  more") || !strings.Contains(b.String(), "3.00") {
-		t.Errorf("%v\n%s", err, b.String())
+		t.Errorf("print the report: %v; want the missed target and the ratio 3.00 in\n%s", err, b.String())
 	}
 }
 
