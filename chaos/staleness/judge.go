@@ -2,6 +2,7 @@ package staleness
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"time"
 
@@ -23,7 +24,7 @@ func (r Result) Judge(bound *time.Duration) evidence.Result {
 				"If a cache holds the old answer, measure for longer with --for.")
 		return result
 	}
-	r.requireNewAnswers(result.Require("Every edge and DNS server gives %s", r.describeNewAnswer()), bound)
+	r.requireNewAnswers(result.Require("Every affected edge and DNS server gives %s", r.describeNewAnswer()), bound)
 	stable := result.Require("The new answer is stable")
 	cause := result.Require("The command's commits are the cause")
 	if len(r.PlacesInStates(Changed, Alternating, MayRevert)) > 0 {
@@ -183,6 +184,9 @@ func (r Result) addCoverageLimits(result *evidence.Result) {
 		if q.Text == connectionsText && q.Changed && !request.Changed {
 			result.Exclude("Connections that were already open, which a security group does not close.")
 		}
+	}
+	if r.expected.Status > 0 && r.expected.Status < http.StatusBadRequest {
+		result.Exclude("A backend's error to which an integration response gives the expected status.")
 	}
 	if r.expected == (Expectation{}) {
 		result.Exclude("Whether the new answer is the intended one. Name the intended answer with --expect.")

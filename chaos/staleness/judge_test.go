@@ -1,9 +1,11 @@
 package staleness
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/evidence"
 )
 
 // TestJudge covers the results that look like a change, and must not pass unless the change is the intended one.
@@ -133,5 +135,18 @@ func TestMisspeltNameIsMissingEvidence(t *testing.T) {
 		if got := verdict.Status().ExitCode(); got != wantCode {
 			t.Errorf("a name with the address %q: got exit code %d (%s), want %d", address, got, verdict.Summary(), wantCode)
 		}
+	}
+}
+
+func TestNameThatAServerKeepsIsNotCovered(t *testing.T) {
+	r := Result{Commits: 1, Questions: []Question{{
+		Text: "api.example", DNS: true, Changed: true,
+		Windows: []Window{{Place: "ns1", State: Changed}, {Place: "dns1-vpc", State: Unchanged}},
+	}}}
+	var verdict evidence.Result
+	r.RequireNames(&verdict, []string{"api.example"})
+	const want = "The clients of dns1-vpc, where the answer for api.example did not change"
+	if got := strings.Join(verdict.NotCovered, "\n"); !strings.Contains(got, want) {
+		t.Errorf("not covered: got %q, want %q in it", got, want)
 	}
 }

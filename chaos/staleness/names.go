@@ -25,6 +25,10 @@ func (r Result) RequireNames(result *evidence.Result, names []string) {
 		})
 		switch {
 		case i >= 0 && r.Questions[i].Changed:
+			if places := r.Questions[i].unchangedPlaces(); len(places) > 0 {
+				result.Exclude("The clients of %s, where the answer for %s did not change. Another zone may answer there.",
+					strings.Join(places, ", "), name)
+			}
 		case i >= 0 && r.Questions[i].exists:
 			result.Exclude("A change of %s, because the command did not change that name.", name)
 		default:
@@ -32,6 +36,16 @@ func (r Result) RequireNames(result *evidence.Result, names []string) {
 		}
 	}
 	result.Exclude("Requests to the names of --name, which were only resolved.")
+}
+
+// unchangedPlaces returns the places whose answer the change does not affect.
+func (q Question) unchangedPlaces() (places []string) {
+	for _, w := range q.Windows {
+		if w.State == Unchanged {
+			places = append(places, w.Place)
+		}
+	}
+	return places
 }
 
 func (c *ChangeTracker) measureDNSWindows(name string) Question {

@@ -46,6 +46,10 @@ func judgeTraffic(e *experiment.Experiment, j *runner.Journal, seen *usertraffic
 		}
 		return result
 	}
+	if action, ok := t.actionJustBefore(probes[0]); ok {
+		result.limits = append(result.limits, fmt.Sprintf("The step %q ended right before the last probe. "+
+			"What the step changed at its end was not measured; add pauses: {after: 5}.", action.step.Name()))
+	}
 	for _, f := range t.faults {
 		if f.known && !anyActive(t.clients, f.period) {
 			result.covered = false
@@ -94,7 +98,23 @@ func (t trafficAnalysis) whyProbeIncomplete(probe *runner.Run) string {
 	if why := t.describeSilenceBefore(probe); why != "" {
 		return why + advice
 	}
+	if action, ok := t.actionJustBefore(probe); ok && time.Time(probe.Start).Sub(action.period.From) < Brief {
+		return fmt.Sprintf("it ran right after the step %q, before your clients could meet the step's effect; add pauses: {after: 5}",
+			action.step.Name())
+	}
 	return ""
+}
+
+// actionJustBefore returns the last of the user's own actions that ended too shortly before a probe for the clients to
+// meet its effect. Without a separate client there is no such action, because the actions themselves send the requests.
+func (t trafficAnalysis) actionJustBefore(probe *runner.Run) (faultStep, bool) {
+	for _, f := range slices.Backward(t.faults) {
+		own := !f.known && !f.step.RanInBackground()
+		if own && len(t.clients) > 0 && time.Time(probe.Start).Sub(f.period.To) < probeGrace {
+			return f, true
+		}
+	}
+	return faultStep{}, false
 }
 
 // faultStep is a step that may have disrupted the user's requests.

@@ -79,6 +79,7 @@ func TestTrafficEvidence(t *testing.T) {
 		wait       = "{type: probe, name: wait, pauses: {after: 5}, provider: {type: postern, errors: nodes}}"
 		background = "{type: action, name: client, background: true, provider: {type: http, url: 'URL/background'}}"
 		deploy     = "{type: action, name: deploy, provider: {type: process, path: sleep, arguments: [0]}}"
+		deployed   = "{type: action, name: deploy, pauses: {after: 2}, provider: {type: process, path: sleep, arguments: [0]}}"
 		slow       = "provider: {type: postern, fault: 'backend b:80 slow 1ms'"
 		// These faults begin one second into the run.
 		fault0s = "{type: action, name: break, pauses: {before: 1}, " + slow + "}}"
@@ -112,6 +113,8 @@ func TestTrafficEvidence(t *testing.T) {
 		"one probe as the client":  {text: hypothesis(up, own) + method(fault9s), want: 2, says: "for 9 s of the step"},
 		"a probe before the fault": {text: program + method(own, fault2s), client: steady, want: 2, says: `before the step "break"`},
 		"a probe before an action": {text: program + method(fault2s, own, deploy), client: steady, want: 2, says: `step "deploy"`},
+		"a probe right after one":  {text: program + method(fault2s, deploy, own), client: steady, want: 2, says: "right after the step"},
+		"a pause after an action":  {text: program + method(fault2s, deployed, own), client: steady, observed: true},
 		"a probe early in a fault": {text: program + method(fault2s, own, wait), client: steady, want: 2, says: "for 5.0 s after"},
 		"only latency afterwards":  {text: program + method(own, fault2s, latency), client: steady, want: 2, says: `probe "own" may`},
 		"a probe hides absence":    {text: program + hypothesis(up, own) + method(fault2s), want: 2, says: `attributed to "client"`},
