@@ -35,7 +35,7 @@ func (r Result) RequireNames(result *evidence.Result, names []string) {
 			exist.Miss("No DNS server has known the name %s. Check its spelling, and the VPC of --from.", name)
 		}
 	}
-	result.Exclude("Requests to the names of --name, which were only resolved.")
+	result.Exclude("Requests to the names of --name, which were only resolved, and their other records than A, such as AAAA.")
 }
 
 // unchangedPlaces returns the places whose answer the change does not affect.

@@ -17,6 +17,10 @@ type QueryChecker struct {
 	tested map[string]string
 	// ids contains the VPC and endpoint IDs of the policies.
 	ids []string
+	// apiIDs contains the well-formed API IDs of the policies' resources.
+	apiIDs map[string]bool
+	// rolesWithPath contains the policies' values for aws:PrincipalArn that name a role with a path.
+	rolesWithPath []string
 	// actions contains the actions of the policies, in lower case.
 	actions map[string]bool
 	// namesCallers is true if a Principal or NotPrincipal element distinguishes callers.
@@ -27,7 +31,12 @@ type QueryChecker struct {
 
 // NewQueryChecker returns a checker for queries that are evaluated against the documents. It ignores nil documents.
 func NewQueryChecker(docs ...*Document) *QueryChecker {
-	c := &QueryChecker{tested: map[string]string{}, actions: map[string]bool{}, names: map[string]keyNameCheck{}}
+	c := &QueryChecker{
+		tested:  map[string]string{},
+		apiIDs:  map[string]bool{},
+		actions: map[string]bool{},
+		names:   map[string]keyNameCheck{},
+	}
 	for _, d := range docs {
 		if d == nil {
 			continue
@@ -47,6 +56,7 @@ func (c *QueryChecker) addStatement(s *statement, variables bool) {
 		c.actions[strings.ToLower(e.text)] = true
 	}
 	c.addVariables(s.resource.values, variables)
+	c.addAPIIDs(s.resource.values.texts())
 	for _, b := range s.conditions {
 		for _, kv := range b.keys {
 			ref := newKeyRef(kv.name)
@@ -54,6 +64,9 @@ func (c *QueryChecker) addStatement(s *statement, variables bool) {
 			c.addVariables(kv.values, variables)
 			if ref.key == KeySourceVpc || ref.key == KeySourceVpce {
 				c.ids = append(c.ids, kv.values.texts()...)
+			}
+			if ref.key == KeyPrincipalARN {
+				c.addRolesWithPath(kv.values.texts())
 			}
 		}
 	}

@@ -111,6 +111,37 @@ func TestQueryChecker(t *testing.T) {
 	}
 }
 
+func TestQueryCheckerComparesARNsWithThePolicy(t *testing.T) {
+	const (
+		region  = "arn:aws:execute-api:us-west-2:123456789012:"
+		session = "arn:aws:sts::123456789012:assumed-role/"
+		role    = "arn:aws:iam::123456789012:role/"
+	)
+	for _, c := range []struct{ denied, api, principal, principalARN, want string }{
+		{denied: "app/ci", api: "abcde12345", principal: session + "ci/run", want: "lacks the role's path"},
+		{denied: "app/*", api: "abcde12345", principal: session + "ci/run", want: "lacks the role's path"},
+		{denied: "app/ci", api: "abcde12345", principal: session + "ci/run", principalARN: role + "app/ci"},
+		{denied: "app/ci", api: "abcde12345", principal: session + "other/run"},
+		{denied: "app/ci", api: "abcde12345", principal: role + "app/ci"},
+		{denied: "ci", api: "abcde12345", principal: session + "ci/run"},
+		{denied: "ci", api: "abcde1234", want: "did you mean abcde12345?"},
+		{denied: "ci", api: "abcde12345-vpce-0123456789abcdef0", want: "did you mean abcde12345?"},
+		{denied: "ci", api: "abcde12346"},
+		{denied: "ci", api: "abc"},
+	} {
+		doc := compile(t, `{"Statement":{"Effect":"Deny","Principal":"*","Action":"*","Resource":"`+region+`abcde12345/*",
+			"Condition":{"ArnLike":{"aws:PrincipalArn":"`+role+c.denied+`"}}}}`).Document()
+		q := &policy.Query{Resource: region + c.api + "/prod/GET/", Principal: c.principal}
+		if c.principalARN != "" {
+			q.Context = map[string]policy.Values{"aws:PrincipalArn": {c.principalARN}}
+		}
+		got := strings.Join(policy.NewQueryChecker(doc).Check(q), "\n")
+		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("Check(%+v) = %q, want %q", c, got, c.want)
+		}
+	}
+}
+
 func TestWorkloadsArePossible(t *testing.T) {
 	for _, name := range []string{"W1", "W2", "W3-100", "W4", "W5", "W6"} {
 		w, err := workload.New(name)

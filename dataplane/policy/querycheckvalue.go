@@ -209,6 +209,7 @@ func (k *queryCheck) checkResource() {
 		k.report("no request has the resource %q: %s", resource, why)
 		return
 	}
+	k.checkAPIID(parts[arnColon])
 	k.checkKeyMatchesDerived(KeyRequestedRegion, parts[regionPart], "resource")
 	k.checkKeyMatchesDerived(KeyResourceAccount, parts[accountPart], "resource")
 }
@@ -271,6 +272,7 @@ func (k *queryCheck) checkPrincipal() {
 	case !isAccount(p.Account):
 		k.report("principal %q needs an account ID of 12 digits", p.ARN)
 	default:
+		k.checkRolePath(p)
 		k.checkKeyMatchesDerived(KeyPrincipalAccount, p.Account, "principal")
 		k.checkKeyMatchesDerived(KeyPrincipalType, string(p.Type), "principal")
 		// The ARN of a session lacks the role's path, which aws:PrincipalArn can add.
