@@ -175,7 +175,8 @@ func (r Result) addCoverageLimits(result *evidence.Result) {
 	result.Exclude("Other requests than %s, and other callers.", request.Text)
 	result.Exclude("An old answer that returns after the measurement, which --for prolongs.")
 	if request.delayed {
-		result.Exclude("Another cause of the new answer, such as a token that has expired. The answer did not change with the commit, but later.")
+		result.Exclude("Another cause of the new answer, such as a token that has expired. " +
+			"The answer did not change with the commit, but later.")
 	}
 	for _, q := range r.Questions {
 		if s := q.Stability; s != nil && s.stable() {

@@ -12,7 +12,11 @@ import (
 
 func TestCreationIsOverdue(t *testing.T) {
 	began := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	stack := &cfnv1.Stack{StackStatus: status.CreateInProgress.Proto(), CreationTime: new(service.FormatTimestamp(began)), TimeoutInMinutes: new(int32(5))}
+	stack := &cfnv1.Stack{
+		StackStatus:      status.CreateInProgress.Proto(),
+		CreationTime:     new(service.FormatTimestamp(began)),
+		TimeoutInMinutes: new(int32(5)),
+	}
 	for after, want := range map[time.Duration]bool{4 * time.Minute: false, 6 * time.Minute: true} {
 		o := &operationRun{server: New(Config{Config: service.Config{Now: func() time.Time { return began.Add(after) }}}), stack: &statev1.Stack{Stack: stack}}
 		if o.overdue() != want {

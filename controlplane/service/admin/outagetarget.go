@@ -109,7 +109,8 @@ func interfacesOfTarget(v *state.View, name string) ([]string, error) {
 	case 1:
 		return ids, nil
 	}
-	return nil, apierr.BadRequest("targets in several VPCs have the address %s; name the interface instead: %s", name, strings.Join(ids, " or "))
+	return nil, apierr.BadRequest("targets in several VPCs have the address %s; name the interface instead: %s",
+		name, strings.Join(ids, " or "))
 }
 
 // functionExists reports whether a function is deployed, or has a server that was registered for it.
