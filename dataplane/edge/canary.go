@@ -199,7 +199,7 @@ func (c pendingCanaryRequest) countResult(q *request) {
 	if q.completed {
 		why.status = q.out.status
 	}
-	if q.outgoing.BackendStatus >= http.StatusBadRequest && why.status < http.StatusBadRequest {
+	if q.outgoing.BackendStatus >= http.StatusMultipleChoices && why.status < http.StatusBadRequest {
 		why.hiddenStatus = q.outgoing.BackendStatus
 	}
 	failed, denied := why.failed(), why.denied()
@@ -219,7 +219,7 @@ func (c pendingCanaryRequest) countResult(q *request) {
 		counts.Denied++
 	case max(why.status, why.hiddenStatus) >= http.StatusBadRequest:
 		counts.Rejected++
-	case why.status >= http.StatusMultipleChoices:
+	case max(why.status, why.hiddenStatus) >= http.StatusMultipleChoices:
 		counts.Redirected++
 	default:
 		return

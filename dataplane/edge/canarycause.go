@@ -18,7 +18,7 @@ type errorCause struct {
 	verdict verdict
 	// status is the response's HTTP status, or 0 if the response was not completed.
 	status int
-	// hiddenStatus is the backend's error status if an integration response has turned it into a success, or 0.
+	// hiddenStatus is the status of the backend's error or redirect if the client got a status below 400, or 0.
 	hiddenStatus int
 	// newlyDenied is true if the stage's own resource policy would have let the canary's request through.
 	newlyDenied bool

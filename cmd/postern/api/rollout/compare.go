@@ -40,6 +40,12 @@ func (l Limits) rulesOutRise(c comparison) bool {
 	return high <= l.largeRise()
 }
 
+// provesRise reports whether a rate has risen by more than chance and the tolerance explain.
+func (l Limits) provesRise(c comparison) bool {
+	low, _ := riseBounds(c.before, c.after)
+	return chance(c.before, c.after) < convincing/float64(c.among) && (l.Tolerance == 0 || low > l.Tolerance)
+}
+
 // comparison is one rate of the old and of the new deployment.
 type comparison struct {
 	what          string
@@ -50,6 +56,8 @@ type comparison struct {
 }
 
 func (c comparison) rise() float64 { return c.after.value() - c.before.value() }
+
+func (c comparison) suspicious() bool { return chance(c.before, c.after) < suspicious/float64(c.among) }
 
 func (c comparison) String() string {
 	return fmt.Sprintf("%s rose from %s to %s", c.what, c.before, c.after)
@@ -112,8 +120,7 @@ func (l Limits) judge(before, after sample) verdict {
 	}
 	list := comparisons(before, after)
 	for _, c := range list {
-		low, _ := riseBounds(c.before, c.after)
-		if chance(c.before, c.after) < convincing/float64(c.among) && (l.Tolerance == 0 || low > l.Tolerance) {
+		if l.provesRise(c) {
 			return verdict{worse: c.String()}
 		}
 	}
@@ -134,7 +141,7 @@ func (l Limits) judge(before, after sample) verdict {
 		}
 	}
 	for _, c := range list {
-		if c.rise() > l.Tolerance && chance(c.before, c.after) < suspicious/float64(c.among) {
+		if c.rise() > l.Tolerance && c.suspicious() {
 			return verdict{doubt: c.unsettled()}
 		}
 	}

@@ -37,8 +37,7 @@ func (r *run) rolloutEvidence() evidence.Result {
 	result.Exclude("Successes that are less than %.2g percentage points below the old deployment's can go unnoticed. "+
 		"A higher --min-requests narrows that.", 100*r.largeRise())
 	if old := r.passedOld; old.unsuccessful() > 0 {
-		result.Exclude("The old deployment got errors for %s of its requests, and was not observed before the rollout. "+
-			"If the new deployment causes these errors, for example through a shared database, that goes unnoticed.",
+		result.Exclude("Errors were only compared, and not limited. The old deployment got errors for %s of its requests.",
 			rate{old.unsuccessful(), old.Requests})
 	}
 	result.Exclude("Response bodies, headers and latencies were not compared, and newly allowed requests count as successes.")

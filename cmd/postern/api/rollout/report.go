@@ -36,6 +36,8 @@ type Report struct {
 	New     string  `json:"new_deployment_id"`
 	Resumed bool    `json:"resumed"`
 	Steps   []Step  `json:"steps"`
+	// Baseline counts the old deployment's requests before the first step.
+	Baseline Counts `json:"baseline"`
 	// Methods holds the changed methods, with their counts in the last step below 100%. It is empty before that step.
 	Methods []Method `json:"methods"`
 	// Causes explains a regression, most frequent cause first.

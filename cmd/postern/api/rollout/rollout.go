@@ -78,6 +78,8 @@ type run struct {
 	failures int
 	// methodsJudged is true if report.Methods includes the counts of every edge.
 	methodsJudged bool
+	// baseline is the old deployment's sample from before the first step. It is empty in a resumed rollout.
+	baseline sample
 	// passedOld and passedNew are the sums of the two deployments' counts in the steps that have passed.
 	passedOld, passedNew sample
 	// cached is true if the stage had a cache when it was last read.
@@ -205,13 +207,16 @@ func (r *run) advance(ctx context.Context, steps []float64) (Outcome, string) {
 		if err := r.claim(context.WithoutCancel(ctx)); err != nil {
 			return stopped(ctx, err)
 		}
+		if err := r.measureBaseline(ctx); err != nil {
+			return stopped(ctx, err)
+		}
 	}
-	var baseline sample
+	var previous sample
 	for _, percent := range steps {
 		if err := r.shift(ctx, percent); err != nil {
 			return stopped(ctx, err)
 		}
-		if outcome, reason := r.watch(ctx, percent, &baseline); outcome != "" {
+		if outcome, reason := r.watch(ctx, percent, &previous); outcome != "" {
 			return outcome, reason
 		}
 	}

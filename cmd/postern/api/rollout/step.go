@@ -14,9 +14,9 @@ const hangTimeout = 35 * time.Second
 
 // watch polls the edges until a step is decided. It returns an empty outcome if the step has passed.
 //
-// baseline holds the old deployment's sample from the previous step, and is updated for the next step. The
-// last step is compared with baseline, because the old deployment gets no requests in that step.
-func (r *run) watch(ctx context.Context, percent float64, baseline *sample) (Outcome, string) {
+// previous holds the old deployment's sample from the previous step, and is updated for the next step. The
+// last step is compared with previous, because the old deployment gets no requests in that step.
+func (r *run) watch(ctx context.Context, percent float64, previous *sample) (Outcome, string) {
 	w := newWindow(split{r.report.Old, r.report.New, percent})
 	r.report.Steps = append(r.report.Steps, Step{Percent: percent})
 	step := &r.report.Steps[len(r.report.Steps)-1]
@@ -34,7 +34,7 @@ func (r *run) watch(ctx context.Context, percent float64, baseline *sample) (Out
 		allOld := r.passedOld.merge(before)
 		allNew := r.passedNew.merge(after)
 		if percent == 100 {
-			before = *baseline
+			before = *previous
 		}
 		step.Old, step.New = before.Counts, after.Counts
 		step.Edges = len(w.latest)
@@ -52,6 +52,11 @@ func (r *run) watch(ctx context.Context, percent float64, baseline *sample) (Out
 			r.report.Causes = causesOf(before, after)
 			return Regressed, fmt.Sprintf("at %v%%, %s", percent, v.worse)
 		}
+		shared := r.judgeSharedHarm(r.baseline, before)
+		if shared.worse != "" {
+			// An unrelated outage looks the same, so this is no proof against the new deployment.
+			return Inconclusive, fmt.Sprintf("at %v%%, %s", percent, shared.worse)
+		}
 		lacking := lackingText(r.report.Methods)
 		silentRoute, silent := unanswered(after)
 		switch watched := w.watched(now); {
@@ -61,6 +66,8 @@ func (r *run) watch(ctx context.Context, percent float64, baseline *sample) (Out
 			step.Waiting = "counts are missing from " + listed(w.missing)
 		case v.undecided != "":
 			step.Waiting = v.undecided
+		case shared.undecided != "":
+			step.Waiting = shared.undecided
 		case lacking != "":
 			step.Waiting = lacking
 		case v.doubt != "" && percent < 100:
@@ -84,7 +91,7 @@ func (r *run) watch(ctx context.Context, percent float64, baseline *sample) (Out
 		step.Passed = step.Waiting == ""
 		r.Progress(*step)
 		if step.Passed {
-			*baseline = before
+			*previous = before
 			r.passedOld = allOld
 			r.passedNew = allNew
 			return "", ""
