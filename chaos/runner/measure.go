@@ -19,6 +19,9 @@ func (r *execution) measureRequests(ctx context.Context, p *experiment.Postern) 
 	if p.Calls != calls.Own && calls.IncludesUserRequests(p.Calls) && r.cfg.WatchTraffic != nil {
 		groups = append(groups, calls.UserGroupOf(p.Calls))
 	}
+	if calls.IncludesUserRequests(p.Calls) && r.cfg.WatchTraffic != nil {
+		r.waitForActionEffect(ctx)
+	}
 	began := r.cfg.Sched.Now()
 	requests := 0
 	worst := 0.0
@@ -41,6 +44,17 @@ func (r *execution) measureRequests(ctx context.Context, p *experiment.Postern) 
 		return nil, inconclusiveError{fmt.Errorf("there was no call to %s", p.Calls)}
 	}
 	return math.Ceil(worst*10) / 10, nil
+}
+
+// actionEffectTime is how long the user's clients get to meet the effect of an action, such as a deployment.
+const actionEffectTime = 3 * time.Second
+
+// waitForActionEffect delays a measurement that directly follows one of the user's own actions.
+func (r *execution) waitForActionEffect(ctx context.Context) {
+	elapsed := r.cfg.Sched.Now().Sub(r.journal.senders.lastActionEnd())
+	if elapsed < actionEffectTime && r.cfg.Cluster.CallStats(calls.Own).Calls > 0 {
+		sched.Pause(ctx, r.cfg.Sched, actionEffectTime-elapsed)
+	}
 }
 
 var errNoOwnRequest = errors.New("none of your requests has reached an edge")

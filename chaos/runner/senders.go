@@ -19,6 +19,8 @@ type Sender struct {
 type senderLog struct {
 	mu  sync.Mutex
 	all []Sender
+	// actionEnd is the time at which the latest action among the senders ended.
+	actionEnd time.Time
 }
 
 // add records a run of an activity, if the activity is a Sender.
@@ -30,6 +32,15 @@ func (l *senderLog) add(phase Phase, a *experiment.Activity, from, to time.Time)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.all = append(l.all, Sender{From: from, To: to, OutsideAction: a.Action && process != nil && process.VPC == nil})
+	if a.Action {
+		l.actionEnd = to
+	}
+}
+
+func (l *senderLog) lastActionEnd() time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.actionEnd
 }
 
 // Senders returns the senders so far, sorted by their start. They include the probes that the journal does not list:

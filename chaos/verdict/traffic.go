@@ -46,10 +46,6 @@ func judgeTraffic(e *experiment.Experiment, j *runner.Journal, seen *usertraffic
 		}
 		return result
 	}
-	if action, ok := t.actionJustBefore(probes[0]); ok {
-		result.limits = append(result.limits, fmt.Sprintf("The step %q ended right before the last probe. "+
-			"What the step changed at its end was not measured; add pauses: {after: 5}.", action.step.Name()))
-	}
 	for _, f := range t.faults {
 		if f.known && !anyActive(t.clients, f.period) {
 			result.covered = false
@@ -98,19 +94,23 @@ func (t trafficAnalysis) whyProbeIncomplete(probe *runner.Run) string {
 	if why := t.describeSilenceBefore(probe); why != "" {
 		return why + advice
 	}
-	if action, ok := t.actionJustBefore(probe); ok && time.Time(probe.Start).Sub(action.period.From) < Brief {
-		return fmt.Sprintf("it ran right after the step %q, before your clients could meet the step's effect; add pauses: {after: 5}",
-			action.step.Name())
+	if action, ok := t.unmeasuredAction(probe); ok {
+		return fmt.Sprintf("your clients sent no request that could meet the effect of the step %q; "+
+			"keep them running, and add pauses: {after: 5}", action.step.Name())
 	}
 	return ""
 }
 
-// actionJustBefore returns the last of the user's own actions that ended too shortly before a probe for the clients to
-// meet its effect. Without a separate client there is no such action, because the actions themselves send the requests.
-func (t trafficAnalysis) actionJustBefore(probe *runner.Run) (faultStep, bool) {
+// unmeasuredAction returns the last of the user's own actions after which a probe has counted no request of a client.
+// Without a separate client there is no such action, because the actions themselves send the requests.
+func (t trafficAnalysis) unmeasuredAction(probe *runner.Run) (faultStep, bool) {
 	for _, f := range slices.Backward(t.faults) {
-		own := !f.known && !f.step.RanInBackground()
-		if own && len(t.clients) > 0 && time.Time(probe.Start).Sub(f.period.To) < probeGrace {
+		if f.known || f.step.RanInBackground() || len(t.clients) == 0 {
+			continue
+		}
+		// A change needs a moment to reach the edges.
+		effective := usertraffic.Period{From: f.period.To.Add(probeGrace), To: time.Time(probe.End)}
+		if effective.Duration() <= 0 || !anyActive(t.clients, effective) {
 			return f, true
 		}
 	}
