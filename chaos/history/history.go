@@ -176,6 +176,8 @@ type Line struct {
 	Matched bool `json:"matched,omitempty"`
 	// Code is the response code of a DNS answer, such as NXDOMAIN.
 	Code string `json:"code,omitempty"`
+	// IPv6 is true if a DNS query asked for AAAA records instead of A records.
+	IPv6 bool `json:"ipv6,omitempty"`
 	// TTL is the TTL of an answer or of a new name, in seconds.
 	TTL uint32 `json:"ttl,omitempty"`
 	// Within is a duration in microseconds. In a Bound line, it is how long the edge serves without contact

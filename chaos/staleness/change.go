@@ -27,7 +27,7 @@ type ChangeTracker struct {
 	request string
 	// edges holds the responses of each edge, and names holds the answers for each name at each DNS server.
 	edges map[string]*sampleSeries
-	names map[string]map[string]*sampleSeries
+	names map[dnsQuery]map[string]*sampleSeries
 	// connections holds the attempts to open a connection, for each address of the VPC endpoint.
 	connections map[string]*sampleSeries
 	// progress holds the latest Progress line for each name that the command changed.
@@ -125,7 +125,7 @@ func NewChangeTracker(interval time.Duration, edges []string, expected Expectati
 		expected:    expected,
 		started:     never,
 		edges:       map[string]*sampleSeries{},
-		names:       map[string]map[string]*sampleSeries{},
+		names:       map[dnsQuery]map[string]*sampleSeries{},
 		connections: map[string]*sampleSeries{},
 		progress:    map[string]history.Line{},
 	}
@@ -161,10 +161,11 @@ func (c *ChangeTracker) Add(l history.Line) {
 	case history.Connect:
 		c.addConnection(l)
 	case history.Resolve:
-		if c.names[l.Key] == nil {
-			c.names[l.Key] = map[string]*sampleSeries{}
+		query := dnsQuery{name: l.Key, ipv6: l.IPv6}
+		if c.names[query] == nil {
+			c.names[query] = map[string]*sampleSeries{}
 		}
-		if s := seriesOf(c.names[l.Key], l.Target); l.Outcome == history.OK {
+		if s := seriesOf(c.names[query], l.Target); l.Outcome == history.OK {
 			s.add(l, answer{text: dnsAnswer(l)})
 		}
 	}
@@ -182,7 +183,7 @@ func dnsAnswer(l history.Line) string {
 	case len(l.Values) > 0:
 		return strings.Join(l.Values, " ")
 	case l.Code == "NOERROR":
-		return "no address"
+		return noAddress
 	}
 	return l.Code
 }
@@ -227,8 +228,11 @@ func (c *ChangeTracker) Result() Result {
 	if len(c.connections) > 0 {
 		r.Questions = append(r.Questions, connections)
 	}
-	for _, name := range slices.Sorted(maps.Keys(c.names)) {
-		r.Questions = append(r.Questions, c.measureDNSWindows(name))
+	byText := func(a, b dnsQuery) int { return strings.Compare(a.String(), b.String()) }
+	for _, query := range slices.SortedFunc(maps.Keys(c.names), byText) {
+		if !query.ipv6 || anyAnswer(c.names[query], isAddressAnswer) {
+			r.Questions = append(r.Questions, c.measureDNSWindows(query))
+		}
 	}
 	return r
 }

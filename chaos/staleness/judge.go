@@ -95,7 +95,7 @@ func (r Result) requireNewAnswers(ends *evidence.Requirement, bound *time.Durati
 				ends.Miss("The result is not proven, because %s never responded. %s", list(NeverResponded), r.describeLongestWindow())
 			default:
 				ends.Miss("The measurement is incomplete: %s can still return to the old answer. `postern dns explain %s` shows why.",
-					w.Place, q.Text)
+					w.Place, q.query.name)
 			}
 		}
 	}

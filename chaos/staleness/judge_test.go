@@ -1,11 +1,10 @@
 package staleness
 
 import (
-	"strings"
 	"testing"
+	"time"
 
 	"github.com/posternhq/postern/chaos/history"
-	"github.com/posternhq/postern/internal/evidence"
 )
 
 // TestJudge covers the results that look like a change, and must not pass unless the change is the intended one.
@@ -131,22 +130,44 @@ func TestMisspeltNameIsMissingEvidence(t *testing.T) {
 			"dns1-vpc": switching(0, resolved(address), resolved(address)),
 		}, committed(2000, 2, "stage")).Result()
 		verdict := r.Judge(nil)
-		r.RequireNames(&verdict, []string{"API.example."})
+		r.RequireNames(&verdict, []string{"api.example"})
 		if got := verdict.Status().ExitCode(); got != wantCode {
 			t.Errorf("a name with the address %q: got exit code %d (%s), want %d", address, got, verdict.Summary(), wantCode)
 		}
 	}
 }
 
-func TestNameThatAServerKeepsIsNotCovered(t *testing.T) {
-	r := Result{Commits: 1, Questions: []Question{{
-		Text: "api.example", DNS: true, Changed: true,
-		Windows: []Window{{Place: "ns1", State: Changed}, {Place: "dns1-vpc", State: Unchanged}},
-	}}}
-	var verdict evidence.Result
-	r.RequireNames(&verdict, []string{"api.example"})
-	const want = "The clients of dns1-vpc, where the answer for api.example did not change"
-	if got := strings.Join(verdict.NotCovered, "\n"); !strings.Contains(got, want) {
-		t.Errorf("not covered: got %q, want %q in it", got, want)
+func TestChangeOfANameMustBeComplete(t *testing.T) {
+	moves := switching(2000, resolved("10.0.0.4"), resolved("10.0.0.5"))
+	keeps := func(address string) behavior { return switching(0, resolved(address), resolved(address)) }
+	ipv6 := func(at int) behavior {
+		return func(ms int) history.Line {
+			l := switching(at, resolved("fd00::4"), resolved("fd00::5"))(ms)
+			l.IPv6 = true
+			return l
+		}
+	}
+	for name, test := range map[string]struct {
+		client, other behavior
+		code          int
+		says          string
+	}{
+		"a private zone":                  {client: moves, other: keeps("")},
+		"another answer outside":          {client: moves, other: keeps("192.0.2.1")},
+		"the client uses another zone":    {client: keeps("10.9.9.9"), other: moves, code: 2, says: "client still answers"},
+		"the client lacks the zone":       {client: keeps(""), other: moves, code: 2, says: "with NXDOMAIN"},
+		"another zone keeps the address":  {client: moves, other: keeps("10.0.0.4"), code: 2, says: "other still answers"},
+		"both types change":               {client: moves, other: ipv6(2000)},
+		"the AAAA records change late":    {client: moves, other: ipv6(8000), code: 1, says: "exceeds --max"},
+		"the AAAA records were forgotten": {client: moves, other: ipv6(2 * testLength), code: 2, says: "AAAA records did not"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			edge := switching(2000, served(200, 1, "a"), served(200, 2, "a"))
+			r := play(map[string]behavior{"edge1": edge, "client": test.client, "other": test.other}, committed(2000, 2, "zone")).Result()
+			r.clientResolvers = []string{"client"}
+			verdict := r.Judge(new(time.Second))
+			r.RequireNames(&verdict, []string{"api.example"})
+			wantVerdict(t, verdict, test.code, test.says)
+		})
 	}
 }

@@ -27,6 +27,8 @@ type Measurement struct {
 	// Servers are asked for each of the Names.
 	Servers []traffic.NameServer
 	Names   []string
+	// IPv6Names lists the Names whose AAAA records are measured too.
+	IPv6Names []string
 	// Addresses lists the addresses of the VPC endpoint, to which new connections are opened throughout.
 	Addresses []string
 	// Command makes the change, and Inspect then reads the configuration.
@@ -89,7 +91,13 @@ func (m *Measurement) Run(ctx context.Context) (Result, error) {
 		return Result{}, fmt.Errorf("read the configuration after the command: %w", err)
 	}
 	m.Change.SetConfiguration(config)
-	return m.waitUntilSettled(ctx, log)
+	result, err := m.waitUntilSettled(ctx, log)
+	for _, server := range m.Servers {
+		if server.ServesClient {
+			result.clientResolvers = append(result.clientResolvers, server.ID)
+		}
+	}
+	return result, err
 }
 
 // startSamplers starts a client for each edge, for each address of the endpoint, and for each name at each DNS server.
@@ -116,6 +124,9 @@ func (m *Measurement) startSamplers(ctx context.Context, running *sync.WaitGroup
 	for _, server := range m.Servers {
 		for _, name := range m.Names {
 			start(samplesInFlight, func() history.Line { return server.Resolve(ctx, name) })
+		}
+		for _, name := range m.IPv6Names {
+			start(samplesInFlight, func() history.Line { return server.ResolveIPv6(ctx, name) })
 		}
 	}
 }

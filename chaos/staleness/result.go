@@ -37,6 +37,8 @@ type Result struct {
 	Questions []Question `json:"questions"`
 
 	expected Expectation
+	// clientResolvers lists the places at which the measured client resolves names.
+	clientResolvers []string
 }
 
 // Question is a request to the edges, an attempt to open a new connection, or a DNS name.
@@ -58,6 +60,7 @@ type Question struct {
 	Windows    []Window `json:"places,omitempty"`
 	// Stability is nil for a DNS name, because the DNS servers report whether an old answer can return.
 	Stability *Stability `json:"stability,omitempty"`
+	query     dnsQuery
 	// exists is true if some DNS server has known the name at some time.
 	exists bool
 	// Doubt says why the command may not be the cause of what was observed, or is empty.

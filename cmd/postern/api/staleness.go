@@ -111,7 +111,7 @@ func (c *Staleness) Run(ctx context.Context, g *cli.Globals) error {
 		return err
 	}
 	verdict := result.Judge(c.Max)
-	result.RequireNames(&verdict, c.Name)
+	result.RequireNames(&verdict, c.userNames())
 	verdict.NotCovered = append(verdict.NotCovered, notCovered...)
 	if ctx.Err() != nil {
 		verdict.Require("The measurement runs to its end").Miss("The measurement was interrupted.")
@@ -187,6 +187,7 @@ func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result stalene
 		Edges:     r.edges,
 		Servers:   c.nameServers(r, cluster.GetPlaces()),
 		Names:     c.names(api, r),
+		IPv6Names: c.userNames(),
 		Addresses: inspector.addresses,
 		Command:   command,
 		Inspect:   func() (staleness.Configuration, error) { return inspector.inspect(ctx) },
@@ -260,6 +261,13 @@ func (c *Staleness) names(api *calledAPI, r *reach) []string {
 	for _, id := range endpoints {
 		names = append(names, api.id+"-"+id+"."+partition.APIDomain(api.region))
 	}
+	names = append(names, c.userNames()...)
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// userNames returns the names of --name in lower case, without a final dot.
+func (c *Staleness) userNames() (names []string) {
 	for _, name := range c.Name {
 		names = append(names, strings.ToLower(strings.TrimSuffix(name, ".")))
 	}
@@ -274,14 +282,20 @@ func (c *Staleness) nameServers(r *reach, places []*adminv1.Place) (servers []tr
 		if p.GetKind() == "edge" {
 			continue
 		}
-		servers = append(servers, traffic.NameServer{ID: p.GetId(), Address: c.reachable(p.GetAddress()), Dial: dialDirectly})
-		// Each DNS process reports the port of its VPC resolvers together with its public resolver.
 		process, isPublic := strings.CutSuffix(p.GetId(), "-resolver")
+		servers = append(servers, traffic.NameServer{
+			ID:           p.GetId(),
+			Address:      c.reachable(p.GetAddress()),
+			ServesClient: isPublic && r.client.VPC == "",
+			Dial:         dialDirectly,
+		})
+		// Each DNS process reports the port of its VPC resolvers together with its public resolver.
 		if !isPublic || p.GetVpcPort() == 0 || r.client.VPC == "" {
 			continue
 		}
 		at := func(resolver netip.Addr) string { return netip.AddrPortFrom(resolver, uint16(p.GetVpcPort())).String() }
 		own := traffic.NameServer{ID: process + "-" + r.client.VPC, Address: at(r.client.Resolver.Addr()), Dial: r.client.Dial}
+		own.ServesClient = true
 		servers = append(servers, own)
 		seen := map[string]bool{r.client.VPC: true}
 		for _, m := range r.client.Mappings {
