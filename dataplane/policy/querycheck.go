@@ -21,6 +21,10 @@ type QueryChecker struct {
 	apiIDs map[string]bool
 	// rolesWithPath contains the policies' values for aws:PrincipalArn that name a role with a path.
 	rolesWithPath []string
+	// identities maps the users and roles of the policies, with their names in lower case, to their ARNs.
+	identities map[identity][]string
+	// needsTransport is true if a condition may treat an absent aws:SecureTransport differently from true.
+	needsTransport bool
 	// actions contains the actions of the policies, in lower case.
 	actions map[string]bool
 	// namesCallers is true if a Principal or NotPrincipal element distinguishes callers.
@@ -32,10 +36,11 @@ type QueryChecker struct {
 // NewQueryChecker returns a checker for queries that are evaluated against the documents. It ignores nil documents.
 func NewQueryChecker(docs ...*Document) *QueryChecker {
 	c := &QueryChecker{
-		tested:  map[string]string{},
-		apiIDs:  map[string]bool{},
-		actions: map[string]bool{},
-		names:   map[string]keyNameCheck{},
+		tested:     map[string]string{},
+		apiIDs:     map[string]bool{},
+		identities: map[identity][]string{},
+		actions:    map[string]bool{},
+		names:      map[string]keyNameCheck{},
 	}
 	for _, d := range docs {
 		if d == nil {
@@ -51,6 +56,9 @@ func NewQueryChecker(docs ...*Document) *QueryChecker {
 func (c *QueryChecker) addStatement(s *statement, variables bool) {
 	if s.principal != nil && !s.principal.compiled.anyone {
 		c.namesCallers = true
+		for _, listed := range s.principal.byType {
+			c.addIdentities(listed.values.texts())
+		}
 	}
 	for _, e := range s.action.values {
 		c.actions[strings.ToLower(e.text)] = true
@@ -67,6 +75,10 @@ func (c *QueryChecker) addStatement(s *statement, variables bool) {
 			}
 			if ref.key == KeyPrincipalARN {
 				c.addRolesWithPath(kv.values.texts())
+				c.addIdentities(kv.values.texts())
+			}
+			if ref.key == KeySecureTransport && (b.name != "Bool" || !slices.Equal(kv.values.texts(), []string{"false"})) {
+				c.needsTransport = true
 			}
 		}
 	}
@@ -199,7 +211,18 @@ func (k *queryCheck) checkMissingKeys() {
 	if !k.queryHasKey(KeyCurrentTime) && (k.policyTestsKey(KeyCurrentTime) || lacks(KeyEpochTime)) {
 		k.report("the policy tests the time, which every request has; add aws:CurrentTime")
 	}
+	if k.needsTransport && lacks(KeySecureTransport) {
+		k.report("the policy tests aws:SecureTransport, which is true in every request; add the key")
+	}
+	if lacks(KeyUserAgent) {
+		k.report("the policy tests aws:UserAgent, which nearly every client sends; add the key, with an empty value if there is none")
+	}
 	if k.query.Principal != "" {
+		for _, key := range underivedCallerKeys(k.query.Principal) {
+			if lacks(key) {
+				k.report("the policy tests %s, which every request of this principal has; add the key", key)
+			}
+		}
 		return
 	}
 	callerKeys := []Key{KeyPrincipalARN, KeyPrincipalAccount, KeyPrincipalOrgID, KeyUserID, KeyUsername}
@@ -207,4 +230,17 @@ func (k *queryCheck) checkMissingKeys() {
 	if given >= 0 && (k.namesCallers || slices.ContainsFunc(callerKeys, lacks)) {
 		k.report("an anonymous request has no %s; give the caller's ARN as the principal", callerKeys[given])
 	}
+}
+
+// underivedCallerKeys returns the keys that every request of a principal has, but that do not follow from its ARN.
+func underivedCallerKeys(arn string) []Key {
+	switch id, _ := parseIdentity(arn); id.kind {
+	case identityUser:
+		return []Key{KeyUserID}
+	case identityRole, identitySession:
+		return []Key{KeyUserID, KeyTokenIssueTime, KeyMultiFactorAuthPresent}
+	case identityFederatedUser:
+		return []Key{KeyTokenIssueTime, KeyMultiFactorAuthPresent}
+	}
+	return nil
 }

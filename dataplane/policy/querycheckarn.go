@@ -1,7 +1,9 @@
 package policy
 
 import (
+	"cmp"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -55,5 +57,32 @@ func (k *queryCheck) checkRolePath(p *Principal) {
 				"add aws:PrincipalArn with the role's ARN", arn)
 			return
 		}
+	}
+}
+
+// uniqueIdentity returns what IAM keeps unique about a user or a role: its account, and its name in lower case.
+func uniqueIdentity(arn string) (id identity, ok bool) {
+	id, problem := parseIdentity(arn)
+	id.name = strings.ToLower(id.name)
+	return id, problem == "" && (id.kind == identityUser || id.kind == identityRole)
+}
+
+func (c *QueryChecker) addIdentities(arns []string) {
+	for _, arn := range arns {
+		if id, ok := uniqueIdentity(arn); ok {
+			c.identities[id] = append(c.identities[id], arn)
+		}
+	}
+}
+
+// checkIdentitySpelling reports a user or a role that the policies name only with another path or in another letter
+// case. The two cannot both exist.
+func (k *queryCheck) checkIdentitySpelling(p *Principal) {
+	given := cmp.Or(p.RoleARN, p.ARN)
+	id, _ := uniqueIdentity(given)
+	named := k.identities[id]
+	matches := func(arn string) bool { return arn == given || p.RolePathUnknown && path.Base(arn) == path.Base(given) }
+	if len(named) > 0 && !slices.ContainsFunc(named, matches) {
+		k.report("the policy names %s, and an account cannot also have %s; correct the path or the letter case", named[0], given)
 	}
 }

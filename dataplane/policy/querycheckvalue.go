@@ -273,6 +273,7 @@ func (k *queryCheck) checkPrincipal() {
 		k.report("principal %q needs an account ID of 12 digits", p.ARN)
 	default:
 		k.checkRolePath(p)
+		k.checkIdentitySpelling(p)
 		k.checkKeyMatchesDerived(KeyPrincipalAccount, p.Account, "principal")
 		k.checkKeyMatchesDerived(KeyPrincipalType, string(p.Type), "principal")
 		// The ARN of a session lacks the role's path, which aws:PrincipalArn can add.
