@@ -1,6 +1,8 @@
 package policy
 
 import (
+	"strings"
+
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/internal/evidence"
@@ -17,6 +19,7 @@ func (c *benchCmd) coverage(g *cli.Globals, subjects []*subject) evidence.Result
 			found.check(i, q)
 		}
 		found.require(&result)
+		excludeUnreached(&result, subjects)
 		result.Exclude("Requests other than those in %s can take longer.", c.Requests)
 	case len(c.Policy) > 0:
 		result.Exclude("The requests were generated, and real requests can take longer. Pass real requests with --requests.")
@@ -29,6 +32,37 @@ func (c *benchCmd) coverage(g *cli.Globals, subjects []*subject) evidence.Result
 	}
 	result.Exclude("The times exclude building requests, verifying signatures and compiling policies.")
 	return result
+}
+
+// excludeUnreached names the statements whose cost the requests do not measure, such as those for another stage.
+func excludeUnreached(result *evidence.Result, subjects []*subject) {
+	const maxComparisons = 10_000_000
+	const maxListed = 5
+	var requests []*policy.Request
+	seen := map[[2]string]bool{}
+	for _, q := range subjects[0].queries {
+		key := [2]string{q.Resource, q.Principal}
+		if r, err := q.Request(); err == nil && !seen[key] {
+			seen[key] = true
+			requests = append(requests, r)
+		}
+	}
+	for _, s := range subjects {
+		doc := s.main.doc
+		if doc.Statements()*len(requests) > maxComparisons {
+			result.Exclude("Whether the requests reach every statement of %s was not checked.", s.main.name)
+			continue
+		}
+		unreached := doc.UnreachedStatements(requests)
+		var names []string
+		for _, i := range unreached[:min(len(unreached), maxListed)] {
+			names = append(names, statementName(doc, i))
+		}
+		if len(names) > 0 {
+			result.Exclude("The cost of %s of %s, whose resources match no request: %s. Check the requests' API and stage.",
+				cli.Counted(len(unreached), "statement"), s.main.name, strings.Join(names, ", "))
+		}
+	}
 }
 
 // documentsOf returns all policies of the subjects.
