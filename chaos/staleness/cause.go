@@ -125,6 +125,9 @@ func (c *ChangeTracker) doubtAboutCause(old, fresh answer, isNew func(answer) bo
 	case c.expected.Body == "" && fresh.decision == history.Rejected && fresh.status < 400:
 		return "The edges refuse the request, although a gateway response gives the refusal the status " + strconv.Itoa(fresh.status) +
 			". If that is the intended effect, name a part of the body with --expect-body."
+	case c.config.MethodRemoved && c.config.AccessChanged && c.expected.Body == "":
+		return "The command changed the API's access rules, but the request is refused because its method no longer exists. " +
+			"Choose another --path, or name a part of the refusal with --expect-body."
 	case c.expected.describesResponse():
 		return ""
 	case fresh.status >= 500:

@@ -48,6 +48,8 @@ type Configuration struct {
 	AuthorizersChanged bool
 	// AccessChanged is true if the command may have changed who can call the API.
 	AccessChanged bool
+	// MethodRemoved is true if the request no longer matches a method.
+	MethodRemoved bool
 	// Blocked lists the endpoint's addresses to which the network now allows no connection. Restricted is true if it
 	// stops any connections, even if only those from some source ports.
 	Blocked    []string
@@ -201,7 +203,7 @@ func (c *ChangeTracker) WhyUnmeasurable() string {
 					s.text + ". A canary can cause this, and so can a rate limit, which a longer --interval avoids"
 			}
 			if c.expected.describesResponse() && c.expected.matches(s.answer) {
-				return id + " already responds with " + c.expected.String() + ". Choose a request that the command changes"
+				return id + " already responds with " + c.expected.String() + " to " + c.request + ". Choose a request that the command changes"
 			}
 		}
 	}

@@ -123,6 +123,13 @@ func TestJudge(t *testing.T) {
 	}
 }
 
+func TestRemovedMethodProvesNoRevocation(t *testing.T) {
+	places := map[string]behavior{"edge1": switching(2000, served(200, 1, "a"), served(403, 2, "b"))}
+	c := playFor(2*testLength, Expectation{Status: 403}, places, committed(2000, 2, "stage"))
+	c.SetConfiguration(Configuration{AccessChanged: true, MethodRemoved: true})
+	wantVerdict(t, c.Result().Judge(nil), 2, "no longer exists")
+}
+
 func TestMisspeltNameIsMissingEvidence(t *testing.T) {
 	for address, wantCode := range map[string]int{"10.0.0.4": 0, "": 2} {
 		r := playFor(2*testLength, Expectation{}, map[string]behavior{

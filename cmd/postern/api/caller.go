@@ -36,6 +36,9 @@ type callerFlags struct {
 	Header   []string `short:"H" sep:"none" help:"Header of the request. Repeatable." placeholder:"'NAME: VALUE'"`
 	Body     string   `empty:"allowed" help:"Body of the request, or @FILE to read the body from a file." placeholder:"TEXT"`
 	Sign     bool     `help:"Sign the request with the AWS CLI's access key. This is the default for a method with AWS_IAM authorization."`
+
+	// useSavedMethods derives the request from the API's saved definition instead of the stage's deployment.
+	useSavedMethods bool
 }
 
 // calledAPI describes the API to which requests are sent.
@@ -92,7 +95,7 @@ func (f *callerFlags) findAPI(ctx context.Context) (*calledAPI, error) {
 	if err != nil {
 		return nil, explained(err)
 	}
-	path, needsSignature, err := f.route(ctx, client, id)
+	path, needsSignature, err := f.route(ctx, client, id, stage.DeploymentId)
 	if err != nil {
 		return nil, err
 	}
@@ -139,27 +142,19 @@ func (f *callerFlags) request() (traffic.Request, error) {
 }
 
 // route returns the path of the request below the stage, and reports whether its method requires a
-// signature. It reads the API's saved resources, which can be newer than the stage's deployment.
-func (f *callerFlags) route(ctx context.Context, client *apigateway.Client, id string) (path string, needsSignature bool, err error) {
+// signature.
+func (f *callerFlags) route(
+	ctx context.Context, client *apigateway.Client, id string, deployment *string,
+) (path string, needsSignature bool, err error) {
 	method := strings.ToUpper(f.Method)
-	signed := map[string]bool{}
-	request := &apigateway.GetResourcesInput{RestApiId: &id, Embed: []string{"methods"}, Limit: aws.Int32(500)}
-	for {
-		page, err := client.GetResources(ctx, request)
-		if err != nil {
-			return "", false, explained(err)
-		}
-		for _, resource := range page.Items {
-			// The method itself comes last, because it takes precedence over ANY.
-			for _, name := range []string{"ANY", method} {
-				if m, found := resource.ResourceMethods[name]; found {
-					signed[aws.ToString(resource.Path)] = aws.ToString(m.AuthorizationType) == "AWS_IAM"
-				}
-			}
-		}
-		if request.Position = page.Position; page.Position == nil {
-			break
-		}
+	var signed map[string]bool
+	if f.useSavedMethods {
+		signed, err = savedMethods(ctx, client, id, method)
+	} else {
+		signed, err = deployedMethods(ctx, client, id, deployment, method)
+	}
+	if err != nil {
+		return "", false, err
 	}
 	if f.Path != "" {
 		plain, _, _ := strings.Cut(f.Path, "?")
@@ -176,6 +171,48 @@ func (f *callerFlags) route(ctx context.Context, client *apigateway.Client, id s
 			"the API has no %s method on a path without parameters: choose the request with --path and --method", method)
 	}
 	return path, signed[path], nil
+}
+
+// savedMethods maps the API's saved resources that have a method to whether the method requires a signature.
+func savedMethods(ctx context.Context, client *apigateway.Client, id, method string) (map[string]bool, error) {
+	signed := map[string]bool{}
+	request := &apigateway.GetResourcesInput{RestApiId: &id, Embed: []string{"methods"}, Limit: aws.Int32(500)}
+	for {
+		page, err := client.GetResources(ctx, request)
+		if err != nil {
+			return nil, explained(err)
+		}
+		for _, resource := range page.Items {
+			// The method itself comes last, because it takes precedence over ANY.
+			for _, name := range []string{"ANY", method} {
+				if m, found := resource.ResourceMethods[name]; found {
+					signed[aws.ToString(resource.Path)] = aws.ToString(m.AuthorizationType) == "AWS_IAM"
+				}
+			}
+		}
+		if request.Position = page.Position; page.Position == nil {
+			return signed, nil
+		}
+	}
+}
+
+// deployedMethods is like savedMethods for a deployment, which can be older than the saved resources.
+func deployedMethods(ctx context.Context, client *apigateway.Client, id string, deployment *string, method string) (map[string]bool, error) {
+	request := &apigateway.GetDeploymentInput{RestApiId: &id, DeploymentId: deployment, Embed: []string{"apisummary"}}
+	described, err := client.GetDeployment(ctx, request)
+	if err != nil {
+		// The caller may lack the permission to read deployments.
+		return savedMethods(ctx, client, id, method)
+	}
+	signed := map[string]bool{}
+	for path, methods := range described.ApiSummary {
+		for _, name := range []string{"ANY", method} {
+			if m, found := methods[name]; found {
+				signed[path] = aws.ToString(m.AuthorizationType) == "AWS_IAM"
+			}
+		}
+	}
+	return signed, nil
 }
 
 // closestResource returns the resource, such as /pets/{id}, that matches a path most specifically, or an

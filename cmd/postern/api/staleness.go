@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -137,11 +138,13 @@ func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result stalene
 	if err != nil {
 		return result, nil, err
 	}
-	api, err := c.findAPI(ctx)
+	expected, err := c.expectation()
 	if err != nil {
 		return result, nil, err
 	}
-	expected, err := c.expectation()
+	// A revocation needs a request that works now. Any other command may be about to deploy the request's method.
+	c.useSavedMethods = expected.Status < http.StatusBadRequest && !expected.Blocked
+	api, err := c.findAPI(ctx)
 	if err != nil {
 		return result, nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"slices"
+	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/apigateway"
@@ -22,6 +23,8 @@ type inspector struct {
 	config     aws.Config
 	admin      adminv1.AdminClient
 	api, stage string
+	// method and path describe the request. The path begins below the stage, and has no query.
+	method, path string
 	// client is the VPC from which requests go to the endpoint, which has the addresses. All are empty for a public API.
 	client, endpoint string
 	addresses        []string
@@ -38,7 +41,8 @@ func (c *Staleness) newInspector(ctx context.Context, admin adminv1.AdminClient,
 	if err != nil {
 		return nil, err
 	}
-	i := &inspector{config: config, admin: admin, api: api.id, stage: name.Stage}
+	i := &inspector{config: config, admin: admin, api: api.id, stage: name.Stage, method: api.request.Method}
+	i.path, _, _ = strings.Cut(strings.TrimPrefix(api.request.Path, "/"+name.Stage), "?")
 	if api.private {
 		i.client = cmp.Or(c.From, r.client.VPC)
 		i.endpoint = r.through
@@ -74,6 +78,7 @@ func (i *inspector) inspect(ctx context.Context) (staleness.Configuration, error
 		after := i.deployment(ctx)
 		// A canary's deployment cannot be exported, so its access rules are unknown.
 		c.AccessChanged = c.CanaryPercent > 0 || accessDiffers(i.before, after)
+		c.MethodRemoved = i.hasMethod(i.before) && after != nil && !i.hasMethod(after)
 		c.AuthorizerCached = mayCacheAuthorizations(i.before) || mayCacheAuthorizations(after)
 		c.AuthorizersChanged = c.CanaryPercent > 0 || authorizersDiffer(i.before, after)
 	}
@@ -81,6 +86,17 @@ func (i *inspector) inspect(ctx context.Context) (staleness.Configuration, error
 		i.inspectNetwork(ctx, &c)
 	}
 	return c, nil
+}
+
+// hasMethod reports whether the request matches a method of a deployment.
+func (i *inspector) hasMethod(d *statev1.Deployment) bool {
+	for _, resource := range d.GetResources() {
+		methods := resource.GetResourceMethods()
+		if _, matches := matchRank(resource.GetPath(), i.path); matches && (methods[i.method] != nil || methods["ANY"] != nil) {
+			return true
+		}
+	}
+	return false
 }
 
 // inspectNetwork asks the cluster which of the endpoint's addresses the client can still connect to.

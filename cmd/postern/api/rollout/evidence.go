@@ -61,7 +61,8 @@ func (r *run) requireMethods(result *evidence.Result) {
 		return
 	}
 	if lackingText(methods) != "" {
-		tested.Miss("Send more requests to the changed methods, or accept a method without traffic with --allow-untested.")
+		tested.Miss("Send more requests to the changed methods, or accept a method without traffic with --allow-untested. " +
+			"That flag does not accept a method whose few requests fail.")
 	}
 	tested.Observe("")
 	if len(methods) == 0 && len(r.Ignore) == 0 {
