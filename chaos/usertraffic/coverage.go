@@ -42,10 +42,11 @@ type Flow struct {
 
 // Coverage describes which of the user's traffic a run has seen.
 type Coverage struct {
-	Requests int
-	Errors   int
-	Flows    []Flow
-	Gaps     []Gap
+	Requests  int
+	Errors    int
+	Redirects int
+	Flows     []Flow
+	Gaps      []Gap
 }
 
 // mergeDistance is the distance below which the periods of two requests are merged, to limit memory use.
@@ -54,9 +55,11 @@ const mergeDistance = 20 * time.Millisecond
 // Collector derives the Coverage from the lines of a history. The zero value is ready for use, and is safe for
 // concurrent use.
 type Collector struct {
-	mu       sync.Mutex
-	requests int
-	errors   int
+	mu        sync.Mutex
+	requests  int
+	errors    int
+	redirects int
+	responses map[apiMethod]responseCounts
 	// The times in flows and gaps are offsets from the zero time, until Coverage adds the history's epoch.
 	flows map[string]*Flow
 	gaps  []Gap
@@ -77,12 +80,14 @@ func (c *Collector) Add(l history.Line) {
 	defer c.mu.Unlock()
 	if c.flows == nil {
 		c.flows = map[string]*Flow{}
+		c.responses = map[apiMethod]responseCounts{}
 		c.open = map[string][]int{}
 	}
 	period := Period{timeAtOffset(l.Call), timeAtOffset(l.Return)}
 	switch l.Kind {
 	case history.UserRequest:
 		c.addRequest(l, period)
+		c.countRedirects(l, period)
 	case history.Unseen:
 		c.gaps = append(c.gaps, Gap{Period: period, Edge: l.Target, Why: strings.TrimSpace(l.Target + " " + l.Value)})
 	case history.PathChange:
@@ -172,7 +177,7 @@ func (c *Collector) Coverage(epoch time.Time) *Coverage {
 	absolute := func(p Period) Period {
 		return Period{epoch.Add(p.From.Sub(time.Time{})), epoch.Add(p.To.Sub(time.Time{}))}
 	}
-	coverage := &Coverage{Requests: c.requests, Errors: c.errors}
+	coverage := &Coverage{Requests: c.requests, Errors: c.errors, Redirects: c.redirects}
 	for _, gap := range c.gaps {
 		gap.Period = absolute(gap.Period)
 		coverage.Gaps = append(coverage.Gaps, gap)

@@ -143,8 +143,8 @@ func (r *feedReader) historyLine(request requestfeed.Request, now int64) history
 		Outcome: history.OK,
 	}
 	line.Return = line.Call + request.Took.Microseconds()
-	// A gateway response can give an error the status 200.
-	switch status := max(request.Status, request.DefaultStatus); {
+	// A gateway response or an integration response can give an error the status 200.
+	switch status := max(request.Status, request.DefaultStatus, request.BackendStatus); {
 	case request.Status == 0 || status >= http.StatusInternalServerError:
 		line.Outcome = history.Failed
 	case status >= http.StatusBadRequest:

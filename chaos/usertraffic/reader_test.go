@@ -14,6 +14,7 @@ func TestOutcomeOfRequest(t *testing.T) {
 		{Status: 0}:                       history.Failed,
 		{Status: 200, DefaultStatus: 403}: history.Refused,
 		{Status: 200, DefaultStatus: 504}: history.Failed,
+		{Status: 200, BackendStatus: 500}: history.Failed,
 		{Status: 500, DefaultStatus: 403}: history.Failed,
 	} {
 		if got := new(feedReader).historyLine(request, 0).Outcome; got != want {

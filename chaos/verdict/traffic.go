@@ -374,8 +374,10 @@ func noteTrafficCoverageLimits(result *evidence.Result, j *runner.Journal, seen 
 			pluralize(seen.Errors, "error"))
 	}
 	result.Exclude("Your requests count only if they reach an API at an edge. " +
-		"Errors of DNS, connections and TLS, and your calls of AWS operations, do not count. " +
-		"Nor does a backend's error to which an integration response gives a status below 400.")
+		"Errors of DNS, connections and TLS, and your calls of AWS operations, do not count.")
+	if seen.Redirects > 0 {
+		result.Exclude("Redirects count as successes, wherever they lead. The edges reported %s.", pluralize(seen.Redirects, "redirect"))
+	}
 	var reasons []string
 	for _, gap := range seen.Gaps {
 		if !slices.Contains(reasons, gap.Why) {

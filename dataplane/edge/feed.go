@@ -15,6 +15,7 @@ func (q *request) feedEntry() requestfeed.Request {
 	if q.completed {
 		entry.Status = q.out.status
 		entry.DefaultStatus = refusals[q.refused].status
+		entry.BackendStatus = q.outgoing.BackendStatus
 	}
 	if q.arrival != nil {
 		entry.VPC = q.arrival.VPC

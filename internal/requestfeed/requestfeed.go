@@ -41,6 +41,8 @@ type Request struct {
 	Status int `json:"status"`
 	// DefaultStatus is the status of the edge's own error before a gateway response replaces it, or 0 without an error.
 	DefaultStatus int `json:"default_status,omitempty"`
+	// BackendStatus is the status of the backend's response before an integration response replaces it, or 0.
+	BackendStatus int `json:"backend_status,omitempty"`
 	// Age is the time from the start of the request until the read. Unlike a timestamp, it is immune to clock faults.
 	Age  time.Duration `json:"age_ns"`
 	Took time.Duration `json:"took_ns"`
