@@ -178,3 +178,13 @@ func TestChangeOfANameMustBeComplete(t *testing.T) {
 		})
 	}
 }
+
+func TestKeptAddresses(t *testing.T) {
+	q := Question{Windows: []Window{
+		{State: Changed, Before: "10.0.0.4 10.0.0.5", After: "10.0.0.5 10.0.0.6"},
+		{State: Unchanged, Before: "192.0.2.1", After: "192.0.2.1"},
+	}}
+	if got := q.keptAddresses(); len(got) != 1 || got[0] != "10.0.0.5" {
+		t.Errorf("the kept addresses are %q, want only 10.0.0.5", got)
+	}
+}

@@ -50,7 +50,7 @@ func (r Result) RequireNames(result *evidence.Result, names []string) {
 	if len(names) == 0 || r.Commits == 0 {
 		return
 	}
-	exist := result.Require("Every name of --name exists, and its change reaches the client")
+	exist := result.Require("Every name of --name exists, and any change of it reaches the client")
 	exist.Observe("")
 	for _, name := range names {
 		v4 := r.questionFor(dnsQuery{name: name})
@@ -84,10 +84,26 @@ func (q Question) replacesAddresses() bool {
 	return slices.ContainsFunc(q.Windows, func(w Window) bool { return w.State == Changed && isAddressAnswer(w.Before) })
 }
 
+// keptAddresses returns the addresses that are in both the old and the new answer of a place that has changed.
+func (q Question) keptAddresses() (kept []string) {
+	for _, w := range q.Windows {
+		for address := range strings.FieldsSeq(w.Before) {
+			if w.State == Changed && slices.Contains(strings.Fields(w.After), address) && !slices.Contains(kept, address) {
+				kept = append(kept, address)
+			}
+		}
+	}
+	return kept
+}
+
 // requireCompleteChange examines the places whose answer a change does not affect. Such places are normal, because a private
 // zone is visible only in its VPCs. The evidence is missing if the client uses such a place, or if the place still gives the
 // addresses that the change has replaced elsewhere.
 func (r Result) requireCompleteChange(result *evidence.Result, complete *evidence.Requirement, q Question) {
+	if kept := q.keptAddresses(); len(kept) > 0 {
+		result.Exclude("The clients that still use %s. The new answer for %s contains these old addresses too.",
+			strings.Join(kept, ", "), q.Text)
+	}
 	var unaffected []string
 	for _, w := range q.Windows {
 		alreadyNew := slices.ContainsFunc(q.Windows, func(other Window) bool { return other.State == Changed && other.After == w.Before })
@@ -117,7 +133,9 @@ func (c *ChangeTracker) measureDNSWindows(query dnsQuery) Question {
 	q := Question{Text: query.String(), DNS: true, DNSSpeed: c.clock.speed(), query: query}
 	q.Resolution = Duration(float64(c.interval) * q.DNSSpeed)
 	ids := slices.Sorted(maps.Keys(places))
-	q.Before = old[ids[0]].text
+	// A private name has addresses only at some places.
+	known := slices.IndexFunc(ids, func(id string) bool { return isAddressAnswer(old[id].text) })
+	q.Before = old[ids[max(known, 0)]].text
 	q.exists = anyAnswer(places, isExistingNameAnswer)
 	if !changed {
 		return q

@@ -48,7 +48,7 @@ type Question struct {
 	// DNS is true for a name. Its times are on the DNS clock, which runs DNSSpeed times as fast as real time.
 	DNS      bool    `json:"dns"`
 	DNSSpeed float64 `json:"dns_speed,omitempty"`
-	// Before is the first place's answer before the command.
+	// Before is the first place's answer before the command. For a name, a place that had addresses takes precedence.
 	Before string `json:"before"`
 	// Changed is true if the command changed the answer, or if that cannot be ruled out yet.
 	Changed bool `json:"changed"`

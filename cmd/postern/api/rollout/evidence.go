@@ -41,6 +41,7 @@ func (r *run) rolloutEvidence() evidence.Result {
 			rate{old.unsuccessful(), old.Requests})
 	}
 	result.Exclude("Response bodies, headers and latencies were not compared, and newly allowed requests count as successes.")
+	result.Exclude("All 2xx statuses count alike, so a 201 that becomes a 200 goes unnoticed, as does what the backend did with a request.")
 	result.Exclude("Callers that sent no request during the rollout were not tested.")
 	return result
 }

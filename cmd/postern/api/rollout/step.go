@@ -54,6 +54,7 @@ func (r *run) watch(ctx context.Context, percent float64, previous *sample) (Out
 		}
 		shared := r.judgeSharedHarm(r.baseline, before)
 		if shared.worse != "" {
+			r.methodsJudged = false
 			// An unrelated outage looks the same, so this is no proof against the new deployment.
 			return Inconclusive, fmt.Sprintf("at %v%%, %s", percent, shared.worse)
 		}
