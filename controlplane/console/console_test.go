@@ -89,7 +89,8 @@ func (b *browser) read(answer *http.Response, status int) string {
 	defer answer.Body.Close()
 	text, err := io.ReadAll(answer.Body)
 	if err != nil || answer.StatusCode != status {
-		b.Fatalf("%s: %s, %v\n%s", answer.Request.URL, answer.Status, err, text)
+		b.Fatalf("request for %s: got %s, error %v; want status %d\n%s",
+			answer.Request.URL, answer.Status, err, status, text)
 	}
 	return string(text)
 }

@@ -112,7 +112,7 @@ func (w *world) holds(req proto.Message, after func(), undo ...func(answer proto
 	check("its usual values", proto.Clone(req))
 	if accepted == 0 {
 		_, err := w.call(req)
-		w.Fatalf("%T: %v", req, err)
+		w.Fatalf("no variant of %T was accepted, want at least one; the usual values got: %v", req, err)
 	}
 	variants(req, check)
 }

@@ -101,7 +101,7 @@ func must[M proto.Message](w *world, req proto.Message) M {
 	w.Helper()
 	answer, err := w.call(req)
 	if err != nil {
-		w.Fatalf("%T: %v", req, err)
+		w.Fatalf("request %T: got %v, want success", req, err)
 	}
 	return answer.(M)
 }

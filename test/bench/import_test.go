@@ -83,7 +83,7 @@ func BenchmarkImport(b *testing.B) {
 		}
 		used, began := usage.Processor(all...), time.Now()
 		if err := do(); err != nil {
-			b.Fatalf("%s: %v", name, err)
+			b.Fatalf("step %s failed: %v", name, err)
 		}
 		p.times = append(p.times, time.Since(began))
 		p.processor += usage.Processor(all...) - used

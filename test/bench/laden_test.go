@@ -76,7 +76,7 @@ func BenchmarkEdgeLaden(b *testing.B) {
 		b.Helper()
 		var made struct{ ID string }
 		if _, err := tenant.AWS(soon(b), http.DefaultClient, c.Nodes[0].API, "POST", path, in, &made); err != nil {
-			b.Fatalf("%s: %v", path, err)
+			b.Fatalf("POST %s: got %v, want success", path, err)
 		}
 		return made.ID
 	}

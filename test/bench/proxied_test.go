@@ -67,7 +67,7 @@ func deploy(b *testing.B, c *clusters.Cluster, t *tenant.Tenant, stage string, c
 	do := func(verb, path string, in, out any) {
 		b.Helper()
 		if _, err := tenant.AWS(soon(b), http.DefaultClient, c.Nodes[0].API, verb, "/restapis/"+t.API+path, in, out); err != nil {
-			b.Fatalf("%s %s: %v", verb, path, err)
+			b.Fatalf("request %s %s: got %v, want success", verb, path, err)
 		}
 	}
 	var resources struct {

@@ -295,7 +295,7 @@ func (s *session) line(t *testing.T) string {
 	line, err := s.out.ReadString('\n')
 	if err != nil {
 		_ = s.cmd.Process.Kill()
-		t.Fatalf("%v: %v\n%s%s", s.cmd.Args, errors.Join(err, s.cmd.Wait()), line, s.errs.String())
+		t.Fatalf("read a line from %v: %v\n%s%s", s.cmd.Args, errors.Join(err, s.cmd.Wait()), line, s.errs.String())
 	}
 	return strings.TrimSuffix(line, "\n")
 }

@@ -117,7 +117,7 @@ func look[V any](b *tab, expression string) V {
 	defer cancel()
 	v, err := chromedp.Run(ctx, chromedp.Evaluate[V](expression, chromedp.EvalAwaitPromise))
 	if err != nil {
-		b.Fatalf("%s: %v", expression, err)
+		b.Fatalf("evaluate %s: %v", expression, err)
 	}
 	return v
 }
@@ -205,7 +205,7 @@ func (b *tab) accessible(what string) {
 	look[any](b, string(rules)+"; 0")
 	found := look[[]string](b, `axe.run().then(r => r.violations.flatMap(v => v.nodes.map(n => v.id + ": " + v.help + ": " + n.html + " " + n.failureSummary)))`)
 	if len(found) > 0 {
-		b.Errorf("%s:\n%s", what, strings.Join(found, "\n"))
+		b.Errorf("%s: got these accessibility violations, want none:\n%s", what, strings.Join(found, "\n"))
 	}
 	if wide := look[int](b, `document.documentElement.scrollWidth - document.documentElement.clientWidth`); wide > 0 {
 		b.Errorf("%s: is %d pixels wider than the window", what, wide)

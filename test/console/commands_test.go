@@ -34,7 +34,7 @@ func TestCommands(t *testing.T) {
 			sh.Env = append(os.Environ(), "AWS_ENDPOINT_URL=http://127.0.0.1:1", "AWS_MAX_ATTEMPTS=1", "AWS_DEFAULT_REGION="+l.region,
 				"AWS_ACCESS_KEY_ID=123456789012", "AWS_SECRET_ACCESS_KEY=x", "AWS_PAGER=", "AWS_CONFIG_FILE=/dev/null")
 			if out, err := sh.CombinedOutput(); err != nil {
-				t.Errorf("%s: %v\n%s\n%s", path, err, command, out)
+				t.Errorf("run the command shown on %s: %v\n%s\n%s", path, err, command, out)
 			}
 			for line := range strings.Lines(command) {
 				if words := strings.Fields(line); words[0] == "aws" {

@@ -169,7 +169,7 @@ func (c *container) run(env []string, command ...string) string {
 	c.t.Helper()
 	out, err := c.try(env, command...)
 	if err != nil {
-		c.t.Fatalf("%s: %v\n%s", strings.Join(command, " "), err, out)
+		c.t.Fatalf("run %s: %v\n%s", strings.Join(command, " "), err, out)
 	}
 	return out
 }

@@ -78,7 +78,7 @@ func build(t *testing.T) *image {
 			run := exec.CommandContext(t.Context(), "sh", "-e", "-c", strings.ReplaceAll(rest, "/image", root))
 			run.Dir = "../.."
 			if out, err := run.CombinedOutput(); err != nil {
-				t.Fatalf("%s: %v\n%s", line, err, out)
+				t.Fatalf("run the build step %s: %v\n%s", line, err, out)
 			}
 		case line == "COPY --from=build /image/ /":
 			filled = true

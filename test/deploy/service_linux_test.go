@@ -256,7 +256,7 @@ func run(t *testing.T, env []string, command ...string) string {
 	cmd.Env = append(env, "HOME="+cmd.Dir, "AWS_PAGER=", "AWS_EC2_METADATA_DISABLED=true")
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("%s: %v\n%s%s", strings.Join(command, " "), err, out, said.String())
+		t.Fatalf("run %s: %v\n%s%s", strings.Join(command, " "), err, out, said.String())
 	}
 	return string(out)
 }

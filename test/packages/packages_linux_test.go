@@ -34,7 +34,7 @@ func run(t *testing.T, env []string, name string, args ...string) string {
 	var out, said bytes.Buffer
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = root, append(os.Environ(), env...), &out, &said
 	if err := cmd.Run(); err != nil {
-		t.Fatalf("%s %s: %v\n%s\n%s", name, strings.Join(args, " "), err, &out, &said)
+		t.Fatalf("run %s %s: %v\n%s\n%s", name, strings.Join(args, " "), err, &out, &said)
 	}
 	return out.String()
 }

@@ -65,7 +65,7 @@ func (w *gateWorld) call(method, path string, in, out any) uint64 {
 	w.Helper()
 	version, err := tenant.AWS(w.Context(), http.DefaultClient, w.cluster.addresses.API, method, path, in, out)
 	if err != nil {
-		w.Fatalf("%s %s: %v", method, path, err)
+		w.Fatalf("request %s %s: got %v, want success", method, path, err)
 	}
 	return version
 }

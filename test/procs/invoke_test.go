@@ -235,7 +235,7 @@ func byScript(program string, args ...string) signer {
 		run.Stdin, run.Stderr = bytes.NewReader(question), &stderr
 		out, err := run.Output()
 		if err != nil {
-			t.Fatalf("%s: %v\n%s", program, err, stderr.String())
+			t.Fatalf("run %s: %v\n%s", program, err, stderr.String())
 		}
 		var got [][2]any
 		if err := json.Unmarshal(out, &got); err != nil || len(got) != len(credentials) {

@@ -221,7 +221,8 @@ func (m *machine) run(script string) string {
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	if err := cmd.Run(); err != nil {
-		m.t.Fatalf("%s: %v\n%s\n%s\n%s", m.namespace, err, script, stdout.String(), stderr.String())
+		m.t.Fatalf("run a script in namespace %s: %v\n%s\n%s\n%s",
+			m.namespace, err, script, stdout.String(), stderr.String())
 	}
 	return stdout.String()
 }

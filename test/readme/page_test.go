@@ -81,7 +81,8 @@ func (p page) execute(t *testing.T) (ran, compared int) {
 		err := cmd.Run()
 		said := busy.ReplaceAllString(stderr.String(), "")
 		if err != nil || said != "" && !p.says {
-			t.Errorf("%s:%d: %v\n%s%s", p.name, b.line, err, stdout.String(), stderr.String())
+			t.Errorf("%s:%d: got error %v, want success and no unexpected stderr\n%s%s",
+				p.name, b.line, err, stdout.String(), stderr.String())
 		}
 		return stdout.String()
 	}

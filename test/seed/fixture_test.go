@@ -174,7 +174,7 @@ func must[T any](w *world, what string) func(T, error) T {
 	return func(v T, err error) T {
 		w.Helper()
 		if err != nil {
-			w.Fatalf("%s: %v", what, err)
+			w.Fatalf("%s failed: %v", what, err)
 		}
 		return v
 	}

@@ -41,7 +41,7 @@ func callIAM(t *testing.T, config aws.Config, action string, parameters url.Valu
 	}
 	response, err := client.Do(request)
 	if err != nil {
-		t.Fatalf("%s: %v", action, err)
+		t.Fatalf("send the request %s: %v", action, err)
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)

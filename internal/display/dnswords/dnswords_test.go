@@ -1,0 +1,39 @@
+package dnswords
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
+)
+
+func TestResult(t *testing.T) {
+	for want, result := range map[string]*dnsv1.Result{
+		"forwarded to another server":               nil,
+		"none: the query times out":                 {},
+		"referral to a, b":                          {Rcode: "NOERROR", Referral: []string{"a", "b"}},
+		"a; b":                                      {Rcode: "NOERROR", Records: []string{"a", "b"}},
+		"a; then NXDOMAIN":                          {Rcode: "NXDOMAIN", Records: []string{"a"}},
+		"no records of this type, negative TTL 5 s": {Rcode: "NOERROR", NegativeTtl: 5},
+		"NXDOMAIN, negative TTL 5 s":                {Rcode: "NXDOMAIN", NegativeTtl: 5},
+		"SERVFAIL":                                  {Rcode: "SERVFAIL"},
+	} {
+		if got := Result(result); got != want {
+			t.Errorf("Result(%v) = %q, want %q", result, got, want)
+		}
+	}
+}
+
+func TestChange(t *testing.T) {
+	const at = int64(90 * time.Second)
+	for want, place := range map[string]*dnsv1.PlaceAnswer{
+		"not scheduled": {},
+		"in 1m30s of DNS time, clock frozen: REFUSED": {ChangesAt: at, Then: &dnsv1.Result{Rcode: "REFUSED"}},
+		"(9.0s of real time) at the earliest":         {ChangesAt: at, ChangesAtWall: 1, NotBefore: true},
+	} {
+		if got := Change(&dnsv1.Explanation{Speed: 10}, place); !strings.HasSuffix(got, want) {
+			t.Errorf("Change(%v) = %q, want the suffix %q", place, got, want)
+		}
+	}
+}
