@@ -67,7 +67,7 @@ func TestRandomPairs(t *testing.T) {
 	all := len(survivableFaults) * (len(survivableFaults) - 1) / 2
 	e, mistakes := experiment.Parse(RandomFaultPairExperiment(3, 40*time.Minute))
 	if len(mistakes) > 0 {
-		t.Fatal(mistakes)
+		t.Fatalf("parsing found the errors %v, want none", mistakes)
 	}
 	if len(e.Method) < 4*all {
 		t.Fatalf("%d faults, want each of %d pairs at least twice", len(e.Method), all)
@@ -94,7 +94,7 @@ func TestPairs(t *testing.T) {
 	for _, text := range FaultPairExperiments(20) {
 		e, mistakes := experiment.Parse(text)
 		if len(mistakes) > 0 {
-			t.Fatal(mistakes)
+			t.Fatalf("parsing found the errors %v, want none", mistakes)
 		}
 		pairs += len(e.Method) / 2
 	}
@@ -152,7 +152,7 @@ method:
 	times := func(text []byte) map[string]float64 {
 		e, mistakes := experiment.Parse(text)
 		if len(mistakes) > 0 {
-			t.Fatal(mistakes[0])
+			t.Fatalf("parsing found the errors %v, want none", mistakes)
 		}
 		seconds := func(pause any) float64 { s, _ := pause.(float64); return s }
 		begins, now := map[string]float64{}, 0.0

@@ -40,7 +40,7 @@ func TestMemoryFollowsWhatExists(t *testing.T) {
 			u.Changed = append(u.Changed, delivery.Resource{Name: r.Name, Body: r.Body})
 		}
 		if rejected := server.Install(t.Context(), u); rejected != nil {
-			t.Fatal(rejected)
+			t.Fatalf("the resources %v were rejected, want none", rejected)
 		}
 	}
 	ledger := dnschange.NewLedger(l.Config)

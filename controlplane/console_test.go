@@ -139,7 +139,7 @@ func TestConsoleSessions(t *testing.T) {
 	// A link works once, at any node. Merely viewing the link does not use it.
 	caller, refused := c.nodes[0].guard.Resume(ctx, c.nodes[0].guard.Session(root.KeyID))
 	if refused != nil {
-		t.Fatal(refused)
+		t.Fatalf("the request was refused, want success: %v", refused)
 	}
 	link, err := adminv1.NewAdminClient(c.nodes[0].Conn()).CreateConsoleLink(auth.With(ctx, caller), &adminv1.CreateConsoleLinkRequest{})
 	if err != nil {

@@ -206,7 +206,7 @@ func TestOvertaken(t *testing.T) {
 		done := map[string]string{"dns-1-ns1": "done", "dns-1-ns2": "done", "dns-1-ns3": "done", "dns-1-ns4": "lost", "dns-1-resolver": "lost"}
 		expect("before it arrives", done)
 		if got := l.account(aliasName, "ns2"); got != "10.7.1.11 from authority; then in 1s 10.7.1.10" {
-			t.Error(got)
+			t.Errorf("the explanation is %q, want a change to 10.7.1.10 in 1s", got)
 		}
 		time.Sleep(time.Second)
 		expect("after", map[string]string{"dns-1-ns1": "done", "dns-1-ns2": "overtaken", "dns-1-ns3": "done", "dns-1-ns4": "lost", "dns-1-resolver": "lost"})
@@ -217,7 +217,7 @@ func TestOvertaken(t *testing.T) {
 		l.kick(newer)
 		settled, _ := propagation.SettledAt(newer.GetChange(), 1)
 		if got := l.account(aliasName, "ns2"); got != fmt.Sprintf("10.7.1.10 from authority; then in %v 10.7.1.11", settled.Sub(l.now())) {
-			t.Error(got)
+			t.Errorf("the explanation is %q, want a change to 10.7.1.11", got)
 		}
 		l.until(settled.Add(-time.Second))
 		l.pick = 1
@@ -250,7 +250,7 @@ func TestExplainRefuses(t *testing.T) {
 			}
 		}
 		if got := l.account("elsewhere.test", "public"); got != "REFUSED from foreign; for ever" && got != "ns1 ns2 ns3 ns4 REFUSED from foreign; for ever" {
-			t.Error(got)
+			t.Errorf("the explanation is %q, want REFUSED for ever", got)
 		}
 	})
 }

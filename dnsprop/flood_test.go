@@ -79,7 +79,7 @@ func TestFlood(t *testing.T) {
 	if r := s.Install(t.Context(), delivery.Update{Index: 2, Changed: []delivery.Resource{resource("settings", &dnsv1.Settings{Profile: "aws", Regions: []string{region}, Faults: []*statev1.DnsFault{
 		{Kind: propagation.FaultDown, Place: "ns2"}, {Kind: propagation.FaultServfail, Name: apiName, Place: "ns3"},
 	}})}}); r != nil {
-		t.Fatal(r)
+		t.Fatalf("the snapshot has the rejections %v, want none", r)
 	}
 	<-n.all
 	poll.Until(t, "the goroutines of the flood have ended", func() bool { return runtime.NumGoroutine() <= baseline })

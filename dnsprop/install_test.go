@@ -82,7 +82,7 @@ func TestFullUpdateRemovesTheRest(t *testing.T) {
 		kept := l.sent["settings"]
 		l.index++
 		if r := l.srv.Install(t.Context(), delivery.Update{Index: l.index, Full: true, Changed: []delivery.Resource{kept}}); r != nil {
-			t.Fatal(r)
+			t.Fatalf("the snapshot has the rejections %v, want none", r)
 		}
 		// Removing a change means that the lab was reset, so the caches drop it, too.
 		l.expect(internet, aliasName, "NXDOMAIN 900")
@@ -131,7 +131,7 @@ func TestFullUpdateOfTheSame(t *testing.T) {
 			u.Changed = append(u.Changed, r)
 		}
 		if r := l.srv.Install(t.Context(), u); r != nil {
-			t.Fatal(r)
+			t.Fatalf("the snapshot has the rejections %v, want none", r)
 		}
 		if got := l.srv.zones.Load().Find(apiZone).Serial(0, 1<<62); got != zones.Serial(0, 1<<62) {
 			t.Errorf("serial went to %d", got)
@@ -215,7 +215,7 @@ func TestBeforeTheFirstSnapshot(t *testing.T) {
 	if rejected := s.Install(t.Context(), delivery.Update{Index: 10, Full: true, Changed: []delivery.Resource{
 		resource("settings", &dnsv1.Settings{Profile: "instant", Regions: []string{region}}), resource("change/"+c.GetChange().GetId(), c),
 	}}); rejected != nil {
-		t.Fatal(rejected)
+		t.Fatalf("the resources %v were rejected, want none", rejected)
 	}
 	for _, p := range places {
 		if answer := ask(p.h, apiName); answer.Rcode != dns.RcodeSuccess || len(answer.Answer) != 1 {
@@ -262,7 +262,7 @@ func TestEverythingAtOnce(t *testing.T) {
 			u.Removed = []string{"vpc/vpc-7"}
 		}
 		if r := s.Install(t.Context(), u); r != nil {
-			t.Fatal(r)
+			t.Fatalf("the snapshot has the rejections %v, want none", r)
 		}
 		l.index = 11 + i
 	}

@@ -112,7 +112,7 @@ func (l *lab) restart() {
 		u.Changed = append(u.Changed, r)
 	}
 	if rejected := l.srv.Install(context.Background(), u); rejected != nil {
-		l.t.Fatal(rejected)
+		l.t.Fatalf("the snapshot has the rejections %v, want none", rejected)
 	}
 }
 
@@ -131,7 +131,7 @@ func (l *lab) install(resources ...delivery.Resource) {
 		l.sent[r.Name] = r
 	}
 	if rejected := l.srv.Install(context.Background(), delivery.Update{Index: l.index, Changed: resources}); rejected != nil {
-		l.t.Fatal(rejected)
+		l.t.Fatalf("the snapshot has the rejections %v, want none", rejected)
 	}
 	if l.twin != nil {
 		l.twin.srv.Install(context.Background(), delivery.Update{Index: l.index, Changed: resources})
@@ -187,7 +187,7 @@ func (l *lab) forget() int {
 	u.Index, u.Changed = l.index, []delivery.Resource{l.settingsResource()}
 	l.sent["settings"] = u.Changed[0]
 	if rejected := l.srv.Install(context.Background(), u); rejected != nil {
-		l.t.Fatal(rejected)
+		l.t.Fatalf("the snapshot has the rejections %v, want none", rejected)
 	}
 	return len(u.Removed)
 }

@@ -71,7 +71,7 @@ func oddServer(t testing.TB) *Server {
 			Records: []*statev1.RecordChange{record("later."+apiZone, 60, addresses[1]), record(apiName, 60, addresses[2])},
 		}}),
 	}}); rejected != nil {
-		t.Fatal(rejected)
+		t.Fatalf("the resources %v were rejected, want none", rejected)
 	}
 	return s
 }

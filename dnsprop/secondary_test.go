@@ -140,7 +140,7 @@ func TestRealSecondary(t *testing.T) {
 		t.Helper()
 		index++
 		if rejected := s.Install(context.Background(), delivery.Update{Index: index, Changed: resources}); rejected != nil {
-			t.Fatal(rejected)
+			t.Fatalf("the resources %v were rejected, want none", rejected)
 		}
 	}
 	advance := func(by time.Duration) {

@@ -59,7 +59,7 @@ func serving(t *testing.T, edit func(*Config)) *Server {
 		}}),
 	}})
 	if rejected != nil {
-		t.Fatal(rejected)
+		t.Fatalf("the resources %v were rejected, want none", rejected)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
@@ -243,7 +243,7 @@ func TestAddressInUseIsRejectedByName(t *testing.T) {
 	// When the first VPC is removed, its address is free.
 	rejected = s.Install(t.Context(), delivery.Update{Index: 9, Removed: []string{"vpc/vpc-7"}, Changed: []delivery.Resource{second}})
 	if rejected != nil {
-		t.Fatal(rejected)
+		t.Fatalf("the resources %v were rejected, want none", rejected)
 	}
 	if now, _ := s.VPCResolver("vpc-8"); now != vpc {
 		t.Errorf("at %v, want %v", now, vpc)

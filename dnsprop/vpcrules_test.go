@@ -149,7 +149,7 @@ func TestVPCForwards(t *testing.T) {
 				Id: "C9", Profile: "instant", Attempts: []int64{1}, Zone: private1, Records: hostedRecords(private1, opening("out 60 CNAME www.elsewhere.test.")...),
 			}}),
 		}}); rejected != nil {
-			t.Fatal(rejected)
+			t.Fatalf("the resources %v were rejected, want none", rejected)
 		}
 	}
 	install(20)
@@ -205,7 +205,7 @@ func TestAnswersRotate(t *testing.T) {
 	rules := &dnsv1.Vpc{Id: "vpc-7", LoopbackOctet: 77, Cidrs: []string{"10.7.0.0/16"}, EnableDnsSupport: true, EnableDnsHostnames: true}
 	privateDNS("10.7.1.1", "10.7.1.2", "10.7.1.3")(rules)
 	if rejected := s.Install(t.Context(), delivery.Update{Index: 8, Changed: []delivery.Resource{resource("vpc/vpc-7", rules)}}); rejected != nil {
-		t.Fatal(rejected)
+		t.Fatalf("the resources %v were rejected, want none", rejected)
 	}
 	for _, server := range []string{authorities[0], public, vpc.String()} {
 		first := map[string]int{}

@@ -62,7 +62,7 @@ func TestEvidence(t *testing.T) {
 	} {
 		e, mistakes := Parse([]byte("title: t\nmethod:\n- {type: probe, name: p, provider: {type: postern, errors: all}, tolerance: " + c.tolerance + "}"))
 		if len(mistakes) > 0 {
-			t.Fatal(c.tolerance, mistakes)
+			t.Fatalf("the tolerance %v has the errors %v, want none", c.tolerance, mistakes)
 		}
 		met, err := e.Method[0].Tolerance.Accepts(c.result, nil)
 		if met != (c.want == "") || (err != nil) != (c.want != "" && c.want != "no") || err != nil && !strings.Contains(err.Error(), c.want) {
@@ -119,7 +119,7 @@ func TestFilledIn(t *testing.T) {
 		}
 		e, mistakes := Parse([]byte(step + "configuration: {t: {type: env, key: T}}"))
 		if len(mistakes) > 0 {
-			t.Fatal(mistakes)
+			t.Fatalf("parsing found the errors %v, want none", mistakes)
 		}
 		if _, err := e.ResolveSettings(nil, nil, "T="+value); err == nil {
 			t.Errorf("a run begins with T=%s", value)

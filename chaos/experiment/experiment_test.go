@@ -83,7 +83,7 @@ func TestCalls(t *testing.T) {
 func TestParse(t *testing.T) {
 	e, mistakes := Parse([]byte(whole))
 	if len(mistakes) > 0 {
-		t.Fatal(mistakes)
+		t.Fatalf("parsing found the errors %v, want none", mistakes)
 	}
 	if len(e.Method) != 4 || e.Method[3] != e.Hypothesis.Probes[0] || e.Hypothesis.Probes[1].Provider.Postern.Guarantee != 3 {
 		t.Errorf("method %+v", e.Method)
@@ -92,7 +92,7 @@ func TestParse(t *testing.T) {
 		t.Errorf("fault %q", f)
 	}
 	if diff := cmp.Diff([]any{"--count", "1", "--all", ""}, texts(e.Method[2].Provider.Process.Arguments)); diff != "" {
-		t.Error(diff)
+		t.Errorf("the result differs from the expected value:\n%s", diff)
 	}
 	s, err := e.ResolveSettings(map[string]any{"token": "given"}, nil, "SHOP_LIMIT=6", "SHOP_LIMIT=7")
 	if err != nil {
@@ -110,7 +110,7 @@ func TestParse(t *testing.T) {
 func TestPrecedence(t *testing.T) {
 	e, mistakes := Parse([]byte(`{title: t, method: [], secrets: {z: {a: 1, b: 2, c: 3}, a: {b: 4, d: 5}}, configuration: {a: 6}}`))
 	if len(mistakes) > 0 {
-		t.Fatal(mistakes)
+		t.Fatalf("parsing found the errors %v, want none", mistakes)
 	}
 	s, err := e.ResolveSettings(map[string]any{"c": 7}, nil)
 	if got := fmt.Sprint(s); err != nil || got != "map[a:6 b:2 c:7 d:5]" {
@@ -206,7 +206,7 @@ runtime:
 		return out
 	})
 	if diff := cmp.Diff(want, got, sortText); diff != "" {
-		t.Error(diff)
+		t.Errorf("the result differs from the expected value:\n%s", diff)
 	}
 }
 
@@ -294,7 +294,7 @@ func TestUnanswered(t *testing.T) {
 	} {
 		e, mistakes := Parse([]byte("title: t\nmethod:\n- {type: probe, name: p, provider: {type: postern, errors: all}, tolerance: {type: jsonpath, " + c.tolerance + "}}"))
 		if len(mistakes) > 0 {
-			t.Fatal(mistakes)
+			t.Fatalf("parsing found the errors %v, want none", mistakes)
 		}
 		met, err := e.Method[0].Tolerance.Accepts(c.result, nil)
 		if met != (c.want == "") || err != nil && err.Error() != c.want || err == nil && c.want != "" {

@@ -74,7 +74,7 @@ var free = []string{"contributions", "configuration", "plain", "secrets", "shop"
 // An extra, missing or wrong letter in any key is reported with its position and the correct key.
 func TestTypos(t *testing.T) {
 	if _, mistakes := Parse([]byte(everything)); len(mistakes) > 0 {
-		t.Fatal(mistakes)
+		t.Fatalf("parsing found the errors %v, want none", mistakes)
 	}
 	root, err := document.Parse([]byte(everything), maxBytes)
 	if err != nil {
@@ -139,7 +139,7 @@ steady-state-hypothesis:
 `
 	e, mistakes := Options{SkipControls: true}.Parse([]byte(text))
 	if len(mistakes) > 0 {
-		t.Fatal(mistakes)
+		t.Fatalf("parsing found the errors %v, want none", mistakes)
 	}
 	want := []string{
 		`2:1: the key "owner" of an experiment is ignored`,
@@ -223,7 +223,7 @@ func TestMisplaced(t *testing.T) {
 func TestMissingSetting(t *testing.T) {
 	e, mistakes := Parse([]byte(`{title: t, method: [{type: action, name: a, pauses: {after: "${lull}"}, provider: {type: process, path: x}}]}`))
 	if len(mistakes) > 0 || len(e.Notes) != 1 {
-		t.Fatal(mistakes, e.Notes)
+		t.Fatalf("got the errors %v and the notes %v, want only one note", mistakes, e.Notes)
 	}
 	if _, err := e.ResolveSettings(nil, nil); err == nil {
 		t.Error("a run without it begins")
@@ -233,7 +233,7 @@ func TestMissingSetting(t *testing.T) {
 	}
 	o := Options{Variables: map[string]any{"order": 5}}
 	if e, mistakes := o.Parse([]byte(`{title: t, method: [{type: probe, name: a, provider: {type: http, url: http://shop/$order}}]}`)); len(mistakes) > 0 || len(e.Notes) > 0 {
-		t.Error(mistakes, e)
+		t.Errorf("got the errors %v in %v, want neither errors nor notes", mistakes, e)
 	}
 	o = Options{Variables: map[string]any{"ulr": "x"}}
 	if _, mistakes := o.Parse([]byte(`{title: t, method: [], configuration: {url: y}}`)); len(mistakes) != 1 || mistakes[0].Message != "--var ulr: no setting has this name: url?" {

@@ -64,7 +64,7 @@ func TestImport(t *testing.T) {
 		{16, "stop condition", left[len(left)-1].Reason},
 	}
 	if diff := cmp.Diff(named, left); diff != "" {
-		t.Error(diff)
+		t.Errorf("the result differs from the expected value:\n%s", diff)
 	}
 }
 
@@ -146,7 +146,7 @@ func TestParameters(t *testing.T) {
 func TestOnlyWait(t *testing.T) {
 	text, left, err := Import([]byte(`{"actions": {"quiet": {"actionId": "aws:fis:wait", "parameters": {"duration": "PT1M"}}}}`), nil)
 	if err != nil || len(left) > 0 {
-		t.Fatal(left, err)
+		t.Fatalf("the import left out %v with the error %v, want neither", left, err)
 	}
 	e, mistakes := experiment.Parse(text)
 	if len(mistakes) > 0 || len(e.Method) != 1 || !e.Method[0].Dry || e.Method[0].After != 60.0 {

@@ -89,7 +89,7 @@ steady-state-hypothesis:
 method:
 - {type: action, name: shut it, provider: {type: process, path: sh, arguments: [-c, "touch BROKEN; seq 1000"]}}`, "BROKEN", broken)))
 	if len(mistakes) > 0 {
-		t.Fatal(mistakes)
+		t.Fatalf("parsing found the errors %v, want none", mistakes)
 	}
 	var err error
 	if in.Journal, err = runner.Execute(t.Context(), runner.Config{Experiment: e}); err != nil {

@@ -64,7 +64,7 @@ func parse(t *testing.T, text string) *experiment.Experiment {
 	t.Helper()
 	e, mistakes := experiment.Parse([]byte(text))
 	if len(mistakes) > 0 {
-		t.Fatal(mistakes)
+		t.Fatalf("parsing found the errors %v, want none", mistakes)
 	}
 	return e
 }

@@ -39,7 +39,7 @@ steady-state-hypothesis:
   probes: [{type: probe, name: errors, tolerance: [0, 1], provider: {type: postern, errors: edges}}]
 method: [{type: action, name: it, pauses: {after: 5}, provider: {type: postern, fault: "` + text + `"}}]`))
 		if len(mistakes) > 0 {
-			t.Fatal(mistakes[0])
+			t.Fatalf("parsing found the errors %v, want none", mistakes)
 		}
 		r, err := Run(t.Context(), Config{Experiment: e, Seed: 1})
 		if err != nil {

@@ -16,13 +16,13 @@ method:
 - {type: probe, name: writes, tolerance: [0, 50], provider: {type: postern, errors: writes}}
 `))
 	if len(mistakes) > 0 {
-		t.Fatal(mistakes[0])
+		t.Fatalf("parsing found the errors %v, want none", mistakes)
 	}
 	r, err := Run(t.Context(), Config{Experiment: e, Seed: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if r.Outcome.ExitCode != 0 {
-		t.Error(r.Outcome.Sentence)
+		t.Errorf("the outcome is %v, want exit code 0", r.Outcome.Sentence)
 	}
 }

@@ -50,7 +50,7 @@ title: t
 method: [{type: action, name: cut, provider: {type: postern, fault: links n7 n1 cut, for: 1s}}]
 `))
 	if len(mistakes) > 0 {
-		t.Fatal(mistakes[0])
+		t.Fatalf("parsing found the errors %v, want none", mistakes)
 	}
 	found, err := Search{Seeds: 2, Experiment: func(uint64) (*experiment.Experiment, error) { return e, nil }}.Run(t.Context())
 	if err != nil || len(found.Failed) != 2 || found.Failed[1].ExitCode != 2 || !strings.HasPrefix(found.Failed[1].Why[0], `The step "cut" could not be performed`) {

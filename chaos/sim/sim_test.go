@@ -20,7 +20,7 @@ func random(t testing.TB, seed uint64, lasts time.Duration) *experiment.Experime
 	t.Helper()
 	e, mistakes := experiment.Parse(chaos.RandomExperiment(seed, lasts))
 	if len(mistakes) > 0 {
-		t.Fatal(mistakes[0])
+		t.Fatalf("parsing found the errors %v, want none", mistakes)
 	}
 	return e
 }
@@ -69,7 +69,7 @@ func TestRefused(t *testing.T) {
 	} {
 		e, mistakes := experiment.Parse([]byte("title: t\nmethod:\n- {type: action, name: " + name + ", provider: " + provider + "}\n"))
 		if len(mistakes) > 0 {
-			t.Fatal(mistakes[0])
+			t.Fatalf("parsing found the errors %v, want none", mistakes)
 		}
 		if _, err := Run(t.Context(), Config{Experiment: e}); err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("Run with %s = %v, want an error that names it", name, err)
@@ -86,7 +86,7 @@ method:
 - {type: action, name: two, pauses: {after: 5}, provider: {type: postern, fault: process leader kill, for: 5s}}
 `))
 	if len(mistakes) > 0 {
-		t.Fatal(mistakes[0])
+		t.Fatalf("parsing found the errors %v, want none", mistakes)
 	}
 	r, err := Run(t.Context(), Config{Experiment: e, Seed: 1})
 	if err != nil {
@@ -110,7 +110,7 @@ method:
 - {type: action, name: kill the others, pauses: {after: 60}, provider: {type: postern, cluster: kill nodes}}
 `))
 	if len(mistakes) > 0 {
-		t.Fatal(mistakes[0])
+		t.Fatalf("parsing found the errors %v, want none", mistakes)
 	}
 	r, err := Run(t.Context(), Config{Experiment: e, Seed: 1})
 	if err != nil {
@@ -149,7 +149,7 @@ func TestVerdictsOfFaults(t *testing.T) {
 	} {
 		e, mistakes := experiment.Parse([]byte("title: t\nmethod: [{type: action, name: it, " + c.step + "}]"))
 		if len(mistakes) > 0 {
-			t.Fatal(mistakes[0])
+			t.Fatalf("parsing found the errors %v, want none", mistakes)
 		}
 		r, err := Run(t.Context(), Config{Experiment: e, Seed: 1})
 		if err != nil {
@@ -176,7 +176,7 @@ runtime: {hypothesis: {strategy: after-method-only}}
 steady-state-hypothesis: {title: edges answer, probes: [{type: probe, name: errors, tolerance: [0, 1], provider: {type: postern, errors: edges}}]}
 method: [{type: action, name: it, ` + step + "}]"))
 		if len(mistakes) > 0 {
-			t.Fatal(mistakes[0])
+			t.Fatalf("parsing found the errors %v, want none", mistakes)
 		}
 		r, err := Run(t.Context(), Config{Experiment: e, Seed: 1})
 		if err != nil {

@@ -18,7 +18,7 @@ func BenchmarkRun(b *testing.B) {
 			for seed := uint64(1); b.Loop(); seed++ {
 				e, mistakes := experiment.Parse(chaos.RandomExperiment(seed, length))
 				if len(mistakes) > 0 {
-					b.Fatal(mistakes[0])
+					b.Fatalf("parsing found %v, want no error", mistakes[0])
 				}
 				result, err := sim.Run(b.Context(), sim.Config{Experiment: e, Seed: seed, Edges: 20, Rate: 1})
 				if err != nil {

@@ -21,7 +21,7 @@ method:
 - {type: probe, name: revoked, tolerance: [0, 1000], provider: {type: postern, staleness: revoked}}
 `))
 	if len(mistakes) > 0 {
-		t.Fatal(mistakes[0])
+		t.Fatalf("parsing found the errors %v, want none", mistakes)
 	}
 	r, err := Run(t.Context(), Config{Experiment: e, Seed: 1, Rate: 10})
 	if err != nil {
@@ -65,7 +65,7 @@ method:
 - {type: probe, name: measure, tolerance: [0, %d], provider: {type: postern, staleness: %s}}
 `, test.fault, test.limit, test.probe))
 		if len(mistakes) > 0 {
-			t.Fatal(mistakes[0])
+			t.Fatalf("parsing found the errors %v, want none", mistakes)
 		}
 		r, err := Run(t.Context(), Config{Experiment: e, Seed: 1})
 		if err != nil {

@@ -83,7 +83,7 @@ func TestCoverage(t *testing.T) {
 			t.Parallel()
 			e, problems := experiment.Parse([]byte("title: t\n" + tt.text))
 			if len(problems) > 0 {
-				t.Fatal(problems)
+				t.Fatalf("parsing found %v, want no error", problems)
 			}
 			j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: hitting{hits: 1}})
 			if err != nil {

@@ -78,7 +78,7 @@ func TestExposure(t *testing.T) {
 			}
 			e, mistakes := experiment.Parse([]byte("title: t\n" + strings.ReplaceAll(c.text, "FILE", t.TempDir()+"/file")))
 			if len(mistakes) > 0 {
-				t.Fatal(mistakes)
+				t.Fatalf("parsing found the errors %v, want none", mistakes)
 			}
 			j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: hitting{hits: c.hits}})
 			if err != nil {

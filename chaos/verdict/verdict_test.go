@@ -106,7 +106,7 @@ func TestOf(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			e, mistakes := experiment.Parse([]byte("title: t\n" + strings.ReplaceAll(c.text, "FILE", t.TempDir()+"/file")))
 			if len(mistakes) > 0 {
-				t.Fatal(mistakes)
+				t.Fatalf("parsing found the errors %v, want none", mistakes)
 			}
 			j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: quiet{}})
 			if err != nil {
@@ -137,7 +137,7 @@ func TestInterrupted(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			e, mistakes := experiment.Parse([]byte("title: t\n" + strings.ReplaceAll(text, "FILE", t.TempDir()+"/file")))
 			if len(mistakes) > 0 {
-				t.Fatal(mistakes)
+				t.Fatalf("parsing found the errors %v, want none", mistakes)
 			}
 			ctx, stop := context.WithCancel(t.Context())
 			defer stop()
@@ -165,7 +165,7 @@ method:
 - {type: action, name: night falls, provider: {type: process, path: touch, arguments: [FILE]}}
 - {type: probe, name: orders flow, tolerance: 0, provider: {type: process, path: sleep, arguments: [60]}}`, "FILE", t.TempDir()+"/file")))
 	if len(mistakes) > 0 {
-		t.Fatal(mistakes)
+		t.Fatalf("parsing found the errors %v, want none", mistakes)
 	}
 	j, err := runner.Execute(t.Context(), runner.Config{Experiment: e})
 	if err != nil {
@@ -184,7 +184,7 @@ steady-state-hypothesis: {title: x, probes: [{type: probe, name: p, tolerance: 0
 method: [{type: action, name: wait, provider: {type: process, path: sleep, arguments: [60]}}]
 rollbacks: [{type: action, name: undo, provider: {type: process, path: 'true'}}]`))
 	if len(mistakes) > 0 {
-		t.Fatal(mistakes)
+		t.Fatalf("parsing found the errors %v, want none", mistakes)
 	}
 	ctx, stop := context.WithCancelCause(t.Context())
 	j, err := runner.Execute(ctx, runner.Config{Experiment: e, Changed: func(j runner.Journal) {

@@ -30,12 +30,12 @@ func TestThreeNodes(t *testing.T) {
 		want := fmt.Sprint(i)
 		result := l.write("a", want)
 		if result.Refused != nil {
-			t.Fatal(result)
+			t.Fatalf("the transaction was refused, want it applied: %v", result)
 		}
 		for id, n := range l.nodes {
 			v, err := n.ReadView(ctx(t))
 			if err != nil {
-				t.Fatal(id, err)
+				t.Fatalf("node %v failed: %v", id, err)
 			}
 			if got := value(v, "a"); got != want || v.Index() < result.Index {
 				t.Fatalf("node %s reads %q at %d after the write of %q at %d", id, got, v.Index(), want, result.Index)
@@ -79,7 +79,7 @@ func TestThreeNodes(t *testing.T) {
 	for id, n := range l.nodes {
 		v, err := n.WaitIndex(ctx(t), last.Index)
 		if err != nil {
-			t.Fatal(id, err)
+			t.Fatalf("node %v failed: %v", id, err)
 		}
 		if hash == ([32]byte{}) {
 			hash = v.Hash()
@@ -119,7 +119,7 @@ func TestLeaderLost(t *testing.T) {
 		for id, n := range l.nodes {
 			v, err := n.ReadView(ctx(t))
 			if err != nil {
-				t.Fatal(id, err)
+				t.Fatalf("node %v failed: %v", id, err)
 			}
 			for k, want := range acknowledged {
 				if value(v, k) != want {

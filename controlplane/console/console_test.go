@@ -178,7 +178,7 @@ func TestPrivateAPI(t *testing.T) {
 	b := open(t)
 	page := b.get("/console/apis")
 	if !strings.Contains(page, "There is no API in this account") {
-		t.Error(page)
+		t.Errorf("the page does not say that the account has no API: %v", page)
 	}
 	for _, step := range []struct {
 		button string
@@ -207,7 +207,7 @@ func TestTwoRegions(t *testing.T) {
 	b.Jar = must(cookiejar.New(nil))(t)
 	page := b.submit(b.get("/console/apis"), "Switch", url.Values{"region": {"eu-west-1"}})
 	if !strings.Contains(page, "123456789012</bdi> · eu-west-1") {
-		t.Error(page)
+		t.Errorf("the page does not name the account and eu-west-1: %v", page)
 	}
 	form := url.Values{"_operation": {"apigateway create-rest-api"}, "name": {"orders"}}
 	request := must(http.NewRequestWithContext(t.Context(), http.MethodPost, b.url+"/console/do", strings.NewReader(form.Encode())))(t)

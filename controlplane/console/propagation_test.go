@@ -99,19 +99,19 @@ func TestOverview(t *testing.T) {
 	}
 	o := of(&adminv1.StatusResponse{Index: 42, Nodes: nodes, Places: edges(200, 41)})
 	if got := o.Sentence(); len(o.Troubled()) == 0 || got != "The cluster has no leader: 1 of 3 voters are reachable, and an election needs 2. Until a leader is elected, nothing can be changed and edges serve their last configuration." {
-		t.Error(got)
+		t.Errorf("the summary is %q, want it to report the missing leader", got)
 	}
 	for _, n := range nodes {
 		n.Reachable = true
 	}
 	o = of(&adminv1.StatusResponse{Index: 42, Leader: "n1", Nodes: nodes, Places: edges(200, 42, 41)})
 	if got := o.Sentence(); len(o.Troubled()) != 0 || got != "n1 is the leader of 4 nodes. Version 42 is on 199 of 200 edges." {
-		t.Error(got)
+		t.Errorf("the summary is %q, want it to report no trouble", got)
 	}
 	o = of(&adminv1.StatusResponse{Index: 42, Leader: "n1", Nodes: nodes, Places: edges(200, 42)})
 	o.Processes = []process{{Name: "n1", Ready: true}, {Name: "edge7"}}
 	if got := o.Sentence(); got != "n1 is the leader of 4 nodes. Version 42 is on 199 of 200 edges. Needs attention: edge7." {
-		t.Error(got)
+		t.Errorf("the summary is %q, want it to name edge7", got)
 	}
 	if got := (offer{Command: "fault add links leader followers cut"}).On("n2"); got != "fault add links n2 followers cut" {
 		t.Errorf("the button has %q", got)

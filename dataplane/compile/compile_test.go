@@ -72,7 +72,7 @@ func TestStageCompiles(t *testing.T) {
 	m.MinimumCompressionSize = proto.Int32(0)
 	table, rejections := Compile(nil, delivery.Update{Index: 7, Changed: []delivery.Resource{res(t, "api/a/stage/prod", m), apiOf(t, "a", "PRIVATE")}})
 	if len(rejections) > 0 {
-		t.Fatal(rejections)
+		t.Fatalf("the snapshot has the rejections %v, want none", rejections)
 	}
 	a := table.API("a")
 	s := a.Stage("prod")

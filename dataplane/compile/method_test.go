@@ -84,7 +84,7 @@ func TestMethodPlan(t *testing.T) {
 				c.want(&want)
 			}
 			if diff := cmp.Diff(&want, got, cmpopts.IgnoreFields(Method{}, "Integration", "Bodies")); diff != "" {
-				t.Error(diff)
+				t.Errorf("the result differs from the expected value:\n%s", diff)
 			}
 			if len(got.Bodies) != len(want.Bodies) {
 				t.Errorf("checks bodies of %v", got.Bodies)
@@ -103,9 +103,9 @@ func TestRegions(t *testing.T) {
 	before := next1(t, nil, 1, []delivery.Resource{in("a", "us-west-2"), in("b", "us-west-2")})
 	after := next1(t, before, 2, []delivery.Resource{in("c", "eu-west-1"), res(t, "vpce/vpce-1", &edgev1.VpcEndpoint{Id: "vpce-1", Region: "ap-south-1"})})
 	if diff := cmp.Diff([]string{"us-west-2"}, before.Regions()); diff != "" {
-		t.Error(diff)
+		t.Errorf("the result differs from the expected value:\n%s", diff)
 	}
 	if diff := cmp.Diff([]string{"us-west-2", "eu-west-1", "ap-south-1"}, after.Regions()); diff != "" {
-		t.Error(diff)
+		t.Errorf("the result differs from the expected value:\n%s", diff)
 	}
 }

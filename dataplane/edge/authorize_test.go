@@ -390,7 +390,7 @@ func BenchmarkDecideSigned(b *testing.B) {
 				q.reset()
 				q.snapshot, q.arrival, q.time = in, a, now
 				if v := e.routeAndAuthorize(q, r); v != allowed {
-					b.Fatal(refusals[v].reason, q.refusalDetail())
+					b.Fatalf("the request was refused, want it allowed: %v: %v", refusals[v].reason, q.refusalDetail())
 				}
 			}
 		})

@@ -232,7 +232,7 @@ func TestBoundIsForAnonymousCallers(t *testing.T) {
 		`{"Effect":"Deny","Principal":{"AWS":"` + bob + `"},"Action":"*","Resource":"*"}]}`
 	e, q, r := decision(t, w)
 	if v := e.routeAndAuthorize(q, r); v != allowed {
-		t.Fatal(refusals[v].reason)
+		t.Fatalf("the request was refused, want it allowed: %v", refusals[v].reason)
 	}
 	p, err := policy.ParsePrincipal(bob)
 	if err != nil {
@@ -309,13 +309,13 @@ func BenchmarkAuthorize(b *testing.B) {
 		w.stages[0].Policy = text
 		e, q, r := decision(b, w)
 		if v := e.routeAndAuthorize(q, r); v != allowed {
-			b.Fatal(refusals[v].reason)
+			b.Fatalf("the request was refused, want it allowed: %v", refusals[v].reason)
 		}
 		b.Run(name+"/unbound", func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				if d := q.stage.Policy.Eval(&q.policy); d.Effect != policy.Allow {
-					b.Fatal(d)
+					b.Fatalf("the decision is %v, want Allow", d)
 				}
 			}
 		})
@@ -323,7 +323,7 @@ func BenchmarkAuthorize(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				if d := q.stage.PoliciesFor(q.api, q.endpoint, q.vpc).Resource.Eval(&q.policy); d.Effect != policy.Allow {
-					b.Fatal(d)
+					b.Fatalf("the decision is %v, want Allow", d)
 				}
 			}
 		})

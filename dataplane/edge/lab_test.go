@@ -44,7 +44,7 @@ func TestLab(t *testing.T) {
 		edges[i].usage.Throttles.Share(len(edges))
 		table, rejected := compile.Compile(nil, w.update(t, 1))
 		if len(rejected) > 0 {
-			t.Fatal(rejected)
+			t.Fatalf("the resources %v were rejected, want none", rejected)
 		}
 		edges[i].Install(table)
 	}

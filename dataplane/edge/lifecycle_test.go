@@ -450,7 +450,7 @@ func decision(t testing.TB, w *world) (*Edge, *request, *http.Request) {
 	e := bare(t)
 	table, rejected := compile.Compile(nil, w.update(t, 1))
 	if len(rejected) > 0 {
-		t.Fatal(rejected)
+		t.Fatalf("the resources %v were rejected, want none", rejected)
 	}
 	e.Install(table)
 	r := httptest.NewRequest("GET", "https://"+privateHost+"/prod/pets/7", nil)
@@ -469,7 +469,7 @@ func BenchmarkDecide(b *testing.B) {
 		q.reset()
 		q.snapshot, q.arrival = in, a
 		if v := e.routeAndAuthorize(q, r); v != allowed {
-			b.Fatal(refusals[v].reason)
+			b.Fatalf("the request was refused, want it allowed: %v", refusals[v].reason)
 		}
 	}
 }

@@ -205,7 +205,7 @@ func BenchmarkRequireVersion(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				if v := waitAndCheckMinVersion(e, q, r); v != allowed {
-					b.Fatal(refusals[v].reason)
+					b.Fatalf("the request was refused, want it allowed: %v", refusals[v].reason)
 				}
 			}
 		})

@@ -141,7 +141,7 @@ func TestNoteDoesNotAllocate(t *testing.T) {
 	e, q, r := decision(t, w)
 	q.httpRequest = r
 	if v := e.routeAndAuthorize(q, r); v != allowed {
-		t.Fatal(refusals[v].reason)
+		t.Fatalf("the request was refused, want it allowed: %v", refusals[v].reason)
 	}
 	for range maxSamplesPerRing {
 		e.recent.maybeAdd(q)
@@ -155,7 +155,7 @@ func BenchmarkNote(b *testing.B) {
 	e, q, r := decision(b, newWorld())
 	q.httpRequest = r
 	if v := e.routeAndAuthorize(q, r); v != allowed {
-		b.Fatal(refusals[v].reason)
+		b.Fatalf("the request was refused, want it allowed: %v", refusals[v].reason)
 	}
 	b.ReportAllocs()
 	for b.Loop() {
@@ -193,7 +193,7 @@ func TestTryFirstPolicy(t *testing.T) {
 	e := newWorld().edge(t)
 	a := &vpce.Arrival{Source: netip.MustParseAddr("203.0.113.9")}
 	if w := serveFrom(e, a, httptest.NewRequest("GET", "https://"+publicHost+"/prod/pets", nil)); w.Code != 200 {
-		t.Fatal(w.Code)
+		t.Fatalf("the status is %v, want 200", w.Code)
 	}
 	for policy, want := range map[string]*edgev1.TrialResult{
 		only(vpceA): {Requests: 1, NewlyRefused: 1, RefusedExample: &edgev1.Call{Method: "GET", Path: "/prod/pets", Source: "203.0.113.9"}},

@@ -389,7 +389,7 @@ func TestShutdown(t *testing.T) {
 	close(release)
 	in := bufio.NewReader(clients[1])
 	if res, err := http.ReadResponse(in, nil); err != nil || res.StatusCode != 200 {
-		t.Error(res, err)
+		t.Errorf("got the response %v and the error %v, want status 200", res, err)
 	}
 	if _, err := in.ReadByte(); err != io.EOF {
 		t.Errorf("after its answer: %v", err)

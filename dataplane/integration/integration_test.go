@@ -171,7 +171,7 @@ func TestHTTPProxyPassesEverything(t *testing.T) {
 			"X-Amzn-Apigateway-Api-Id": {"abcde12345"}, "X-Amzn-Trace-Id": {"Root=1-00000000-000000000000000000000000"},
 		}}
 	if diff := cmp.Diff(want, b.got, cmp.AllowUnexported(seen{})); diff != "" {
-		t.Error(diff)
+		t.Errorf("the result differs from the expected value:\n%s", diff)
 	}
 	if w.Code != 418 || w.Body.String() != "teapot" {
 		t.Errorf("got %d %s", w.Code, w.Body)
@@ -199,7 +199,7 @@ func TestPathIsNotDecodedBesideOddLiterals(t *testing.T) {
 		b := newBackend(t)
 		f := &front{in: integrationOf("HTTP_PROXY", b.URL+literal+"{proxy}?x=1"), path: "/files/{proxy+}", raw: "/files/..%2Fadmin/%41"}
 		if _, fault, err := f.call(t); fault != None {
-			t.Fatal(literal, fault, err)
+			t.Fatalf("calling %v gave the fault %v and the error %v, want neither", literal, fault, err)
 		}
 		if !strings.HasSuffix(b.got.uri, "/..%2Fadmin/%41?x=1") {
 			t.Errorf("%s: the backend got %s", literal, b.got.uri)
@@ -257,7 +257,7 @@ func TestHTTPSendsOnlyWhatIsMapped(t *testing.T) {
 			"X-Amzn-Apigateway-Api-Id": {"abcde12345"}, "X-Amzn-Trace-Id": {"Root=1-00000000-000000000000000000000000"},
 		}}
 	if diff := cmp.Diff(want, b.got, cmp.AllowUnexported(seen{})); diff != "" {
-		t.Error(diff)
+		t.Errorf("the result differs from the expected value:\n%s", diff)
 	}
 }
 

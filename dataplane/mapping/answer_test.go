@@ -58,7 +58,7 @@ func TestEmptyMapsOfAuthorizers(t *testing.T) {
 	text, err := AuthorizerEvent(&Input{Context: nothing{}}, "arn", nil)
 	var event map[string]any
 	if err != nil || json.Unmarshal(text, &event) != nil {
-		t.Fatal(string(text), err)
+		t.Fatalf("got the event %v and the error %v, want valid JSON", string(text), err)
 	}
 	for _, name := range []string{"headers", "multiValueHeaders", "queryStringParameters", "multiValueQueryStringParameters", "pathParameters", "stageVariables"} {
 		if m, ok := event[name].(map[string]any); !ok || len(m) != 0 {

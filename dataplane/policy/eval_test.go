@@ -255,7 +255,7 @@ func TestRequestAllocatesNothing(t *testing.T) {
 		r.Set(policy.KeySourceVpce, "vpce-1")
 		r.SetAddr(policy.KeyVpcSourceIP, addr)
 		if d := prog.Eval(&r); d.Effect != policy.Allow {
-			t.Fatal(d)
+			t.Fatalf("the decision is %v, want Allow", d)
 		}
 	}); n != 0 {
 		t.Errorf("%v allocations", n)

@@ -175,7 +175,7 @@ func TestLongAction(t *testing.T) {
 	r := hotRequest()
 	r.Action = "execute-api:" + strings.ToUpper(name)
 	if d := prog.Eval(r); d.Effect != policy.Allow {
-		t.Error(d)
+		t.Errorf("the decision is %v, want Allow", d)
 	}
 }
 

@@ -277,7 +277,7 @@ func TestTypeScript(t *testing.T) {
 	}
 	url, _ := serve(t, func(cfg *Config) { cfg.Command, cfg.Dir, cfg.Handler = command, dir, "index.handler" })
 	if _, _, answer := invoke(t, url, `{"name":"anna"}`); answer != `"anna"` && !strings.Contains(answer, "TypeScript needs Node.js 22.18 or later") {
-		t.Error(answer)
+		t.Errorf("the function returned %v, want the name anna", answer)
 	}
 }
 

@@ -259,7 +259,7 @@ func TestTransferIsRefused(t *testing.T) {
 	for range maxTransfers {
 		_, end, refusal := a.Transfer(message.TransferQuery{Zone: apex, Source: loopback})
 		if refusal != nil {
-			t.Fatal(refusal)
+			t.Fatalf("the request was refused, want success: %v", refusal)
 		}
 		ends = append(ends, end)
 	}
@@ -313,7 +313,7 @@ func TestSecondaryAhead(t *testing.T) {
 	for _, ahead := range []uint32{0, 1, 1 << 30} {
 		records, end, refusal := a.Transfer(message.TransferQuery{Zone: apex, Source: loopback, Incremental: true, Serial: serial + ahead})
 		if refusal != nil {
-			t.Fatal(refusal)
+			t.Fatalf("the request was refused, want success: %v", refusal)
 		}
 		var got []dns.RR
 		records(func(rr dns.RR) bool { got = append(got, rr); return true })

@@ -102,7 +102,7 @@ func TestClose(t *testing.T) {
 			}
 		}
 		if addrs, err := l.Resolver(NS1).LookupHost(context.Background(), "nobody.example.com."); err == nil {
-			t.Error(addrs)
+			t.Errorf("an unknown name resolves to %v, want an error", addrs)
 		}
 		l.Close()
 	}

@@ -25,7 +25,7 @@ func TestParseTable(t *testing.T) {
 		got = append(got, s.At.String()+" "+s.Inode)
 	}
 	if diff := cmp.Diff([]string{"127.0.0.1:5432 1", "0.0.0.0:80 2", "127.71.1.4:443 3", "[::]:8080 5"}, got); diff != "" {
-		t.Error(diff)
+		t.Errorf("the result differs from the expected value:\n%s", diff)
 	}
 	if got, err := parseTable(strings.NewReader("")); got != nil || err != nil {
 		t.Errorf("an empty table has %v, %v", got, err)

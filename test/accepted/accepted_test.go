@@ -266,7 +266,7 @@ func TestDeepResource(t *testing.T) {
 	must[*apigatewayv1.Integration](w, &apigatewayv1.PutIntegrationRequest{RestApiId: id, ResourceId: deep, ResourceMethod: "GET", Type: new("MOCK")})
 	must[*apigatewayv1.Deployment](w, &apigatewayv1.CreateDeploymentRequest{RestApiId: id, StageName: new("test")})
 	for _, rejected := range w.follow() {
-		t.Error(rejected)
+		t.Errorf("the snapshot has the rejections %v, want none", rejected)
 	}
 }
 

@@ -167,7 +167,7 @@ func clientCluster(b *testing.B) (c *clusters.Cluster, t *tenant.Tenant, api str
 		b.Fatal(err)
 	}
 	if r, err := c.Command(soon(b), "wait", "--latest", "--timeout", "30s"); err != nil || r.Exit != 0 {
-		b.Fatal(r, err)
+		b.Fatalf("the command gave %+v and the error %v, want exit code 0", r, err)
 	}
 	return c, t, "http://" + c.Nodes[0].API
 }

@@ -138,7 +138,7 @@ func BenchmarkEdgeRequest(b *testing.B) {
 		b.Fatal(err)
 	}
 	if r, err := c.Command(soon(b), "wait", "--latest", "--timeout", "30s"); err != nil || r.Exit != 0 {
-		b.Fatal(r, err)
+		b.Fatalf("the command gave %+v and the error %v, want exit code 0", r, err)
 	}
 	edge := &side{pid: c.Edges[0].PID()}
 	edge.connect(b, t.Name, func() (net.Conn, error) { return t.Dial(b.Context(), c.Edges[0]) })

@@ -98,7 +98,7 @@ func BenchmarkEdgeLaden(b *testing.B) {
 	})
 	post("/usageplans/"+plan+"/keys", map[string]any{"keyId": key, "keyType": "API_KEY"})
 	if r, err := c.Command(soon(b), "wait", "--latest", "--timeout", "30s"); err != nil || r.Exit != 0 {
-		b.Fatal(r, err)
+		b.Fatalf("the command gave %+v and the error %v, want exit code 0", r, err)
 	}
 
 	body := order()
@@ -134,7 +134,7 @@ func BenchmarkEdgeFunction(b *testing.B) {
 	}
 	const arn = "arn:aws:lambda:us-west-2:123456789012:function:bench"
 	if r, err := c.Command(soon(b), "function", "set", arn, "http://"+backend); err != nil || r.Exit != 0 {
-		b.Fatal(r, err)
+		b.Fatalf("the command gave %+v and the error %v, want exit code 0", r, err)
 	}
 	const invocations = "/2015-03-31/functions/" + arn + "/invocations"
 	deploy(b, c, t, "function", call{"PUT", "/methods/GET/integration", map[string]any{

@@ -79,7 +79,7 @@ func deploy(b *testing.B, c *clusters.Cluster, t *tenant.Tenant, stage string, c
 	}
 	do("POST", "/deployments", map[string]any{"stageName": stage}, nil)
 	if r, err := c.Command(soon(b), "wait", "--latest", "--timeout", "30s"); err != nil || r.Exit != 0 {
-		b.Fatal(r, err)
+		b.Fatalf("the command gave %+v and the error %v, want exit code 0", r, err)
 	}
 }
 

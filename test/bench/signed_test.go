@@ -34,7 +34,7 @@ func BenchmarkEdgeSigned(b *testing.B) {
 	}})
 	cred := caller(b, c)
 	if r, err := c.Command(soon(b), "wait", "--latest", "--timeout", "30s"); err != nil || r.Exit != 0 {
-		b.Fatal(r, err)
+		b.Fatalf("the command gave %+v and the error %v, want exit code 0", r, err)
 	}
 	connect := func(stage string) *side {
 		request := signedRequest(b, t.Name, stage, cred)

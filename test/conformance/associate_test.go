@@ -63,10 +63,10 @@ func TestS58_AssociateByEveryClient(t *testing.T) {
 		t.Parallel()
 		id := create(t, first)
 		if diff := cmp.Diff([]string{first, second}, update(t, id, patch(types.OpAdd, endpointsPath, second))); diff != "" {
-			t.Error(diff)
+			t.Errorf("the result differs from the expected value:\n%s", diff)
 		}
 		if diff := cmp.Diff([]string{second}, update(t, id, patch(types.OpRemove, endpointsPath, first))); diff != "" {
-			t.Error(diff)
+			t.Errorf("the result differs from the expected value:\n%s", diff)
 		}
 	})
 	for _, generation := range javascripts {
@@ -79,10 +79,10 @@ func TestS58_AssociateByEveryClient(t *testing.T) {
 			}
 			node(t, generation, api, who, &facts, "associate", first, second)
 			if diff := cmp.Diff([]string{first, second}, facts.Added); diff != "" {
-				t.Error(diff)
+				t.Errorf("the result differs from the expected value:\n%s", diff)
 			}
 			if diff := cmp.Diff([]string{second}, facts.Removed); diff != "" {
-				t.Error(diff)
+				t.Errorf("the result differs from the expected value:\n%s", diff)
 			}
 			if facts.Tags == nil || len(facts.Tags) != 0 {
 				t.Errorf("tags %v, want an empty object", facts.Tags)
@@ -101,10 +101,10 @@ func TestS58_AssociateByEveryClient(t *testing.T) {
 		}
 		toPrivate := patch(types.OpReplace, "/endpointConfiguration/types/0", "PRIVATE")
 		if diff := cmp.Diff([]string{first}, update(t, *out.Id, toPrivate, patch(types.OpAdd, endpointsPath, first))); diff != "" {
-			t.Error(diff)
+			t.Errorf("the result differs from the expected value:\n%s", diff)
 		}
 		if diff := cmp.Diff([]string{second}, update(t, *out.Id, patch(types.OpRemove, endpointsPath, first), patch(types.OpAdd, endpointsPath, second))); diff != "" {
-			t.Error(diff)
+			t.Errorf("the result differs from the expected value:\n%s", diff)
 		}
 		if got := update(t, *out.Id, patch(types.OpRemove, endpointsPath, second), patch(types.OpReplace, "/endpointConfiguration/types/0", "REGIONAL")); len(got) != 0 {
 			t.Errorf("a REGIONAL API is associated with %v", got)

@@ -76,7 +76,7 @@ func TestS39_CreateRestApiByCLI(t *testing.T) {
 		t.Errorf("output %v", out)
 	}
 	if diff := cmp.Diff(endpointConfiguration(), configurationOf(out)); diff != "" {
-		t.Error(diff)
+		t.Errorf("the result differs from the expected value:\n%s", diff)
 	}
 }
 
@@ -127,7 +127,7 @@ func TestS65_AssociateAtCreation(t *testing.T) {
 		t.Errorf("output %v", out)
 	}
 	if diff := cmp.Diff(endpointConfiguration(seedFirst, seedSecond), configurationOf(out)); diff != "" {
-		t.Error(diff)
+		t.Errorf("the result differs from the expected value:\n%s", diff)
 	}
 	// How the CLI prints a date depends on its version, so the number is read from the
 	// wire.
@@ -181,7 +181,7 @@ func TestS66_AssociateByCLI(t *testing.T) {
 	who := account()
 	out := updatePetstore(t, who, petstore(t, who, seedFirst, seedSecond), seedAssociate)
 	if diff := cmp.Diff(endpointConfiguration(seedFirst, seedSecond, seedThird), configurationOf(out)); diff != "" {
-		t.Error(diff)
+		t.Errorf("the result differs from the expected value:\n%s", diff)
 	}
 	if diff := cmp.Diff(any(map[string]any{}), out["tags"]); diff != "" {
 		t.Errorf("tags: %s", diff)
@@ -194,7 +194,7 @@ func TestS67_DisassociateByCLI(t *testing.T) {
 	who := account()
 	out := updatePetstore(t, who, petstore(t, who, seedFirst, seedSecond, seedThird), seedDisassociate)
 	if diff := cmp.Diff(endpointConfiguration(seedFirst, seedThird), configurationOf(out)); diff != "" {
-		t.Error(diff)
+		t.Errorf("the result differs from the expected value:\n%s", diff)
 	}
 }
 

@@ -43,7 +43,7 @@ func createWithJavaScript(t *testing.T, sdk string) {
 		t.Errorf("made %+v", made)
 	}
 	if diff := cmp.Diff([]string{"PRIVATE"}, made.EndpointConfiguration.Types); diff != "" {
-		t.Error(diff)
+		t.Errorf("the result differs from the expected value:\n%s", diff)
 	}
 	if diff := cmp.Diff(made, facts.Read); diff != "" {
 		t.Errorf("read back (-made +read):\n%s", diff)

@@ -70,7 +70,7 @@ func TestFill(t *testing.T) {
 	}
 	want := map[string]any{"responseTemplates/b": nil, "responseTemplates/c": 123.0, "nonsense": true}
 	if diff := cmp.Diff(want, edits); diff != "" {
-		t.Error(diff)
+		t.Errorf("the result differs from the expected value:\n%s", diff)
 	}
 
 	var stage apigateway.CreateStageInput

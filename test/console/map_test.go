@@ -31,7 +31,7 @@ func deployMapStack(t *testing.T, l *lab, site string) {
 	poll.Until(t, "the stack is created", func() bool {
 		stack := must(stacks.DescribeStacks(t.Context(), &cloudformation.DescribeStacksInput{StackName: name}))(t).Stacks[0]
 		if stack.StackStatus == cfntypes.StackStatusCreateFailed {
-			t.Fatal(aws.ToString(stack.StackStatusReason))
+			t.Fatalf("creating the stack failed: %v", aws.ToString(stack.StackStatusReason))
 		}
 		return stack.StackStatus == cfntypes.StackStatusCreateComplete
 	})

@@ -174,7 +174,7 @@ func TestSimulated(t *testing.T) {
 	}
 	e, mistakes := experiment.Parse(text)
 	if len(mistakes) > 0 {
-		t.Fatal(mistakes)
+		t.Fatalf("parsing found the errors %v, want none", mistakes)
 	}
 	results := filepath.Join(*simulate, "run")
 	if err := os.Mkdir(results, 0o700); err != nil {

@@ -126,7 +126,7 @@ func image(t *testing.T) {
 	command := slices.Concat([]string{"run", "--rm", "--no-healthcheck", "--memory", "512m", "--cpus", "1", "--read-only", "--tmpfs", "/data", "--tmpfs", "/tmp"}, limits,
 		[]string{"postern:" + buildinfo.Version, "demo"})
 	if out := e.podman(command...); !strings.Contains(out, "checks passed") {
-		t.Error(out)
+		t.Errorf("the checks in the container did not pass: %v", out)
 	}
 
 	var is []struct {

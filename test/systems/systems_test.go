@@ -54,7 +54,7 @@ func TestTypes(t *testing.T) {
 					continue
 				}
 				for _, e := range p.Errors {
-					t.Error(e)
+					t.Errorf("the type check failed: %v", e)
 				}
 			}
 		})

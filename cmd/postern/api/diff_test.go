@@ -44,7 +44,7 @@ components:
 		t.Errorf("no API: exit code %d, %s", exit, said)
 	}
 	if exit, _, said := run(before, "import", file); exit != 0 {
-		t.Fatal(said)
+		t.Fatalf("the import failed, want exit code 0: %v", said)
 	}
 	if exit, out, said := run(before, "diff", file, "dev"); exit != 0 || out != "Nothing would change at the stage dev.\n" || said != "" {
 		t.Errorf("the same: exit code %d, %s%s", exit, out, said)

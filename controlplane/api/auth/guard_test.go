@@ -67,7 +67,7 @@ func (w *world) put(records ...*statev1.Record) {
 	w.t.Helper()
 	w.index++
 	if r := w.store.Apply(w.index, []*statev1.Txn{{Puts: records}}); r[0].Refused != nil {
-		w.t.Fatal(r[0].Refused)
+		w.t.Fatalf("the transaction was refused, want it applied: %v", r[0].Refused)
 	}
 }
 

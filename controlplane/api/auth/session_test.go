@@ -40,7 +40,7 @@ func TestSessions(t *testing.T) {
 	for _, key := range []sigv4.Credentials{{KeyID: "AKIADEV", Secret: "secret"}, {KeyID: "ASIADEV", Secret: "secret", Token: "token"}} {
 		session, refused := g.SignIn(t.Context(), key, "")
 		if refused != nil {
-			t.Fatal(refused)
+			t.Fatalf("the request was refused, want success: %v", refused)
 		}
 		sessions[key.KeyID] = session
 	}

@@ -279,7 +279,7 @@ func TestTargets(t *testing.T) {
 		t.Errorf("%s, want %s", got, want)
 	}
 	if got := fmt.Sprint(all.of("s3"), all.of("sns")); got != "https://minio.internal:9000 http://127.0.0.1:5000" {
-		t.Error(got)
+		t.Errorf("the URLs of s3 and sns are %v, want that of minio and the default", got)
 	}
 	delete(all, "")
 	if f := New(Config{Targets: all}); !f.Has("s3") || f.Has("sns") || New(Config{}).Has("s3") {

@@ -42,7 +42,7 @@ func TestDrift(t *testing.T) {
 		t.Fatal(err)
 	}
 	if status := stackStatus(t, conn, made.GetStackId()); status != "CREATE_COMPLETE" {
-		t.Fatal(status)
+		t.Fatalf("the stack's status is %v, want CREATE_COMPLETE", status)
 	}
 	detect := func() (status string, drifts map[string]*cloudformationv1.StackResourceDrift) {
 		t.Helper()
@@ -101,7 +101,7 @@ func TestCancelUpdate(t *testing.T) {
 		t.Fatal(err)
 	}
 	if status := stackStatus(t, conn, made.GetStackId()); status != "CREATE_COMPLETE" {
-		t.Fatal(status)
+		t.Fatalf("the stack's status is %v, want CREATE_COMPLETE", status)
 	}
 	if _, err := client.CancelUpdateStack(ctx, &cloudformationv1.CancelUpdateStackRequest{StackName: name}); err == nil {
 		t.Error("an update was cancelled that nobody had begun")
@@ -128,7 +128,7 @@ func TestCancelUpdate(t *testing.T) {
 		t.Fatal(err)
 	}
 	if answer, err := http.DefaultClient.Do(signal); err != nil || answer.Body.Close() != nil || answer.StatusCode != http.StatusOK {
-		t.Fatal(answer, err)
+		t.Fatalf("got the response %v and the error %v, want status 200", answer, err)
 	}
 	if status, n := stackStatus(t, conn, made.GetStackId()), apisOf(t, conn); status != "UPDATE_ROLLBACK_COMPLETE" || n != 1 {
 		t.Errorf("%s with %d APIs", status, n)

@@ -30,7 +30,7 @@ Resources:
 		t.Fatal(err)
 	}
 	if status := stackStatus(t, conn, created.GetStackId()); status != "CREATE_COMPLETE" {
-		t.Fatal(status)
+		t.Fatalf("the stack's status is %v, want CREATE_COMPLETE", status)
 	}
 	overwrite := &ssmv1.PutParameterRequest{Name: new("/visible"), Type: new("String"), Value: new("second-secret"), Overwrite: new(true)}
 	if _, err := ssmv1.NewSSMClient(conn).PutParameter(ctx, overwrite); err != nil {

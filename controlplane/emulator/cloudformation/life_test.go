@@ -48,7 +48,7 @@ Outputs:
 	s.delete("base", "UPDATE_ROLLBACK_COMPLETE")
 	events, err := s.DescribeStackEvents(t.Context(), &cloudformationv1.DescribeStackEventsRequest{StackName: new("base")})
 	if s.must(nil, err); !strings.Contains(events.GetStackEvents()[0].GetResourceStatusReason(), "cannot be deleted as it is in use") || events.GetStackEvents()[1].GetResourceStatus() != "DELETE_IN_PROGRESS" {
-		t.Error(events.GetStackEvents()[:2])
+		t.Errorf("the newest events are %v, want a refusal because of a use", events.GetStackEvents()[:2])
 	}
 	s.delete("user", "DELETE_COMPLETE")
 	s.deploy("base", template, "UPDATE_COMPLETE", "Value", "two")
@@ -188,7 +188,7 @@ func TestLargeTemplate(t *testing.T) {
 		t.Error(err)
 	}
 	if status, body := s.send(http.MethodPost, "/", "cloudformation", "Action=CreateStack&Version=2010-05-15&StackName=large&TemplateBody="+template); status != http.StatusBadRequest || !strings.Contains(body, "less than or equal to 51200") {
-		t.Error(status, body)
+		t.Errorf("a large template got %v %v, want status 400", status, body)
 	}
 }
 
@@ -196,7 +196,7 @@ func TestLoopOfOutputs(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	s.deploy("shop", "Transform: AWS::LanguageExtensions\nOutputs: {'Fn::ForEach::All': [Name, [A, B], {'Out${Name}': {Value: !Ref Name}}]}\nResources:"+anAPI, "CREATE_COMPLETE")
 	if all := s.describe("shop").GetOutputs(); len(all) != 2 || all[1].GetOutputKey() != "OutB" || all[1].GetOutputValue() != "B" {
-		t.Error(all)
+		t.Errorf("the outputs are %v, want OutB with the value B as the second of two", all)
 	}
 }
 
@@ -457,7 +457,7 @@ func TestCloudControl(t *testing.T) {
 	s.refuses(patch("HttpMethod", "GET"), "replaces the resource")
 	s.must(nil, patch("OperationName", "order"))
 	if !slices.ContainsFunc(s.made(), func(line string) bool { return strings.HasSuffix(line, "operationName = order") }) {
-		t.Error(s.made())
+		t.Errorf("the stack created %v, want the operation name order", s.made())
 	}
 }
 
@@ -472,7 +472,7 @@ Transform: [AWS::LanguageExtensions, {Name: AWS::Include, Parameters: {Location:
 Outputs: {O: {Value: !Join [!FindInMap [M, k, v], {Fn::Transform: {Name: AWS::Include, Parameters: {Location: "s3://parts/list"}}}]}}
 Resources:`+aParameter, "CREATE_COMPLETE")
 	if all := s.describe("shop").GetOutputs(); all[0].GetOutputValue() != "acb" {
-		t.Error(all)
+		t.Errorf("the outputs are %v, want the value acb", all)
 	}
 }
 

@@ -82,7 +82,7 @@ func TestNestedStackKnowsItsParent(t *testing.T) {
 	middle := s.physical("outer", id)
 	inner := s.describe(s.physical(middle, id))
 	if inner.GetParentId() != middle || inner.GetRootId() != s.describe("outer").GetStackId() || len(inner.GetStackName()) > 128 || len(inner.GetTags()) > 0 {
-		t.Error(inner)
+		t.Errorf("the inner stack is %v, want its parent and root, a name of at most 128 bytes, and no tags", inner)
 	}
 	if made := s.made(); !slices.ContainsFunc(made, func(line string) bool { return strings.HasSuffix(line, ".value = Role") }) {
 		t.Errorf("no tag has the logical id of the role: %v", made)

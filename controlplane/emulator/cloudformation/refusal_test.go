@@ -46,7 +46,7 @@ func TestStackIsRefused(t *testing.T) {
 	}
 	s.deploy("shop", "Outputs: {O: {Value: '{{resolve:ssm-secure:secret}}'}}"+one, "CREATE_COMPLETE")
 	if shown := s.describe("shop").String(); strings.Contains(shown, "sesame") {
-		t.Error(shown)
+		t.Errorf("the description reveals the secret: %v", shown)
 	}
 }
 
@@ -172,7 +172,7 @@ Resources:` + aParameter
 	s.refuses(s.create("ruled", ruled, "Vpc", other, "Subnets", subnet), "elsewhere")
 	s.deploy("ruled", ruled, "CREATE_COMPLETE", "Vpc", vpc, "Subnets", subnet)
 	if all := s.describe("ruled").GetOutputs(); all[0].GetOutputValue() != other || all[1].GetOutputValue() != "eu-west-1a" {
-		t.Error(all)
+		t.Errorf("the outputs are %v, want the given value and eu-west-1a", all)
 	}
 
 	s.delete("net", "DELETE_COMPLETE")
@@ -194,7 +194,7 @@ Resources:` + aParameter
 		"absent": {"{Value: '{{resolve:ssm:/none}}'}", "Parameters: [ssm:/none] cannot be found."},
 	} {
 		if s.deploy(name, "Resources: {It: {Type: AWS::CDK::Metadata}}\nOutputs: {O: "+c[0]+"}", "ROLLBACK_COMPLETE"); !strings.Contains(s.reasons(name), c[1]) {
-			t.Error(s.reasons(name))
+			t.Errorf("the reasons of the rollback do not name the output's error: %v", s.reasons(name))
 		}
 	}
 }

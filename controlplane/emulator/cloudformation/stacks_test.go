@@ -132,7 +132,7 @@ Resources:
 		t.Fatal(err)
 	}
 	if status := stackStatus(t, node.Conn(), "shop"); status != "CREATE_COMPLETE" {
-		t.Fatal(status)
+		t.Fatalf("the stack's status is %v, want CREATE_COMPLETE", status)
 	}
 	value := func(name string) string {
 		answer, err := ssmv1.NewSSMClient(node.Conn()).GetParameter(ctx, &ssmv1.GetParameterRequest{Name: &name})

@@ -19,7 +19,7 @@ func view(t *testing.T, records ...*statev1.Record) *state.View {
 	t.Helper()
 	store := state.New()
 	if r := store.Apply(1, []*statev1.Txn{{Puts: records}}); r[0].Refused != nil {
-		t.Fatal(r[0].Refused)
+		t.Fatalf("the transaction was refused, want it applied: %v", r[0].Refused)
 	}
 	return store.View()
 }

@@ -58,7 +58,7 @@ func TestDhcpOptions(t *testing.T) {
 	after = proto.CloneOf(after)
 	after.Tags = nil
 	if diff := servicetest.Diff(before, after); diff != "" {
-		t.Error(diff)
+		t.Errorf("the result differs from the expected value:\n%s", diff)
 	}
 	servicetest.WantCode(t, remove(def), "OperationNotPermitted")
 }

@@ -330,6 +330,6 @@ func TestOverridesOutliveTheDocument(t *testing.T) {
 		render(`$input.path('$').a.name`, input(`{"a": {"name": "later", "list": ["p", {"y": "q"}]}}`))
 	}
 	if got := render(`$context.requestOverride.path.kept`, first); got != `{name=first, list=["x",{"y":"z"}]}` {
-		t.Error(got)
+		t.Errorf("the override is %v, want the first request's value", got)
 	}
 }

@@ -251,7 +251,7 @@ func TestSOCKS(t *testing.T) {
 	echoes(t, conn, conn)
 	want := []Where{{VPC: "vpc-1", Subnet: "subnet-2", SecurityGroups: []string{"sg-3", "sg-4"}}}
 	if diff := cmp.Diff(want, f.asked()); diff != "" {
-		t.Error(diff)
+		t.Errorf("the result differs from the expected value:\n%s", diff)
 	}
 	f.resolver.mu.Lock()
 	defer f.resolver.mu.Unlock()

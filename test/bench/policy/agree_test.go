@@ -18,7 +18,7 @@ func TestAllDecideAlike(t *testing.T) {
 				t.Fatal(err)
 			}
 			if d := f.disagreement(sampleOf(name)); d != "" {
-				t.Error(d)
+				t.Errorf("the engines disagree: %v", d)
 			}
 		})
 	}

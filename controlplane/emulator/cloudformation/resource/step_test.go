@@ -70,7 +70,7 @@ func TestNestedParametersHaveAnOrder(t *testing.T) {
 			names += tree.String(tree.Map(p)["ParameterKey"])
 		}
 		if names != "ABCDE" {
-			t.Fatal(names)
+			t.Fatalf("the order is %v, want ABCDE", names)
 		}
 	}
 }

@@ -176,6 +176,6 @@ func TestOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	if order, err := parsed.Order(); strings.Join(order, " ") != "Api Method Response Deployment Await" {
-		t.Error(order, err)
+		t.Errorf("the order is %v with the error %v, want Api Method Response Deployment Await", order, err)
 	}
 }

@@ -81,10 +81,10 @@ func TestOf(t *testing.T) {
 				access = append(access, a.String()+": "+strings.Join(a.Methods, ", "))
 			}
 			if diff := cmp.Diff(append([]string{}, tt.changes...), d.Changes); diff != "" {
-				t.Error(diff)
+				t.Errorf("the result differs from the expected value:\n%s", diff)
 			}
 			if diff := cmp.Diff(tt.access, access); diff != "" {
-				t.Error(diff)
+				t.Errorf("the result differs from the expected value:\n%s", diff)
 			}
 			if d.None() != (tt.changes == nil) || d.Policy != nil {
 				t.Errorf("none: %v, policy: %v", d.None(), d.Policy)
