@@ -28,6 +28,82 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type DependencyKind int32
+
+const (
+	DependencyKind_DEPENDENCY_KIND_UNSPECIFIED   DependencyKind = 0
+	DependencyKind_DEPENDENCY_KIND_ENDPOINT      DependencyKind = 1
+	DependencyKind_DEPENDENCY_KIND_LOAD_BALANCER DependencyKind = 2
+	DependencyKind_DEPENDENCY_KIND_TARGET_GROUP  DependencyKind = 3
+	DependencyKind_DEPENDENCY_KIND_TARGET        DependencyKind = 4
+	DependencyKind_DEPENDENCY_KIND_FUNCTION      DependencyKind = 5
+	DependencyKind_DEPENDENCY_KIND_PEERING       DependencyKind = 6
+	DependencyKind_DEPENDENCY_KIND_ATTACHMENT    DependencyKind = 7
+	DependencyKind_DEPENDENCY_KIND_NAT           DependencyKind = 8
+	DependencyKind_DEPENDENCY_KIND_SERVER        DependencyKind = 9
+	DependencyKind_DEPENDENCY_KIND_API           DependencyKind = 10
+	DependencyKind_DEPENDENCY_KIND_VPC_LINK      DependencyKind = 11
+)
+
+// Enum value maps for DependencyKind.
+var (
+	DependencyKind_name = map[int32]string{
+		0:  "DEPENDENCY_KIND_UNSPECIFIED",
+		1:  "DEPENDENCY_KIND_ENDPOINT",
+		2:  "DEPENDENCY_KIND_LOAD_BALANCER",
+		3:  "DEPENDENCY_KIND_TARGET_GROUP",
+		4:  "DEPENDENCY_KIND_TARGET",
+		5:  "DEPENDENCY_KIND_FUNCTION",
+		6:  "DEPENDENCY_KIND_PEERING",
+		7:  "DEPENDENCY_KIND_ATTACHMENT",
+		8:  "DEPENDENCY_KIND_NAT",
+		9:  "DEPENDENCY_KIND_SERVER",
+		10: "DEPENDENCY_KIND_API",
+		11: "DEPENDENCY_KIND_VPC_LINK",
+	}
+	DependencyKind_value = map[string]int32{
+		"DEPENDENCY_KIND_UNSPECIFIED":   0,
+		"DEPENDENCY_KIND_ENDPOINT":      1,
+		"DEPENDENCY_KIND_LOAD_BALANCER": 2,
+		"DEPENDENCY_KIND_TARGET_GROUP":  3,
+		"DEPENDENCY_KIND_TARGET":        4,
+		"DEPENDENCY_KIND_FUNCTION":      5,
+		"DEPENDENCY_KIND_PEERING":       6,
+		"DEPENDENCY_KIND_ATTACHMENT":    7,
+		"DEPENDENCY_KIND_NAT":           8,
+		"DEPENDENCY_KIND_SERVER":        9,
+		"DEPENDENCY_KIND_API":           10,
+		"DEPENDENCY_KIND_VPC_LINK":      11,
+	}
+)
+
+func (x DependencyKind) Enum() *DependencyKind {
+	p := new(DependencyKind)
+	*p = x
+	return p
+}
+
+func (x DependencyKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (DependencyKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_postern_admin_v1_admin_proto_enumTypes[0].Descriptor()
+}
+
+func (DependencyKind) Type() protoreflect.EnumType {
+	return &file_postern_admin_v1_admin_proto_enumTypes[0]
+}
+
+func (x DependencyKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use DependencyKind.Descriptor instead.
+func (DependencyKind) EnumDescriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{0}
+}
+
 // Verdict says what happens to the requests of a client, on all of their paths.
 type Verdict int32
 
@@ -76,11 +152,11 @@ func (x Verdict) String() string {
 }
 
 func (Verdict) Descriptor() protoreflect.EnumDescriptor {
-	return file_postern_admin_v1_admin_proto_enumTypes[0].Descriptor()
+	return file_postern_admin_v1_admin_proto_enumTypes[1].Descriptor()
 }
 
 func (Verdict) Type() protoreflect.EnumType {
-	return &file_postern_admin_v1_admin_proto_enumTypes[0]
+	return &file_postern_admin_v1_admin_proto_enumTypes[1]
 }
 
 func (x Verdict) Number() protoreflect.EnumNumber {
@@ -89,7 +165,7 @@ func (x Verdict) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Verdict.Descriptor instead.
 func (Verdict) EnumDescriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{0}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{1}
 }
 
 type StatusRequest struct {
@@ -4737,6 +4813,185 @@ func (x *GetCanaryCountsResponse) GetCanaryOutdated() bool {
 	return false
 }
 
+type ReadRequestsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The cursor of the previous response. Without a cursor, the edges begin to record, and no request is returned.
+	Cursor        []byte `protobuf:"bytes,1,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadRequestsRequest) Reset() {
+	*x = ReadRequestsRequest{}
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadRequestsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadRequestsRequest) ProtoMessage() {}
+
+func (x *ReadRequestsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadRequestsRequest.ProtoReflect.Descriptor instead.
+func (*ReadRequestsRequest) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{71}
+}
+
+func (x *ReadRequestsRequest) GetCursor() []byte {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
+type ReadRequestsResponse struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Cursor   []byte                 `protobuf:"bytes,1,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Requests []*ServedRequest       `protobuf:"bytes,2,rep,name=requests,proto3" json:"requests,omitempty"`
+	// Whether requests may be missing, because an edge did not answer or has restarted.
+	Incomplete    bool `protobuf:"varint,3,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadRequestsResponse) Reset() {
+	*x = ReadRequestsResponse{}
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadRequestsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadRequestsResponse) ProtoMessage() {}
+
+func (x *ReadRequestsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadRequestsResponse.ProtoReflect.Descriptor instead.
+func (*ReadRequestsResponse) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{72}
+}
+
+func (x *ReadRequestsResponse) GetCursor() []byte {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
+func (x *ReadRequestsResponse) GetRequests() []*ServedRequest {
+	if x != nil {
+		return x.Requests
+	}
+	return nil
+}
+
+func (x *ReadRequestsResponse) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
+}
+
+// ServedRequest is a request at an API, or one that a load balancer has passed to a server or answered itself. A request
+// that passes both an API and a load balancer appears once. Health checks do not appear.
+type ServedRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Both are empty at a network load balancer. The URL has no query, and has {name} in place of an API's path parameter.
+	Method string `protobuf:"bytes,1,opt,name=method,proto3" json:"method,omitempty"`
+	Url    string `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
+	// Whether the request was sent to the integration or the target. A MOCK integration counts as a backend.
+	ReachedBackend bool `protobuf:"varint,3,opt,name=reached_backend,json=reachedBackend,proto3" json:"reached_backend,omitempty"`
+	// Whether the response was complete and no error. At a network load balancer, any response of the target counts.
+	Succeeded     bool `protobuf:"varint,4,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ServedRequest) Reset() {
+	*x = ServedRequest{}
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServedRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServedRequest) ProtoMessage() {}
+
+func (x *ServedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServedRequest.ProtoReflect.Descriptor instead.
+func (*ServedRequest) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{73}
+}
+
+func (x *ServedRequest) GetMethod() string {
+	if x != nil {
+		return x.Method
+	}
+	return ""
+}
+
+func (x *ServedRequest) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *ServedRequest) GetReachedBackend() bool {
+	if x != nil {
+		return x.ReachedBackend
+	}
+	return false
+}
+
+func (x *ServedRequest) GetSucceeded() bool {
+	if x != nil {
+		return x.Succeeded
+	}
+	return false
+}
+
 type GetTrafficRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -4745,7 +5000,7 @@ type GetTrafficRequest struct {
 
 func (x *GetTrafficRequest) Reset() {
 	*x = GetTrafficRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4757,7 +5012,7 @@ func (x *GetTrafficRequest) String() string {
 func (*GetTrafficRequest) ProtoMessage() {}
 
 func (x *GetTrafficRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4770,7 +5025,7 @@ func (x *GetTrafficRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrafficRequest.ProtoReflect.Descriptor instead.
 func (*GetTrafficRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{71}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{74}
 }
 
 type GetTrafficResponse struct {
@@ -4784,7 +5039,7 @@ type GetTrafficResponse struct {
 
 func (x *GetTrafficResponse) Reset() {
 	*x = GetTrafficResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4796,7 +5051,7 @@ func (x *GetTrafficResponse) String() string {
 func (*GetTrafficResponse) ProtoMessage() {}
 
 func (x *GetTrafficResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4809,7 +5064,7 @@ func (x *GetTrafficResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrafficResponse.ProtoReflect.Descriptor instead.
 func (*GetTrafficResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{72}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *GetTrafficResponse) GetTraffic() *v12.Traffic {
@@ -4836,7 +5091,7 @@ type ReadLogsRequest struct {
 
 func (x *ReadLogsRequest) Reset() {
 	*x = ReadLogsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4848,7 +5103,7 @@ func (x *ReadLogsRequest) String() string {
 func (*ReadLogsRequest) ProtoMessage() {}
 
 func (x *ReadLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4861,7 +5116,7 @@ func (x *ReadLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{73}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ReadLogsRequest) GetQuery() *v12.LogQuery {
@@ -4885,7 +5140,7 @@ type ReadLogsResponse struct {
 
 func (x *ReadLogsResponse) Reset() {
 	*x = ReadLogsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4897,7 +5152,7 @@ func (x *ReadLogsResponse) String() string {
 func (*ReadLogsResponse) ProtoMessage() {}
 
 func (x *ReadLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4910,7 +5165,7 @@ func (x *ReadLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsResponse.ProtoReflect.Descriptor instead.
 func (*ReadLogsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{74}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ReadLogsResponse) GetPages() map[string]*v12.LogPage {
@@ -4943,7 +5198,7 @@ type ExplainNameRequest struct {
 
 func (x *ExplainNameRequest) Reset() {
 	*x = ExplainNameRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4955,7 +5210,7 @@ func (x *ExplainNameRequest) String() string {
 func (*ExplainNameRequest) ProtoMessage() {}
 
 func (x *ExplainNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4968,7 +5223,7 @@ func (x *ExplainNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNameRequest.ProtoReflect.Descriptor instead.
 func (*ExplainNameRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{75}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ExplainNameRequest) GetQuestion() *v13.Question {
@@ -4991,7 +5246,7 @@ type ExplainNameResponse struct {
 
 func (x *ExplainNameResponse) Reset() {
 	*x = ExplainNameResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5003,7 +5258,7 @@ func (x *ExplainNameResponse) String() string {
 func (*ExplainNameResponse) ProtoMessage() {}
 
 func (x *ExplainNameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5016,7 +5271,7 @@ func (x *ExplainNameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNameResponse.ProtoReflect.Descriptor instead.
 func (*ExplainNameResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{76}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ExplainNameResponse) GetCauses() []string {
@@ -5051,7 +5306,7 @@ type NameServer struct {
 
 func (x *NameServer) Reset() {
 	*x = NameServer{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5063,7 +5318,7 @@ func (x *NameServer) String() string {
 func (*NameServer) ProtoMessage() {}
 
 func (x *NameServer) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5076,7 +5331,7 @@ func (x *NameServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameServer.ProtoReflect.Descriptor instead.
 func (*NameServer) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{77}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *NameServer) GetId() string {
@@ -5110,14 +5365,16 @@ type ExplainConnectionRequest struct {
 	// signs with its role if the method requires a signature.
 	Signer string `protobuf:"bytes,102,opt,name=signer,proto3" json:"signer,omitempty"`
 	// For the client "onprem": the VPCs to which it has a route.
-	Routes        []string `protobuf:"bytes,103,rep,name=routes,proto3" json:"routes,omitempty"`
+	Routes []string `protobuf:"bytes,103,rep,name=routes,proto3" json:"routes,omitempty"`
+	// Whether to follow every address to which the name can lead, instead of the resolver's answer, and to report a Survey.
+	Survey        bool `protobuf:"varint,104,opt,name=survey,proto3" json:"survey,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExplainConnectionRequest) Reset() {
 	*x = ExplainConnectionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5129,7 +5386,7 @@ func (x *ExplainConnectionRequest) String() string {
 func (*ExplainConnectionRequest) ProtoMessage() {}
 
 func (x *ExplainConnectionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5142,7 +5399,7 @@ func (x *ExplainConnectionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainConnectionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainConnectionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{78}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ExplainConnectionRequest) GetClient() string {
@@ -5208,6 +5465,13 @@ func (x *ExplainConnectionRequest) GetRoutes() []string {
 	return nil
 }
 
+func (x *ExplainConnectionRequest) GetSurvey() bool {
+	if x != nil {
+		return x.Survey
+	}
+	return false
+}
+
 type ExplainConnectionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One path for each address of the target. An address has several paths if its requests can end in
@@ -5222,13 +5486,14 @@ type ExplainConnectionResponse struct {
 	Summary string `protobuf:"bytes,4,opt,name=summary,proto3" json:"summary,omitempty"`
 	// The edges that may serve the request but could not be asked, each with the reason.
 	UnaskedEdges  map[string]string `protobuf:"bytes,5,rep,name=unasked_edges,json=unaskedEdges,proto3" json:"unasked_edges,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Survey        *Survey           `protobuf:"bytes,6,opt,name=survey,proto3" json:"survey,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExplainConnectionResponse) Reset() {
 	*x = ExplainConnectionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5240,7 +5505,7 @@ func (x *ExplainConnectionResponse) String() string {
 func (*ExplainConnectionResponse) ProtoMessage() {}
 
 func (x *ExplainConnectionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5253,7 +5518,7 @@ func (x *ExplainConnectionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainConnectionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainConnectionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{79}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ExplainConnectionResponse) GetPaths() []*ConnectionPath {
@@ -5291,6 +5556,181 @@ func (x *ExplainConnectionResponse) GetUnaskedEdges() map[string]string {
 	return nil
 }
 
+func (x *ExplainConnectionResponse) GetSurvey() *Survey {
+	if x != nil {
+		return x.Survey
+	}
+	return nil
+}
+
+// Survey lists what a request depends on, including its standby paths.
+type Survey struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Dependencies []*Dependency          `protobuf:"bytes,1,rep,name=dependencies,proto3" json:"dependencies,omitempty"`
+	// The location of the client. Both are empty outside VPCs.
+	ClientRegion string       `protobuf:"bytes,2,opt,name=client_region,json=clientRegion,proto3" json:"client_region,omitempty"`
+	ClientZone   string       `protobuf:"bytes,3,opt,name=client_zone,json=clientZone,proto3" json:"client_zone,omitempty"`
+	Routing      *v13.Routing `protobuf:"bytes,4,opt,name=routing,proto3" json:"routing,omitempty"`
+	// The reasons why the request may have further dependencies.
+	Gaps          []string `protobuf:"bytes,5,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Survey) Reset() {
+	*x = Survey{}
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Survey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Survey) ProtoMessage() {}
+
+func (x *Survey) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Survey.ProtoReflect.Descriptor instead.
+func (*Survey) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{83}
+}
+
+func (x *Survey) GetDependencies() []*Dependency {
+	if x != nil {
+		return x.Dependencies
+	}
+	return nil
+}
+
+func (x *Survey) GetClientRegion() string {
+	if x != nil {
+		return x.ClientRegion
+	}
+	return ""
+}
+
+func (x *Survey) GetClientZone() string {
+	if x != nil {
+		return x.ClientZone
+	}
+	return ""
+}
+
+func (x *Survey) GetRouting() *v13.Routing {
+	if x != nil {
+		return x.Routing
+	}
+	return nil
+}
+
+func (x *Survey) GetGaps() []string {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+// Dependency is a resource on a path of a request.
+type Dependency struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Kind  DependencyKind         `protobuf:"varint,1,opt,name=kind,proto3,enum=postern.admin.v1.DependencyKind" json:"kind,omitempty"`
+	// The ID or the name under which the user knows the resource.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The name of the resource in a fault, or empty if no fault takes down only this resource.
+	FaultTarget string `protobuf:"bytes,3,opt,name=fault_target,json=faultTarget,proto3" json:"fault_target,omitempty"`
+	Region      string `protobuf:"bytes,4,opt,name=region,proto3" json:"region,omitempty"`
+	// The availability zones in which the resource exists. It is empty if the loss of a zone does not affect the resource.
+	Zones []string `protobuf:"bytes,5,rep,name=zones,proto3" json:"zones,omitempty"`
+	// Whether a target has not passed its health checks.
+	Unhealthy     bool `protobuf:"varint,6,opt,name=unhealthy,proto3" json:"unhealthy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Dependency) Reset() {
+	*x = Dependency{}
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Dependency) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Dependency) ProtoMessage() {}
+
+func (x *Dependency) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Dependency.ProtoReflect.Descriptor instead.
+func (*Dependency) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{84}
+}
+
+func (x *Dependency) GetKind() DependencyKind {
+	if x != nil {
+		return x.Kind
+	}
+	return DependencyKind_DEPENDENCY_KIND_UNSPECIFIED
+}
+
+func (x *Dependency) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Dependency) GetFaultTarget() string {
+	if x != nil {
+		return x.FaultTarget
+	}
+	return ""
+}
+
+func (x *Dependency) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *Dependency) GetZones() []string {
+	if x != nil {
+		return x.Zones
+	}
+	return nil
+}
+
+func (x *Dependency) GetUnhealthy() bool {
+	if x != nil {
+		return x.Unhealthy
+	}
+	return false
+}
+
 type ConnectionPath struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Source string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
@@ -5313,7 +5753,7 @@ type ConnectionPath struct {
 
 func (x *ConnectionPath) Reset() {
 	*x = ConnectionPath{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5325,7 +5765,7 @@ func (x *ConnectionPath) String() string {
 func (*ConnectionPath) ProtoMessage() {}
 
 func (x *ConnectionPath) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5338,7 +5778,7 @@ func (x *ConnectionPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionPath.ProtoReflect.Descriptor instead.
 func (*ConnectionPath) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{80}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ConnectionPath) GetSource() string {
@@ -5415,7 +5855,7 @@ type Hop struct {
 
 func (x *Hop) Reset() {
 	*x = Hop{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5427,7 +5867,7 @@ func (x *Hop) String() string {
 func (*Hop) ProtoMessage() {}
 
 func (x *Hop) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5440,7 +5880,7 @@ func (x *Hop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hop.ProtoReflect.Descriptor instead.
 func (*Hop) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{81}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Hop) GetKind() string {
@@ -5502,7 +5942,7 @@ type ListWarningsRequest struct {
 
 func (x *ListWarningsRequest) Reset() {
 	*x = ListWarningsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5514,7 +5954,7 @@ func (x *ListWarningsRequest) String() string {
 func (*ListWarningsRequest) ProtoMessage() {}
 
 func (x *ListWarningsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5527,7 +5967,7 @@ func (x *ListWarningsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWarningsRequest.ProtoReflect.Descriptor instead.
 func (*ListWarningsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{82}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ListWarningsRequest) GetWithGaps() bool {
@@ -5550,7 +5990,7 @@ type ListWarningsResponse struct {
 
 func (x *ListWarningsResponse) Reset() {
 	*x = ListWarningsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5562,7 +6002,7 @@ func (x *ListWarningsResponse) String() string {
 func (*ListWarningsResponse) ProtoMessage() {}
 
 func (x *ListWarningsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5575,7 +6015,7 @@ func (x *ListWarningsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWarningsResponse.ProtoReflect.Descriptor instead.
 func (*ListWarningsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{83}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ListWarningsResponse) GetWarnings() []*Warning {
@@ -5615,7 +6055,7 @@ type Warning struct {
 
 func (x *Warning) Reset() {
 	*x = Warning{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5627,7 +6067,7 @@ func (x *Warning) String() string {
 func (*Warning) ProtoMessage() {}
 
 func (x *Warning) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5640,7 +6080,7 @@ func (x *Warning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Warning.ProtoReflect.Descriptor instead.
 func (*Warning) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{84}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Warning) GetKind() string {
@@ -5699,7 +6139,7 @@ type FollowDnsChangesRequest struct {
 
 func (x *FollowDnsChangesRequest) Reset() {
 	*x = FollowDnsChangesRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5711,7 +6151,7 @@ func (x *FollowDnsChangesRequest) String() string {
 func (*FollowDnsChangesRequest) ProtoMessage() {}
 
 func (x *FollowDnsChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5724,7 +6164,7 @@ func (x *FollowDnsChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowDnsChangesRequest.ProtoReflect.Descriptor instead.
 func (*FollowDnsChangesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{85}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *FollowDnsChangesRequest) GetSubject() string {
@@ -5760,7 +6200,7 @@ type FollowDnsChangesResponse struct {
 
 func (x *FollowDnsChangesResponse) Reset() {
 	*x = FollowDnsChangesResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5772,7 +6212,7 @@ func (x *FollowDnsChangesResponse) String() string {
 func (*FollowDnsChangesResponse) ProtoMessage() {}
 
 func (x *FollowDnsChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5785,7 +6225,7 @@ func (x *FollowDnsChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowDnsChangesResponse.ProtoReflect.Descriptor instead.
 func (*FollowDnsChangesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{86}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *FollowDnsChangesResponse) GetChanges() []*DnsChangeStatus {
@@ -5827,7 +6267,7 @@ type NameServerProgress struct {
 
 func (x *NameServerProgress) Reset() {
 	*x = NameServerProgress{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5839,7 +6279,7 @@ func (x *NameServerProgress) String() string {
 func (*NameServerProgress) ProtoMessage() {}
 
 func (x *NameServerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5852,7 +6292,7 @@ func (x *NameServerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameServerProgress.ProtoReflect.Descriptor instead.
 func (*NameServerProgress) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{87}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *NameServerProgress) GetId() string {
@@ -5877,7 +6317,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5889,7 +6329,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5902,7 +6342,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{88}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{93}
 }
 
 type ResetResponse struct {
@@ -5914,7 +6354,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5926,7 +6366,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5939,7 +6379,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{89}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ResetResponse) GetIndex() uint64 {
@@ -5970,7 +6410,7 @@ type ListAuditEventsRequest struct {
 
 func (x *ListAuditEventsRequest) Reset() {
 	*x = ListAuditEventsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5982,7 +6422,7 @@ func (x *ListAuditEventsRequest) String() string {
 func (*ListAuditEventsRequest) ProtoMessage() {}
 
 func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5995,7 +6435,7 @@ func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{90}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ListAuditEventsRequest) GetAfter() string {
@@ -6053,7 +6493,7 @@ type ListAuditEventsResponse struct {
 
 func (x *ListAuditEventsResponse) Reset() {
 	*x = ListAuditEventsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6065,7 +6505,7 @@ func (x *ListAuditEventsResponse) String() string {
 func (*ListAuditEventsResponse) ProtoMessage() {}
 
 func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6078,7 +6518,7 @@ func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{91}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ListAuditEventsResponse) GetEvents() []*AuditEvent {
@@ -6125,7 +6565,7 @@ type AuditEvent struct {
 
 func (x *AuditEvent) Reset() {
 	*x = AuditEvent{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6137,7 +6577,7 @@ func (x *AuditEvent) String() string {
 func (*AuditEvent) ProtoMessage() {}
 
 func (x *AuditEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6150,7 +6590,7 @@ func (x *AuditEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEvent.ProtoReflect.Descriptor instead.
 func (*AuditEvent) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{92}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *AuditEvent) GetId() string {
@@ -6267,7 +6707,7 @@ type AuditChange struct {
 
 func (x *AuditChange) Reset() {
 	*x = AuditChange{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6279,7 +6719,7 @@ func (x *AuditChange) String() string {
 func (*AuditChange) ProtoMessage() {}
 
 func (x *AuditChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6292,7 +6732,7 @@ func (x *AuditChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditChange.ProtoReflect.Descriptor instead.
 func (*AuditChange) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{93}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *AuditChange) GetType() string {
@@ -6347,7 +6787,7 @@ type CreateAccountRequest struct {
 
 func (x *CreateAccountRequest) Reset() {
 	*x = CreateAccountRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6359,7 +6799,7 @@ func (x *CreateAccountRequest) String() string {
 func (*CreateAccountRequest) ProtoMessage() {}
 
 func (x *CreateAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6372,7 +6812,7 @@ func (x *CreateAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAccountRequest.ProtoReflect.Descriptor instead.
 func (*CreateAccountRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{94}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *CreateAccountRequest) GetId() string {
@@ -6400,7 +6840,7 @@ type CreateAccountResponse struct {
 
 func (x *CreateAccountResponse) Reset() {
 	*x = CreateAccountResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6412,7 +6852,7 @@ func (x *CreateAccountResponse) String() string {
 func (*CreateAccountResponse) ProtoMessage() {}
 
 func (x *CreateAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6425,7 +6865,7 @@ func (x *CreateAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAccountResponse.ProtoReflect.Descriptor instead.
 func (*CreateAccountResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{95}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *CreateAccountResponse) GetAccount() *Account {
@@ -6457,7 +6897,7 @@ type CreateConsoleLinkRequest struct {
 
 func (x *CreateConsoleLinkRequest) Reset() {
 	*x = CreateConsoleLinkRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6469,7 +6909,7 @@ func (x *CreateConsoleLinkRequest) String() string {
 func (*CreateConsoleLinkRequest) ProtoMessage() {}
 
 func (x *CreateConsoleLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6482,7 +6922,7 @@ func (x *CreateConsoleLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateConsoleLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateConsoleLinkRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{96}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{101}
 }
 
 type CreateConsoleLinkResponse struct {
@@ -6496,7 +6936,7 @@ type CreateConsoleLinkResponse struct {
 
 func (x *CreateConsoleLinkResponse) Reset() {
 	*x = CreateConsoleLinkResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6508,7 +6948,7 @@ func (x *CreateConsoleLinkResponse) String() string {
 func (*CreateConsoleLinkResponse) ProtoMessage() {}
 
 func (x *CreateConsoleLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6521,7 +6961,7 @@ func (x *CreateConsoleLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateConsoleLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateConsoleLinkResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{97}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *CreateConsoleLinkResponse) GetToken() string {
@@ -6547,7 +6987,7 @@ type UseConsoleLinkRequest struct {
 
 func (x *UseConsoleLinkRequest) Reset() {
 	*x = UseConsoleLinkRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6559,7 +6999,7 @@ func (x *UseConsoleLinkRequest) String() string {
 func (*UseConsoleLinkRequest) ProtoMessage() {}
 
 func (x *UseConsoleLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6572,7 +7012,7 @@ func (x *UseConsoleLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseConsoleLinkRequest.ProtoReflect.Descriptor instead.
 func (*UseConsoleLinkRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{98}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *UseConsoleLinkRequest) GetToken() string {
@@ -6590,7 +7030,7 @@ type UseConsoleLinkResponse struct {
 
 func (x *UseConsoleLinkResponse) Reset() {
 	*x = UseConsoleLinkResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6602,7 +7042,7 @@ func (x *UseConsoleLinkResponse) String() string {
 func (*UseConsoleLinkResponse) ProtoMessage() {}
 
 func (x *UseConsoleLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6615,7 +7055,7 @@ func (x *UseConsoleLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseConsoleLinkResponse.ProtoReflect.Descriptor instead.
 func (*UseConsoleLinkResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{99}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{104}
 }
 
 type ListAccountsRequest struct {
@@ -6626,7 +7066,7 @@ type ListAccountsRequest struct {
 
 func (x *ListAccountsRequest) Reset() {
 	*x = ListAccountsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6638,7 +7078,7 @@ func (x *ListAccountsRequest) String() string {
 func (*ListAccountsRequest) ProtoMessage() {}
 
 func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6651,7 +7091,7 @@ func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ListAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{100}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{105}
 }
 
 type ListAccountsResponse struct {
@@ -6664,7 +7104,7 @@ type ListAccountsResponse struct {
 
 func (x *ListAccountsResponse) Reset() {
 	*x = ListAccountsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6676,7 +7116,7 @@ func (x *ListAccountsResponse) String() string {
 func (*ListAccountsResponse) ProtoMessage() {}
 
 func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6689,7 +7129,7 @@ func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ListAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{101}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ListAccountsResponse) GetAccounts() []*Account {
@@ -6716,7 +7156,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6728,7 +7168,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6741,7 +7181,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{102}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *Account) GetId() string {
@@ -6801,7 +7241,7 @@ type HashStateRequest struct {
 
 func (x *HashStateRequest) Reset() {
 	*x = HashStateRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6813,7 +7253,7 @@ func (x *HashStateRequest) String() string {
 func (*HashStateRequest) ProtoMessage() {}
 
 func (x *HashStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6826,7 +7266,7 @@ func (x *HashStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashStateRequest.ProtoReflect.Descriptor instead.
 func (*HashStateRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{103}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{108}
 }
 
 type HashStateResponse struct {
@@ -6839,7 +7279,7 @@ type HashStateResponse struct {
 
 func (x *HashStateResponse) Reset() {
 	*x = HashStateResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6851,7 +7291,7 @@ func (x *HashStateResponse) String() string {
 func (*HashStateResponse) ProtoMessage() {}
 
 func (x *HashStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6864,7 +7304,7 @@ func (x *HashStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashStateResponse.ProtoReflect.Descriptor instead.
 func (*HashStateResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{104}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *HashStateResponse) GetIndex() uint64 {
@@ -6889,7 +7329,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6901,7 +7341,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6914,7 +7354,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{105}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{110}
 }
 
 type SaveSnapshotResponse struct {
@@ -6926,7 +7366,7 @@ type SaveSnapshotResponse struct {
 
 func (x *SaveSnapshotResponse) Reset() {
 	*x = SaveSnapshotResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6938,7 +7378,7 @@ func (x *SaveSnapshotResponse) String() string {
 func (*SaveSnapshotResponse) ProtoMessage() {}
 
 func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6951,7 +7391,7 @@ func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{106}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *SaveSnapshotResponse) GetData() []byte {
@@ -7347,7 +7787,20 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1d.postern.edge.v1.CanaryCountsR\x05value:\x028\x01\x1a<\n" +
 	"\x0eUnreachedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x13\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"-\n" +
+	"\x13ReadRequestsRequest\x12\x16\n" +
+	"\x06cursor\x18\x01 \x01(\fR\x06cursor\"\x8b\x01\n" +
+	"\x14ReadRequestsResponse\x12\x16\n" +
+	"\x06cursor\x18\x01 \x01(\fR\x06cursor\x12;\n" +
+	"\brequests\x18\x02 \x03(\v2\x1f.postern.admin.v1.ServedRequestR\brequests\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x03 \x01(\bR\n" +
+	"incomplete\"\x80\x01\n" +
+	"\rServedRequest\x12\x16\n" +
+	"\x06method\x18\x01 \x01(\tR\x06method\x12\x10\n" +
+	"\x03url\x18\x02 \x01(\tR\x03url\x12'\n" +
+	"\x0freached_backend\x18\x03 \x01(\bR\x0ereachedBackend\x12\x1c\n" +
+	"\tsucceeded\x18\x04 \x01(\bR\tsucceeded\"\x13\n" +
 	"\x11GetTrafficRequest\"\xd9\x01\n" +
 	"\x12GetTrafficResponse\x122\n" +
 	"\atraffic\x18\x01 \x01(\v2\x18.postern.edge.v1.TrafficR\atraffic\x12Q\n" +
@@ -7380,7 +7833,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"NameServer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12=\n" +
-	"\vexplanation\x18\x02 \x01(\v2\x1b.postern.dns.v1.ExplanationR\vexplanation\"\xf6\x02\n" +
+	"\vexplanation\x18\x02 \x01(\v2\x1b.postern.dns.v1.ExplanationR\vexplanation\"\x8e\x03\n" +
 	"\x18ExplainConnectionRequest\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n" +
 	"\x06subnet\x18\x02 \x01(\tR\x06subnet\x12'\n" +
@@ -7390,19 +7843,36 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x06method\x18d \x01(\tR\x06method\x12Q\n" +
 	"\aheaders\x18e \x03(\v27.postern.admin.v1.ExplainConnectionRequest.HeadersEntryR\aheaders\x12\x16\n" +
 	"\x06signer\x18f \x01(\tR\x06signer\x12\x16\n" +
-	"\x06routes\x18g \x03(\tR\x06routes\x1a:\n" +
+	"\x06routes\x18g \x03(\tR\x06routes\x12\x16\n" +
+	"\x06survey\x18h \x01(\bR\x06survey\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xec\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9e\x03\n" +
 	"\x19ExplainConnectionResponse\x126\n" +
 	"\x05paths\x18\x01 \x03(\v2 .postern.admin.v1.ConnectionPathR\x05paths\x12#\n" +
 	"\rcaptured_apis\x18\x02 \x03(\tR\fcapturedApis\x123\n" +
 	"\averdict\x18\x03 \x01(\x0e2\x19.postern.admin.v1.VerdictR\averdict\x12\x18\n" +
 	"\asummary\x18\x04 \x01(\tR\asummary\x12b\n" +
-	"\runasked_edges\x18\x05 \x03(\v2=.postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntryR\funaskedEdges\x1a?\n" +
+	"\runasked_edges\x18\x05 \x03(\v2=.postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntryR\funaskedEdges\x120\n" +
+	"\x06survey\x18\x06 \x01(\v2\x18.postern.admin.v1.SurveyR\x06survey\x1a?\n" +
 	"\x11UnaskedEdgesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x99\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd7\x01\n" +
+	"\x06Survey\x12@\n" +
+	"\fdependencies\x18\x01 \x03(\v2\x1c.postern.admin.v1.DependencyR\fdependencies\x12#\n" +
+	"\rclient_region\x18\x02 \x01(\tR\fclientRegion\x12\x1f\n" +
+	"\vclient_zone\x18\x03 \x01(\tR\n" +
+	"clientZone\x121\n" +
+	"\arouting\x18\x04 \x01(\v2\x17.postern.dns.v1.RoutingR\arouting\x12\x12\n" +
+	"\x04gaps\x18\x05 \x03(\tR\x04gaps\"\xc5\x01\n" +
+	"\n" +
+	"Dependency\x124\n" +
+	"\x04kind\x18\x01 \x01(\x0e2 .postern.admin.v1.DependencyKindR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12!\n" +
+	"\ffault_target\x18\x03 \x01(\tR\vfaultTarget\x12\x16\n" +
+	"\x06region\x18\x04 \x01(\tR\x06region\x12\x14\n" +
+	"\x05zones\x18\x05 \x03(\tR\x05zones\x12\x1c\n" +
+	"\tunhealthy\x18\x06 \x01(\bR\tunhealthy\"\x99\x02\n" +
 	"\x0eConnectionPath\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x18\n" +
@@ -7525,14 +7995,28 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\"\x15\n" +
 	"\x13SaveSnapshotRequest\"*\n" +
 	"\x14SaveSnapshotResponse\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data*\x8d\x01\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data*\xf7\x02\n" +
+	"\x0eDependencyKind\x12\x1f\n" +
+	"\x1bDEPENDENCY_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
+	"\x18DEPENDENCY_KIND_ENDPOINT\x10\x01\x12!\n" +
+	"\x1dDEPENDENCY_KIND_LOAD_BALANCER\x10\x02\x12 \n" +
+	"\x1cDEPENDENCY_KIND_TARGET_GROUP\x10\x03\x12\x1a\n" +
+	"\x16DEPENDENCY_KIND_TARGET\x10\x04\x12\x1c\n" +
+	"\x18DEPENDENCY_KIND_FUNCTION\x10\x05\x12\x1b\n" +
+	"\x17DEPENDENCY_KIND_PEERING\x10\x06\x12\x1e\n" +
+	"\x1aDEPENDENCY_KIND_ATTACHMENT\x10\a\x12\x17\n" +
+	"\x13DEPENDENCY_KIND_NAT\x10\b\x12\x1a\n" +
+	"\x16DEPENDENCY_KIND_SERVER\x10\t\x12\x17\n" +
+	"\x13DEPENDENCY_KIND_API\x10\n" +
+	"\x12\x1c\n" +
+	"\x18DEPENDENCY_KIND_VPC_LINK\x10\v*\x8d\x01\n" +
 	"\aVerdict\x12\x17\n" +
 	"\x13VERDICT_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fVERDICT_REACHED\x10\x01\x12\x15\n" +
 	"\x11VERDICT_UNCHECKED\x10\x02\x12\x13\n" +
 	"\x0fVERDICT_PARTIAL\x10\x03\x12\x13\n" +
 	"\x0fVERDICT_STOPPED\x10\x04\x12\x13\n" +
-	"\x0fVERDICT_UNKNOWN\x10\x052\xf1 \n" +
+	"\x0fVERDICT_UNKNOWN\x10\x052\xd0!\n" +
 	"\x05Admin\x12K\n" +
 	"\x06Status\x12\x1f.postern.admin.v1.StatusRequest\x1a .postern.admin.v1.StatusResponse\x12G\n" +
 	"\x04Wait\x12\x1d.postern.admin.v1.WaitRequest\x1a\x1e.postern.admin.v1.WaitResponse0\x01\x12T\n" +
@@ -7566,7 +8050,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\tTryPolicy\x12\".postern.admin.v1.TryPolicyRequest\x1a#.postern.admin.v1.TryPolicyResponse\x12f\n" +
 	"\x0fGetCanaryCounts\x12(.postern.admin.v1.GetCanaryCountsRequest\x1a).postern.admin.v1.GetCanaryCountsResponse\x12W\n" +
 	"\n" +
-	"GetTraffic\x12#.postern.admin.v1.GetTrafficRequest\x1a$.postern.admin.v1.GetTrafficResponse\x12Q\n" +
+	"GetTraffic\x12#.postern.admin.v1.GetTrafficRequest\x1a$.postern.admin.v1.GetTrafficResponse\x12]\n" +
+	"\fReadRequests\x12%.postern.admin.v1.ReadRequestsRequest\x1a&.postern.admin.v1.ReadRequestsResponse\x12Q\n" +
 	"\bReadLogs\x12!.postern.admin.v1.ReadLogsRequest\x1a\".postern.admin.v1.ReadLogsResponse\x12Z\n" +
 	"\vExplainName\x12$.postern.admin.v1.ExplainNameRequest\x1a%.postern.admin.v1.ExplainNameResponse\x12l\n" +
 	"\x11ExplainConnection\x12*.postern.admin.v1.ExplainConnectionRequest\x1a+.postern.admin.v1.ExplainConnectionResponse\x12]\n" +
@@ -7593,314 +8078,328 @@ func file_postern_admin_v1_admin_proto_rawDescGZIP() []byte {
 	return file_postern_admin_v1_admin_proto_rawDescData
 }
 
-var file_postern_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 122)
+var file_postern_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 127)
 var file_postern_admin_v1_admin_proto_goTypes = []any{
-	(Verdict)(0),                          // 0: postern.admin.v1.Verdict
-	(*StatusRequest)(nil),                 // 1: postern.admin.v1.StatusRequest
-	(*Node)(nil),                          // 2: postern.admin.v1.Node
-	(*Place)(nil),                         // 3: postern.admin.v1.Place
-	(*Rejection)(nil),                     // 4: postern.admin.v1.Rejection
-	(*DnsStatus)(nil),                     // 5: postern.admin.v1.DnsStatus
-	(*StatusResponse)(nil),                // 6: postern.admin.v1.StatusResponse
-	(*WaitRequest)(nil),                   // 7: postern.admin.v1.WaitRequest
-	(*WaitResponse)(nil),                  // 8: postern.admin.v1.WaitResponse
-	(*PendingEffect)(nil),                 // 9: postern.admin.v1.PendingEffect
-	(*ListPeersRequest)(nil),              // 10: postern.admin.v1.ListPeersRequest
-	(*ListPeersResponse)(nil),             // 11: postern.admin.v1.ListPeersResponse
-	(*AddPeerRequest)(nil),                // 12: postern.admin.v1.AddPeerRequest
-	(*AddPeerResponse)(nil),               // 13: postern.admin.v1.AddPeerResponse
-	(*RemovePeerRequest)(nil),             // 14: postern.admin.v1.RemovePeerRequest
-	(*RemovePeerResponse)(nil),            // 15: postern.admin.v1.RemovePeerResponse
-	(*TransferLeaderRequest)(nil),         // 16: postern.admin.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil),        // 17: postern.admin.v1.TransferLeaderResponse
-	(*PlaceRegistration)(nil),             // 18: postern.admin.v1.PlaceRegistration
-	(*RegisterPlacesRequest)(nil),         // 19: postern.admin.v1.RegisterPlacesRequest
-	(*RegisterPlacesResponse)(nil),        // 20: postern.admin.v1.RegisterPlacesResponse
-	(*RemovePlaceRequest)(nil),            // 21: postern.admin.v1.RemovePlaceRequest
-	(*RemovePlaceResponse)(nil),           // 22: postern.admin.v1.RemovePlaceResponse
-	(*RevokeCertificateRequest)(nil),      // 23: postern.admin.v1.RevokeCertificateRequest
-	(*RevokeCertificateResponse)(nil),     // 24: postern.admin.v1.RevokeCertificateResponse
-	(*ListCertificatesRequest)(nil),       // 25: postern.admin.v1.ListCertificatesRequest
-	(*ListCertificatesResponse)(nil),      // 26: postern.admin.v1.ListCertificatesResponse
-	(*HeldCertificates)(nil),              // 27: postern.admin.v1.HeldCertificates
-	(*Settings)(nil),                      // 28: postern.admin.v1.Settings
-	(*GetSettingsRequest)(nil),            // 29: postern.admin.v1.GetSettingsRequest
-	(*GetSettingsResponse)(nil),           // 30: postern.admin.v1.GetSettingsResponse
-	(*UpdateSettingsRequest)(nil),         // 31: postern.admin.v1.UpdateSettingsRequest
-	(*UpdateSettingsResponse)(nil),        // 32: postern.admin.v1.UpdateSettingsResponse
-	(*AdvanceDnsRequest)(nil),             // 33: postern.admin.v1.AdvanceDnsRequest
-	(*AdvanceDnsResponse)(nil),            // 34: postern.admin.v1.AdvanceDnsResponse
-	(*ListDnsChangesRequest)(nil),         // 35: postern.admin.v1.ListDnsChangesRequest
-	(*DnsChangeStatus)(nil),               // 36: postern.admin.v1.DnsChangeStatus
-	(*AuthorityInstant)(nil),              // 37: postern.admin.v1.AuthorityInstant
-	(*ListDnsChangesResponse)(nil),        // 38: postern.admin.v1.ListDnsChangesResponse
-	(*DnsFault)(nil),                      // 39: postern.admin.v1.DnsFault
-	(*SetDnsFaultRequest)(nil),            // 40: postern.admin.v1.SetDnsFaultRequest
-	(*SetDnsFaultResponse)(nil),           // 41: postern.admin.v1.SetDnsFaultResponse
-	(*ListDnsFaultsRequest)(nil),          // 42: postern.admin.v1.ListDnsFaultsRequest
-	(*ListDnsFaultsResponse)(nil),         // 43: postern.admin.v1.ListDnsFaultsResponse
-	(*ClearDnsFaultsRequest)(nil),         // 44: postern.admin.v1.ClearDnsFaultsRequest
-	(*ClearDnsFaultsResponse)(nil),        // 45: postern.admin.v1.ClearDnsFaultsResponse
-	(*EnsureClientRequest)(nil),           // 46: postern.admin.v1.EnsureClientRequest
-	(*EnsureClientResponse)(nil),          // 47: postern.admin.v1.EnsureClientResponse
-	(*EnsureFunctionSessionRequest)(nil),  // 48: postern.admin.v1.EnsureFunctionSessionRequest
-	(*EnsureFunctionSessionResponse)(nil), // 49: postern.admin.v1.EnsureFunctionSessionResponse
-	(*RouteFunctionCallRequest)(nil),      // 50: postern.admin.v1.RouteFunctionCallRequest
-	(*RouteFunctionCallResponse)(nil),     // 51: postern.admin.v1.RouteFunctionCallResponse
-	(*CreateInstanceSessionRequest)(nil),  // 52: postern.admin.v1.CreateInstanceSessionRequest
-	(*CreateInstanceSessionResponse)(nil), // 53: postern.admin.v1.CreateInstanceSessionResponse
-	(*AddressMapping)(nil),                // 54: postern.admin.v1.AddressMapping
-	(*KeepServerRequest)(nil),             // 55: postern.admin.v1.KeepServerRequest
-	(*KeepServerResponse)(nil),            // 56: postern.admin.v1.KeepServerResponse
-	(*ClientDecision)(nil),                // 57: postern.admin.v1.ClientDecision
-	(*RemoteClient)(nil),                  // 58: postern.admin.v1.RemoteClient
-	(*Ingress)(nil),                       // 59: postern.admin.v1.Ingress
-	(*RemoveServerRequest)(nil),           // 60: postern.admin.v1.RemoveServerRequest
-	(*RemoveServerResponse)(nil),          // 61: postern.admin.v1.RemoveServerResponse
-	(*ListServersRequest)(nil),            // 62: postern.admin.v1.ListServersRequest
-	(*ListServersResponse)(nil),           // 63: postern.admin.v1.ListServersResponse
-	(*ExplainDecisionRequest)(nil),        // 64: postern.admin.v1.ExplainDecisionRequest
-	(*ExplainDecisionResponse)(nil),       // 65: postern.admin.v1.ExplainDecisionResponse
-	(*ListDecisionsRequest)(nil),          // 66: postern.admin.v1.ListDecisionsRequest
-	(*ListDecisionsResponse)(nil),         // 67: postern.admin.v1.ListDecisionsResponse
-	(*TryPolicyRequest)(nil),              // 68: postern.admin.v1.TryPolicyRequest
-	(*TryPolicyResponse)(nil),             // 69: postern.admin.v1.TryPolicyResponse
-	(*GetCanaryCountsRequest)(nil),        // 70: postern.admin.v1.GetCanaryCountsRequest
-	(*GetCanaryCountsResponse)(nil),       // 71: postern.admin.v1.GetCanaryCountsResponse
-	(*GetTrafficRequest)(nil),             // 72: postern.admin.v1.GetTrafficRequest
-	(*GetTrafficResponse)(nil),            // 73: postern.admin.v1.GetTrafficResponse
-	(*ReadLogsRequest)(nil),               // 74: postern.admin.v1.ReadLogsRequest
-	(*ReadLogsResponse)(nil),              // 75: postern.admin.v1.ReadLogsResponse
-	(*ExplainNameRequest)(nil),            // 76: postern.admin.v1.ExplainNameRequest
-	(*ExplainNameResponse)(nil),           // 77: postern.admin.v1.ExplainNameResponse
-	(*NameServer)(nil),                    // 78: postern.admin.v1.NameServer
-	(*ExplainConnectionRequest)(nil),      // 79: postern.admin.v1.ExplainConnectionRequest
-	(*ExplainConnectionResponse)(nil),     // 80: postern.admin.v1.ExplainConnectionResponse
-	(*ConnectionPath)(nil),                // 81: postern.admin.v1.ConnectionPath
-	(*Hop)(nil),                           // 82: postern.admin.v1.Hop
-	(*ListWarningsRequest)(nil),           // 83: postern.admin.v1.ListWarningsRequest
-	(*ListWarningsResponse)(nil),          // 84: postern.admin.v1.ListWarningsResponse
-	(*Warning)(nil),                       // 85: postern.admin.v1.Warning
-	(*FollowDnsChangesRequest)(nil),       // 86: postern.admin.v1.FollowDnsChangesRequest
-	(*FollowDnsChangesResponse)(nil),      // 87: postern.admin.v1.FollowDnsChangesResponse
-	(*NameServerProgress)(nil),            // 88: postern.admin.v1.NameServerProgress
-	(*ResetRequest)(nil),                  // 89: postern.admin.v1.ResetRequest
-	(*ResetResponse)(nil),                 // 90: postern.admin.v1.ResetResponse
-	(*ListAuditEventsRequest)(nil),        // 91: postern.admin.v1.ListAuditEventsRequest
-	(*ListAuditEventsResponse)(nil),       // 92: postern.admin.v1.ListAuditEventsResponse
-	(*AuditEvent)(nil),                    // 93: postern.admin.v1.AuditEvent
-	(*AuditChange)(nil),                   // 94: postern.admin.v1.AuditChange
-	(*CreateAccountRequest)(nil),          // 95: postern.admin.v1.CreateAccountRequest
-	(*CreateAccountResponse)(nil),         // 96: postern.admin.v1.CreateAccountResponse
-	(*CreateConsoleLinkRequest)(nil),      // 97: postern.admin.v1.CreateConsoleLinkRequest
-	(*CreateConsoleLinkResponse)(nil),     // 98: postern.admin.v1.CreateConsoleLinkResponse
-	(*UseConsoleLinkRequest)(nil),         // 99: postern.admin.v1.UseConsoleLinkRequest
-	(*UseConsoleLinkResponse)(nil),        // 100: postern.admin.v1.UseConsoleLinkResponse
-	(*ListAccountsRequest)(nil),           // 101: postern.admin.v1.ListAccountsRequest
-	(*ListAccountsResponse)(nil),          // 102: postern.admin.v1.ListAccountsResponse
-	(*Account)(nil),                       // 103: postern.admin.v1.Account
-	(*HashStateRequest)(nil),              // 104: postern.admin.v1.HashStateRequest
-	(*HashStateResponse)(nil),             // 105: postern.admin.v1.HashStateResponse
-	(*SaveSnapshotRequest)(nil),           // 106: postern.admin.v1.SaveSnapshotRequest
-	(*SaveSnapshotResponse)(nil),          // 107: postern.admin.v1.SaveSnapshotResponse
-	nil,                                   // 108: postern.admin.v1.Settings.FunctionsEntry
-	nil,                                   // 109: postern.admin.v1.Settings.IssuersEntry
-	nil,                                   // 110: postern.admin.v1.Settings.LoadBalancersEntry
-	nil,                                   // 111: postern.admin.v1.Settings.OrganizationsEntry
-	nil,                                   // 112: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	nil,                                   // 113: postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	nil,                                   // 114: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	nil,                                   // 115: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	nil,                                   // 116: postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	nil,                                   // 117: postern.admin.v1.ReadLogsResponse.PagesEntry
-	nil,                                   // 118: postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	nil,                                   // 119: postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	nil,                                   // 120: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	nil,                                   // 121: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	nil,                                   // 122: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	(*v1.Certificate)(nil),                // 123: postern.sync.v1.Certificate
-	(*v11.DnsProfile)(nil),                // 124: postern.state.v1.DnsProfile
-	(*v11.Server)(nil),                    // 125: postern.state.v1.Server
-	(*v11.BalancerSocket)(nil),            // 126: postern.state.v1.BalancerSocket
-	(*v11.ServerPort)(nil),                // 127: postern.state.v1.ServerPort
-	(*v12.Decision)(nil),                  // 128: postern.edge.v1.Decision
-	(*v12.DecisionQuery)(nil),             // 129: postern.edge.v1.DecisionQuery
-	(*v12.PolicyTrial)(nil),               // 130: postern.edge.v1.PolicyTrial
-	(*v12.TrialResult)(nil),               // 131: postern.edge.v1.TrialResult
-	(*v12.CanaryQuery)(nil),               // 132: postern.edge.v1.CanaryQuery
-	(*v12.Traffic)(nil),                   // 133: postern.edge.v1.Traffic
-	(*v12.LogQuery)(nil),                  // 134: postern.edge.v1.LogQuery
-	(*v13.Question)(nil),                  // 135: postern.dns.v1.Question
-	(*v13.Explanation)(nil),               // 136: postern.dns.v1.Explanation
-	(*v13.Progress)(nil),                  // 137: postern.dns.v1.Progress
-	(*v12.CanaryCounts)(nil),              // 138: postern.edge.v1.CanaryCounts
-	(*v12.LogPage)(nil),                   // 139: postern.edge.v1.LogPage
+	(DependencyKind)(0),                   // 0: postern.admin.v1.DependencyKind
+	(Verdict)(0),                          // 1: postern.admin.v1.Verdict
+	(*StatusRequest)(nil),                 // 2: postern.admin.v1.StatusRequest
+	(*Node)(nil),                          // 3: postern.admin.v1.Node
+	(*Place)(nil),                         // 4: postern.admin.v1.Place
+	(*Rejection)(nil),                     // 5: postern.admin.v1.Rejection
+	(*DnsStatus)(nil),                     // 6: postern.admin.v1.DnsStatus
+	(*StatusResponse)(nil),                // 7: postern.admin.v1.StatusResponse
+	(*WaitRequest)(nil),                   // 8: postern.admin.v1.WaitRequest
+	(*WaitResponse)(nil),                  // 9: postern.admin.v1.WaitResponse
+	(*PendingEffect)(nil),                 // 10: postern.admin.v1.PendingEffect
+	(*ListPeersRequest)(nil),              // 11: postern.admin.v1.ListPeersRequest
+	(*ListPeersResponse)(nil),             // 12: postern.admin.v1.ListPeersResponse
+	(*AddPeerRequest)(nil),                // 13: postern.admin.v1.AddPeerRequest
+	(*AddPeerResponse)(nil),               // 14: postern.admin.v1.AddPeerResponse
+	(*RemovePeerRequest)(nil),             // 15: postern.admin.v1.RemovePeerRequest
+	(*RemovePeerResponse)(nil),            // 16: postern.admin.v1.RemovePeerResponse
+	(*TransferLeaderRequest)(nil),         // 17: postern.admin.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil),        // 18: postern.admin.v1.TransferLeaderResponse
+	(*PlaceRegistration)(nil),             // 19: postern.admin.v1.PlaceRegistration
+	(*RegisterPlacesRequest)(nil),         // 20: postern.admin.v1.RegisterPlacesRequest
+	(*RegisterPlacesResponse)(nil),        // 21: postern.admin.v1.RegisterPlacesResponse
+	(*RemovePlaceRequest)(nil),            // 22: postern.admin.v1.RemovePlaceRequest
+	(*RemovePlaceResponse)(nil),           // 23: postern.admin.v1.RemovePlaceResponse
+	(*RevokeCertificateRequest)(nil),      // 24: postern.admin.v1.RevokeCertificateRequest
+	(*RevokeCertificateResponse)(nil),     // 25: postern.admin.v1.RevokeCertificateResponse
+	(*ListCertificatesRequest)(nil),       // 26: postern.admin.v1.ListCertificatesRequest
+	(*ListCertificatesResponse)(nil),      // 27: postern.admin.v1.ListCertificatesResponse
+	(*HeldCertificates)(nil),              // 28: postern.admin.v1.HeldCertificates
+	(*Settings)(nil),                      // 29: postern.admin.v1.Settings
+	(*GetSettingsRequest)(nil),            // 30: postern.admin.v1.GetSettingsRequest
+	(*GetSettingsResponse)(nil),           // 31: postern.admin.v1.GetSettingsResponse
+	(*UpdateSettingsRequest)(nil),         // 32: postern.admin.v1.UpdateSettingsRequest
+	(*UpdateSettingsResponse)(nil),        // 33: postern.admin.v1.UpdateSettingsResponse
+	(*AdvanceDnsRequest)(nil),             // 34: postern.admin.v1.AdvanceDnsRequest
+	(*AdvanceDnsResponse)(nil),            // 35: postern.admin.v1.AdvanceDnsResponse
+	(*ListDnsChangesRequest)(nil),         // 36: postern.admin.v1.ListDnsChangesRequest
+	(*DnsChangeStatus)(nil),               // 37: postern.admin.v1.DnsChangeStatus
+	(*AuthorityInstant)(nil),              // 38: postern.admin.v1.AuthorityInstant
+	(*ListDnsChangesResponse)(nil),        // 39: postern.admin.v1.ListDnsChangesResponse
+	(*DnsFault)(nil),                      // 40: postern.admin.v1.DnsFault
+	(*SetDnsFaultRequest)(nil),            // 41: postern.admin.v1.SetDnsFaultRequest
+	(*SetDnsFaultResponse)(nil),           // 42: postern.admin.v1.SetDnsFaultResponse
+	(*ListDnsFaultsRequest)(nil),          // 43: postern.admin.v1.ListDnsFaultsRequest
+	(*ListDnsFaultsResponse)(nil),         // 44: postern.admin.v1.ListDnsFaultsResponse
+	(*ClearDnsFaultsRequest)(nil),         // 45: postern.admin.v1.ClearDnsFaultsRequest
+	(*ClearDnsFaultsResponse)(nil),        // 46: postern.admin.v1.ClearDnsFaultsResponse
+	(*EnsureClientRequest)(nil),           // 47: postern.admin.v1.EnsureClientRequest
+	(*EnsureClientResponse)(nil),          // 48: postern.admin.v1.EnsureClientResponse
+	(*EnsureFunctionSessionRequest)(nil),  // 49: postern.admin.v1.EnsureFunctionSessionRequest
+	(*EnsureFunctionSessionResponse)(nil), // 50: postern.admin.v1.EnsureFunctionSessionResponse
+	(*RouteFunctionCallRequest)(nil),      // 51: postern.admin.v1.RouteFunctionCallRequest
+	(*RouteFunctionCallResponse)(nil),     // 52: postern.admin.v1.RouteFunctionCallResponse
+	(*CreateInstanceSessionRequest)(nil),  // 53: postern.admin.v1.CreateInstanceSessionRequest
+	(*CreateInstanceSessionResponse)(nil), // 54: postern.admin.v1.CreateInstanceSessionResponse
+	(*AddressMapping)(nil),                // 55: postern.admin.v1.AddressMapping
+	(*KeepServerRequest)(nil),             // 56: postern.admin.v1.KeepServerRequest
+	(*KeepServerResponse)(nil),            // 57: postern.admin.v1.KeepServerResponse
+	(*ClientDecision)(nil),                // 58: postern.admin.v1.ClientDecision
+	(*RemoteClient)(nil),                  // 59: postern.admin.v1.RemoteClient
+	(*Ingress)(nil),                       // 60: postern.admin.v1.Ingress
+	(*RemoveServerRequest)(nil),           // 61: postern.admin.v1.RemoveServerRequest
+	(*RemoveServerResponse)(nil),          // 62: postern.admin.v1.RemoveServerResponse
+	(*ListServersRequest)(nil),            // 63: postern.admin.v1.ListServersRequest
+	(*ListServersResponse)(nil),           // 64: postern.admin.v1.ListServersResponse
+	(*ExplainDecisionRequest)(nil),        // 65: postern.admin.v1.ExplainDecisionRequest
+	(*ExplainDecisionResponse)(nil),       // 66: postern.admin.v1.ExplainDecisionResponse
+	(*ListDecisionsRequest)(nil),          // 67: postern.admin.v1.ListDecisionsRequest
+	(*ListDecisionsResponse)(nil),         // 68: postern.admin.v1.ListDecisionsResponse
+	(*TryPolicyRequest)(nil),              // 69: postern.admin.v1.TryPolicyRequest
+	(*TryPolicyResponse)(nil),             // 70: postern.admin.v1.TryPolicyResponse
+	(*GetCanaryCountsRequest)(nil),        // 71: postern.admin.v1.GetCanaryCountsRequest
+	(*GetCanaryCountsResponse)(nil),       // 72: postern.admin.v1.GetCanaryCountsResponse
+	(*ReadRequestsRequest)(nil),           // 73: postern.admin.v1.ReadRequestsRequest
+	(*ReadRequestsResponse)(nil),          // 74: postern.admin.v1.ReadRequestsResponse
+	(*ServedRequest)(nil),                 // 75: postern.admin.v1.ServedRequest
+	(*GetTrafficRequest)(nil),             // 76: postern.admin.v1.GetTrafficRequest
+	(*GetTrafficResponse)(nil),            // 77: postern.admin.v1.GetTrafficResponse
+	(*ReadLogsRequest)(nil),               // 78: postern.admin.v1.ReadLogsRequest
+	(*ReadLogsResponse)(nil),              // 79: postern.admin.v1.ReadLogsResponse
+	(*ExplainNameRequest)(nil),            // 80: postern.admin.v1.ExplainNameRequest
+	(*ExplainNameResponse)(nil),           // 81: postern.admin.v1.ExplainNameResponse
+	(*NameServer)(nil),                    // 82: postern.admin.v1.NameServer
+	(*ExplainConnectionRequest)(nil),      // 83: postern.admin.v1.ExplainConnectionRequest
+	(*ExplainConnectionResponse)(nil),     // 84: postern.admin.v1.ExplainConnectionResponse
+	(*Survey)(nil),                        // 85: postern.admin.v1.Survey
+	(*Dependency)(nil),                    // 86: postern.admin.v1.Dependency
+	(*ConnectionPath)(nil),                // 87: postern.admin.v1.ConnectionPath
+	(*Hop)(nil),                           // 88: postern.admin.v1.Hop
+	(*ListWarningsRequest)(nil),           // 89: postern.admin.v1.ListWarningsRequest
+	(*ListWarningsResponse)(nil),          // 90: postern.admin.v1.ListWarningsResponse
+	(*Warning)(nil),                       // 91: postern.admin.v1.Warning
+	(*FollowDnsChangesRequest)(nil),       // 92: postern.admin.v1.FollowDnsChangesRequest
+	(*FollowDnsChangesResponse)(nil),      // 93: postern.admin.v1.FollowDnsChangesResponse
+	(*NameServerProgress)(nil),            // 94: postern.admin.v1.NameServerProgress
+	(*ResetRequest)(nil),                  // 95: postern.admin.v1.ResetRequest
+	(*ResetResponse)(nil),                 // 96: postern.admin.v1.ResetResponse
+	(*ListAuditEventsRequest)(nil),        // 97: postern.admin.v1.ListAuditEventsRequest
+	(*ListAuditEventsResponse)(nil),       // 98: postern.admin.v1.ListAuditEventsResponse
+	(*AuditEvent)(nil),                    // 99: postern.admin.v1.AuditEvent
+	(*AuditChange)(nil),                   // 100: postern.admin.v1.AuditChange
+	(*CreateAccountRequest)(nil),          // 101: postern.admin.v1.CreateAccountRequest
+	(*CreateAccountResponse)(nil),         // 102: postern.admin.v1.CreateAccountResponse
+	(*CreateConsoleLinkRequest)(nil),      // 103: postern.admin.v1.CreateConsoleLinkRequest
+	(*CreateConsoleLinkResponse)(nil),     // 104: postern.admin.v1.CreateConsoleLinkResponse
+	(*UseConsoleLinkRequest)(nil),         // 105: postern.admin.v1.UseConsoleLinkRequest
+	(*UseConsoleLinkResponse)(nil),        // 106: postern.admin.v1.UseConsoleLinkResponse
+	(*ListAccountsRequest)(nil),           // 107: postern.admin.v1.ListAccountsRequest
+	(*ListAccountsResponse)(nil),          // 108: postern.admin.v1.ListAccountsResponse
+	(*Account)(nil),                       // 109: postern.admin.v1.Account
+	(*HashStateRequest)(nil),              // 110: postern.admin.v1.HashStateRequest
+	(*HashStateResponse)(nil),             // 111: postern.admin.v1.HashStateResponse
+	(*SaveSnapshotRequest)(nil),           // 112: postern.admin.v1.SaveSnapshotRequest
+	(*SaveSnapshotResponse)(nil),          // 113: postern.admin.v1.SaveSnapshotResponse
+	nil,                                   // 114: postern.admin.v1.Settings.FunctionsEntry
+	nil,                                   // 115: postern.admin.v1.Settings.IssuersEntry
+	nil,                                   // 116: postern.admin.v1.Settings.LoadBalancersEntry
+	nil,                                   // 117: postern.admin.v1.Settings.OrganizationsEntry
+	nil,                                   // 118: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	nil,                                   // 119: postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	nil,                                   // 120: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	nil,                                   // 121: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	nil,                                   // 122: postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	nil,                                   // 123: postern.admin.v1.ReadLogsResponse.PagesEntry
+	nil,                                   // 124: postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	nil,                                   // 125: postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	nil,                                   // 126: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	nil,                                   // 127: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	nil,                                   // 128: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	(*v1.Certificate)(nil),                // 129: postern.sync.v1.Certificate
+	(*v11.DnsProfile)(nil),                // 130: postern.state.v1.DnsProfile
+	(*v11.Server)(nil),                    // 131: postern.state.v1.Server
+	(*v11.BalancerSocket)(nil),            // 132: postern.state.v1.BalancerSocket
+	(*v11.ServerPort)(nil),                // 133: postern.state.v1.ServerPort
+	(*v12.Decision)(nil),                  // 134: postern.edge.v1.Decision
+	(*v12.DecisionQuery)(nil),             // 135: postern.edge.v1.DecisionQuery
+	(*v12.PolicyTrial)(nil),               // 136: postern.edge.v1.PolicyTrial
+	(*v12.TrialResult)(nil),               // 137: postern.edge.v1.TrialResult
+	(*v12.CanaryQuery)(nil),               // 138: postern.edge.v1.CanaryQuery
+	(*v12.Traffic)(nil),                   // 139: postern.edge.v1.Traffic
+	(*v12.LogQuery)(nil),                  // 140: postern.edge.v1.LogQuery
+	(*v13.Question)(nil),                  // 141: postern.dns.v1.Question
+	(*v13.Explanation)(nil),               // 142: postern.dns.v1.Explanation
+	(*v13.Routing)(nil),                   // 143: postern.dns.v1.Routing
+	(*v13.Progress)(nil),                  // 144: postern.dns.v1.Progress
+	(*v12.CanaryCounts)(nil),              // 145: postern.edge.v1.CanaryCounts
+	(*v12.LogPage)(nil),                   // 146: postern.edge.v1.LogPage
 }
 var file_postern_admin_v1_admin_proto_depIdxs = []int32{
-	4,   // 0: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
-	39,  // 1: postern.admin.v1.DnsStatus.faults:type_name -> postern.admin.v1.DnsFault
-	2,   // 2: postern.admin.v1.StatusResponse.nodes:type_name -> postern.admin.v1.Node
-	3,   // 3: postern.admin.v1.StatusResponse.places:type_name -> postern.admin.v1.Place
-	5,   // 4: postern.admin.v1.StatusResponse.dns:type_name -> postern.admin.v1.DnsStatus
-	3,   // 5: postern.admin.v1.WaitResponse.blocking:type_name -> postern.admin.v1.Place
-	3,   // 6: postern.admin.v1.WaitResponse.degraded:type_name -> postern.admin.v1.Place
-	9,   // 7: postern.admin.v1.WaitResponse.pending:type_name -> postern.admin.v1.PendingEffect
-	2,   // 8: postern.admin.v1.ListPeersResponse.nodes:type_name -> postern.admin.v1.Node
-	18,  // 9: postern.admin.v1.RegisterPlacesRequest.places:type_name -> postern.admin.v1.PlaceRegistration
-	27,  // 10: postern.admin.v1.ListCertificatesResponse.holders:type_name -> postern.admin.v1.HeldCertificates
-	123, // 11: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
-	124, // 12: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
-	108, // 13: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
-	109, // 14: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
-	110, // 15: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
-	111, // 16: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
-	28,  // 17: postern.admin.v1.GetSettingsResponse.settings:type_name -> postern.admin.v1.Settings
-	28,  // 18: postern.admin.v1.UpdateSettingsRequest.settings:type_name -> postern.admin.v1.Settings
-	28,  // 19: postern.admin.v1.UpdateSettingsResponse.settings:type_name -> postern.admin.v1.Settings
-	37,  // 20: postern.admin.v1.DnsChangeStatus.instants:type_name -> postern.admin.v1.AuthorityInstant
-	36,  // 21: postern.admin.v1.ListDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	4,   // 22: postern.admin.v1.ListDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	39,  // 23: postern.admin.v1.SetDnsFaultResponse.fault:type_name -> postern.admin.v1.DnsFault
-	39,  // 24: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
-	39,  // 25: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
-	54,  // 26: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
-	125, // 27: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
-	126, // 28: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
-	127, // 29: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
-	125, // 30: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
-	59,  // 31: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
-	54,  // 32: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
-	58,  // 33: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
-	57,  // 34: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
-	125, // 35: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
-	128, // 36: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
-	129, // 37: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
-	128, // 38: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
-	112, // 39: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	130, // 40: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
-	131, // 41: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
-	113, // 42: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	132, // 43: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
-	114, // 44: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	115, // 45: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	133, // 46: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
-	116, // 47: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	134, // 48: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
-	117, // 49: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
-	118, // 50: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	135, // 51: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
-	78,  // 52: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
-	119, // 53: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	136, // 54: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
-	120, // 55: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	81,  // 56: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
-	0,   // 57: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
-	121, // 58: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	82,  // 59: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
-	128, // 60: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
-	85,  // 61: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
-	85,  // 62: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
-	36,  // 63: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	88,  // 64: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
-	122, // 65: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	4,   // 66: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	137, // 67: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
-	93,  // 68: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
-	94,  // 69: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
-	103, // 70: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
-	103, // 71: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
-	138, // 72: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
-	139, // 73: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
-	1,   // 74: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
-	7,   // 75: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
-	10,  // 76: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
-	12,  // 77: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
-	14,  // 78: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
-	16,  // 79: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
-	19,  // 80: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
-	21,  // 81: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
-	23,  // 82: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
-	25,  // 83: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
-	29,  // 84: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
-	31,  // 85: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
-	33,  // 86: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
-	35,  // 87: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
-	40,  // 88: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
-	42,  // 89: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
-	44,  // 90: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
-	46,  // 91: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
-	48,  // 92: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
-	50,  // 93: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
-	52,  // 94: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
-	55,  // 95: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
-	60,  // 96: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
-	62,  // 97: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
-	64,  // 98: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
-	66,  // 99: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
-	68,  // 100: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
-	70,  // 101: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
-	72,  // 102: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
-	74,  // 103: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	76,  // 104: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	79,  // 105: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	83,  // 106: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	86,  // 107: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	91,  // 108: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	95,  // 109: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	101, // 110: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	97,  // 111: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	99,  // 112: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	106, // 113: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	104, // 114: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	89,  // 115: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	6,   // 116: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	8,   // 117: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	11,  // 118: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	13,  // 119: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	15,  // 120: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	17,  // 121: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	20,  // 122: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	22,  // 123: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	24,  // 124: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	26,  // 125: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	30,  // 126: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	32,  // 127: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	34,  // 128: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	38,  // 129: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	41,  // 130: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	43,  // 131: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	45,  // 132: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	47,  // 133: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	49,  // 134: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	51,  // 135: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
-	53,  // 136: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
-	56,  // 137: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	61,  // 138: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	63,  // 139: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	65,  // 140: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	67,  // 141: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	69,  // 142: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	71,  // 143: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	73,  // 144: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
-	75,  // 145: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	77,  // 146: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	80,  // 147: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	84,  // 148: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	87,  // 149: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	92,  // 150: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	96,  // 151: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	102, // 152: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	98,  // 153: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	100, // 154: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	107, // 155: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	105, // 156: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	90,  // 157: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	116, // [116:158] is the sub-list for method output_type
-	74,  // [74:116] is the sub-list for method input_type
-	74,  // [74:74] is the sub-list for extension type_name
-	74,  // [74:74] is the sub-list for extension extendee
-	0,   // [0:74] is the sub-list for field type_name
+	5,   // 0: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
+	40,  // 1: postern.admin.v1.DnsStatus.faults:type_name -> postern.admin.v1.DnsFault
+	3,   // 2: postern.admin.v1.StatusResponse.nodes:type_name -> postern.admin.v1.Node
+	4,   // 3: postern.admin.v1.StatusResponse.places:type_name -> postern.admin.v1.Place
+	6,   // 4: postern.admin.v1.StatusResponse.dns:type_name -> postern.admin.v1.DnsStatus
+	4,   // 5: postern.admin.v1.WaitResponse.blocking:type_name -> postern.admin.v1.Place
+	4,   // 6: postern.admin.v1.WaitResponse.degraded:type_name -> postern.admin.v1.Place
+	10,  // 7: postern.admin.v1.WaitResponse.pending:type_name -> postern.admin.v1.PendingEffect
+	3,   // 8: postern.admin.v1.ListPeersResponse.nodes:type_name -> postern.admin.v1.Node
+	19,  // 9: postern.admin.v1.RegisterPlacesRequest.places:type_name -> postern.admin.v1.PlaceRegistration
+	28,  // 10: postern.admin.v1.ListCertificatesResponse.holders:type_name -> postern.admin.v1.HeldCertificates
+	129, // 11: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
+	130, // 12: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	114, // 13: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
+	115, // 14: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
+	116, // 15: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
+	117, // 16: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
+	29,  // 17: postern.admin.v1.GetSettingsResponse.settings:type_name -> postern.admin.v1.Settings
+	29,  // 18: postern.admin.v1.UpdateSettingsRequest.settings:type_name -> postern.admin.v1.Settings
+	29,  // 19: postern.admin.v1.UpdateSettingsResponse.settings:type_name -> postern.admin.v1.Settings
+	38,  // 20: postern.admin.v1.DnsChangeStatus.instants:type_name -> postern.admin.v1.AuthorityInstant
+	37,  // 21: postern.admin.v1.ListDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	5,   // 22: postern.admin.v1.ListDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	40,  // 23: postern.admin.v1.SetDnsFaultResponse.fault:type_name -> postern.admin.v1.DnsFault
+	40,  // 24: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
+	40,  // 25: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
+	55,  // 26: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
+	131, // 27: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
+	132, // 28: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
+	133, // 29: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
+	131, // 30: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
+	60,  // 31: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
+	55,  // 32: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
+	59,  // 33: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
+	58,  // 34: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
+	131, // 35: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
+	134, // 36: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
+	135, // 37: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
+	134, // 38: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
+	118, // 39: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	136, // 40: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
+	137, // 41: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
+	119, // 42: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	138, // 43: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
+	120, // 44: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	121, // 45: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	75,  // 46: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
+	139, // 47: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
+	122, // 48: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	140, // 49: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
+	123, // 50: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
+	124, // 51: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	141, // 52: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
+	82,  // 53: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
+	125, // 54: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	142, // 55: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
+	126, // 56: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	87,  // 57: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
+	1,   // 58: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
+	127, // 59: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	85,  // 60: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
+	86,  // 61: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
+	143, // 62: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
+	0,   // 63: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
+	88,  // 64: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
+	134, // 65: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
+	91,  // 66: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
+	91,  // 67: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
+	37,  // 68: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	94,  // 69: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
+	128, // 70: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	5,   // 71: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	144, // 72: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
+	99,  // 73: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
+	100, // 74: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
+	109, // 75: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
+	109, // 76: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
+	145, // 77: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
+	146, // 78: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
+	2,   // 79: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
+	8,   // 80: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
+	11,  // 81: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
+	13,  // 82: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
+	15,  // 83: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
+	17,  // 84: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
+	20,  // 85: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
+	22,  // 86: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
+	24,  // 87: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
+	26,  // 88: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
+	30,  // 89: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
+	32,  // 90: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
+	34,  // 91: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
+	36,  // 92: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
+	41,  // 93: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
+	43,  // 94: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
+	45,  // 95: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
+	47,  // 96: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
+	49,  // 97: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
+	51,  // 98: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
+	53,  // 99: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
+	56,  // 100: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
+	61,  // 101: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
+	63,  // 102: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
+	65,  // 103: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
+	67,  // 104: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
+	69,  // 105: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
+	71,  // 106: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
+	76,  // 107: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
+	73,  // 108: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
+	78,  // 109: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	80,  // 110: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	83,  // 111: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	89,  // 112: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	92,  // 113: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	97,  // 114: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	101, // 115: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	107, // 116: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	103, // 117: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	105, // 118: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	112, // 119: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	110, // 120: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	95,  // 121: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	7,   // 122: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	9,   // 123: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	12,  // 124: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	14,  // 125: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	16,  // 126: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	18,  // 127: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	21,  // 128: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	23,  // 129: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	25,  // 130: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	27,  // 131: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	31,  // 132: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	33,  // 133: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	35,  // 134: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	39,  // 135: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	42,  // 136: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	44,  // 137: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	46,  // 138: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	48,  // 139: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	50,  // 140: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	52,  // 141: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
+	54,  // 142: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	57,  // 143: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	62,  // 144: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	64,  // 145: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	66,  // 146: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	68,  // 147: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	70,  // 148: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	72,  // 149: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	77,  // 150: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
+	74,  // 151: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
+	79,  // 152: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	81,  // 153: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	84,  // 154: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	90,  // 155: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	93,  // 156: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	98,  // 157: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	102, // 158: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	108, // 159: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	104, // 160: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	106, // 161: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	113, // 162: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	111, // 163: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	96,  // 164: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	122, // [122:165] is the sub-list for method output_type
+	79,  // [79:122] is the sub-list for method input_type
+	79,  // [79:79] is the sub-list for extension type_name
+	79,  // [79:79] is the sub-list for extension extendee
+	0,   // [0:79] is the sub-list for field type_name
 }
 
 func init() { file_postern_admin_v1_admin_proto_init() }
@@ -7914,8 +8413,8 @@ func file_postern_admin_v1_admin_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_admin_v1_admin_proto_rawDesc), len(file_postern_admin_v1_admin_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   122,
+			NumEnums:      2,
+			NumMessages:   127,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -50,6 +50,7 @@ const (
 	Admin_TryPolicy_FullMethodName             = "/postern.admin.v1.Admin/TryPolicy"
 	Admin_GetCanaryCounts_FullMethodName       = "/postern.admin.v1.Admin/GetCanaryCounts"
 	Admin_GetTraffic_FullMethodName            = "/postern.admin.v1.Admin/GetTraffic"
+	Admin_ReadRequests_FullMethodName          = "/postern.admin.v1.Admin/ReadRequests"
 	Admin_ReadLogs_FullMethodName              = "/postern.admin.v1.Admin/ReadLogs"
 	Admin_ExplainName_FullMethodName           = "/postern.admin.v1.Admin/ExplainName"
 	Admin_ExplainConnection_FullMethodName     = "/postern.admin.v1.Admin/ExplainConnection"
@@ -131,6 +132,8 @@ type AdminClient interface {
 	// GetTraffic returns how many requests all edges have answered in the last minutes. With authentication,
 	// an account gets the requests to its own APIs.
 	GetTraffic(ctx context.Context, in *GetTrafficRequest, opts ...grpc.CallOption) (*GetTrafficResponse, error)
+	// ReadRequests returns the requests that the APIs and load balancers of all edges have finished since the previous call.
+	ReadRequests(ctx context.Context, in *ReadRequestsRequest, opts ...grpc.CallOption) (*ReadRequestsResponse, error)
 	// ReadLogs returns the requests that a stage has logged, from all edges.
 	ReadLogs(ctx context.Context, in *ReadLogsRequest, opts ...grpc.CallOption) (*ReadLogsResponse, error)
 	// ExplainName returns what every place answers for a name, from which source,
@@ -473,6 +476,16 @@ func (c *adminClient) GetTraffic(ctx context.Context, in *GetTrafficRequest, opt
 	return out, nil
 }
 
+func (c *adminClient) ReadRequests(ctx context.Context, in *ReadRequestsRequest, opts ...grpc.CallOption) (*ReadRequestsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReadRequestsResponse)
+	err := c.cc.Invoke(ctx, Admin_ReadRequests_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *adminClient) ReadLogs(ctx context.Context, in *ReadLogsRequest, opts ...grpc.CallOption) (*ReadLogsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReadLogsResponse)
@@ -678,6 +691,8 @@ type AdminServer interface {
 	// GetTraffic returns how many requests all edges have answered in the last minutes. With authentication,
 	// an account gets the requests to its own APIs.
 	GetTraffic(context.Context, *GetTrafficRequest) (*GetTrafficResponse, error)
+	// ReadRequests returns the requests that the APIs and load balancers of all edges have finished since the previous call.
+	ReadRequests(context.Context, *ReadRequestsRequest) (*ReadRequestsResponse, error)
 	// ReadLogs returns the requests that a stage has logged, from all edges.
 	ReadLogs(context.Context, *ReadLogsRequest) (*ReadLogsResponse, error)
 	// ExplainName returns what every place answers for a name, from which source,
@@ -807,6 +822,9 @@ func (UnimplementedAdminServer) GetCanaryCounts(context.Context, *GetCanaryCount
 }
 func (UnimplementedAdminServer) GetTraffic(context.Context, *GetTrafficRequest) (*GetTrafficResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetTraffic not implemented")
+}
+func (UnimplementedAdminServer) ReadRequests(context.Context, *ReadRequestsRequest) (*ReadRequestsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReadRequests not implemented")
 }
 func (UnimplementedAdminServer) ReadLogs(context.Context, *ReadLogsRequest) (*ReadLogsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadLogs not implemented")
@@ -1383,6 +1401,24 @@ func _Admin_GetTraffic_Handler(srv interface{}, ctx context.Context, dec func(in
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Admin_ReadRequests_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReadRequestsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServer).ReadRequests(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Admin_ReadRequests_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServer).ReadRequests(ctx, req.(*ReadRequestsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Admin_ReadLogs_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReadLogsRequest)
 	if err := dec(in); err != nil {
@@ -1728,6 +1764,10 @@ var Admin_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetTraffic",
 			Handler:    _Admin_GetTraffic_Handler,
+		},
+		{
+			MethodName: "ReadRequests",
+			Handler:    _Admin_ReadRequests_Handler,
 		},
 		{
 			MethodName: "ReadLogs",

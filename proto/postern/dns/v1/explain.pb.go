@@ -157,7 +157,9 @@ type Question struct {
 	// Id of a place, with or without the prefix of its process; empty means all places.
 	Place string `protobuf:"bytes,3,opt,name=place,proto3" json:"place,omitempty"`
 	// Whether to follow a Resolver rule to the resolver of another VPC, and report the outcomes there.
-	FollowRules   bool `protobuf:"varint,4,opt,name=follow_rules,json=followRules,proto3" json:"follow_rules,omitempty"`
+	FollowRules bool `protobuf:"varint,4,opt,name=follow_rules,json=followRules,proto3" json:"follow_rules,omitempty"`
+	// Whether to report PlaceAnswer.routing.
+	Routing       bool `protobuf:"varint,5,opt,name=routing,proto3" json:"routing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -216,6 +218,13 @@ func (x *Question) GetPlace() string {
 func (x *Question) GetFollowRules() bool {
 	if x != nil {
 		return x.FollowRules
+	}
+	return false
+}
+
+func (x *Question) GetRouting() bool {
+	if x != nil {
+		return x.Routing
 	}
 	return false
 }
@@ -340,7 +349,8 @@ type PlaceAnswer struct {
 	// The answer after that change. If not set, the question is then forwarded.
 	Then *Result `protobuf:"bytes,6,opt,name=then,proto3" json:"then,omitempty"`
 	// The search for the next change stopped at changes_at: the answer does not change before.
-	NotBefore     bool `protobuf:"varint,7,opt,name=not_before,json=notBefore,proto3" json:"not_before,omitempty"`
+	NotBefore     bool     `protobuf:"varint,7,opt,name=not_before,json=notBefore,proto3" json:"not_before,omitempty"`
+	Routing       *Routing `protobuf:"bytes,8,opt,name=routing,proto3" json:"routing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -424,6 +434,185 @@ func (x *PlaceAnswer) GetNotBefore() bool {
 	return false
 }
 
+func (x *PlaceAnswer) GetRouting() *Routing {
+	if x != nil {
+		return x.Routing
+	}
+	return nil
+}
+
+// Routing describes all addresses to which a name can lead, and how health affects them. It ignores caches.
+type Routing struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Candidates []*Candidate           `protobuf:"bytes,1,rep,name=candidates,proto3" json:"candidates,omitempty"`
+	// Whether the selected addresses stay as they are until something else fails or recovers. It is false while a health
+	// check may not have seen the current outages, and while a change has not reached every name server.
+	Settled bool `protobuf:"varint,2,opt,name=settled,proto3" json:"settled,omitempty"`
+	// When the latest change of health among the candidates was noticed, and when the last name server showed it. Both
+	// are 0 if no such change is known.
+	DetectedAt int64 `protobuf:"varint,3,opt,name=detected_at,json=detectedAt,proto3" json:"detected_at,omitempty"`
+	ShownAt    int64 `protobuf:"varint,4,opt,name=shown_at,json=shownAt,proto3" json:"shown_at,omitempty"`
+	// The longest time for which a resolver caches a part of the answer, in nanoseconds of the DNS clock.
+	Ttl           int64 `protobuf:"varint,5,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Routing) Reset() {
+	*x = Routing{}
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Routing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Routing) ProtoMessage() {}
+
+func (x *Routing) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Routing.ProtoReflect.Descriptor instead.
+func (*Routing) Descriptor() ([]byte, []int) {
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Routing) GetCandidates() []*Candidate {
+	if x != nil {
+		return x.Candidates
+	}
+	return nil
+}
+
+func (x *Routing) GetSettled() bool {
+	if x != nil {
+		return x.Settled
+	}
+	return false
+}
+
+func (x *Routing) GetDetectedAt() int64 {
+	if x != nil {
+		return x.DetectedAt
+	}
+	return 0
+}
+
+func (x *Routing) GetShownAt() int64 {
+	if x != nil {
+		return x.ShownAt
+	}
+	return 0
+}
+
+func (x *Routing) GetTtl() int64 {
+	if x != nil {
+		return x.Ttl
+	}
+	return 0
+}
+
+// Candidate is one set of addresses to which a name can lead, after all aliases and CNAME records. A name without a
+// routing policy has one candidate.
+type Candidate struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The record that has a routing policy, in words, such as: the primary record "west". It is empty if there is none.
+	Record string `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
+	// All addresses, healthy or not.
+	Addresses []string `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	// The addresses that some name server can give now. It is empty if the routing policy prefers other records.
+	Selected []string `protobuf:"bytes,3,rep,name=selected,proto3" json:"selected,omitempty"`
+	// Whether the name servers take the record to be healthy.
+	Healthy               bool   `protobuf:"varint,4,opt,name=healthy,proto3" json:"healthy,omitempty"`
+	HealthCheckId         string `protobuf:"bytes,5,opt,name=health_check_id,json=healthCheckId,proto3" json:"health_check_id,omitempty"`
+	EvaluatesTargetHealth bool   `protobuf:"varint,6,opt,name=evaluates_target_health,json=evaluatesTargetHealth,proto3" json:"evaluates_target_health,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
+}
+
+func (x *Candidate) Reset() {
+	*x = Candidate{}
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Candidate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Candidate) ProtoMessage() {}
+
+func (x *Candidate) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Candidate.ProtoReflect.Descriptor instead.
+func (*Candidate) Descriptor() ([]byte, []int) {
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Candidate) GetRecord() string {
+	if x != nil {
+		return x.Record
+	}
+	return ""
+}
+
+func (x *Candidate) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
+func (x *Candidate) GetSelected() []string {
+	if x != nil {
+		return x.Selected
+	}
+	return nil
+}
+
+func (x *Candidate) GetHealthy() bool {
+	if x != nil {
+		return x.Healthy
+	}
+	return false
+}
+
+func (x *Candidate) GetHealthCheckId() string {
+	if x != nil {
+		return x.HealthCheckId
+	}
+	return ""
+}
+
+func (x *Candidate) GetEvaluatesTargetHealth() bool {
+	if x != nil {
+		return x.EvaluatesTargetHealth
+	}
+	return false
+}
+
 // Outcome is an answer with its sources.
 type Outcome struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -440,7 +629,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[3]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -452,7 +641,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[3]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -465,7 +654,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{3}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Outcome) GetAsked() []string {
@@ -504,7 +693,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[4]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -516,7 +705,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[4]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -529,7 +718,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{4}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Result) GetRcode() string {
@@ -593,7 +782,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[5]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -605,7 +794,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[5]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -618,7 +807,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{5}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Link) GetName() string {
@@ -744,7 +933,7 @@ type Cached struct {
 
 func (x *Cached) Reset() {
 	*x = Cached{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[6]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -756,7 +945,7 @@ func (x *Cached) String() string {
 func (*Cached) ProtoMessage() {}
 
 func (x *Cached) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[6]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -769,7 +958,7 @@ func (x *Cached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cached.ProtoReflect.Descriptor instead.
 func (*Cached) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{6}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Cached) GetName() string {
@@ -839,7 +1028,7 @@ type Waiting struct {
 
 func (x *Waiting) Reset() {
 	*x = Waiting{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[7]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -851,7 +1040,7 @@ func (x *Waiting) String() string {
 func (*Waiting) ProtoMessage() {}
 
 func (x *Waiting) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[7]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -864,7 +1053,7 @@ func (x *Waiting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiting.ProtoReflect.Descriptor instead.
 func (*Waiting) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{7}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Waiting) GetChange() string {
@@ -921,7 +1110,7 @@ type FaultInForce struct {
 
 func (x *FaultInForce) Reset() {
 	*x = FaultInForce{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[8]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -933,7 +1122,7 @@ func (x *FaultInForce) String() string {
 func (*FaultInForce) ProtoMessage() {}
 
 func (x *FaultInForce) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[8]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -946,7 +1135,7 @@ func (x *FaultInForce) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FaultInForce.ProtoReflect.Descriptor instead.
 func (*FaultInForce) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{8}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FaultInForce) GetId() string {
@@ -980,7 +1169,7 @@ type ProgressQuestion struct {
 
 func (x *ProgressQuestion) Reset() {
 	*x = ProgressQuestion{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[9]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -992,7 +1181,7 @@ func (x *ProgressQuestion) String() string {
 func (*ProgressQuestion) ProtoMessage() {}
 
 func (x *ProgressQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[9]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1005,7 +1194,7 @@ func (x *ProgressQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressQuestion.ProtoReflect.Descriptor instead.
 func (*ProgressQuestion) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{9}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ProgressQuestion) GetChanges() []string {
@@ -1028,7 +1217,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[10]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1040,7 +1229,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[10]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1053,7 +1242,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{10}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Progress) GetNow() int64 {
@@ -1088,7 +1277,7 @@ type ChangeProgress struct {
 
 func (x *ChangeProgress) Reset() {
 	*x = ChangeProgress{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[11]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1100,7 +1289,7 @@ func (x *ChangeProgress) String() string {
 func (*ChangeProgress) ProtoMessage() {}
 
 func (x *ChangeProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[11]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1113,7 +1302,7 @@ func (x *ChangeProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeProgress.ProtoReflect.Descriptor instead.
 func (*ChangeProgress) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{11}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ChangeProgress) GetChange() string {
@@ -1146,7 +1335,7 @@ type PlaceProgress struct {
 
 func (x *PlaceProgress) Reset() {
 	*x = PlaceProgress{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[12]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1158,7 +1347,7 @@ func (x *PlaceProgress) String() string {
 func (*PlaceProgress) ProtoMessage() {}
 
 func (x *PlaceProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[12]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1171,7 +1360,7 @@ func (x *PlaceProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceProgress.ProtoReflect.Descriptor instead.
 func (*PlaceProgress) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{12}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PlaceProgress) GetPlace() string {
@@ -1213,12 +1402,13 @@ var File_postern_dns_v1_explain_proto protoreflect.FileDescriptor
 
 const file_postern_dns_v1_explain_proto_rawDesc = "" +
 	"\n" +
-	"\x1cpostern/dns/v1/explain.proto\x12\x0epostern.dns.v1\"k\n" +
+	"\x1cpostern/dns/v1/explain.proto\x12\x0epostern.dns.v1\"\x85\x01\n" +
 	"\bQuestion\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x14\n" +
 	"\x05place\x18\x03 \x01(\tR\x05place\x12!\n" +
-	"\ffollow_rules\x18\x04 \x01(\bR\vfollowRules\"\xdc\x01\n" +
+	"\ffollow_rules\x18\x04 \x01(\bR\vfollowRules\x12\x18\n" +
+	"\arouting\x18\x05 \x01(\bR\arouting\"\xdc\x01\n" +
 	"\vExplanation\x12\x10\n" +
 	"\x03now\x18\x01 \x01(\x03R\x03now\x12\x14\n" +
 	"\x05speed\x18\x02 \x01(\x01R\x05speed\x12\x12\n" +
@@ -1227,7 +1417,7 @@ const file_postern_dns_v1_explain_proto_rawDesc = "" +
 	"\x06places\x18\x05 \x03(\v2\x1b.postern.dns.v1.PlaceAnswerR\x06places\x12\x18\n" +
 	"\aomitted\x18\x06 \x01(\rR\aomitted\x12\x18\n" +
 	"\arefused\x18\a \x01(\tR\arefused\x12\x14\n" +
-	"\x05known\x18\b \x03(\tR\x05known\"\xfe\x01\n" +
+	"\x05known\x18\b \x03(\tR\x05known\"\xb1\x02\n" +
 	"\vPlaceAnswer\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\tR\x05place\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x123\n" +
@@ -1237,7 +1427,24 @@ const file_postern_dns_v1_explain_proto_rawDesc = "" +
 	"\x0fchanges_at_wall\x18\x05 \x01(\x03R\rchangesAtWall\x12*\n" +
 	"\x04then\x18\x06 \x01(\v2\x16.postern.dns.v1.ResultR\x04then\x12\x1d\n" +
 	"\n" +
-	"not_before\x18\a \x01(\bR\tnotBefore\"{\n" +
+	"not_before\x18\a \x01(\bR\tnotBefore\x121\n" +
+	"\arouting\x18\b \x01(\v2\x17.postern.dns.v1.RoutingR\arouting\"\xac\x01\n" +
+	"\aRouting\x129\n" +
+	"\n" +
+	"candidates\x18\x01 \x03(\v2\x19.postern.dns.v1.CandidateR\n" +
+	"candidates\x12\x18\n" +
+	"\asettled\x18\x02 \x01(\bR\asettled\x12\x1f\n" +
+	"\vdetected_at\x18\x03 \x01(\x03R\n" +
+	"detectedAt\x12\x19\n" +
+	"\bshown_at\x18\x04 \x01(\x03R\ashownAt\x12\x10\n" +
+	"\x03ttl\x18\x05 \x01(\x03R\x03ttl\"\xd7\x01\n" +
+	"\tCandidate\x12\x16\n" +
+	"\x06record\x18\x01 \x01(\tR\x06record\x12\x1c\n" +
+	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x1a\n" +
+	"\bselected\x18\x03 \x03(\tR\bselected\x12\x18\n" +
+	"\ahealthy\x18\x04 \x01(\bR\ahealthy\x12&\n" +
+	"\x0fhealth_check_id\x18\x05 \x01(\tR\rhealthCheckId\x126\n" +
+	"\x17evaluates_target_health\x18\x06 \x01(\bR\x15evaluatesTargetHealth\"{\n" +
 	"\aOutcome\x12\x14\n" +
 	"\x05asked\x18\x01 \x03(\tR\x05asked\x12.\n" +
 	"\x06result\x18\x02 \x01(\v2\x16.postern.dns.v1.ResultR\x06result\x12*\n" +
@@ -1335,42 +1542,46 @@ func file_postern_dns_v1_explain_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_dns_v1_explain_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postern_dns_v1_explain_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_postern_dns_v1_explain_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_postern_dns_v1_explain_proto_goTypes = []any{
 	(Source)(0),              // 0: postern.dns.v1.Source
 	(ProgressState)(0),       // 1: postern.dns.v1.ProgressState
 	(*Question)(nil),         // 2: postern.dns.v1.Question
 	(*Explanation)(nil),      // 3: postern.dns.v1.Explanation
 	(*PlaceAnswer)(nil),      // 4: postern.dns.v1.PlaceAnswer
-	(*Outcome)(nil),          // 5: postern.dns.v1.Outcome
-	(*Result)(nil),           // 6: postern.dns.v1.Result
-	(*Link)(nil),             // 7: postern.dns.v1.Link
-	(*Cached)(nil),           // 8: postern.dns.v1.Cached
-	(*Waiting)(nil),          // 9: postern.dns.v1.Waiting
-	(*FaultInForce)(nil),     // 10: postern.dns.v1.FaultInForce
-	(*ProgressQuestion)(nil), // 11: postern.dns.v1.ProgressQuestion
-	(*Progress)(nil),         // 12: postern.dns.v1.Progress
-	(*ChangeProgress)(nil),   // 13: postern.dns.v1.ChangeProgress
-	(*PlaceProgress)(nil),    // 14: postern.dns.v1.PlaceProgress
+	(*Routing)(nil),          // 5: postern.dns.v1.Routing
+	(*Candidate)(nil),        // 6: postern.dns.v1.Candidate
+	(*Outcome)(nil),          // 7: postern.dns.v1.Outcome
+	(*Result)(nil),           // 8: postern.dns.v1.Result
+	(*Link)(nil),             // 9: postern.dns.v1.Link
+	(*Cached)(nil),           // 10: postern.dns.v1.Cached
+	(*Waiting)(nil),          // 11: postern.dns.v1.Waiting
+	(*FaultInForce)(nil),     // 12: postern.dns.v1.FaultInForce
+	(*ProgressQuestion)(nil), // 13: postern.dns.v1.ProgressQuestion
+	(*Progress)(nil),         // 14: postern.dns.v1.Progress
+	(*ChangeProgress)(nil),   // 15: postern.dns.v1.ChangeProgress
+	(*PlaceProgress)(nil),    // 16: postern.dns.v1.PlaceProgress
 }
 var file_postern_dns_v1_explain_proto_depIdxs = []int32{
 	4,  // 0: postern.dns.v1.Explanation.places:type_name -> postern.dns.v1.PlaceAnswer
-	5,  // 1: postern.dns.v1.PlaceAnswer.outcomes:type_name -> postern.dns.v1.Outcome
-	6,  // 2: postern.dns.v1.PlaceAnswer.then:type_name -> postern.dns.v1.Result
-	6,  // 3: postern.dns.v1.Outcome.result:type_name -> postern.dns.v1.Result
-	7,  // 4: postern.dns.v1.Outcome.links:type_name -> postern.dns.v1.Link
-	0,  // 5: postern.dns.v1.Link.source:type_name -> postern.dns.v1.Source
-	8,  // 6: postern.dns.v1.Link.cached:type_name -> postern.dns.v1.Cached
-	9,  // 7: postern.dns.v1.Link.waiting:type_name -> postern.dns.v1.Waiting
-	10, // 8: postern.dns.v1.Link.faults:type_name -> postern.dns.v1.FaultInForce
-	13, // 9: postern.dns.v1.Progress.changes:type_name -> postern.dns.v1.ChangeProgress
-	14, // 10: postern.dns.v1.ChangeProgress.places:type_name -> postern.dns.v1.PlaceProgress
-	1,  // 11: postern.dns.v1.PlaceProgress.state:type_name -> postern.dns.v1.ProgressState
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	7,  // 1: postern.dns.v1.PlaceAnswer.outcomes:type_name -> postern.dns.v1.Outcome
+	8,  // 2: postern.dns.v1.PlaceAnswer.then:type_name -> postern.dns.v1.Result
+	5,  // 3: postern.dns.v1.PlaceAnswer.routing:type_name -> postern.dns.v1.Routing
+	6,  // 4: postern.dns.v1.Routing.candidates:type_name -> postern.dns.v1.Candidate
+	8,  // 5: postern.dns.v1.Outcome.result:type_name -> postern.dns.v1.Result
+	9,  // 6: postern.dns.v1.Outcome.links:type_name -> postern.dns.v1.Link
+	0,  // 7: postern.dns.v1.Link.source:type_name -> postern.dns.v1.Source
+	10, // 8: postern.dns.v1.Link.cached:type_name -> postern.dns.v1.Cached
+	11, // 9: postern.dns.v1.Link.waiting:type_name -> postern.dns.v1.Waiting
+	12, // 10: postern.dns.v1.Link.faults:type_name -> postern.dns.v1.FaultInForce
+	15, // 11: postern.dns.v1.Progress.changes:type_name -> postern.dns.v1.ChangeProgress
+	16, // 12: postern.dns.v1.ChangeProgress.places:type_name -> postern.dns.v1.PlaceProgress
+	1,  // 13: postern.dns.v1.PlaceProgress.state:type_name -> postern.dns.v1.ProgressState
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_postern_dns_v1_explain_proto_init() }
@@ -1384,7 +1595,7 @@ func file_postern_dns_v1_explain_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_dns_v1_explain_proto_rawDesc), len(file_postern_dns_v1_explain_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
