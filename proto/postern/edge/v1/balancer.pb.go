@@ -36,10 +36,12 @@ type Balancer struct {
 	Listeners  []*BalancerListener  `protobuf:"bytes,4,rep,name=listeners,proto3" json:"listeners,omitempty"`
 	Groups     []*TargetGroup       `protobuf:"bytes,5,rep,name=groups,proto3" json:"groups,omitempty"`
 	// All attributes of the balancer, including those with default values.
-	Attributes    map[string]string `protobuf:"bytes,6,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	VpcId         string            `protobuf:"bytes,7,opt,name=vpc_id,json=vpcId,proto3" json:"vpc_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Attributes map[string]string `protobuf:"bytes,6,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	VpcId      string            `protobuf:"bytes,7,opt,name=vpc_id,json=vpcId,proto3" json:"vpc_id,omitempty"`
+	// Set if the DNS servers learn which targets are unhealthy, so that clients can avoid a zone without healthy targets.
+	DnsFollowsHealth bool `protobuf:"varint,200,opt,name=dns_follows_health,json=dnsFollowsHealth,proto3" json:"dns_follows_health,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Balancer) Reset() {
@@ -119,6 +121,13 @@ func (x *Balancer) GetVpcId() string {
 		return x.VpcId
 	}
 	return ""
+}
+
+func (x *Balancer) GetDnsFollowsHealth() bool {
+	if x != nil {
+		return x.DnsFollowsHealth
+	}
+	return false
 }
 
 type BalancerInterface struct {
@@ -959,7 +968,7 @@ var File_postern_edge_v1_balancer_proto protoreflect.FileDescriptor
 
 const file_postern_edge_v1_balancer_proto_rawDesc = "" +
 	"\n" +
-	"\x1epostern/edge/v1/balancer.proto\x12\x0fpostern.edge.v1\x1a\x1cpostern/elbv2/v1/elbv2.proto\x1a\x1epostern/outage/v1/outage.proto\"\x88\x03\n" +
+	"\x1epostern/edge/v1/balancer.proto\x12\x0fpostern.edge.v1\x1a\x1cpostern/elbv2/v1/elbv2.proto\x1a\x1epostern/outage/v1/outage.proto\"\xb7\x03\n" +
 	"\bBalancer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03arn\x18\x02 \x01(\tR\x03arn\x12B\n" +
@@ -971,7 +980,8 @@ const file_postern_edge_v1_balancer_proto_rawDesc = "" +
 	"\n" +
 	"attributes\x18\x06 \x03(\v2).postern.edge.v1.Balancer.AttributesEntryR\n" +
 	"attributes\x12\x15\n" +
-	"\x06vpc_id\x18\a \x01(\tR\x05vpcId\x1a=\n" +
+	"\x06vpc_id\x18\a \x01(\tR\x05vpcId\x12-\n" +
+	"\x12dns_follows_health\x18\xc8\x01 \x01(\bR\x10dnsFollowsHealth\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8a\x01\n" +

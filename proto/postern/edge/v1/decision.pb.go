@@ -390,8 +390,10 @@ type DecisionQuery struct {
 	BeforeUnixNano int64  `protobuf:"varint,4,opt,name=before_unix_nano,json=beforeUnixNano,proto3" json:"before_unix_nano,omitempty"`
 	BeforeId       string `protobuf:"bytes,5,opt,name=before_id,json=beforeId,proto3" json:"before_id,omitempty"`
 	Limit          uint32 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Whether to omit the health checks of load balancers and of Route 53.
+	WithoutHealthChecks bool `protobuf:"varint,200,opt,name=without_health_checks,json=withoutHealthChecks,proto3" json:"without_health_checks,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *DecisionQuery) Reset() {
@@ -464,6 +466,13 @@ func (x *DecisionQuery) GetLimit() uint32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *DecisionQuery) GetWithoutHealthChecks() bool {
+	if x != nil {
+		return x.WithoutHealthChecks
+	}
+	return false
 }
 
 // DecisionList has refusals without their policies.
@@ -872,14 +881,15 @@ const file_postern_edge_v1_decision_proto_rawDesc = "" +
 	"\x04text\x18\b \x01(\tR\x04text\x12 \n" +
 	"\vunexplained\x18\a \x01(\tR\vunexplained\x12\x1a\n" +
 	"\bdocument\x18\n" +
-	" \x01(\tR\bdocument\"\xb3\x01\n" +
+	" \x01(\tR\bdocument\"\xe8\x01\n" +
 	"\rDecisionQuery\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x15\n" +
 	"\x06api_id\x18\x02 \x01(\tR\x05apiId\x12\x14\n" +
 	"\x05stage\x18\x03 \x01(\tR\x05stage\x12(\n" +
 	"\x10before_unix_nano\x18\x04 \x01(\x03R\x0ebeforeUnixNano\x12\x1b\n" +
 	"\tbefore_id\x18\x05 \x01(\tR\bbeforeId\x12\x14\n" +
-	"\x05limit\x18\x06 \x01(\rR\x05limit\"G\n" +
+	"\x05limit\x18\x06 \x01(\rR\x05limit\x123\n" +
+	"\x15without_health_checks\x18\xc8\x01 \x01(\bR\x13withoutHealthChecks\"G\n" +
 	"\fDecisionList\x127\n" +
 	"\tdecisions\x18\x01 \x03(\v2\x19.postern.edge.v1.DecisionR\tdecisions\"R\n" +
 	"\vPolicyTrial\x12\x15\n" +

@@ -527,11 +527,13 @@ func (x *ProbeResult) GetAuthorizerFunctionArn() string {
 
 // StepResult is the result of one step of a dry run.
 type StepResult struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // such as "throttle"
-	Subject       string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
-	Outcome       StepOutcome            `protobuf:"varint,3,opt,name=outcome,proto3,enum=postern.edge.v1.StepOutcome" json:"outcome,omitempty"`
-	Detail        string                 `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // such as "throttle"
+	Subject string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
+	Outcome StepOutcome            `protobuf:"varint,3,opt,name=outcome,proto3,enum=postern.edge.v1.StepOutcome" json:"outcome,omitempty"`
+	Detail  string                 `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`
+	// Set if an outage fails some of the requests at this step. The dry run follows the others.
+	Partial       bool `protobuf:"varint,200,opt,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -592,6 +594,13 @@ func (x *StepResult) GetDetail() string {
 		return x.Detail
 	}
 	return ""
+}
+
+func (x *StepResult) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
 }
 
 // BackendRequest is a request that an integration has built, but not sent.
@@ -780,13 +789,14 @@ const file_postern_edge_v1_probe_proto_rawDesc = "" +
 	"\rno_connection\x18\x0e \x01(\tR\fnoConnection\x12\x1d\n" +
 	"\n" +
 	"not_served\x18\x0f \x01(\bR\tnotServed\x126\n" +
-	"\x17authorizer_function_arn\x18\x10 \x01(\tR\x15authorizerFunctionArn\"\x8a\x01\n" +
+	"\x17authorizer_function_arn\x18\x10 \x01(\tR\x15authorizerFunctionArn\"\xa5\x01\n" +
 	"\n" +
 	"StepResult\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x126\n" +
 	"\aoutcome\x18\x03 \x01(\x0e2\x1c.postern.edge.v1.StepOutcomeR\aoutcome\x12\x16\n" +
-	"\x06detail\x18\x04 \x01(\tR\x06detail\"\xc1\x03\n" +
+	"\x06detail\x18\x04 \x01(\tR\x06detail\x12\x19\n" +
+	"\apartial\x18\xc8\x01 \x01(\bR\apartial\"\xc1\x03\n" +
 	"\x0eBackendRequest\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12F\n" +

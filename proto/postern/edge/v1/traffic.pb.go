@@ -82,7 +82,9 @@ func (x *TrafficQuery) GetRegion() string {
 type Traffic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The intervals in which any request ended, oldest first.
-	Intervals     []*TrafficInterval `protobuf:"bytes,1,rep,name=intervals,proto3" json:"intervals,omitempty"`
+	Intervals []*TrafficInterval `protobuf:"bytes,1,rep,name=intervals,proto3" json:"intervals,omitempty"`
+	// The outages that were in force in the same minutes. A query for one account gets none.
+	Outages       []*OutagePeriod `protobuf:"bytes,200,rep,name=outages,proto3" json:"outages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -124,6 +126,75 @@ func (x *Traffic) GetIntervals() []*TrafficInterval {
 	return nil
 }
 
+func (x *Traffic) GetOutages() []*OutagePeriod {
+	if x != nil {
+		return x.Outages
+	}
+	return nil
+}
+
+// OutagePeriod is the time during which an outage was in force.
+type OutagePeriod struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Fault         string                 `protobuf:"bytes,1,opt,name=fault,proto3" json:"fault,omitempty"`
+	StartUnixNano int64                  `protobuf:"varint,2,opt,name=start_unix_nano,json=startUnixNano,proto3" json:"start_unix_nano,omitempty"`
+	// It is 0 while the outage lasts.
+	EndUnixNano   int64 `protobuf:"varint,3,opt,name=end_unix_nano,json=endUnixNano,proto3" json:"end_unix_nano,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OutagePeriod) Reset() {
+	*x = OutagePeriod{}
+	mi := &file_postern_edge_v1_traffic_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OutagePeriod) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OutagePeriod) ProtoMessage() {}
+
+func (x *OutagePeriod) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_edge_v1_traffic_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OutagePeriod.ProtoReflect.Descriptor instead.
+func (*OutagePeriod) Descriptor() ([]byte, []int) {
+	return file_postern_edge_v1_traffic_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *OutagePeriod) GetFault() string {
+	if x != nil {
+		return x.Fault
+	}
+	return ""
+}
+
+func (x *OutagePeriod) GetStartUnixNano() int64 {
+	if x != nil {
+		return x.StartUnixNano
+	}
+	return 0
+}
+
+func (x *OutagePeriod) GetEndUnixNano() int64 {
+	if x != nil {
+		return x.EndUnixNano
+	}
+	return 0
+}
+
 // TrafficInterval counts the requests that ended in ten seconds.
 type TrafficInterval struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -141,7 +212,7 @@ type TrafficInterval struct {
 
 func (x *TrafficInterval) Reset() {
 	*x = TrafficInterval{}
-	mi := &file_postern_edge_v1_traffic_proto_msgTypes[2]
+	mi := &file_postern_edge_v1_traffic_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -153,7 +224,7 @@ func (x *TrafficInterval) String() string {
 func (*TrafficInterval) ProtoMessage() {}
 
 func (x *TrafficInterval) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_edge_v1_traffic_proto_msgTypes[2]
+	mi := &file_postern_edge_v1_traffic_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -166,7 +237,7 @@ func (x *TrafficInterval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficInterval.ProtoReflect.Descriptor instead.
 func (*TrafficInterval) Descriptor() ([]byte, []int) {
-	return file_postern_edge_v1_traffic_proto_rawDescGZIP(), []int{2}
+	return file_postern_edge_v1_traffic_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *TrafficInterval) GetStartUnix() int64 {
@@ -197,6 +268,246 @@ func (x *TrafficInterval) GetFailed() uint64 {
 	return 0
 }
 
+// FeedPosition is a position in an edge's recording of requests.
+type FeedPosition struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Identifies an unbroken recording.
+	Session string `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
+	// The number of the next request.
+	Next          uint64 `protobuf:"varint,2,opt,name=next,proto3" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FeedPosition) Reset() {
+	*x = FeedPosition{}
+	mi := &file_postern_edge_v1_traffic_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FeedPosition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FeedPosition) ProtoMessage() {}
+
+func (x *FeedPosition) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_edge_v1_traffic_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FeedPosition.ProtoReflect.Descriptor instead.
+func (*FeedPosition) Descriptor() ([]byte, []int) {
+	return file_postern_edge_v1_traffic_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *FeedPosition) GetSession() string {
+	if x != nil {
+		return x.Session
+	}
+	return ""
+}
+
+func (x *FeedPosition) GetNext() uint64 {
+	if x != nil {
+		return x.Next
+	}
+	return 0
+}
+
+// RequestQuery asks edges for the requests that they have finished.
+type RequestQuery struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The reader's position at each edge, by the edge's id. Any other edge returns only its current position.
+	Positions     map[string]*FeedPosition `protobuf:"bytes,1,rep,name=positions,proto3" json:"positions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RequestQuery) Reset() {
+	*x = RequestQuery{}
+	mi := &file_postern_edge_v1_traffic_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RequestQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RequestQuery) ProtoMessage() {}
+
+func (x *RequestQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_edge_v1_traffic_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RequestQuery.ProtoReflect.Descriptor instead.
+func (*RequestQuery) Descriptor() ([]byte, []int) {
+	return file_postern_edge_v1_traffic_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *RequestQuery) GetPositions() map[string]*FeedPosition {
+	if x != nil {
+		return x.Positions
+	}
+	return nil
+}
+
+// RequestPage is the answer to a RequestQuery.
+type RequestPage struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Position *FeedPosition          `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	Requests []*RequestCount        `protobuf:"bytes,2,rep,name=requests,proto3" json:"requests,omitempty"`
+	// Set if requests were omitted because the answer would be too large.
+	Truncated     bool `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RequestPage) Reset() {
+	*x = RequestPage{}
+	mi := &file_postern_edge_v1_traffic_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RequestPage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RequestPage) ProtoMessage() {}
+
+func (x *RequestPage) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_edge_v1_traffic_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RequestPage.ProtoReflect.Descriptor instead.
+func (*RequestPage) Descriptor() ([]byte, []int) {
+	return file_postern_edge_v1_traffic_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *RequestPage) GetPosition() *FeedPosition {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+func (x *RequestPage) GetRequests() []*RequestCount {
+	if x != nil {
+		return x.Requests
+	}
+	return nil
+}
+
+func (x *RequestPage) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+// RequestCount counts equal requests. Its other fields are those of postern.admin.v1.ServedRequest.
+type RequestCount struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Method         string                 `protobuf:"bytes,1,opt,name=method,proto3" json:"method,omitempty"`
+	Url            string                 `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
+	ReachedBackend bool                   `protobuf:"varint,3,opt,name=reached_backend,json=reachedBackend,proto3" json:"reached_backend,omitempty"`
+	Succeeded      bool                   `protobuf:"varint,4,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
+	Count          uint32                 `protobuf:"varint,5,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *RequestCount) Reset() {
+	*x = RequestCount{}
+	mi := &file_postern_edge_v1_traffic_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RequestCount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RequestCount) ProtoMessage() {}
+
+func (x *RequestCount) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_edge_v1_traffic_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RequestCount.ProtoReflect.Descriptor instead.
+func (*RequestCount) Descriptor() ([]byte, []int) {
+	return file_postern_edge_v1_traffic_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *RequestCount) GetMethod() string {
+	if x != nil {
+		return x.Method
+	}
+	return ""
+}
+
+func (x *RequestCount) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *RequestCount) GetReachedBackend() bool {
+	if x != nil {
+		return x.ReachedBackend
+	}
+	return false
+}
+
+func (x *RequestCount) GetSucceeded() bool {
+	if x != nil {
+		return x.Succeeded
+	}
+	return false
+}
+
+func (x *RequestCount) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
 var File_postern_edge_v1_traffic_proto protoreflect.FileDescriptor
 
 const file_postern_edge_v1_traffic_proto_rawDesc = "" +
@@ -204,15 +515,38 @@ const file_postern_edge_v1_traffic_proto_rawDesc = "" +
 	"\x1dpostern/edge/v1/traffic.proto\x12\x0fpostern.edge.v1\"@\n" +
 	"\fTrafficQuery\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x16\n" +
-	"\x06region\x18\x02 \x01(\tR\x06region\"I\n" +
+	"\x06region\x18\x02 \x01(\tR\x06region\"\x83\x01\n" +
 	"\aTraffic\x12>\n" +
-	"\tintervals\x18\x01 \x03(\v2 .postern.edge.v1.TrafficIntervalR\tintervals\"|\n" +
+	"\tintervals\x18\x01 \x03(\v2 .postern.edge.v1.TrafficIntervalR\tintervals\x128\n" +
+	"\aoutages\x18\xc8\x01 \x03(\v2\x1d.postern.edge.v1.OutagePeriodR\aoutages\"p\n" +
+	"\fOutagePeriod\x12\x14\n" +
+	"\x05fault\x18\x01 \x01(\tR\x05fault\x12&\n" +
+	"\x0fstart_unix_nano\x18\x02 \x01(\x03R\rstartUnixNano\x12\"\n" +
+	"\rend_unix_nano\x18\x03 \x01(\x03R\vendUnixNano\"|\n" +
 	"\x0fTrafficInterval\x12\x1d\n" +
 	"\n" +
 	"start_unix\x18\x01 \x01(\x03R\tstartUnix\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\x04R\brequests\x12\x16\n" +
 	"\x06denied\x18\x03 \x01(\x04R\x06denied\x12\x16\n" +
-	"\x06failed\x18\x04 \x01(\x04R\x06failedB;Z9github.com/posternhq/postern/proto/postern/edge/v1;edgev1b\x06proto3"
+	"\x06failed\x18\x04 \x01(\x04R\x06failed\"<\n" +
+	"\fFeedPosition\x12\x18\n" +
+	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\x04R\x04next\"\xb7\x01\n" +
+	"\fRequestQuery\x12J\n" +
+	"\tpositions\x18\x01 \x03(\v2,.postern.edge.v1.RequestQuery.PositionsEntryR\tpositions\x1a[\n" +
+	"\x0ePositionsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x123\n" +
+	"\x05value\x18\x02 \x01(\v2\x1d.postern.edge.v1.FeedPositionR\x05value:\x028\x01\"\xa1\x01\n" +
+	"\vRequestPage\x129\n" +
+	"\bposition\x18\x01 \x01(\v2\x1d.postern.edge.v1.FeedPositionR\bposition\x129\n" +
+	"\brequests\x18\x02 \x03(\v2\x1d.postern.edge.v1.RequestCountR\brequests\x12\x1c\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\x95\x01\n" +
+	"\fRequestCount\x12\x16\n" +
+	"\x06method\x18\x01 \x01(\tR\x06method\x12\x10\n" +
+	"\x03url\x18\x02 \x01(\tR\x03url\x12'\n" +
+	"\x0freached_backend\x18\x03 \x01(\bR\x0ereachedBackend\x12\x1c\n" +
+	"\tsucceeded\x18\x04 \x01(\bR\tsucceeded\x12\x14\n" +
+	"\x05count\x18\x05 \x01(\rR\x05countB;Z9github.com/posternhq/postern/proto/postern/edge/v1;edgev1b\x06proto3"
 
 var (
 	file_postern_edge_v1_traffic_proto_rawDescOnce sync.Once
@@ -226,19 +560,30 @@ func file_postern_edge_v1_traffic_proto_rawDescGZIP() []byte {
 	return file_postern_edge_v1_traffic_proto_rawDescData
 }
 
-var file_postern_edge_v1_traffic_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_postern_edge_v1_traffic_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_postern_edge_v1_traffic_proto_goTypes = []any{
 	(*TrafficQuery)(nil),    // 0: postern.edge.v1.TrafficQuery
 	(*Traffic)(nil),         // 1: postern.edge.v1.Traffic
-	(*TrafficInterval)(nil), // 2: postern.edge.v1.TrafficInterval
+	(*OutagePeriod)(nil),    // 2: postern.edge.v1.OutagePeriod
+	(*TrafficInterval)(nil), // 3: postern.edge.v1.TrafficInterval
+	(*FeedPosition)(nil),    // 4: postern.edge.v1.FeedPosition
+	(*RequestQuery)(nil),    // 5: postern.edge.v1.RequestQuery
+	(*RequestPage)(nil),     // 6: postern.edge.v1.RequestPage
+	(*RequestCount)(nil),    // 7: postern.edge.v1.RequestCount
+	nil,                     // 8: postern.edge.v1.RequestQuery.PositionsEntry
 }
 var file_postern_edge_v1_traffic_proto_depIdxs = []int32{
-	2, // 0: postern.edge.v1.Traffic.intervals:type_name -> postern.edge.v1.TrafficInterval
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	3, // 0: postern.edge.v1.Traffic.intervals:type_name -> postern.edge.v1.TrafficInterval
+	2, // 1: postern.edge.v1.Traffic.outages:type_name -> postern.edge.v1.OutagePeriod
+	8, // 2: postern.edge.v1.RequestQuery.positions:type_name -> postern.edge.v1.RequestQuery.PositionsEntry
+	4, // 3: postern.edge.v1.RequestPage.position:type_name -> postern.edge.v1.FeedPosition
+	7, // 4: postern.edge.v1.RequestPage.requests:type_name -> postern.edge.v1.RequestCount
+	4, // 5: postern.edge.v1.RequestQuery.PositionsEntry.value:type_name -> postern.edge.v1.FeedPosition
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_postern_edge_v1_traffic_proto_init() }
@@ -252,7 +597,7 @@ func file_postern_edge_v1_traffic_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_edge_v1_traffic_proto_rawDesc), len(file_postern_edge_v1_traffic_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

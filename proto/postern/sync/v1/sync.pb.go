@@ -783,6 +783,7 @@ type Answer struct {
 	//	*Answer_Certificates
 	//	*Answer_Canary
 	//	*Answer_Traffic
+	//	*Answer_Requests
 	//	*Answer_Health
 	//	*Answer_Probe
 	Message       isAnswer_Message `protobuf_oneof:"message"`
@@ -924,6 +925,15 @@ func (x *Answer) GetTraffic() *v1.Traffic {
 	return nil
 }
 
+func (x *Answer) GetRequests() *v1.RequestPage {
+	if x != nil {
+		if x, ok := x.Message.(*Answer_Requests); ok {
+			return x.Requests
+		}
+	}
+	return nil
+}
+
 func (x *Answer) GetHealth() *v1.HealthReport {
 	if x != nil {
 		if x, ok := x.Message.(*Answer_Health); ok {
@@ -987,6 +997,10 @@ type Answer_Traffic struct {
 	Traffic *v1.Traffic `protobuf:"bytes,11,opt,name=traffic,proto3,oneof"`
 }
 
+type Answer_Requests struct {
+	Requests *v1.RequestPage `protobuf:"bytes,200,opt,name=requests,proto3,oneof"`
+}
+
 type Answer_Health struct {
 	Health *v1.HealthReport `protobuf:"bytes,110,opt,name=health,proto3,oneof"`
 }
@@ -1014,6 +1028,8 @@ func (*Answer_Certificates) isAnswer_Message() {}
 func (*Answer_Canary) isAnswer_Message() {}
 
 func (*Answer_Traffic) isAnswer_Message() {}
+
+func (*Answer_Requests) isAnswer_Message() {}
 
 func (*Answer_Health) isAnswer_Message() {}
 
@@ -1660,6 +1676,7 @@ type Query struct {
 	//	*Query_Certificates
 	//	*Query_Canary
 	//	*Query_Traffic
+	//	*Query_Requests
 	//	*Query_Health
 	//	*Query_Probe
 	Question      isQuery_Question `protobuf_oneof:"question"`
@@ -1792,6 +1809,15 @@ func (x *Query) GetTraffic() *v1.TrafficQuery {
 	return nil
 }
 
+func (x *Query) GetRequests() *v1.RequestQuery {
+	if x != nil {
+		if x, ok := x.Question.(*Query_Requests); ok {
+			return x.Requests
+		}
+	}
+	return nil
+}
+
 func (x *Query) GetHealth() *v1.HealthQuery {
 	if x != nil {
 		if x, ok := x.Question.(*Query_Health); ok {
@@ -1851,6 +1877,10 @@ type Query_Traffic struct {
 	Traffic *v1.TrafficQuery `protobuf:"bytes,10,opt,name=traffic,proto3,oneof"`
 }
 
+type Query_Requests struct {
+	Requests *v1.RequestQuery `protobuf:"bytes,200,opt,name=requests,proto3,oneof"`
+}
+
 type Query_Health struct {
 	Health *v1.HealthQuery `protobuf:"bytes,110,opt,name=health,proto3,oneof"`
 }
@@ -1876,6 +1906,8 @@ func (*Query_Certificates) isQuery_Question() {}
 func (*Query_Canary) isQuery_Question() {}
 
 func (*Query_Traffic) isQuery_Question() {}
+
+func (*Query_Requests) isQuery_Question() {}
 
 func (*Query_Health) isQuery_Question() {}
 
@@ -2191,7 +2223,7 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\tRejection\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05since\x18\x03 \x01(\x04R\x05since\"\xd8\x05\n" +
+	"\x05since\x18\x03 \x01(\x04R\x05since\"\x95\x06\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x127\n" +
 	"\bdecision\x18\x02 \x01(\v2\x19.postern.edge.v1.DecisionH\x00R\bdecision\x129\n" +
@@ -2204,7 +2236,8 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\fcertificates\x18\t \x01(\v2\x1d.postern.sync.v1.CertificatesH\x00R\fcertificates\x127\n" +
 	"\x06canary\x18\n" +
 	" \x01(\v2\x1d.postern.edge.v1.CanaryCountsH\x00R\x06canary\x124\n" +
-	"\atraffic\x18\v \x01(\v2\x18.postern.edge.v1.TrafficH\x00R\atraffic\x127\n" +
+	"\atraffic\x18\v \x01(\v2\x18.postern.edge.v1.TrafficH\x00R\atraffic\x12;\n" +
+	"\brequests\x18\xc8\x01 \x01(\v2\x1c.postern.edge.v1.RequestPageH\x00R\brequests\x127\n" +
 	"\x06health\x18n \x01(\v2\x1d.postern.edge.v1.HealthReportH\x00R\x06health\x124\n" +
 	"\x05probe\x18d \x01(\v2\x1c.postern.edge.v1.ProbeResultH\x00R\x05probeB\t\n" +
 	"\amessage\"P\n" +
@@ -2249,7 +2282,7 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\";\n" +
 	"\aRefused\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
-	"\aremoved\x18\x02 \x01(\bR\aremoved\"\xff\x04\n" +
+	"\aremoved\x18\x02 \x01(\bR\aremoved\"\xbd\x05\n" +
 	"\x05Query\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
 	"\bdecision\x18\x02 \x01(\tH\x00R\bdecision\x12.\n" +
@@ -2261,7 +2294,8 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\fcertificates\x18\b \x01(\v2$.postern.sync.v1.CertificateQuestionH\x00R\fcertificates\x126\n" +
 	"\x06canary\x18\t \x01(\v2\x1c.postern.edge.v1.CanaryQueryH\x00R\x06canary\x129\n" +
 	"\atraffic\x18\n" +
-	" \x01(\v2\x1d.postern.edge.v1.TrafficQueryH\x00R\atraffic\x126\n" +
+	" \x01(\v2\x1d.postern.edge.v1.TrafficQueryH\x00R\atraffic\x12<\n" +
+	"\brequests\x18\xc8\x01 \x01(\v2\x1d.postern.edge.v1.RequestQueryH\x00R\brequests\x126\n" +
 	"\x06health\x18n \x01(\v2\x1c.postern.edge.v1.HealthQueryH\x00R\x06health\x12.\n" +
 	"\x05probe\x18d \x01(\v2\x16.postern.edge.v1.ProbeH\x00R\x05probeB\n" +
 	"\n" +
@@ -2340,17 +2374,19 @@ var file_postern_sync_v1_sync_proto_goTypes = []any{
 	(*v1.TrialResult)(nil),          // 32: postern.edge.v1.TrialResult
 	(*v1.CanaryCounts)(nil),         // 33: postern.edge.v1.CanaryCounts
 	(*v1.Traffic)(nil),              // 34: postern.edge.v1.Traffic
-	(*v1.HealthReport)(nil),         // 35: postern.edge.v1.HealthReport
-	(*v1.ProbeResult)(nil),          // 36: postern.edge.v1.ProbeResult
-	(*v11.Question)(nil),            // 37: postern.dns.v1.Question
-	(*v11.ProgressQuestion)(nil),    // 38: postern.dns.v1.ProgressQuestion
-	(*v1.LogQuery)(nil),             // 39: postern.edge.v1.LogQuery
-	(*v1.DecisionQuery)(nil),        // 40: postern.edge.v1.DecisionQuery
-	(*v1.PolicyTrial)(nil),          // 41: postern.edge.v1.PolicyTrial
-	(*v1.CanaryQuery)(nil),          // 42: postern.edge.v1.CanaryQuery
-	(*v1.TrafficQuery)(nil),         // 43: postern.edge.v1.TrafficQuery
-	(*v1.HealthQuery)(nil),          // 44: postern.edge.v1.HealthQuery
-	(*v1.Probe)(nil),                // 45: postern.edge.v1.Probe
+	(*v1.RequestPage)(nil),          // 35: postern.edge.v1.RequestPage
+	(*v1.HealthReport)(nil),         // 36: postern.edge.v1.HealthReport
+	(*v1.ProbeResult)(nil),          // 37: postern.edge.v1.ProbeResult
+	(*v11.Question)(nil),            // 38: postern.dns.v1.Question
+	(*v11.ProgressQuestion)(nil),    // 39: postern.dns.v1.ProgressQuestion
+	(*v1.LogQuery)(nil),             // 40: postern.edge.v1.LogQuery
+	(*v1.DecisionQuery)(nil),        // 41: postern.edge.v1.DecisionQuery
+	(*v1.PolicyTrial)(nil),          // 42: postern.edge.v1.PolicyTrial
+	(*v1.CanaryQuery)(nil),          // 43: postern.edge.v1.CanaryQuery
+	(*v1.TrafficQuery)(nil),         // 44: postern.edge.v1.TrafficQuery
+	(*v1.RequestQuery)(nil),         // 45: postern.edge.v1.RequestQuery
+	(*v1.HealthQuery)(nil),          // 46: postern.edge.v1.HealthQuery
+	(*v1.Probe)(nil),                // 47: postern.edge.v1.Probe
 }
 var file_postern_sync_v1_sync_proto_depIdxs = []int32{
 	2,  // 0: postern.sync.v1.SubscribeRequest.hello:type_name -> postern.sync.v1.Hello
@@ -2375,36 +2411,38 @@ var file_postern_sync_v1_sync_proto_depIdxs = []int32{
 	10, // 19: postern.sync.v1.Answer.certificates:type_name -> postern.sync.v1.Certificates
 	33, // 20: postern.sync.v1.Answer.canary:type_name -> postern.edge.v1.CanaryCounts
 	34, // 21: postern.sync.v1.Answer.traffic:type_name -> postern.edge.v1.Traffic
-	35, // 22: postern.sync.v1.Answer.health:type_name -> postern.edge.v1.HealthReport
-	36, // 23: postern.sync.v1.Answer.probe:type_name -> postern.edge.v1.ProbeResult
-	11, // 24: postern.sync.v1.Certificates.certificates:type_name -> postern.sync.v1.Certificate
-	13, // 25: postern.sync.v1.SubscribeResponse.snapshot:type_name -> postern.sync.v1.Snapshot
-	15, // 26: postern.sync.v1.SubscribeResponse.current:type_name -> postern.sync.v1.Current
-	17, // 27: postern.sync.v1.SubscribeResponse.refused:type_name -> postern.sync.v1.Refused
-	18, // 28: postern.sync.v1.SubscribeResponse.query:type_name -> postern.sync.v1.Query
-	16, // 29: postern.sync.v1.SubscribeResponse.recorded:type_name -> postern.sync.v1.Recorded
-	14, // 30: postern.sync.v1.Snapshot.resources:type_name -> postern.sync.v1.Resource
-	37, // 31: postern.sync.v1.Query.name:type_name -> postern.dns.v1.Question
-	38, // 32: postern.sync.v1.Query.progress:type_name -> postern.dns.v1.ProgressQuestion
-	39, // 33: postern.sync.v1.Query.logs:type_name -> postern.edge.v1.LogQuery
-	40, // 34: postern.sync.v1.Query.decisions:type_name -> postern.edge.v1.DecisionQuery
-	41, // 35: postern.sync.v1.Query.trial:type_name -> postern.edge.v1.PolicyTrial
-	19, // 36: postern.sync.v1.Query.certificates:type_name -> postern.sync.v1.CertificateQuestion
-	42, // 37: postern.sync.v1.Query.canary:type_name -> postern.edge.v1.CanaryQuery
-	43, // 38: postern.sync.v1.Query.traffic:type_name -> postern.edge.v1.TrafficQuery
-	44, // 39: postern.sync.v1.Query.health:type_name -> postern.edge.v1.HealthQuery
-	45, // 40: postern.sync.v1.Query.probe:type_name -> postern.edge.v1.Probe
-	0,  // 41: postern.sync.v1.CachedSnapshot.domain:type_name -> postern.sync.v1.Domain
-	13, // 42: postern.sync.v1.CachedSnapshot.snapshot:type_name -> postern.sync.v1.Snapshot
-	1,  // 43: postern.sync.v1.EdgeSync.Subscribe:input_type -> postern.sync.v1.SubscribeRequest
-	22, // 44: postern.sync.v1.EdgeSync.SignCertificate:input_type -> postern.sync.v1.SignCertificateRequest
-	12, // 45: postern.sync.v1.EdgeSync.Subscribe:output_type -> postern.sync.v1.SubscribeResponse
-	23, // 46: postern.sync.v1.EdgeSync.SignCertificate:output_type -> postern.sync.v1.SignCertificateResponse
-	45, // [45:47] is the sub-list for method output_type
-	43, // [43:45] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	35, // 22: postern.sync.v1.Answer.requests:type_name -> postern.edge.v1.RequestPage
+	36, // 23: postern.sync.v1.Answer.health:type_name -> postern.edge.v1.HealthReport
+	37, // 24: postern.sync.v1.Answer.probe:type_name -> postern.edge.v1.ProbeResult
+	11, // 25: postern.sync.v1.Certificates.certificates:type_name -> postern.sync.v1.Certificate
+	13, // 26: postern.sync.v1.SubscribeResponse.snapshot:type_name -> postern.sync.v1.Snapshot
+	15, // 27: postern.sync.v1.SubscribeResponse.current:type_name -> postern.sync.v1.Current
+	17, // 28: postern.sync.v1.SubscribeResponse.refused:type_name -> postern.sync.v1.Refused
+	18, // 29: postern.sync.v1.SubscribeResponse.query:type_name -> postern.sync.v1.Query
+	16, // 30: postern.sync.v1.SubscribeResponse.recorded:type_name -> postern.sync.v1.Recorded
+	14, // 31: postern.sync.v1.Snapshot.resources:type_name -> postern.sync.v1.Resource
+	38, // 32: postern.sync.v1.Query.name:type_name -> postern.dns.v1.Question
+	39, // 33: postern.sync.v1.Query.progress:type_name -> postern.dns.v1.ProgressQuestion
+	40, // 34: postern.sync.v1.Query.logs:type_name -> postern.edge.v1.LogQuery
+	41, // 35: postern.sync.v1.Query.decisions:type_name -> postern.edge.v1.DecisionQuery
+	42, // 36: postern.sync.v1.Query.trial:type_name -> postern.edge.v1.PolicyTrial
+	19, // 37: postern.sync.v1.Query.certificates:type_name -> postern.sync.v1.CertificateQuestion
+	43, // 38: postern.sync.v1.Query.canary:type_name -> postern.edge.v1.CanaryQuery
+	44, // 39: postern.sync.v1.Query.traffic:type_name -> postern.edge.v1.TrafficQuery
+	45, // 40: postern.sync.v1.Query.requests:type_name -> postern.edge.v1.RequestQuery
+	46, // 41: postern.sync.v1.Query.health:type_name -> postern.edge.v1.HealthQuery
+	47, // 42: postern.sync.v1.Query.probe:type_name -> postern.edge.v1.Probe
+	0,  // 43: postern.sync.v1.CachedSnapshot.domain:type_name -> postern.sync.v1.Domain
+	13, // 44: postern.sync.v1.CachedSnapshot.snapshot:type_name -> postern.sync.v1.Snapshot
+	1,  // 45: postern.sync.v1.EdgeSync.Subscribe:input_type -> postern.sync.v1.SubscribeRequest
+	22, // 46: postern.sync.v1.EdgeSync.SignCertificate:input_type -> postern.sync.v1.SignCertificateRequest
+	12, // 47: postern.sync.v1.EdgeSync.Subscribe:output_type -> postern.sync.v1.SubscribeResponse
+	23, // 48: postern.sync.v1.EdgeSync.SignCertificate:output_type -> postern.sync.v1.SignCertificateResponse
+	47, // [47:49] is the sub-list for method output_type
+	45, // [45:47] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_postern_sync_v1_sync_proto_init() }
@@ -2430,6 +2468,7 @@ func file_postern_sync_v1_sync_proto_init() {
 		(*Answer_Certificates)(nil),
 		(*Answer_Canary)(nil),
 		(*Answer_Traffic)(nil),
+		(*Answer_Requests)(nil),
 		(*Answer_Health)(nil),
 		(*Answer_Probe)(nil),
 	}
@@ -2450,6 +2489,7 @@ func file_postern_sync_v1_sync_proto_init() {
 		(*Query_Certificates)(nil),
 		(*Query_Canary)(nil),
 		(*Query_Traffic)(nil),
+		(*Query_Requests)(nil),
 		(*Query_Health)(nil),
 		(*Query_Probe)(nil),
 	}
