@@ -171,6 +171,17 @@ func (m *Monitor) hasLostEdges(edges []*dnsv1.Edge, zone string) bool {
 
 // advance returns the timeline of the interface with an ID after an observation. It does not modify the argument.
 func (c Conditions) advance(t zone.Timeline, id string, observed observation) zone.Timeline {
+	detected := c.Now
+	if observed != withoutTargets && (observed != healthy || len(t) > 0) {
+		detected += int64(c.Profile.DetectionDelay(c.Seed, fmt.Sprint(id, observed == healthy)))
+	}
+	return c.Advance(t, id, observed == healthy, detected)
+}
+
+// Advance returns the timeline of the interface or health check with an ID, given its current health. If that is a
+// change, it is noticed at the instant detected, and reaches each name server after the profile's delay. The result is
+// empty once every name server shows a recovery. Advance ignores c.Edges and c.Outages, and does not modify t.
+func (c Conditions) Advance(t zone.Timeline, id string, isHealthy bool, detected int64) zone.Timeline {
 	// Forget the transitions that a later one has replaced at every name server.
 	for len(t) > 1 && slices.Max(t[1].Shown[:]) <= c.Now {
 		t = t[1:]
@@ -180,21 +191,18 @@ func (c Conditions) advance(t zone.Timeline, id string, observed observation) zo
 		last = t[len(t)-1]
 	}
 	switch {
-	case last.Healthy && observed == healthy && slices.Max(last.Shown[:]) <= c.Now:
+	case last.Healthy && isHealthy && slices.Max(last.Shown[:]) <= c.Now:
 		return nil
-	case last.Healthy == (observed == healthy):
+	case last.Healthy == isHealthy:
 		return t
 	case last.Detected > c.Now:
 		// The change has ended before it was noticed.
 		return t[:len(t)-1]
 	}
-	next := zone.Transition{Healthy: observed == healthy}
+	next := zone.Transition{Healthy: isHealthy}
 	if !c.AtOnce {
 		event := fmt.Sprint(id, next.Healthy)
-		next.Detected = c.Now
-		if observed != withoutTargets {
-			next.Detected += int64(c.Profile.DetectionDelay(c.Seed, event))
-		}
+		next.Detected = detected
 		for a := range next.Shown {
 			next.Shown[a] = max(next.Detected+int64(c.Profile.HealthDelay(c.Seed, event, a)), last.Shown[a])
 		}

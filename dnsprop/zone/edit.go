@@ -187,6 +187,7 @@ func (e *Edit) Set(at int64) *Set {
 		NegativeTTL: e.from.NegativeTTL,
 		Faults:      e.from.Faults,
 		Health:      e.from.Health,
+		Checks:      e.from.Checks,
 		Serials:     e.Serials,
 		zones:       make(map[string]*Zone, len(e.zones)),
 		public:      maps.Clone(e.from.public),

@@ -30,6 +30,14 @@ func (t Timeline) HealthyAt(authority int, at int64) bool {
 	return true
 }
 
+// CheckStatus is the status of a Route 53 health check.
+type CheckStatus struct {
+	Timeline Timeline
+	// Settled reports whether the check has seen the current outages, so that Timeline gets no further transition until
+	// something else fails or recovers.
+	Settled bool
+}
+
 // Health holds the timelines of the VPC endpoints and load balancers that are or recently were unhealthy. The keys are
 // an endpoint's ID or a load balancer's DNS name, and then the address of an interface. Health is immutable.
 type Health map[string]map[netip.Addr]Timeline

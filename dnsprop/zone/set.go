@@ -25,6 +25,9 @@ type Set struct {
 	Serials uint32
 	// Health says which interfaces of endpoints and load balancers are left out of answers.
 	Health Health
+	// Checks holds the status of Route 53 health checks, by ID. An unknown check is healthy and settled. The map must
+	// not be modified.
+	Checks map[string]CheckStatus
 
 	zones map[string]*Zone
 	// public and private hold the users' hosted zones. Public zones are keyed by name, and private zones by

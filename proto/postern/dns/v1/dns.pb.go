@@ -108,7 +108,7 @@ type Vpc struct {
 	ForwardRules []*ForwardRule `protobuf:"bytes,60,rep,name=forward_rules,json=forwardRules,proto3" json:"forward_rules,omitempty"`
 	// Addresses of inbound Resolver endpoints in the VPC.
 	InboundAddresses []string `protobuf:"bytes,61,rep,name=inbound_addresses,json=inboundAddresses,proto3" json:"inbound_addresses,omitempty"`
-	// The endpoints and load balancers that have several interfaces in the VPC.
+	// The endpoints and load balancers that have interfaces in the VPC.
 	Services      []*Service `protobuf:"bytes,160,rep,name=services,proto3" json:"services,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -244,9 +244,11 @@ type Service struct {
 	Name       string              `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Interfaces []*ServiceInterface `protobuf:"bytes,3,rep,name=interfaces,proto3" json:"interfaces,omitempty"`
 	// The target groups without cross-zone load balancing, of a network load balancer.
-	Groups        []*ServiceGroup `protobuf:"bytes,4,rep,name=groups,proto3" json:"groups,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Groups []*ServiceGroup `protobuf:"bytes,4,rep,name=groups,proto3" json:"groups,omitempty"`
+	// A load balancer's other target groups. They affect only aliases that evaluate their target's health.
+	CrossZoneGroups []*ServiceGroup `protobuf:"bytes,170,rep,name=cross_zone_groups,json=crossZoneGroups,proto3" json:"cross_zone_groups,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Service) Reset() {
@@ -303,6 +305,13 @@ func (x *Service) GetInterfaces() []*ServiceInterface {
 func (x *Service) GetGroups() []*ServiceGroup {
 	if x != nil {
 		return x.Groups
+	}
+	return nil
+}
+
+func (x *Service) GetCrossZoneGroups() []*ServiceGroup {
+	if x != nil {
+		return x.CrossZoneGroups
 	}
 	return nil
 }
@@ -1037,14 +1046,15 @@ const file_postern_dns_v1_dns_proto_rawDesc = "" +
 	" \x03(\v2\x1a.postern.dns.v1.HostedZoneR\vhostedZones\x12@\n" +
 	"\rforward_rules\x18< \x03(\v2\x1b.postern.dns.v1.ForwardRuleR\fforwardRules\x12+\n" +
 	"\x11inbound_addresses\x18= \x03(\tR\x10inboundAddresses\x124\n" +
-	"\bservices\x18\xa0\x01 \x03(\v2\x17.postern.dns.v1.ServiceR\bservices\"\xa5\x01\n" +
+	"\bservices\x18\xa0\x01 \x03(\v2\x17.postern.dns.v1.ServiceR\bservices\"\xf0\x01\n" +
 	"\aService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12@\n" +
 	"\n" +
 	"interfaces\x18\x03 \x03(\v2 .postern.dns.v1.ServiceInterfaceR\n" +
 	"interfaces\x124\n" +
-	"\x06groups\x18\x04 \x03(\v2\x1c.postern.dns.v1.ServiceGroupR\x06groups\"P\n" +
+	"\x06groups\x18\x04 \x03(\v2\x1c.postern.dns.v1.ServiceGroupR\x06groups\x12I\n" +
+	"\x11cross_zone_groups\x18\xaa\x01 \x03(\v2\x1c.postern.dns.v1.ServiceGroupR\x0fcrossZoneGroups\"P\n" +
 	"\x10ServiceInterface\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x18\n" +
@@ -1139,18 +1149,19 @@ var file_postern_dns_v1_dns_proto_depIdxs = []int32{
 	2,  // 5: postern.dns.v1.Vpc.services:type_name -> postern.dns.v1.Service
 	3,  // 6: postern.dns.v1.Service.interfaces:type_name -> postern.dns.v1.ServiceInterface
 	4,  // 7: postern.dns.v1.Service.groups:type_name -> postern.dns.v1.ServiceGroup
-	5,  // 8: postern.dns.v1.ServiceGroup.targets:type_name -> postern.dns.v1.ServiceTarget
-	8,  // 9: postern.dns.v1.ForwardRule.targets:type_name -> postern.dns.v1.ForwardTarget
-	14, // 10: postern.dns.v1.Settings.clock:type_name -> postern.state.v1.DnsClock
-	15, // 11: postern.dns.v1.Settings.custom_profile:type_name -> postern.state.v1.DnsProfile
-	16, // 12: postern.dns.v1.Settings.faults:type_name -> postern.state.v1.DnsFault
-	6,  // 13: postern.dns.v1.Settings.edges:type_name -> postern.dns.v1.Edge
-	17, // 14: postern.dns.v1.Settings.outages:type_name -> postern.outage.v1.Outage
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	4,  // 8: postern.dns.v1.Service.cross_zone_groups:type_name -> postern.dns.v1.ServiceGroup
+	5,  // 9: postern.dns.v1.ServiceGroup.targets:type_name -> postern.dns.v1.ServiceTarget
+	8,  // 10: postern.dns.v1.ForwardRule.targets:type_name -> postern.dns.v1.ForwardTarget
+	14, // 11: postern.dns.v1.Settings.clock:type_name -> postern.state.v1.DnsClock
+	15, // 12: postern.dns.v1.Settings.custom_profile:type_name -> postern.state.v1.DnsProfile
+	16, // 13: postern.dns.v1.Settings.faults:type_name -> postern.state.v1.DnsFault
+	6,  // 14: postern.dns.v1.Settings.edges:type_name -> postern.dns.v1.Edge
+	17, // 15: postern.dns.v1.Settings.outages:type_name -> postern.outage.v1.Outage
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_postern_dns_v1_dns_proto_init() }

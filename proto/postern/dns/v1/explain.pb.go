@@ -159,7 +159,9 @@ type Question struct {
 	// Whether to follow a Resolver rule to the resolver of another VPC, and report the outcomes there.
 	FollowRules bool `protobuf:"varint,4,opt,name=follow_rules,json=followRules,proto3" json:"follow_rules,omitempty"`
 	// Whether to report PlaceAnswer.routing.
-	Routing       bool `protobuf:"varint,5,opt,name=routing,proto3" json:"routing,omitempty"`
+	Routing bool `protobuf:"varint,5,opt,name=routing,proto3" json:"routing,omitempty"`
+	// Whether to add the outcomes of all records that can be drawn, even while a resolver has cached one of them.
+	AllDraws      bool `protobuf:"varint,170,opt,name=all_draws,json=allDraws,proto3" json:"all_draws,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -225,6 +227,13 @@ func (x *Question) GetFollowRules() bool {
 func (x *Question) GetRouting() bool {
 	if x != nil {
 		return x.Routing
+	}
+	return false
+}
+
+func (x *Question) GetAllDraws() bool {
+	if x != nil {
+		return x.AllDraws
 	}
 	return false
 }
@@ -340,7 +349,7 @@ type PlaceAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Place string                 `protobuf:"bytes,1,opt,name=place,proto3" json:"place,omitempty"`
 	Kind  string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"` // authority, resolver
-	// One outcome, or several if the answer depends on which authority is asked.
+	// One outcome, or several if the answer depends on which authority is asked, or on which record is drawn.
 	Outcomes []*Outcome `protobuf:"bytes,3,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
 	// When the answer changes if nothing is committed and no client asks in the
 	// meantime; 0 if never. The wall-clock time is also 0 while the DNS clock is frozen.
@@ -775,7 +784,9 @@ type Link struct {
 	// Faults because of which authorities do not answer, or answer SERVFAIL.
 	Faults []*FaultInForce `protobuf:"bytes,14,rep,name=faults,proto3" json:"faults,omitempty"`
 	// The server to which questions about such names are forwarded.
-	Forwarded     string `protobuf:"bytes,15,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
+	Forwarded string `protobuf:"bytes,15,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
+	// The records among which routing policies chose, with their health at that time.
+	Choices       []*Choice `protobuf:"bytes,170,rep,name=choices,proto3" json:"choices,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -915,6 +926,101 @@ func (x *Link) GetForwarded() string {
 	return ""
 }
 
+func (x *Link) GetChoices() []*Choice {
+	if x != nil {
+		return x.Choices
+	}
+	return nil
+}
+
+// Choice is a record that has a routing policy.
+type Choice struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The record in words, such as: the primary record "west".
+	Record string `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
+	// Whether the answer comes from this record.
+	Chosen                bool   `protobuf:"varint,2,opt,name=chosen,proto3" json:"chosen,omitempty"`
+	Healthy               bool   `protobuf:"varint,3,opt,name=healthy,proto3" json:"healthy,omitempty"`
+	HealthCheckId         string `protobuf:"bytes,4,opt,name=health_check_id,json=healthCheckId,proto3" json:"health_check_id,omitempty"`
+	EvaluatesTargetHealth bool   `protobuf:"varint,5,opt,name=evaluates_target_health,json=evaluatesTargetHealth,proto3" json:"evaluates_target_health,omitempty"`
+	// The record's own addresses. An alias has none.
+	Addresses     []string `protobuf:"bytes,6,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Choice) Reset() {
+	*x = Choice{}
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Choice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Choice) ProtoMessage() {}
+
+func (x *Choice) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Choice.ProtoReflect.Descriptor instead.
+func (*Choice) Descriptor() ([]byte, []int) {
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Choice) GetRecord() string {
+	if x != nil {
+		return x.Record
+	}
+	return ""
+}
+
+func (x *Choice) GetChosen() bool {
+	if x != nil {
+		return x.Chosen
+	}
+	return false
+}
+
+func (x *Choice) GetHealthy() bool {
+	if x != nil {
+		return x.Healthy
+	}
+	return false
+}
+
+func (x *Choice) GetHealthCheckId() string {
+	if x != nil {
+		return x.HealthCheckId
+	}
+	return ""
+}
+
+func (x *Choice) GetEvaluatesTargetHealth() bool {
+	if x != nil {
+		return x.EvaluatesTargetHealth
+	}
+	return false
+}
+
+func (x *Choice) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
 // Cached is a cache entry.
 type Cached struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -933,7 +1039,7 @@ type Cached struct {
 
 func (x *Cached) Reset() {
 	*x = Cached{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[8]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -945,7 +1051,7 @@ func (x *Cached) String() string {
 func (*Cached) ProtoMessage() {}
 
 func (x *Cached) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[8]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -958,7 +1064,7 @@ func (x *Cached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cached.ProtoReflect.Descriptor instead.
 func (*Cached) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{8}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Cached) GetName() string {
@@ -1028,7 +1134,7 @@ type Waiting struct {
 
 func (x *Waiting) Reset() {
 	*x = Waiting{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[9]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1040,7 +1146,7 @@ func (x *Waiting) String() string {
 func (*Waiting) ProtoMessage() {}
 
 func (x *Waiting) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[9]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1053,7 +1159,7 @@ func (x *Waiting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiting.ProtoReflect.Descriptor instead.
 func (*Waiting) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{9}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Waiting) GetChange() string {
@@ -1110,7 +1216,7 @@ type FaultInForce struct {
 
 func (x *FaultInForce) Reset() {
 	*x = FaultInForce{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[10]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1122,7 +1228,7 @@ func (x *FaultInForce) String() string {
 func (*FaultInForce) ProtoMessage() {}
 
 func (x *FaultInForce) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[10]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1135,7 +1241,7 @@ func (x *FaultInForce) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FaultInForce.ProtoReflect.Descriptor instead.
 func (*FaultInForce) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{10}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FaultInForce) GetId() string {
@@ -1169,7 +1275,7 @@ type ProgressQuestion struct {
 
 func (x *ProgressQuestion) Reset() {
 	*x = ProgressQuestion{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[11]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1181,7 +1287,7 @@ func (x *ProgressQuestion) String() string {
 func (*ProgressQuestion) ProtoMessage() {}
 
 func (x *ProgressQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[11]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1194,7 +1300,7 @@ func (x *ProgressQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressQuestion.ProtoReflect.Descriptor instead.
 func (*ProgressQuestion) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{11}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ProgressQuestion) GetChanges() []string {
@@ -1217,7 +1323,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[12]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1229,7 +1335,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[12]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1242,7 +1348,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{12}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Progress) GetNow() int64 {
@@ -1277,7 +1383,7 @@ type ChangeProgress struct {
 
 func (x *ChangeProgress) Reset() {
 	*x = ChangeProgress{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[13]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1289,7 +1395,7 @@ func (x *ChangeProgress) String() string {
 func (*ChangeProgress) ProtoMessage() {}
 
 func (x *ChangeProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[13]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1302,7 +1408,7 @@ func (x *ChangeProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeProgress.ProtoReflect.Descriptor instead.
 func (*ChangeProgress) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{13}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ChangeProgress) GetChange() string {
@@ -1335,7 +1441,7 @@ type PlaceProgress struct {
 
 func (x *PlaceProgress) Reset() {
 	*x = PlaceProgress{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[14]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1347,7 +1453,7 @@ func (x *PlaceProgress) String() string {
 func (*PlaceProgress) ProtoMessage() {}
 
 func (x *PlaceProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[14]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1360,7 +1466,7 @@ func (x *PlaceProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceProgress.ProtoReflect.Descriptor instead.
 func (*PlaceProgress) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{14}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PlaceProgress) GetPlace() string {
@@ -1402,13 +1508,14 @@ var File_postern_dns_v1_explain_proto protoreflect.FileDescriptor
 
 const file_postern_dns_v1_explain_proto_rawDesc = "" +
 	"\n" +
-	"\x1cpostern/dns/v1/explain.proto\x12\x0epostern.dns.v1\"\x85\x01\n" +
+	"\x1cpostern/dns/v1/explain.proto\x12\x0epostern.dns.v1\"\xa3\x01\n" +
 	"\bQuestion\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x14\n" +
 	"\x05place\x18\x03 \x01(\tR\x05place\x12!\n" +
 	"\ffollow_rules\x18\x04 \x01(\bR\vfollowRules\x12\x18\n" +
-	"\arouting\x18\x05 \x01(\bR\arouting\"\xdc\x01\n" +
+	"\arouting\x18\x05 \x01(\bR\arouting\x12\x1c\n" +
+	"\tall_draws\x18\xaa\x01 \x01(\bR\ballDraws\"\xdc\x01\n" +
 	"\vExplanation\x12\x10\n" +
 	"\x03now\x18\x01 \x01(\x03R\x03now\x12\x14\n" +
 	"\x05speed\x18\x02 \x01(\x01R\x05speed\x12\x12\n" +
@@ -1453,7 +1560,7 @@ const file_postern_dns_v1_explain_proto_rawDesc = "" +
 	"\x05rcode\x18\x01 \x01(\tR\x05rcode\x12\x18\n" +
 	"\arecords\x18\x02 \x03(\tR\arecords\x12!\n" +
 	"\fnegative_ttl\x18\x03 \x01(\rR\vnegativeTtl\x12\x1a\n" +
-	"\breferral\x18\x04 \x03(\tR\breferral\"\xe2\x03\n" +
+	"\breferral\x18\x04 \x03(\tR\breferral\"\x95\x04\n" +
 	"\x04Link\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x06source\x18\x02 \x01(\x0e2\x16.postern.dns.v1.SourceR\x06source\x12\x12\n" +
@@ -1470,7 +1577,15 @@ const file_postern_dns_v1_explain_proto_rawDesc = "" +
 	"\ffailed_until\x18\f \x01(\x03R\vfailedUntil\x121\n" +
 	"\awaiting\x18\r \x03(\v2\x17.postern.dns.v1.WaitingR\awaiting\x124\n" +
 	"\x06faults\x18\x0e \x03(\v2\x1c.postern.dns.v1.FaultInForceR\x06faults\x12\x1c\n" +
-	"\tforwarded\x18\x0f \x01(\tR\tforwarded\"\xc8\x01\n" +
+	"\tforwarded\x18\x0f \x01(\tR\tforwarded\x121\n" +
+	"\achoices\x18\xaa\x01 \x03(\v2\x16.postern.dns.v1.ChoiceR\achoices\"\xd0\x01\n" +
+	"\x06Choice\x12\x16\n" +
+	"\x06record\x18\x01 \x01(\tR\x06record\x12\x16\n" +
+	"\x06chosen\x18\x02 \x01(\bR\x06chosen\x12\x18\n" +
+	"\ahealthy\x18\x03 \x01(\bR\ahealthy\x12&\n" +
+	"\x0fhealth_check_id\x18\x04 \x01(\tR\rhealthCheckId\x126\n" +
+	"\x17evaluates_target_health\x18\x05 \x01(\bR\x15evaluatesTargetHealth\x12\x1c\n" +
+	"\taddresses\x18\x06 \x03(\tR\taddresses\"\xc8\x01\n" +
 	"\x06Cached\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x1a\n" +
@@ -1542,7 +1657,7 @@ func file_postern_dns_v1_explain_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_dns_v1_explain_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postern_dns_v1_explain_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_postern_dns_v1_explain_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_postern_dns_v1_explain_proto_goTypes = []any{
 	(Source)(0),              // 0: postern.dns.v1.Source
 	(ProgressState)(0),       // 1: postern.dns.v1.ProgressState
@@ -1554,13 +1669,14 @@ var file_postern_dns_v1_explain_proto_goTypes = []any{
 	(*Outcome)(nil),          // 7: postern.dns.v1.Outcome
 	(*Result)(nil),           // 8: postern.dns.v1.Result
 	(*Link)(nil),             // 9: postern.dns.v1.Link
-	(*Cached)(nil),           // 10: postern.dns.v1.Cached
-	(*Waiting)(nil),          // 11: postern.dns.v1.Waiting
-	(*FaultInForce)(nil),     // 12: postern.dns.v1.FaultInForce
-	(*ProgressQuestion)(nil), // 13: postern.dns.v1.ProgressQuestion
-	(*Progress)(nil),         // 14: postern.dns.v1.Progress
-	(*ChangeProgress)(nil),   // 15: postern.dns.v1.ChangeProgress
-	(*PlaceProgress)(nil),    // 16: postern.dns.v1.PlaceProgress
+	(*Choice)(nil),           // 10: postern.dns.v1.Choice
+	(*Cached)(nil),           // 11: postern.dns.v1.Cached
+	(*Waiting)(nil),          // 12: postern.dns.v1.Waiting
+	(*FaultInForce)(nil),     // 13: postern.dns.v1.FaultInForce
+	(*ProgressQuestion)(nil), // 14: postern.dns.v1.ProgressQuestion
+	(*Progress)(nil),         // 15: postern.dns.v1.Progress
+	(*ChangeProgress)(nil),   // 16: postern.dns.v1.ChangeProgress
+	(*PlaceProgress)(nil),    // 17: postern.dns.v1.PlaceProgress
 }
 var file_postern_dns_v1_explain_proto_depIdxs = []int32{
 	4,  // 0: postern.dns.v1.Explanation.places:type_name -> postern.dns.v1.PlaceAnswer
@@ -1571,17 +1687,18 @@ var file_postern_dns_v1_explain_proto_depIdxs = []int32{
 	8,  // 5: postern.dns.v1.Outcome.result:type_name -> postern.dns.v1.Result
 	9,  // 6: postern.dns.v1.Outcome.links:type_name -> postern.dns.v1.Link
 	0,  // 7: postern.dns.v1.Link.source:type_name -> postern.dns.v1.Source
-	10, // 8: postern.dns.v1.Link.cached:type_name -> postern.dns.v1.Cached
-	11, // 9: postern.dns.v1.Link.waiting:type_name -> postern.dns.v1.Waiting
-	12, // 10: postern.dns.v1.Link.faults:type_name -> postern.dns.v1.FaultInForce
-	15, // 11: postern.dns.v1.Progress.changes:type_name -> postern.dns.v1.ChangeProgress
-	16, // 12: postern.dns.v1.ChangeProgress.places:type_name -> postern.dns.v1.PlaceProgress
-	1,  // 13: postern.dns.v1.PlaceProgress.state:type_name -> postern.dns.v1.ProgressState
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	11, // 8: postern.dns.v1.Link.cached:type_name -> postern.dns.v1.Cached
+	12, // 9: postern.dns.v1.Link.waiting:type_name -> postern.dns.v1.Waiting
+	13, // 10: postern.dns.v1.Link.faults:type_name -> postern.dns.v1.FaultInForce
+	10, // 11: postern.dns.v1.Link.choices:type_name -> postern.dns.v1.Choice
+	16, // 12: postern.dns.v1.Progress.changes:type_name -> postern.dns.v1.ChangeProgress
+	17, // 13: postern.dns.v1.ChangeProgress.places:type_name -> postern.dns.v1.PlaceProgress
+	1,  // 14: postern.dns.v1.PlaceProgress.state:type_name -> postern.dns.v1.ProgressState
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_postern_dns_v1_explain_proto_init() }
@@ -1595,7 +1712,7 @@ func file_postern_dns_v1_explain_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_dns_v1_explain_proto_rawDesc), len(file_postern_dns_v1_explain_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -2369,7 +2369,7 @@ func (x *Change) GetResourceRecordSet() *ResourceRecordSet {
 }
 
 // ResourceRecordSet has all fields of AWS's, so that unsupported ones can be
-// refused by name. Responses never contain the fields of routing policies.
+// refused by name.
 type ResourceRecordSet struct {
 	state                   protoimpl.MessageState `protogen:"open.v1"`
 	Name                    *string                `protobuf:"bytes,1,opt,name=name,proto3,oneof" json:"name,omitempty"`

@@ -4861,9 +4861,15 @@ type RRset struct {
 	Values []string `protobuf:"bytes,3,rep,name=values,proto3" json:"values,omitempty"`
 	// The name (lower case, with a trailing dot) whose set of the same type is
 	// returned, instead of addresses or values and a TTL.
-	Alias         string `protobuf:"bytes,4,opt,name=alias,proto3" json:"alias,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Alias string `protobuf:"bytes,4,opt,name=alias,proto3" json:"alias,omitempty"`
+	// The records among which a routing policy chooses. If there are any, no other field is set.
+	Members []*RRset `protobuf:"bytes,170,rep,name=members,proto3" json:"members,omitempty"`
+	// It is set only in a member.
+	Routing              *RoutingPolicy `protobuf:"bytes,171,opt,name=routing,proto3" json:"routing,omitempty"`
+	HealthCheckId        string         `protobuf:"bytes,172,opt,name=health_check_id,json=healthCheckId,proto3" json:"health_check_id,omitempty"`
+	EvaluateTargetHealth bool           `protobuf:"varint,173,opt,name=evaluate_target_health,json=evaluateTargetHealth,proto3" json:"evaluate_target_health,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *RRset) Reset() {
@@ -4924,6 +4930,157 @@ func (x *RRset) GetAlias() string {
 	return ""
 }
 
+func (x *RRset) GetMembers() []*RRset {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
+func (x *RRset) GetRouting() *RoutingPolicy {
+	if x != nil {
+		return x.Routing
+	}
+	return nil
+}
+
+func (x *RRset) GetHealthCheckId() string {
+	if x != nil {
+		return x.HealthCheckId
+	}
+	return ""
+}
+
+func (x *RRset) GetEvaluateTargetHealth() bool {
+	if x != nil {
+		return x.EvaluateTargetHealth
+	}
+	return false
+}
+
+// RoutingPolicy says when a record answers for the group of records with its name and type.
+type RoutingPolicy struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	SetIdentifier string                 `protobuf:"bytes,1,opt,name=set_identifier,json=setIdentifier,proto3" json:"set_identifier,omitempty"`
+	// Types that are valid to be assigned to Policy:
+	//
+	//	*RoutingPolicy_Failover
+	//	*RoutingPolicy_Weight
+	//	*RoutingPolicy_Region
+	//	*RoutingPolicy_MultiValue
+	Policy        isRoutingPolicy_Policy `protobuf_oneof:"policy"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RoutingPolicy) Reset() {
+	*x = RoutingPolicy{}
+	mi := &file_postern_state_v1_state_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RoutingPolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RoutingPolicy) ProtoMessage() {}
+
+func (x *RoutingPolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_state_v1_state_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RoutingPolicy.ProtoReflect.Descriptor instead.
+func (*RoutingPolicy) Descriptor() ([]byte, []int) {
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *RoutingPolicy) GetSetIdentifier() string {
+	if x != nil {
+		return x.SetIdentifier
+	}
+	return ""
+}
+
+func (x *RoutingPolicy) GetPolicy() isRoutingPolicy_Policy {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
+}
+
+func (x *RoutingPolicy) GetFailover() string {
+	if x != nil {
+		if x, ok := x.Policy.(*RoutingPolicy_Failover); ok {
+			return x.Failover
+		}
+	}
+	return ""
+}
+
+func (x *RoutingPolicy) GetWeight() uint32 {
+	if x != nil {
+		if x, ok := x.Policy.(*RoutingPolicy_Weight); ok {
+			return x.Weight
+		}
+	}
+	return 0
+}
+
+func (x *RoutingPolicy) GetRegion() string {
+	if x != nil {
+		if x, ok := x.Policy.(*RoutingPolicy_Region); ok {
+			return x.Region
+		}
+	}
+	return ""
+}
+
+func (x *RoutingPolicy) GetMultiValue() bool {
+	if x != nil {
+		if x, ok := x.Policy.(*RoutingPolicy_MultiValue); ok {
+			return x.MultiValue
+		}
+	}
+	return false
+}
+
+type isRoutingPolicy_Policy interface {
+	isRoutingPolicy_Policy()
+}
+
+type RoutingPolicy_Failover struct {
+	Failover string `protobuf:"bytes,2,opt,name=failover,proto3,oneof"` // PRIMARY or SECONDARY
+}
+
+type RoutingPolicy_Weight struct {
+	Weight uint32 `protobuf:"varint,3,opt,name=weight,proto3,oneof"`
+}
+
+type RoutingPolicy_Region struct {
+	Region string `protobuf:"bytes,4,opt,name=region,proto3,oneof"` // for latency routing
+}
+
+type RoutingPolicy_MultiValue struct {
+	MultiValue bool `protobuf:"varint,5,opt,name=multi_value,json=multiValue,proto3,oneof"` // always true
+}
+
+func (*RoutingPolicy_Failover) isRoutingPolicy_Policy() {}
+
+func (*RoutingPolicy_Weight) isRoutingPolicy_Policy() {}
+
+func (*RoutingPolicy_Region) isRoutingPolicy_Policy() {}
+
+func (*RoutingPolicy_MultiValue) isRoutingPolicy_Policy() {}
+
 // RecordChange is the part of a change that affects one name and type.
 type RecordChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4938,7 +5095,7 @@ type RecordChange struct {
 
 func (x *RecordChange) Reset() {
 	*x = RecordChange{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[42]
+	mi := &file_postern_state_v1_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4950,7 +5107,7 @@ func (x *RecordChange) String() string {
 func (*RecordChange) ProtoMessage() {}
 
 func (x *RecordChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[42]
+	mi := &file_postern_state_v1_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4963,7 +5120,7 @@ func (x *RecordChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordChange.ProtoReflect.Descriptor instead.
 func (*RecordChange) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{42}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RecordChange) GetName() string {
@@ -5035,7 +5192,7 @@ type DnsChange struct {
 
 func (x *DnsChange) Reset() {
 	*x = DnsChange{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[43]
+	mi := &file_postern_state_v1_state_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5047,7 +5204,7 @@ func (x *DnsChange) String() string {
 func (*DnsChange) ProtoMessage() {}
 
 func (x *DnsChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[43]
+	mi := &file_postern_state_v1_state_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5060,7 +5217,7 @@ func (x *DnsChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsChange.ProtoReflect.Descriptor instead.
 func (*DnsChange) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{43}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DnsChange) GetId() string {
@@ -5196,7 +5353,7 @@ type DnsHistory struct {
 
 func (x *DnsHistory) Reset() {
 	*x = DnsHistory{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[44]
+	mi := &file_postern_state_v1_state_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5208,7 +5365,7 @@ func (x *DnsHistory) String() string {
 func (*DnsHistory) ProtoMessage() {}
 
 func (x *DnsHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[44]
+	mi := &file_postern_state_v1_state_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5221,7 +5378,7 @@ func (x *DnsHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsHistory.ProtoReflect.Descriptor instead.
 func (*DnsHistory) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{44}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *DnsHistory) GetSerials() uint64 {
@@ -5251,7 +5408,7 @@ type ZoneRef struct {
 
 func (x *ZoneRef) Reset() {
 	*x = ZoneRef{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[45]
+	mi := &file_postern_state_v1_state_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5263,7 +5420,7 @@ func (x *ZoneRef) String() string {
 func (*ZoneRef) ProtoMessage() {}
 
 func (x *ZoneRef) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[45]
+	mi := &file_postern_state_v1_state_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5276,7 +5433,7 @@ func (x *ZoneRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZoneRef.ProtoReflect.Descriptor instead.
 func (*ZoneRef) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{45}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ZoneRef) GetId() string {
@@ -5321,7 +5478,7 @@ type HostedZone struct {
 
 func (x *HostedZone) Reset() {
 	*x = HostedZone{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[46]
+	mi := &file_postern_state_v1_state_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5333,7 +5490,7 @@ func (x *HostedZone) String() string {
 func (*HostedZone) ProtoMessage() {}
 
 func (x *HostedZone) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[46]
+	mi := &file_postern_state_v1_state_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5346,7 +5503,7 @@ func (x *HostedZone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostedZone.ProtoReflect.Descriptor instead.
 func (*HostedZone) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{46}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *HostedZone) GetId() string {
@@ -5425,7 +5582,7 @@ type ZoneVpc struct {
 
 func (x *ZoneVpc) Reset() {
 	*x = ZoneVpc{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[47]
+	mi := &file_postern_state_v1_state_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5437,7 +5594,7 @@ func (x *ZoneVpc) String() string {
 func (*ZoneVpc) ProtoMessage() {}
 
 func (x *ZoneVpc) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[47]
+	mi := &file_postern_state_v1_state_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5450,7 +5607,7 @@ func (x *ZoneVpc) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZoneVpc.ProtoReflect.Descriptor instead.
 func (*ZoneVpc) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{47}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ZoneVpc) GetVpcId() string {
@@ -5482,14 +5639,16 @@ type ResourceRecordSet struct {
 	Ttl    uint32                 `protobuf:"varint,3,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	Values []string               `protobuf:"bytes,4,rep,name=values,proto3" json:"values,omitempty"`
 	// The alias target. If it is set, ttl and values are not.
-	Alias         *ZoneAlias `protobuf:"bytes,5,opt,name=alias,proto3" json:"alias,omitempty"`
+	Alias         *ZoneAlias     `protobuf:"bytes,5,opt,name=alias,proto3" json:"alias,omitempty"`
+	Routing       *RoutingPolicy `protobuf:"bytes,170,opt,name=routing,proto3" json:"routing,omitempty"`
+	HealthCheckId string         `protobuf:"bytes,171,opt,name=health_check_id,json=healthCheckId,proto3" json:"health_check_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ResourceRecordSet) Reset() {
 	*x = ResourceRecordSet{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[48]
+	mi := &file_postern_state_v1_state_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5501,7 +5660,7 @@ func (x *ResourceRecordSet) String() string {
 func (*ResourceRecordSet) ProtoMessage() {}
 
 func (x *ResourceRecordSet) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[48]
+	mi := &file_postern_state_v1_state_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5514,7 +5673,7 @@ func (x *ResourceRecordSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRecordSet.ProtoReflect.Descriptor instead.
 func (*ResourceRecordSet) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{48}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ResourceRecordSet) GetName() string {
@@ -5552,6 +5711,20 @@ func (x *ResourceRecordSet) GetAlias() *ZoneAlias {
 	return nil
 }
 
+func (x *ResourceRecordSet) GetRouting() *RoutingPolicy {
+	if x != nil {
+		return x.Routing
+	}
+	return nil
+}
+
+func (x *ResourceRecordSet) GetHealthCheckId() string {
+	if x != nil {
+		return x.HealthCheckId
+	}
+	return ""
+}
+
 type ZoneAlias struct {
 	state                protoimpl.MessageState `protogen:"open.v1"`
 	HostedZoneId         string                 `protobuf:"bytes,1,opt,name=hosted_zone_id,json=hostedZoneId,proto3" json:"hosted_zone_id,omitempty"`
@@ -5563,7 +5736,7 @@ type ZoneAlias struct {
 
 func (x *ZoneAlias) Reset() {
 	*x = ZoneAlias{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[49]
+	mi := &file_postern_state_v1_state_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5575,7 +5748,7 @@ func (x *ZoneAlias) String() string {
 func (*ZoneAlias) ProtoMessage() {}
 
 func (x *ZoneAlias) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[49]
+	mi := &file_postern_state_v1_state_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5588,7 +5761,7 @@ func (x *ZoneAlias) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZoneAlias.ProtoReflect.Descriptor instead.
 func (*ZoneAlias) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{49}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ZoneAlias) GetHostedZoneId() string {
@@ -5633,7 +5806,7 @@ type DnsFault struct {
 
 func (x *DnsFault) Reset() {
 	*x = DnsFault{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[50]
+	mi := &file_postern_state_v1_state_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5645,7 +5818,7 @@ func (x *DnsFault) String() string {
 func (*DnsFault) ProtoMessage() {}
 
 func (x *DnsFault) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[50]
+	mi := &file_postern_state_v1_state_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5658,7 +5831,7 @@ func (x *DnsFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsFault.ProtoReflect.Descriptor instead.
 func (*DnsFault) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{50}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DnsFault) GetId() string {
@@ -5741,7 +5914,7 @@ type DnsProfile struct {
 
 func (x *DnsProfile) Reset() {
 	*x = DnsProfile{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[51]
+	mi := &file_postern_state_v1_state_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5753,7 +5926,7 @@ func (x *DnsProfile) String() string {
 func (*DnsProfile) ProtoMessage() {}
 
 func (x *DnsProfile) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[51]
+	mi := &file_postern_state_v1_state_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5766,7 +5939,7 @@ func (x *DnsProfile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsProfile.ProtoReflect.Descriptor instead.
 func (*DnsProfile) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{51}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DnsProfile) GetEnqueue() *DelayDistribution {
@@ -5860,7 +6033,7 @@ type DelayDistribution struct {
 
 func (x *DelayDistribution) Reset() {
 	*x = DelayDistribution{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[52]
+	mi := &file_postern_state_v1_state_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5872,7 +6045,7 @@ func (x *DelayDistribution) String() string {
 func (*DelayDistribution) ProtoMessage() {}
 
 func (x *DelayDistribution) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[52]
+	mi := &file_postern_state_v1_state_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5885,7 +6058,7 @@ func (x *DelayDistribution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DelayDistribution.ProtoReflect.Descriptor instead.
 func (*DelayDistribution) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{52}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DelayDistribution) GetKind() string {
@@ -5936,7 +6109,7 @@ type AuditEvent struct {
 
 func (x *AuditEvent) Reset() {
 	*x = AuditEvent{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[53]
+	mi := &file_postern_state_v1_state_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5948,7 +6121,7 @@ func (x *AuditEvent) String() string {
 func (*AuditEvent) ProtoMessage() {}
 
 func (x *AuditEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[53]
+	mi := &file_postern_state_v1_state_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5961,7 +6134,7 @@ func (x *AuditEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEvent.ProtoReflect.Descriptor instead.
 func (*AuditEvent) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{53}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *AuditEvent) GetTimeUnixNano() int64 {
@@ -6068,7 +6241,7 @@ type AuditChange struct {
 
 func (x *AuditChange) Reset() {
 	*x = AuditChange{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[54]
+	mi := &file_postern_state_v1_state_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6080,7 +6253,7 @@ func (x *AuditChange) String() string {
 func (*AuditChange) ProtoMessage() {}
 
 func (x *AuditChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[54]
+	mi := &file_postern_state_v1_state_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6093,7 +6266,7 @@ func (x *AuditChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditChange.ProtoReflect.Descriptor instead.
 func (*AuditChange) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{54}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *AuditChange) GetKey() *Key {
@@ -6137,7 +6310,7 @@ type Server struct {
 
 func (x *Server) Reset() {
 	*x = Server{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[55]
+	mi := &file_postern_state_v1_state_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6149,7 +6322,7 @@ func (x *Server) String() string {
 func (*Server) ProtoMessage() {}
 
 func (x *Server) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[55]
+	mi := &file_postern_state_v1_state_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6162,7 +6335,7 @@ func (x *Server) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Server.ProtoReflect.Descriptor instead.
 func (*Server) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{55}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Server) GetVpcId() string {
@@ -6226,7 +6399,7 @@ type ServerPort struct {
 
 func (x *ServerPort) Reset() {
 	*x = ServerPort{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[56]
+	mi := &file_postern_state_v1_state_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6238,7 +6411,7 @@ func (x *ServerPort) String() string {
 func (*ServerPort) ProtoMessage() {}
 
 func (x *ServerPort) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[56]
+	mi := &file_postern_state_v1_state_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6251,7 +6424,7 @@ func (x *ServerPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerPort.ProtoReflect.Descriptor instead.
 func (*ServerPort) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{56}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ServerPort) GetPort() uint32 {
@@ -6283,7 +6456,7 @@ type Parameter struct {
 
 func (x *Parameter) Reset() {
 	*x = Parameter{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[57]
+	mi := &file_postern_state_v1_state_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6295,7 +6468,7 @@ func (x *Parameter) String() string {
 func (*Parameter) ProtoMessage() {}
 
 func (x *Parameter) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[57]
+	mi := &file_postern_state_v1_state_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6308,7 +6481,7 @@ func (x *Parameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parameter.ProtoReflect.Descriptor instead.
 func (*Parameter) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{57}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Parameter) GetVersion() *v19.ParameterHistory {
@@ -6703,12 +6876,24 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\acarrier\x18\a \x01(\tR\acarrier\x12\x19\n" +
 	"\bvpc_port\x18\b \x01(\rR\avpcPort\x12&\n" +
 	"\x0ereads_networks\x18\x8c\x01 \x01(\bR\rreadsNetworks\x12$\n" +
-	"\radmin_address\x18\xa0\x01 \x01(\tR\fadminAddress\"e\n" +
+	"\radmin_address\x18\xa0\x01 \x01(\tR\fadminAddress\"\xb5\x02\n" +
 	"\x05RRset\x12\x10\n" +
 	"\x03ttl\x18\x01 \x01(\rR\x03ttl\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x16\n" +
 	"\x06values\x18\x03 \x03(\tR\x06values\x12\x14\n" +
-	"\x05alias\x18\x04 \x01(\tR\x05alias\"\x96\x01\n" +
+	"\x05alias\x18\x04 \x01(\tR\x05alias\x122\n" +
+	"\amembers\x18\xaa\x01 \x03(\v2\x17.postern.state.v1.RRsetR\amembers\x12:\n" +
+	"\arouting\x18\xab\x01 \x01(\v2\x1f.postern.state.v1.RoutingPolicyR\arouting\x12'\n" +
+	"\x0fhealth_check_id\x18\xac\x01 \x01(\tR\rhealthCheckId\x125\n" +
+	"\x16evaluate_target_health\x18\xad\x01 \x01(\bR\x14evaluateTargetHealth\"\xb5\x01\n" +
+	"\rRoutingPolicy\x12%\n" +
+	"\x0eset_identifier\x18\x01 \x01(\tR\rsetIdentifier\x12\x1c\n" +
+	"\bfailover\x18\x02 \x01(\tH\x00R\bfailover\x12\x18\n" +
+	"\x06weight\x18\x03 \x01(\rH\x00R\x06weight\x12\x18\n" +
+	"\x06region\x18\x04 \x01(\tH\x00R\x06region\x12!\n" +
+	"\vmulti_value\x18\x05 \x01(\bH\x00R\n" +
+	"multiValueB\b\n" +
+	"\x06policy\"\x96\x01\n" +
 	"\fRecordChange\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12/\n" +
@@ -6758,13 +6943,15 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\aZoneVpc\x12\x15\n" +
 	"\x06vpc_id\x18\x01 \x01(\tR\x05vpcId\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x12\n" +
-	"\x04from\x18\x03 \x01(\x03R\x04from\"\x98\x01\n" +
+	"\x04from\x18\x03 \x01(\x03R\x04from\"\xfd\x01\n" +
 	"\x11ResourceRecordSet\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x10\n" +
 	"\x03ttl\x18\x03 \x01(\rR\x03ttl\x12\x16\n" +
 	"\x06values\x18\x04 \x03(\tR\x06values\x121\n" +
-	"\x05alias\x18\x05 \x01(\v2\x1b.postern.state.v1.ZoneAliasR\x05alias\"\x82\x01\n" +
+	"\x05alias\x18\x05 \x01(\v2\x1b.postern.state.v1.ZoneAliasR\x05alias\x12:\n" +
+	"\arouting\x18\xaa\x01 \x01(\v2\x1f.postern.state.v1.RoutingPolicyR\arouting\x12'\n" +
+	"\x0fhealth_check_id\x18\xab\x01 \x01(\tR\rhealthCheckId\"\x82\x01\n" +
 	"\tZoneAlias\x12$\n" +
 	"\x0ehosted_zone_id\x18\x01 \x01(\tR\fhostedZoneId\x12\x19\n" +
 	"\bdns_name\x18\x02 \x01(\tR\adnsName\x124\n" +
@@ -6956,271 +7143,272 @@ func file_postern_state_v1_state_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_state_v1_state_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_postern_state_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 66)
+var file_postern_state_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
 var file_postern_state_v1_state_proto_goTypes = []any{
-	(Type)(0),                               // 0: postern.state.v1.Type
-	(*Key)(nil),                             // 1: postern.state.v1.Key
-	(*Record)(nil),                          // 2: postern.state.v1.Record
-	(*Sealing)(nil),                         // 3: postern.state.v1.Sealing
-	(*Guard)(nil),                           // 4: postern.state.v1.Guard
-	(*Txn)(nil),                             // 5: postern.state.v1.Txn
-	(*Receipt)(nil),                         // 6: postern.state.v1.Receipt
-	(*Entry)(nil),                           // 7: postern.state.v1.Entry
-	(*RaftSnapshotFrame)(nil),               // 8: postern.state.v1.RaftSnapshotFrame
-	(*RaftSnapshotHeader)(nil),              // 9: postern.state.v1.RaftSnapshotHeader
-	(*RaftSnapshotRecords)(nil),             // 10: postern.state.v1.RaftSnapshotRecords
-	(*RaftSnapshotTrailer)(nil),             // 11: postern.state.v1.RaftSnapshotTrailer
-	(*EncodedFrame)(nil),                    // 12: postern.state.v1.EncodedFrame
-	(*EncodedRecords)(nil),                  // 13: postern.state.v1.EncodedRecords
-	(*Function)(nil),                        // 14: postern.state.v1.Function
-	(*LastVersion)(nil),                     // 15: postern.state.v1.LastVersion
-	(*QualifierSettings)(nil),               // 16: postern.state.v1.QualifierSettings
-	(*Permission)(nil),                      // 17: postern.state.v1.Permission
-	(*Deployment)(nil),                      // 18: postern.state.v1.Deployment
-	(*DocumentationVersion)(nil),            // 19: postern.state.v1.DocumentationVersion
-	(*ClientCertificate)(nil),               // 20: postern.state.v1.ClientCertificate
-	(*ApiKey)(nil),                          // 21: postern.state.v1.ApiKey
-	(*ApiKeyValue)(nil),                     // 22: postern.state.v1.ApiKeyValue
-	(*UsagePlanKey)(nil),                    // 23: postern.state.v1.UsagePlanKey
-	(*Usage)(nil),                           // 24: postern.state.v1.Usage
-	(*UsageReport)(nil),                     // 25: postern.state.v1.UsageReport
-	(*UsageDay)(nil),                        // 26: postern.state.v1.UsageDay
-	(*DomainName)(nil),                      // 27: postern.state.v1.DomainName
-	(*DomainNameAccessAssociation)(nil),     // 28: postern.state.v1.DomainNameAccessAssociation
-	(*Certificate)(nil),                     // 29: postern.state.v1.Certificate
-	(*Vpc)(nil),                             // 30: postern.state.v1.Vpc
-	(*SecurityGroup)(nil),                   // 31: postern.state.v1.SecurityGroup
-	(*PrefixList)(nil),                      // 32: postern.state.v1.PrefixList
-	(*VpcEndpoint)(nil),                     // 33: postern.state.v1.VpcEndpoint
-	(*LateInterface)(nil),                   // 34: postern.state.v1.LateInterface
-	(*ResolverEndpoint)(nil),                // 35: postern.state.v1.ResolverEndpoint
-	(*ResolverRule)(nil),                    // 36: postern.state.v1.ResolverRule
-	(*ResolverRuleAssociation)(nil),         // 37: postern.state.v1.ResolverRuleAssociation
-	(*Token)(nil),                           // 38: postern.state.v1.Token
-	(*DnsClock)(nil),                        // 39: postern.state.v1.DnsClock
-	(*Settings)(nil),                        // 40: postern.state.v1.Settings
-	(*Place)(nil),                           // 41: postern.state.v1.Place
-	(*RRset)(nil),                           // 42: postern.state.v1.RRset
-	(*RecordChange)(nil),                    // 43: postern.state.v1.RecordChange
-	(*DnsChange)(nil),                       // 44: postern.state.v1.DnsChange
-	(*DnsHistory)(nil),                      // 45: postern.state.v1.DnsHistory
-	(*ZoneRef)(nil),                         // 46: postern.state.v1.ZoneRef
-	(*HostedZone)(nil),                      // 47: postern.state.v1.HostedZone
-	(*ZoneVpc)(nil),                         // 48: postern.state.v1.ZoneVpc
-	(*ResourceRecordSet)(nil),               // 49: postern.state.v1.ResourceRecordSet
-	(*ZoneAlias)(nil),                       // 50: postern.state.v1.ZoneAlias
-	(*DnsFault)(nil),                        // 51: postern.state.v1.DnsFault
-	(*DnsProfile)(nil),                      // 52: postern.state.v1.DnsProfile
-	(*DelayDistribution)(nil),               // 53: postern.state.v1.DelayDistribution
-	(*AuditEvent)(nil),                      // 54: postern.state.v1.AuditEvent
-	(*AuditChange)(nil),                     // 55: postern.state.v1.AuditChange
-	(*Server)(nil),                          // 56: postern.state.v1.Server
-	(*ServerPort)(nil),                      // 57: postern.state.v1.ServerPort
-	(*Parameter)(nil),                       // 58: postern.state.v1.Parameter
-	nil,                                     // 59: postern.state.v1.Function.TagsEntry
-	nil,                                     // 60: postern.state.v1.Function.LayerCodeEntry
-	nil,                                     // 61: postern.state.v1.Settings.FunctionsEntry
-	nil,                                     // 62: postern.state.v1.Settings.IssuersEntry
-	nil,                                     // 63: postern.state.v1.Settings.LoadBalancersEntry
-	nil,                                     // 64: postern.state.v1.Settings.OrganizationsEntry
-	nil,                                     // 65: postern.state.v1.Settings.RevokedEntry
-	nil,                                     // 66: postern.state.v1.HostedZone.TagsEntry
-	(*Sealed)(nil),                          // 67: postern.state.v1.Sealed
-	(*v1.RestApi)(nil),                      // 68: postern.apigateway.v1.RestApi
-	(*v1.Resource)(nil),                     // 69: postern.apigateway.v1.Resource
-	(*v1.Stage)(nil),                        // 70: postern.apigateway.v1.Stage
-	(*v1.Account)(nil),                      // 71: postern.apigateway.v1.Account
-	(*v1.Model)(nil),                        // 72: postern.apigateway.v1.Model
-	(*v1.RequestValidator)(nil),             // 73: postern.apigateway.v1.RequestValidator
-	(*v1.Authorizer)(nil),                   // 74: postern.apigateway.v1.Authorizer
-	(*v1.GatewayResponse)(nil),              // 75: postern.apigateway.v1.GatewayResponse
-	(*v1.UsagePlan)(nil),                    // 76: postern.apigateway.v1.UsagePlan
-	(*v11.Subnet)(nil),                      // 77: postern.ec2.v1.Subnet
-	(*v11.NetworkInterface)(nil),            // 78: postern.ec2.v1.NetworkInterface
-	(*v11.NetworkAcl)(nil),                  // 79: postern.ec2.v1.NetworkAcl
-	(*v11.DhcpOptions)(nil),                 // 80: postern.ec2.v1.DhcpOptions
-	(*v11.RouteTable)(nil),                  // 81: postern.ec2.v1.RouteTable
-	(*v11.InternetGateway)(nil),             // 82: postern.ec2.v1.InternetGateway
-	(*v11.Address)(nil),                     // 83: postern.ec2.v1.Address
-	(*v11.NatGateway)(nil),                  // 84: postern.ec2.v1.NatGateway
-	(*v11.VpcPeeringConnection)(nil),        // 85: postern.ec2.v1.VpcPeeringConnection
-	(*v1.BasePathMapping)(nil),              // 86: postern.apigateway.v1.BasePathMapping
-	(*v1.DocumentationPart)(nil),            // 87: postern.apigateway.v1.DocumentationPart
-	(*v1.VpcLink)(nil),                      // 88: postern.apigateway.v1.VpcLink
-	(*IamAccount)(nil),                      // 89: postern.state.v1.IamAccount
-	(*AccountAlias)(nil),                    // 90: postern.state.v1.AccountAlias
-	(*User)(nil),                            // 91: postern.state.v1.User
-	(*Role)(nil),                            // 92: postern.state.v1.Role
-	(*ManagedPolicy)(nil),                   // 93: postern.state.v1.ManagedPolicy
-	(*AccessKey)(nil),                       // 94: postern.state.v1.AccessKey
-	(*Session)(nil),                         // 95: postern.state.v1.Session
-	(*SigningDay)(nil),                      // 96: postern.state.v1.SigningDay
-	(*Group)(nil),                           // 97: postern.state.v1.Group
-	(*MfaDevice)(nil),                       // 98: postern.state.v1.MfaDevice
-	(*SessionCount)(nil),                    // 99: postern.state.v1.SessionCount
-	(*InstanceProfile)(nil),                 // 100: postern.state.v1.InstanceProfile
-	(*OidcProvider)(nil),                    // 101: postern.state.v1.OidcProvider
-	(*v11.FlowLog)(nil),                     // 102: postern.ec2.v1.FlowLog
-	(*v11.VpnGateway)(nil),                  // 103: postern.ec2.v1.VpnGateway
-	(*v11.CustomerGateway)(nil),             // 104: postern.ec2.v1.CustomerGateway
-	(*SamlProvider)(nil),                    // 105: postern.state.v1.SamlProvider
-	(*v11.VpcBlockPublicAccessOptions)(nil), // 106: postern.ec2.v1.VpcBlockPublicAccessOptions
-	(*v11.VpcBlockPublicAccessExclusion)(nil), // 107: postern.ec2.v1.VpcBlockPublicAccessExclusion
-	(*v11.TransitGateway)(nil),                // 108: postern.ec2.v1.TransitGateway
-	(*v11.TransitGatewayVpcAttachment)(nil),   // 109: postern.ec2.v1.TransitGatewayVpcAttachment
-	(*TransitGatewayRouteTable)(nil),          // 110: postern.state.v1.TransitGatewayRouteTable
-	(*ResourceShare)(nil),                     // 111: postern.state.v1.ResourceShare
-	(*Instance)(nil),                          // 112: postern.state.v1.Instance
-	(*v11.Volume)(nil),                        // 113: postern.ec2.v1.Volume
-	(*LaunchTemplate)(nil),                    // 114: postern.state.v1.LaunchTemplate
-	(*v11.KeyPairInfo)(nil),                   // 115: postern.ec2.v1.KeyPairInfo
-	(*v11.InstanceConnectEndpoint)(nil),       // 116: postern.ec2.v1.InstanceConnectEndpoint
-	(*v12.Bucket)(nil),                        // 117: postern.s3.v1.Bucket
-	(*v12.Object)(nil),                        // 118: postern.s3.v1.Object
-	(*v12.Upload)(nil),                        // 119: postern.s3.v1.Upload
-	(*v13.LogGroup)(nil),                      // 120: postern.logs.v1.LogGroup
-	(*v14.Repository)(nil),                    // 121: postern.ecr.v1.Repository
-	(*Stack)(nil),                             // 122: postern.state.v1.Stack
-	(*StackResource)(nil),                     // 123: postern.state.v1.StackResource
-	(*v15.StackEvent)(nil),                    // 124: postern.cloudformation.v1.StackEvent
-	(*ChangeSet)(nil),                         // 125: postern.state.v1.ChangeSet
-	(*StackUndo)(nil),                         // 126: postern.state.v1.StackUndo
-	(*v16.LayerVersion)(nil),                  // 127: postern.lambda.v1.LayerVersion
-	(*v17.StoredOutage)(nil),                  // 128: postern.outage.v1.StoredOutage
-	(*LoadBalancer)(nil),                      // 129: postern.state.v1.LoadBalancer
-	(*TargetGroup)(nil),                       // 130: postern.state.v1.TargetGroup
-	(*VpcLinkV2)(nil),                         // 131: postern.state.v1.VpcLinkV2
-	(*AcmCertificate)(nil),                    // 132: postern.state.v1.AcmCertificate
-	(*v16.FunctionConfiguration)(nil),         // 133: postern.lambda.v1.FunctionConfiguration
-	(*v16.AliasConfiguration)(nil),            // 134: postern.lambda.v1.AliasConfiguration
-	(*v16.FunctionUrlConfig)(nil),             // 135: postern.lambda.v1.FunctionUrlConfig
-	(*v16.FunctionEventInvokeConfig)(nil),     // 136: postern.lambda.v1.FunctionEventInvokeConfig
-	(*v16.ProvisionedConcurrencyConfig)(nil),  // 137: postern.lambda.v1.ProvisionedConcurrencyConfig
-	(*v1.Deployment)(nil),                     // 138: postern.apigateway.v1.Deployment
-	(*v1.DocumentationVersion)(nil),           // 139: postern.apigateway.v1.DocumentationVersion
-	(*v1.ClientCertificate)(nil),              // 140: postern.apigateway.v1.ClientCertificate
-	(*v1.ApiKey)(nil),                         // 141: postern.apigateway.v1.ApiKey
-	(*v1.DomainName)(nil),                     // 142: postern.apigateway.v1.DomainName
-	(*v1.DomainNameAccessAssociation)(nil),    // 143: postern.apigateway.v1.DomainNameAccessAssociation
-	(*v11.Vpc)(nil),                           // 144: postern.ec2.v1.Vpc
-	(*v11.SecurityGroup)(nil),                 // 145: postern.ec2.v1.SecurityGroup
-	(*v11.SecurityGroupRule)(nil),             // 146: postern.ec2.v1.SecurityGroupRule
-	(*v11.ManagedPrefixList)(nil),             // 147: postern.ec2.v1.ManagedPrefixList
-	(*v11.PrefixListEntry)(nil),               // 148: postern.ec2.v1.PrefixListEntry
-	(*v11.VpcEndpoint)(nil),                   // 149: postern.ec2.v1.VpcEndpoint
-	(*v18.ResolverEndpoint)(nil),              // 150: postern.route53resolver.v1.ResolverEndpoint
-	(*v18.IpAddressResponse)(nil),             // 151: postern.route53resolver.v1.IpAddressResponse
-	(*v18.Tag)(nil),                           // 152: postern.route53resolver.v1.Tag
-	(*v18.ResolverRule)(nil),                  // 153: postern.route53resolver.v1.ResolverRule
-	(*v18.ResolverRuleAssociation)(nil),       // 154: postern.route53resolver.v1.ResolverRuleAssociation
-	(*v19.ParameterHistory)(nil),              // 155: postern.ssm.v1.ParameterHistory
-	(*v19.Tag)(nil),                           // 156: postern.ssm.v1.Tag
+	(Type)(0),                                 // 0: postern.state.v1.Type
+	(*Key)(nil),                               // 1: postern.state.v1.Key
+	(*Record)(nil),                            // 2: postern.state.v1.Record
+	(*Sealing)(nil),                           // 3: postern.state.v1.Sealing
+	(*Guard)(nil),                             // 4: postern.state.v1.Guard
+	(*Txn)(nil),                               // 5: postern.state.v1.Txn
+	(*Receipt)(nil),                           // 6: postern.state.v1.Receipt
+	(*Entry)(nil),                             // 7: postern.state.v1.Entry
+	(*RaftSnapshotFrame)(nil),                 // 8: postern.state.v1.RaftSnapshotFrame
+	(*RaftSnapshotHeader)(nil),                // 9: postern.state.v1.RaftSnapshotHeader
+	(*RaftSnapshotRecords)(nil),               // 10: postern.state.v1.RaftSnapshotRecords
+	(*RaftSnapshotTrailer)(nil),               // 11: postern.state.v1.RaftSnapshotTrailer
+	(*EncodedFrame)(nil),                      // 12: postern.state.v1.EncodedFrame
+	(*EncodedRecords)(nil),                    // 13: postern.state.v1.EncodedRecords
+	(*Function)(nil),                          // 14: postern.state.v1.Function
+	(*LastVersion)(nil),                       // 15: postern.state.v1.LastVersion
+	(*QualifierSettings)(nil),                 // 16: postern.state.v1.QualifierSettings
+	(*Permission)(nil),                        // 17: postern.state.v1.Permission
+	(*Deployment)(nil),                        // 18: postern.state.v1.Deployment
+	(*DocumentationVersion)(nil),              // 19: postern.state.v1.DocumentationVersion
+	(*ClientCertificate)(nil),                 // 20: postern.state.v1.ClientCertificate
+	(*ApiKey)(nil),                            // 21: postern.state.v1.ApiKey
+	(*ApiKeyValue)(nil),                       // 22: postern.state.v1.ApiKeyValue
+	(*UsagePlanKey)(nil),                      // 23: postern.state.v1.UsagePlanKey
+	(*Usage)(nil),                             // 24: postern.state.v1.Usage
+	(*UsageReport)(nil),                       // 25: postern.state.v1.UsageReport
+	(*UsageDay)(nil),                          // 26: postern.state.v1.UsageDay
+	(*DomainName)(nil),                        // 27: postern.state.v1.DomainName
+	(*DomainNameAccessAssociation)(nil),       // 28: postern.state.v1.DomainNameAccessAssociation
+	(*Certificate)(nil),                       // 29: postern.state.v1.Certificate
+	(*Vpc)(nil),                               // 30: postern.state.v1.Vpc
+	(*SecurityGroup)(nil),                     // 31: postern.state.v1.SecurityGroup
+	(*PrefixList)(nil),                        // 32: postern.state.v1.PrefixList
+	(*VpcEndpoint)(nil),                       // 33: postern.state.v1.VpcEndpoint
+	(*LateInterface)(nil),                     // 34: postern.state.v1.LateInterface
+	(*ResolverEndpoint)(nil),                  // 35: postern.state.v1.ResolverEndpoint
+	(*ResolverRule)(nil),                      // 36: postern.state.v1.ResolverRule
+	(*ResolverRuleAssociation)(nil),           // 37: postern.state.v1.ResolverRuleAssociation
+	(*Token)(nil),                             // 38: postern.state.v1.Token
+	(*DnsClock)(nil),                          // 39: postern.state.v1.DnsClock
+	(*Settings)(nil),                          // 40: postern.state.v1.Settings
+	(*Place)(nil),                             // 41: postern.state.v1.Place
+	(*RRset)(nil),                             // 42: postern.state.v1.RRset
+	(*RoutingPolicy)(nil),                     // 43: postern.state.v1.RoutingPolicy
+	(*RecordChange)(nil),                      // 44: postern.state.v1.RecordChange
+	(*DnsChange)(nil),                         // 45: postern.state.v1.DnsChange
+	(*DnsHistory)(nil),                        // 46: postern.state.v1.DnsHistory
+	(*ZoneRef)(nil),                           // 47: postern.state.v1.ZoneRef
+	(*HostedZone)(nil),                        // 48: postern.state.v1.HostedZone
+	(*ZoneVpc)(nil),                           // 49: postern.state.v1.ZoneVpc
+	(*ResourceRecordSet)(nil),                 // 50: postern.state.v1.ResourceRecordSet
+	(*ZoneAlias)(nil),                         // 51: postern.state.v1.ZoneAlias
+	(*DnsFault)(nil),                          // 52: postern.state.v1.DnsFault
+	(*DnsProfile)(nil),                        // 53: postern.state.v1.DnsProfile
+	(*DelayDistribution)(nil),                 // 54: postern.state.v1.DelayDistribution
+	(*AuditEvent)(nil),                        // 55: postern.state.v1.AuditEvent
+	(*AuditChange)(nil),                       // 56: postern.state.v1.AuditChange
+	(*Server)(nil),                            // 57: postern.state.v1.Server
+	(*ServerPort)(nil),                        // 58: postern.state.v1.ServerPort
+	(*Parameter)(nil),                         // 59: postern.state.v1.Parameter
+	nil,                                       // 60: postern.state.v1.Function.TagsEntry
+	nil,                                       // 61: postern.state.v1.Function.LayerCodeEntry
+	nil,                                       // 62: postern.state.v1.Settings.FunctionsEntry
+	nil,                                       // 63: postern.state.v1.Settings.IssuersEntry
+	nil,                                       // 64: postern.state.v1.Settings.LoadBalancersEntry
+	nil,                                       // 65: postern.state.v1.Settings.OrganizationsEntry
+	nil,                                       // 66: postern.state.v1.Settings.RevokedEntry
+	nil,                                       // 67: postern.state.v1.HostedZone.TagsEntry
+	(*Sealed)(nil),                            // 68: postern.state.v1.Sealed
+	(*v1.RestApi)(nil),                        // 69: postern.apigateway.v1.RestApi
+	(*v1.Resource)(nil),                       // 70: postern.apigateway.v1.Resource
+	(*v1.Stage)(nil),                          // 71: postern.apigateway.v1.Stage
+	(*v1.Account)(nil),                        // 72: postern.apigateway.v1.Account
+	(*v1.Model)(nil),                          // 73: postern.apigateway.v1.Model
+	(*v1.RequestValidator)(nil),               // 74: postern.apigateway.v1.RequestValidator
+	(*v1.Authorizer)(nil),                     // 75: postern.apigateway.v1.Authorizer
+	(*v1.GatewayResponse)(nil),                // 76: postern.apigateway.v1.GatewayResponse
+	(*v1.UsagePlan)(nil),                      // 77: postern.apigateway.v1.UsagePlan
+	(*v11.Subnet)(nil),                        // 78: postern.ec2.v1.Subnet
+	(*v11.NetworkInterface)(nil),              // 79: postern.ec2.v1.NetworkInterface
+	(*v11.NetworkAcl)(nil),                    // 80: postern.ec2.v1.NetworkAcl
+	(*v11.DhcpOptions)(nil),                   // 81: postern.ec2.v1.DhcpOptions
+	(*v11.RouteTable)(nil),                    // 82: postern.ec2.v1.RouteTable
+	(*v11.InternetGateway)(nil),               // 83: postern.ec2.v1.InternetGateway
+	(*v11.Address)(nil),                       // 84: postern.ec2.v1.Address
+	(*v11.NatGateway)(nil),                    // 85: postern.ec2.v1.NatGateway
+	(*v11.VpcPeeringConnection)(nil),          // 86: postern.ec2.v1.VpcPeeringConnection
+	(*v1.BasePathMapping)(nil),                // 87: postern.apigateway.v1.BasePathMapping
+	(*v1.DocumentationPart)(nil),              // 88: postern.apigateway.v1.DocumentationPart
+	(*v1.VpcLink)(nil),                        // 89: postern.apigateway.v1.VpcLink
+	(*IamAccount)(nil),                        // 90: postern.state.v1.IamAccount
+	(*AccountAlias)(nil),                      // 91: postern.state.v1.AccountAlias
+	(*User)(nil),                              // 92: postern.state.v1.User
+	(*Role)(nil),                              // 93: postern.state.v1.Role
+	(*ManagedPolicy)(nil),                     // 94: postern.state.v1.ManagedPolicy
+	(*AccessKey)(nil),                         // 95: postern.state.v1.AccessKey
+	(*Session)(nil),                           // 96: postern.state.v1.Session
+	(*SigningDay)(nil),                        // 97: postern.state.v1.SigningDay
+	(*Group)(nil),                             // 98: postern.state.v1.Group
+	(*MfaDevice)(nil),                         // 99: postern.state.v1.MfaDevice
+	(*SessionCount)(nil),                      // 100: postern.state.v1.SessionCount
+	(*InstanceProfile)(nil),                   // 101: postern.state.v1.InstanceProfile
+	(*OidcProvider)(nil),                      // 102: postern.state.v1.OidcProvider
+	(*v11.FlowLog)(nil),                       // 103: postern.ec2.v1.FlowLog
+	(*v11.VpnGateway)(nil),                    // 104: postern.ec2.v1.VpnGateway
+	(*v11.CustomerGateway)(nil),               // 105: postern.ec2.v1.CustomerGateway
+	(*SamlProvider)(nil),                      // 106: postern.state.v1.SamlProvider
+	(*v11.VpcBlockPublicAccessOptions)(nil),   // 107: postern.ec2.v1.VpcBlockPublicAccessOptions
+	(*v11.VpcBlockPublicAccessExclusion)(nil), // 108: postern.ec2.v1.VpcBlockPublicAccessExclusion
+	(*v11.TransitGateway)(nil),                // 109: postern.ec2.v1.TransitGateway
+	(*v11.TransitGatewayVpcAttachment)(nil),   // 110: postern.ec2.v1.TransitGatewayVpcAttachment
+	(*TransitGatewayRouteTable)(nil),          // 111: postern.state.v1.TransitGatewayRouteTable
+	(*ResourceShare)(nil),                     // 112: postern.state.v1.ResourceShare
+	(*Instance)(nil),                          // 113: postern.state.v1.Instance
+	(*v11.Volume)(nil),                        // 114: postern.ec2.v1.Volume
+	(*LaunchTemplate)(nil),                    // 115: postern.state.v1.LaunchTemplate
+	(*v11.KeyPairInfo)(nil),                   // 116: postern.ec2.v1.KeyPairInfo
+	(*v11.InstanceConnectEndpoint)(nil),       // 117: postern.ec2.v1.InstanceConnectEndpoint
+	(*v12.Bucket)(nil),                        // 118: postern.s3.v1.Bucket
+	(*v12.Object)(nil),                        // 119: postern.s3.v1.Object
+	(*v12.Upload)(nil),                        // 120: postern.s3.v1.Upload
+	(*v13.LogGroup)(nil),                      // 121: postern.logs.v1.LogGroup
+	(*v14.Repository)(nil),                    // 122: postern.ecr.v1.Repository
+	(*Stack)(nil),                             // 123: postern.state.v1.Stack
+	(*StackResource)(nil),                     // 124: postern.state.v1.StackResource
+	(*v15.StackEvent)(nil),                    // 125: postern.cloudformation.v1.StackEvent
+	(*ChangeSet)(nil),                         // 126: postern.state.v1.ChangeSet
+	(*StackUndo)(nil),                         // 127: postern.state.v1.StackUndo
+	(*v16.LayerVersion)(nil),                  // 128: postern.lambda.v1.LayerVersion
+	(*v17.StoredOutage)(nil),                  // 129: postern.outage.v1.StoredOutage
+	(*LoadBalancer)(nil),                      // 130: postern.state.v1.LoadBalancer
+	(*TargetGroup)(nil),                       // 131: postern.state.v1.TargetGroup
+	(*VpcLinkV2)(nil),                         // 132: postern.state.v1.VpcLinkV2
+	(*AcmCertificate)(nil),                    // 133: postern.state.v1.AcmCertificate
+	(*v16.FunctionConfiguration)(nil),         // 134: postern.lambda.v1.FunctionConfiguration
+	(*v16.AliasConfiguration)(nil),            // 135: postern.lambda.v1.AliasConfiguration
+	(*v16.FunctionUrlConfig)(nil),             // 136: postern.lambda.v1.FunctionUrlConfig
+	(*v16.FunctionEventInvokeConfig)(nil),     // 137: postern.lambda.v1.FunctionEventInvokeConfig
+	(*v16.ProvisionedConcurrencyConfig)(nil),  // 138: postern.lambda.v1.ProvisionedConcurrencyConfig
+	(*v1.Deployment)(nil),                     // 139: postern.apigateway.v1.Deployment
+	(*v1.DocumentationVersion)(nil),           // 140: postern.apigateway.v1.DocumentationVersion
+	(*v1.ClientCertificate)(nil),              // 141: postern.apigateway.v1.ClientCertificate
+	(*v1.ApiKey)(nil),                         // 142: postern.apigateway.v1.ApiKey
+	(*v1.DomainName)(nil),                     // 143: postern.apigateway.v1.DomainName
+	(*v1.DomainNameAccessAssociation)(nil),    // 144: postern.apigateway.v1.DomainNameAccessAssociation
+	(*v11.Vpc)(nil),                           // 145: postern.ec2.v1.Vpc
+	(*v11.SecurityGroup)(nil),                 // 146: postern.ec2.v1.SecurityGroup
+	(*v11.SecurityGroupRule)(nil),             // 147: postern.ec2.v1.SecurityGroupRule
+	(*v11.ManagedPrefixList)(nil),             // 148: postern.ec2.v1.ManagedPrefixList
+	(*v11.PrefixListEntry)(nil),               // 149: postern.ec2.v1.PrefixListEntry
+	(*v11.VpcEndpoint)(nil),                   // 150: postern.ec2.v1.VpcEndpoint
+	(*v18.ResolverEndpoint)(nil),              // 151: postern.route53resolver.v1.ResolverEndpoint
+	(*v18.IpAddressResponse)(nil),             // 152: postern.route53resolver.v1.IpAddressResponse
+	(*v18.Tag)(nil),                           // 153: postern.route53resolver.v1.Tag
+	(*v18.ResolverRule)(nil),                  // 154: postern.route53resolver.v1.ResolverRule
+	(*v18.ResolverRuleAssociation)(nil),       // 155: postern.route53resolver.v1.ResolverRuleAssociation
+	(*v19.ParameterHistory)(nil),              // 156: postern.ssm.v1.ParameterHistory
+	(*v19.Tag)(nil),                           // 157: postern.ssm.v1.Tag
 }
 var file_postern_state_v1_state_proto_depIdxs = []int32{
 	0,   // 0: postern.state.v1.Key.type:type_name -> postern.state.v1.Type
 	1,   // 1: postern.state.v1.Record.key:type_name -> postern.state.v1.Key
-	67,  // 2: postern.state.v1.Record.sealed:type_name -> postern.state.v1.Sealed
-	68,  // 3: postern.state.v1.Record.rest_api:type_name -> postern.apigateway.v1.RestApi
-	69,  // 4: postern.state.v1.Record.resource:type_name -> postern.apigateway.v1.Resource
+	68,  // 2: postern.state.v1.Record.sealed:type_name -> postern.state.v1.Sealed
+	69,  // 3: postern.state.v1.Record.rest_api:type_name -> postern.apigateway.v1.RestApi
+	70,  // 4: postern.state.v1.Record.resource:type_name -> postern.apigateway.v1.Resource
 	18,  // 5: postern.state.v1.Record.deployment:type_name -> postern.state.v1.Deployment
-	70,  // 6: postern.state.v1.Record.stage:type_name -> postern.apigateway.v1.Stage
-	71,  // 7: postern.state.v1.Record.account:type_name -> postern.apigateway.v1.Account
-	72,  // 8: postern.state.v1.Record.model:type_name -> postern.apigateway.v1.Model
-	73,  // 9: postern.state.v1.Record.request_validator:type_name -> postern.apigateway.v1.RequestValidator
-	74,  // 10: postern.state.v1.Record.authorizer:type_name -> postern.apigateway.v1.Authorizer
-	75,  // 11: postern.state.v1.Record.gateway_response:type_name -> postern.apigateway.v1.GatewayResponse
+	71,  // 6: postern.state.v1.Record.stage:type_name -> postern.apigateway.v1.Stage
+	72,  // 7: postern.state.v1.Record.account:type_name -> postern.apigateway.v1.Account
+	73,  // 8: postern.state.v1.Record.model:type_name -> postern.apigateway.v1.Model
+	74,  // 9: postern.state.v1.Record.request_validator:type_name -> postern.apigateway.v1.RequestValidator
+	75,  // 10: postern.state.v1.Record.authorizer:type_name -> postern.apigateway.v1.Authorizer
+	76,  // 11: postern.state.v1.Record.gateway_response:type_name -> postern.apigateway.v1.GatewayResponse
 	21,  // 12: postern.state.v1.Record.api_key:type_name -> postern.state.v1.ApiKey
 	22,  // 13: postern.state.v1.Record.api_key_value:type_name -> postern.state.v1.ApiKeyValue
-	76,  // 14: postern.state.v1.Record.usage_plan:type_name -> postern.apigateway.v1.UsagePlan
+	77,  // 14: postern.state.v1.Record.usage_plan:type_name -> postern.apigateway.v1.UsagePlan
 	23,  // 15: postern.state.v1.Record.usage_plan_key:type_name -> postern.state.v1.UsagePlanKey
 	24,  // 16: postern.state.v1.Record.usage:type_name -> postern.state.v1.Usage
 	30,  // 17: postern.state.v1.Record.vpc:type_name -> postern.state.v1.Vpc
-	77,  // 18: postern.state.v1.Record.subnet:type_name -> postern.ec2.v1.Subnet
+	78,  // 18: postern.state.v1.Record.subnet:type_name -> postern.ec2.v1.Subnet
 	31,  // 19: postern.state.v1.Record.security_group:type_name -> postern.state.v1.SecurityGroup
 	33,  // 20: postern.state.v1.Record.vpc_endpoint:type_name -> postern.state.v1.VpcEndpoint
-	78,  // 21: postern.state.v1.Record.network_interface:type_name -> postern.ec2.v1.NetworkInterface
-	56,  // 22: postern.state.v1.Record.server:type_name -> postern.state.v1.Server
-	79,  // 23: postern.state.v1.Record.network_acl:type_name -> postern.ec2.v1.NetworkAcl
-	80,  // 24: postern.state.v1.Record.dhcp_options:type_name -> postern.ec2.v1.DhcpOptions
+	79,  // 21: postern.state.v1.Record.network_interface:type_name -> postern.ec2.v1.NetworkInterface
+	57,  // 22: postern.state.v1.Record.server:type_name -> postern.state.v1.Server
+	80,  // 23: postern.state.v1.Record.network_acl:type_name -> postern.ec2.v1.NetworkAcl
+	81,  // 24: postern.state.v1.Record.dhcp_options:type_name -> postern.ec2.v1.DhcpOptions
 	32,  // 25: postern.state.v1.Record.prefix_list:type_name -> postern.state.v1.PrefixList
-	81,  // 26: postern.state.v1.Record.route_table:type_name -> postern.ec2.v1.RouteTable
-	82,  // 27: postern.state.v1.Record.internet_gateway:type_name -> postern.ec2.v1.InternetGateway
-	83,  // 28: postern.state.v1.Record.address:type_name -> postern.ec2.v1.Address
-	84,  // 29: postern.state.v1.Record.nat_gateway:type_name -> postern.ec2.v1.NatGateway
-	85,  // 30: postern.state.v1.Record.vpc_peering_connection:type_name -> postern.ec2.v1.VpcPeeringConnection
+	82,  // 26: postern.state.v1.Record.route_table:type_name -> postern.ec2.v1.RouteTable
+	83,  // 27: postern.state.v1.Record.internet_gateway:type_name -> postern.ec2.v1.InternetGateway
+	84,  // 28: postern.state.v1.Record.address:type_name -> postern.ec2.v1.Address
+	85,  // 29: postern.state.v1.Record.nat_gateway:type_name -> postern.ec2.v1.NatGateway
+	86,  // 30: postern.state.v1.Record.vpc_peering_connection:type_name -> postern.ec2.v1.VpcPeeringConnection
 	38,  // 31: postern.state.v1.Record.token:type_name -> postern.state.v1.Token
 	40,  // 32: postern.state.v1.Record.settings:type_name -> postern.state.v1.Settings
 	41,  // 33: postern.state.v1.Record.place:type_name -> postern.state.v1.Place
-	44,  // 34: postern.state.v1.Record.dns_change:type_name -> postern.state.v1.DnsChange
-	47,  // 35: postern.state.v1.Record.hosted_zone:type_name -> postern.state.v1.HostedZone
-	49,  // 36: postern.state.v1.Record.rrset:type_name -> postern.state.v1.ResourceRecordSet
+	45,  // 34: postern.state.v1.Record.dns_change:type_name -> postern.state.v1.DnsChange
+	48,  // 35: postern.state.v1.Record.hosted_zone:type_name -> postern.state.v1.HostedZone
+	50,  // 36: postern.state.v1.Record.rrset:type_name -> postern.state.v1.ResourceRecordSet
 	27,  // 37: postern.state.v1.Record.domain_name:type_name -> postern.state.v1.DomainName
-	86,  // 38: postern.state.v1.Record.base_path_mapping:type_name -> postern.apigateway.v1.BasePathMapping
+	87,  // 38: postern.state.v1.Record.base_path_mapping:type_name -> postern.apigateway.v1.BasePathMapping
 	28,  // 39: postern.state.v1.Record.domain_name_access_association:type_name -> postern.state.v1.DomainNameAccessAssociation
-	51,  // 40: postern.state.v1.Record.dns_fault:type_name -> postern.state.v1.DnsFault
-	87,  // 41: postern.state.v1.Record.documentation_part:type_name -> postern.apigateway.v1.DocumentationPart
+	52,  // 40: postern.state.v1.Record.dns_fault:type_name -> postern.state.v1.DnsFault
+	88,  // 41: postern.state.v1.Record.documentation_part:type_name -> postern.apigateway.v1.DocumentationPart
 	19,  // 42: postern.state.v1.Record.documentation_version:type_name -> postern.state.v1.DocumentationVersion
 	20,  // 43: postern.state.v1.Record.client_certificate:type_name -> postern.state.v1.ClientCertificate
-	88,  // 44: postern.state.v1.Record.vpc_link:type_name -> postern.apigateway.v1.VpcLink
+	89,  // 44: postern.state.v1.Record.vpc_link:type_name -> postern.apigateway.v1.VpcLink
 	35,  // 45: postern.state.v1.Record.resolver_endpoint:type_name -> postern.state.v1.ResolverEndpoint
 	36,  // 46: postern.state.v1.Record.resolver_rule:type_name -> postern.state.v1.ResolverRule
 	37,  // 47: postern.state.v1.Record.resolver_rule_association:type_name -> postern.state.v1.ResolverRuleAssociation
-	54,  // 48: postern.state.v1.Record.audit_event:type_name -> postern.state.v1.AuditEvent
-	89,  // 49: postern.state.v1.Record.iam_account:type_name -> postern.state.v1.IamAccount
-	90,  // 50: postern.state.v1.Record.account_alias:type_name -> postern.state.v1.AccountAlias
-	91,  // 51: postern.state.v1.Record.user:type_name -> postern.state.v1.User
-	92,  // 52: postern.state.v1.Record.role:type_name -> postern.state.v1.Role
-	93,  // 53: postern.state.v1.Record.managed_policy:type_name -> postern.state.v1.ManagedPolicy
-	94,  // 54: postern.state.v1.Record.access_key:type_name -> postern.state.v1.AccessKey
-	95,  // 55: postern.state.v1.Record.session:type_name -> postern.state.v1.Session
-	96,  // 56: postern.state.v1.Record.signing_day:type_name -> postern.state.v1.SigningDay
-	97,  // 57: postern.state.v1.Record.group:type_name -> postern.state.v1.Group
-	98,  // 58: postern.state.v1.Record.mfa_device:type_name -> postern.state.v1.MfaDevice
-	99,  // 59: postern.state.v1.Record.session_count:type_name -> postern.state.v1.SessionCount
-	45,  // 60: postern.state.v1.Record.dns_history:type_name -> postern.state.v1.DnsHistory
-	100, // 61: postern.state.v1.Record.instance_profile:type_name -> postern.state.v1.InstanceProfile
-	101, // 62: postern.state.v1.Record.oidc_provider:type_name -> postern.state.v1.OidcProvider
-	102, // 63: postern.state.v1.Record.flow_log:type_name -> postern.ec2.v1.FlowLog
-	103, // 64: postern.state.v1.Record.vpn_gateway:type_name -> postern.ec2.v1.VpnGateway
-	104, // 65: postern.state.v1.Record.customer_gateway:type_name -> postern.ec2.v1.CustomerGateway
-	105, // 66: postern.state.v1.Record.saml_provider:type_name -> postern.state.v1.SamlProvider
-	106, // 67: postern.state.v1.Record.vpc_block_public_access_options:type_name -> postern.ec2.v1.VpcBlockPublicAccessOptions
-	107, // 68: postern.state.v1.Record.vpc_block_public_access_exclusion:type_name -> postern.ec2.v1.VpcBlockPublicAccessExclusion
-	108, // 69: postern.state.v1.Record.transit_gateway:type_name -> postern.ec2.v1.TransitGateway
-	109, // 70: postern.state.v1.Record.transit_gateway_attachment:type_name -> postern.ec2.v1.TransitGatewayVpcAttachment
-	110, // 71: postern.state.v1.Record.transit_gateway_route_table:type_name -> postern.state.v1.TransitGatewayRouteTable
-	111, // 72: postern.state.v1.Record.resource_share:type_name -> postern.state.v1.ResourceShare
-	112, // 73: postern.state.v1.Record.instance:type_name -> postern.state.v1.Instance
-	113, // 74: postern.state.v1.Record.volume:type_name -> postern.ec2.v1.Volume
-	114, // 75: postern.state.v1.Record.launch_template:type_name -> postern.state.v1.LaunchTemplate
-	115, // 76: postern.state.v1.Record.key_pair:type_name -> postern.ec2.v1.KeyPairInfo
-	116, // 77: postern.state.v1.Record.instance_connect_endpoint:type_name -> postern.ec2.v1.InstanceConnectEndpoint
-	58,  // 78: postern.state.v1.Record.parameter:type_name -> postern.state.v1.Parameter
-	117, // 79: postern.state.v1.Record.bucket:type_name -> postern.s3.v1.Bucket
-	118, // 80: postern.state.v1.Record.object:type_name -> postern.s3.v1.Object
-	119, // 81: postern.state.v1.Record.upload:type_name -> postern.s3.v1.Upload
-	120, // 82: postern.state.v1.Record.log_group:type_name -> postern.logs.v1.LogGroup
-	121, // 83: postern.state.v1.Record.image_repository:type_name -> postern.ecr.v1.Repository
-	122, // 84: postern.state.v1.Record.stack:type_name -> postern.state.v1.Stack
-	123, // 85: postern.state.v1.Record.stack_resource:type_name -> postern.state.v1.StackResource
-	124, // 86: postern.state.v1.Record.stack_event:type_name -> postern.cloudformation.v1.StackEvent
-	125, // 87: postern.state.v1.Record.change_set:type_name -> postern.state.v1.ChangeSet
-	126, // 88: postern.state.v1.Record.stack_undo:type_name -> postern.state.v1.StackUndo
+	55,  // 48: postern.state.v1.Record.audit_event:type_name -> postern.state.v1.AuditEvent
+	90,  // 49: postern.state.v1.Record.iam_account:type_name -> postern.state.v1.IamAccount
+	91,  // 50: postern.state.v1.Record.account_alias:type_name -> postern.state.v1.AccountAlias
+	92,  // 51: postern.state.v1.Record.user:type_name -> postern.state.v1.User
+	93,  // 52: postern.state.v1.Record.role:type_name -> postern.state.v1.Role
+	94,  // 53: postern.state.v1.Record.managed_policy:type_name -> postern.state.v1.ManagedPolicy
+	95,  // 54: postern.state.v1.Record.access_key:type_name -> postern.state.v1.AccessKey
+	96,  // 55: postern.state.v1.Record.session:type_name -> postern.state.v1.Session
+	97,  // 56: postern.state.v1.Record.signing_day:type_name -> postern.state.v1.SigningDay
+	98,  // 57: postern.state.v1.Record.group:type_name -> postern.state.v1.Group
+	99,  // 58: postern.state.v1.Record.mfa_device:type_name -> postern.state.v1.MfaDevice
+	100, // 59: postern.state.v1.Record.session_count:type_name -> postern.state.v1.SessionCount
+	46,  // 60: postern.state.v1.Record.dns_history:type_name -> postern.state.v1.DnsHistory
+	101, // 61: postern.state.v1.Record.instance_profile:type_name -> postern.state.v1.InstanceProfile
+	102, // 62: postern.state.v1.Record.oidc_provider:type_name -> postern.state.v1.OidcProvider
+	103, // 63: postern.state.v1.Record.flow_log:type_name -> postern.ec2.v1.FlowLog
+	104, // 64: postern.state.v1.Record.vpn_gateway:type_name -> postern.ec2.v1.VpnGateway
+	105, // 65: postern.state.v1.Record.customer_gateway:type_name -> postern.ec2.v1.CustomerGateway
+	106, // 66: postern.state.v1.Record.saml_provider:type_name -> postern.state.v1.SamlProvider
+	107, // 67: postern.state.v1.Record.vpc_block_public_access_options:type_name -> postern.ec2.v1.VpcBlockPublicAccessOptions
+	108, // 68: postern.state.v1.Record.vpc_block_public_access_exclusion:type_name -> postern.ec2.v1.VpcBlockPublicAccessExclusion
+	109, // 69: postern.state.v1.Record.transit_gateway:type_name -> postern.ec2.v1.TransitGateway
+	110, // 70: postern.state.v1.Record.transit_gateway_attachment:type_name -> postern.ec2.v1.TransitGatewayVpcAttachment
+	111, // 71: postern.state.v1.Record.transit_gateway_route_table:type_name -> postern.state.v1.TransitGatewayRouteTable
+	112, // 72: postern.state.v1.Record.resource_share:type_name -> postern.state.v1.ResourceShare
+	113, // 73: postern.state.v1.Record.instance:type_name -> postern.state.v1.Instance
+	114, // 74: postern.state.v1.Record.volume:type_name -> postern.ec2.v1.Volume
+	115, // 75: postern.state.v1.Record.launch_template:type_name -> postern.state.v1.LaunchTemplate
+	116, // 76: postern.state.v1.Record.key_pair:type_name -> postern.ec2.v1.KeyPairInfo
+	117, // 77: postern.state.v1.Record.instance_connect_endpoint:type_name -> postern.ec2.v1.InstanceConnectEndpoint
+	59,  // 78: postern.state.v1.Record.parameter:type_name -> postern.state.v1.Parameter
+	118, // 79: postern.state.v1.Record.bucket:type_name -> postern.s3.v1.Bucket
+	119, // 80: postern.state.v1.Record.object:type_name -> postern.s3.v1.Object
+	120, // 81: postern.state.v1.Record.upload:type_name -> postern.s3.v1.Upload
+	121, // 82: postern.state.v1.Record.log_group:type_name -> postern.logs.v1.LogGroup
+	122, // 83: postern.state.v1.Record.image_repository:type_name -> postern.ecr.v1.Repository
+	123, // 84: postern.state.v1.Record.stack:type_name -> postern.state.v1.Stack
+	124, // 85: postern.state.v1.Record.stack_resource:type_name -> postern.state.v1.StackResource
+	125, // 86: postern.state.v1.Record.stack_event:type_name -> postern.cloudformation.v1.StackEvent
+	126, // 87: postern.state.v1.Record.change_set:type_name -> postern.state.v1.ChangeSet
+	127, // 88: postern.state.v1.Record.stack_undo:type_name -> postern.state.v1.StackUndo
 	14,  // 89: postern.state.v1.Record.function:type_name -> postern.state.v1.Function
-	127, // 90: postern.state.v1.Record.layer_version:type_name -> postern.lambda.v1.LayerVersion
+	128, // 90: postern.state.v1.Record.layer_version:type_name -> postern.lambda.v1.LayerVersion
 	15,  // 91: postern.state.v1.Record.last_version:type_name -> postern.state.v1.LastVersion
 	3,   // 92: postern.state.v1.Record.sealing:type_name -> postern.state.v1.Sealing
-	128, // 93: postern.state.v1.Record.outage:type_name -> postern.outage.v1.StoredOutage
-	129, // 94: postern.state.v1.Record.load_balancer:type_name -> postern.state.v1.LoadBalancer
-	130, // 95: postern.state.v1.Record.target_group:type_name -> postern.state.v1.TargetGroup
-	131, // 96: postern.state.v1.Record.vpc_link_v2:type_name -> postern.state.v1.VpcLinkV2
-	132, // 97: postern.state.v1.Record.acm_certificate:type_name -> postern.state.v1.AcmCertificate
+	129, // 93: postern.state.v1.Record.outage:type_name -> postern.outage.v1.StoredOutage
+	130, // 94: postern.state.v1.Record.load_balancer:type_name -> postern.state.v1.LoadBalancer
+	131, // 95: postern.state.v1.Record.target_group:type_name -> postern.state.v1.TargetGroup
+	132, // 96: postern.state.v1.Record.vpc_link_v2:type_name -> postern.state.v1.VpcLinkV2
+	133, // 97: postern.state.v1.Record.acm_certificate:type_name -> postern.state.v1.AcmCertificate
 	1,   // 98: postern.state.v1.Guard.key:type_name -> postern.state.v1.Key
 	4,   // 99: postern.state.v1.Txn.guards:type_name -> postern.state.v1.Guard
 	2,   // 100: postern.state.v1.Txn.puts:type_name -> postern.state.v1.Record
 	1,   // 101: postern.state.v1.Txn.deletes:type_name -> postern.state.v1.Key
 	0,   // 102: postern.state.v1.Txn.wipe_keeps:type_name -> postern.state.v1.Type
-	54,  // 103: postern.state.v1.Txn.audit:type_name -> postern.state.v1.AuditEvent
+	55,  // 103: postern.state.v1.Txn.audit:type_name -> postern.state.v1.AuditEvent
 	6,   // 104: postern.state.v1.Txn.receipt:type_name -> postern.state.v1.Receipt
 	38,  // 105: postern.state.v1.Receipt.answer:type_name -> postern.state.v1.Token
 	5,   // 106: postern.state.v1.Entry.txns:type_name -> postern.state.v1.Txn
@@ -7231,80 +7419,83 @@ var file_postern_state_v1_state_proto_depIdxs = []int32{
 	9,   // 111: postern.state.v1.EncodedFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
 	13,  // 112: postern.state.v1.EncodedFrame.records:type_name -> postern.state.v1.EncodedRecords
 	11,  // 113: postern.state.v1.EncodedFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
-	133, // 114: postern.state.v1.Function.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
-	67,  // 115: postern.state.v1.Function.environment:type_name -> postern.state.v1.Sealed
-	59,  // 116: postern.state.v1.Function.tags:type_name -> postern.state.v1.Function.TagsEntry
-	134, // 117: postern.state.v1.Function.aliases:type_name -> postern.lambda.v1.AliasConfiguration
+	134, // 114: postern.state.v1.Function.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
+	68,  // 115: postern.state.v1.Function.environment:type_name -> postern.state.v1.Sealed
+	60,  // 116: postern.state.v1.Function.tags:type_name -> postern.state.v1.Function.TagsEntry
+	135, // 117: postern.state.v1.Function.aliases:type_name -> postern.lambda.v1.AliasConfiguration
 	17,  // 118: postern.state.v1.Function.permissions:type_name -> postern.state.v1.Permission
 	16,  // 119: postern.state.v1.Function.settings:type_name -> postern.state.v1.QualifierSettings
-	60,  // 120: postern.state.v1.Function.layer_code:type_name -> postern.state.v1.Function.LayerCodeEntry
-	135, // 121: postern.state.v1.QualifierSettings.url:type_name -> postern.lambda.v1.FunctionUrlConfig
-	136, // 122: postern.state.v1.QualifierSettings.events:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
-	137, // 123: postern.state.v1.QualifierSettings.provisioned:type_name -> postern.lambda.v1.ProvisionedConcurrencyConfig
-	138, // 124: postern.state.v1.Deployment.deployment:type_name -> postern.apigateway.v1.Deployment
-	68,  // 125: postern.state.v1.Deployment.rest_api:type_name -> postern.apigateway.v1.RestApi
-	69,  // 126: postern.state.v1.Deployment.resources:type_name -> postern.apigateway.v1.Resource
-	72,  // 127: postern.state.v1.Deployment.models:type_name -> postern.apigateway.v1.Model
-	73,  // 128: postern.state.v1.Deployment.request_validators:type_name -> postern.apigateway.v1.RequestValidator
-	74,  // 129: postern.state.v1.Deployment.authorizers:type_name -> postern.apigateway.v1.Authorizer
-	75,  // 130: postern.state.v1.Deployment.gateway_responses:type_name -> postern.apigateway.v1.GatewayResponse
-	139, // 131: postern.state.v1.DocumentationVersion.version:type_name -> postern.apigateway.v1.DocumentationVersion
-	87,  // 132: postern.state.v1.DocumentationVersion.parts:type_name -> postern.apigateway.v1.DocumentationPart
-	140, // 133: postern.state.v1.ClientCertificate.certificate:type_name -> postern.apigateway.v1.ClientCertificate
-	67,  // 134: postern.state.v1.ClientCertificate.private_key:type_name -> postern.state.v1.Sealed
-	141, // 135: postern.state.v1.ApiKey.key:type_name -> postern.apigateway.v1.ApiKey
-	67,  // 136: postern.state.v1.ApiKey.sealed:type_name -> postern.state.v1.Sealed
+	61,  // 120: postern.state.v1.Function.layer_code:type_name -> postern.state.v1.Function.LayerCodeEntry
+	136, // 121: postern.state.v1.QualifierSettings.url:type_name -> postern.lambda.v1.FunctionUrlConfig
+	137, // 122: postern.state.v1.QualifierSettings.events:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
+	138, // 123: postern.state.v1.QualifierSettings.provisioned:type_name -> postern.lambda.v1.ProvisionedConcurrencyConfig
+	139, // 124: postern.state.v1.Deployment.deployment:type_name -> postern.apigateway.v1.Deployment
+	69,  // 125: postern.state.v1.Deployment.rest_api:type_name -> postern.apigateway.v1.RestApi
+	70,  // 126: postern.state.v1.Deployment.resources:type_name -> postern.apigateway.v1.Resource
+	73,  // 127: postern.state.v1.Deployment.models:type_name -> postern.apigateway.v1.Model
+	74,  // 128: postern.state.v1.Deployment.request_validators:type_name -> postern.apigateway.v1.RequestValidator
+	75,  // 129: postern.state.v1.Deployment.authorizers:type_name -> postern.apigateway.v1.Authorizer
+	76,  // 130: postern.state.v1.Deployment.gateway_responses:type_name -> postern.apigateway.v1.GatewayResponse
+	140, // 131: postern.state.v1.DocumentationVersion.version:type_name -> postern.apigateway.v1.DocumentationVersion
+	88,  // 132: postern.state.v1.DocumentationVersion.parts:type_name -> postern.apigateway.v1.DocumentationPart
+	141, // 133: postern.state.v1.ClientCertificate.certificate:type_name -> postern.apigateway.v1.ClientCertificate
+	68,  // 134: postern.state.v1.ClientCertificate.private_key:type_name -> postern.state.v1.Sealed
+	142, // 135: postern.state.v1.ApiKey.key:type_name -> postern.apigateway.v1.ApiKey
+	68,  // 136: postern.state.v1.ApiKey.sealed:type_name -> postern.state.v1.Sealed
 	26,  // 137: postern.state.v1.Usage.days:type_name -> postern.state.v1.UsageDay
 	25,  // 138: postern.state.v1.Usage.last_report:type_name -> postern.state.v1.UsageReport
-	142, // 139: postern.state.v1.DomainName.domain:type_name -> postern.apigateway.v1.DomainName
+	143, // 139: postern.state.v1.DomainName.domain:type_name -> postern.apigateway.v1.DomainName
 	29,  // 140: postern.state.v1.DomainName.certificate:type_name -> postern.state.v1.Certificate
-	143, // 141: postern.state.v1.DomainNameAccessAssociation.association:type_name -> postern.apigateway.v1.DomainNameAccessAssociation
-	67,  // 142: postern.state.v1.Certificate.private_key:type_name -> postern.state.v1.Sealed
-	144, // 143: postern.state.v1.Vpc.vpc:type_name -> postern.ec2.v1.Vpc
-	145, // 144: postern.state.v1.SecurityGroup.group:type_name -> postern.ec2.v1.SecurityGroup
-	146, // 145: postern.state.v1.SecurityGroup.rules:type_name -> postern.ec2.v1.SecurityGroupRule
-	147, // 146: postern.state.v1.PrefixList.list:type_name -> postern.ec2.v1.ManagedPrefixList
-	148, // 147: postern.state.v1.PrefixList.entries:type_name -> postern.ec2.v1.PrefixListEntry
-	149, // 148: postern.state.v1.VpcEndpoint.endpoint:type_name -> postern.ec2.v1.VpcEndpoint
+	144, // 141: postern.state.v1.DomainNameAccessAssociation.association:type_name -> postern.apigateway.v1.DomainNameAccessAssociation
+	68,  // 142: postern.state.v1.Certificate.private_key:type_name -> postern.state.v1.Sealed
+	145, // 143: postern.state.v1.Vpc.vpc:type_name -> postern.ec2.v1.Vpc
+	146, // 144: postern.state.v1.SecurityGroup.group:type_name -> postern.ec2.v1.SecurityGroup
+	147, // 145: postern.state.v1.SecurityGroup.rules:type_name -> postern.ec2.v1.SecurityGroupRule
+	148, // 146: postern.state.v1.PrefixList.list:type_name -> postern.ec2.v1.ManagedPrefixList
+	149, // 147: postern.state.v1.PrefixList.entries:type_name -> postern.ec2.v1.PrefixListEntry
+	150, // 148: postern.state.v1.VpcEndpoint.endpoint:type_name -> postern.ec2.v1.VpcEndpoint
 	34,  // 149: postern.state.v1.VpcEndpoint.late:type_name -> postern.state.v1.LateInterface
-	150, // 150: postern.state.v1.ResolverEndpoint.endpoint:type_name -> postern.route53resolver.v1.ResolverEndpoint
-	151, // 151: postern.state.v1.ResolverEndpoint.addresses:type_name -> postern.route53resolver.v1.IpAddressResponse
-	152, // 152: postern.state.v1.ResolverEndpoint.tags:type_name -> postern.route53resolver.v1.Tag
-	153, // 153: postern.state.v1.ResolverRule.rule:type_name -> postern.route53resolver.v1.ResolverRule
-	152, // 154: postern.state.v1.ResolverRule.tags:type_name -> postern.route53resolver.v1.Tag
-	154, // 155: postern.state.v1.ResolverRuleAssociation.association:type_name -> postern.route53resolver.v1.ResolverRuleAssociation
+	151, // 150: postern.state.v1.ResolverEndpoint.endpoint:type_name -> postern.route53resolver.v1.ResolverEndpoint
+	152, // 151: postern.state.v1.ResolverEndpoint.addresses:type_name -> postern.route53resolver.v1.IpAddressResponse
+	153, // 152: postern.state.v1.ResolverEndpoint.tags:type_name -> postern.route53resolver.v1.Tag
+	154, // 153: postern.state.v1.ResolverRule.rule:type_name -> postern.route53resolver.v1.ResolverRule
+	153, // 154: postern.state.v1.ResolverRule.tags:type_name -> postern.route53resolver.v1.Tag
+	155, // 155: postern.state.v1.ResolverRuleAssociation.association:type_name -> postern.route53resolver.v1.ResolverRuleAssociation
 	39,  // 156: postern.state.v1.Settings.dns_clock:type_name -> postern.state.v1.DnsClock
-	52,  // 157: postern.state.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
-	61,  // 158: postern.state.v1.Settings.functions:type_name -> postern.state.v1.Settings.FunctionsEntry
-	62,  // 159: postern.state.v1.Settings.issuers:type_name -> postern.state.v1.Settings.IssuersEntry
-	63,  // 160: postern.state.v1.Settings.load_balancers:type_name -> postern.state.v1.Settings.LoadBalancersEntry
-	64,  // 161: postern.state.v1.Settings.organizations:type_name -> postern.state.v1.Settings.OrganizationsEntry
-	65,  // 162: postern.state.v1.Settings.revoked:type_name -> postern.state.v1.Settings.RevokedEntry
-	42,  // 163: postern.state.v1.RecordChange.before:type_name -> postern.state.v1.RRset
-	42,  // 164: postern.state.v1.RecordChange.after:type_name -> postern.state.v1.RRset
-	43,  // 165: postern.state.v1.DnsChange.records:type_name -> postern.state.v1.RecordChange
-	52,  // 166: postern.state.v1.DnsChange.custom_profile:type_name -> postern.state.v1.DnsProfile
-	46,  // 167: postern.state.v1.DnsChange.zone:type_name -> postern.state.v1.ZoneRef
-	48,  // 168: postern.state.v1.HostedZone.vpcs:type_name -> postern.state.v1.ZoneVpc
-	66,  // 169: postern.state.v1.HostedZone.tags:type_name -> postern.state.v1.HostedZone.TagsEntry
-	48,  // 170: postern.state.v1.HostedZone.authorized_vpcs:type_name -> postern.state.v1.ZoneVpc
-	50,  // 171: postern.state.v1.ResourceRecordSet.alias:type_name -> postern.state.v1.ZoneAlias
-	53,  // 172: postern.state.v1.DnsProfile.enqueue:type_name -> postern.state.v1.DelayDistribution
-	53,  // 173: postern.state.v1.DnsProfile.sync:type_name -> postern.state.v1.DelayDistribution
-	53,  // 174: postern.state.v1.DnsProfile.endpoint:type_name -> postern.state.v1.DelayDistribution
-	53,  // 175: postern.state.v1.DnsProfile.principal:type_name -> postern.state.v1.DelayDistribution
-	53,  // 176: postern.state.v1.DnsProfile.detection:type_name -> postern.state.v1.DelayDistribution
-	55,  // 177: postern.state.v1.AuditEvent.changes:type_name -> postern.state.v1.AuditChange
-	1,   // 178: postern.state.v1.AuditChange.key:type_name -> postern.state.v1.Key
-	57,  // 179: postern.state.v1.Server.ports:type_name -> postern.state.v1.ServerPort
-	155, // 180: postern.state.v1.Parameter.version:type_name -> postern.ssm.v1.ParameterHistory
-	67,  // 181: postern.state.v1.Parameter.secret:type_name -> postern.state.v1.Sealed
-	156, // 182: postern.state.v1.Parameter.tags:type_name -> postern.ssm.v1.Tag
-	183, // [183:183] is the sub-list for method output_type
-	183, // [183:183] is the sub-list for method input_type
-	183, // [183:183] is the sub-list for extension type_name
-	183, // [183:183] is the sub-list for extension extendee
-	0,   // [0:183] is the sub-list for field type_name
+	53,  // 157: postern.state.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	62,  // 158: postern.state.v1.Settings.functions:type_name -> postern.state.v1.Settings.FunctionsEntry
+	63,  // 159: postern.state.v1.Settings.issuers:type_name -> postern.state.v1.Settings.IssuersEntry
+	64,  // 160: postern.state.v1.Settings.load_balancers:type_name -> postern.state.v1.Settings.LoadBalancersEntry
+	65,  // 161: postern.state.v1.Settings.organizations:type_name -> postern.state.v1.Settings.OrganizationsEntry
+	66,  // 162: postern.state.v1.Settings.revoked:type_name -> postern.state.v1.Settings.RevokedEntry
+	42,  // 163: postern.state.v1.RRset.members:type_name -> postern.state.v1.RRset
+	43,  // 164: postern.state.v1.RRset.routing:type_name -> postern.state.v1.RoutingPolicy
+	42,  // 165: postern.state.v1.RecordChange.before:type_name -> postern.state.v1.RRset
+	42,  // 166: postern.state.v1.RecordChange.after:type_name -> postern.state.v1.RRset
+	44,  // 167: postern.state.v1.DnsChange.records:type_name -> postern.state.v1.RecordChange
+	53,  // 168: postern.state.v1.DnsChange.custom_profile:type_name -> postern.state.v1.DnsProfile
+	47,  // 169: postern.state.v1.DnsChange.zone:type_name -> postern.state.v1.ZoneRef
+	49,  // 170: postern.state.v1.HostedZone.vpcs:type_name -> postern.state.v1.ZoneVpc
+	67,  // 171: postern.state.v1.HostedZone.tags:type_name -> postern.state.v1.HostedZone.TagsEntry
+	49,  // 172: postern.state.v1.HostedZone.authorized_vpcs:type_name -> postern.state.v1.ZoneVpc
+	51,  // 173: postern.state.v1.ResourceRecordSet.alias:type_name -> postern.state.v1.ZoneAlias
+	43,  // 174: postern.state.v1.ResourceRecordSet.routing:type_name -> postern.state.v1.RoutingPolicy
+	54,  // 175: postern.state.v1.DnsProfile.enqueue:type_name -> postern.state.v1.DelayDistribution
+	54,  // 176: postern.state.v1.DnsProfile.sync:type_name -> postern.state.v1.DelayDistribution
+	54,  // 177: postern.state.v1.DnsProfile.endpoint:type_name -> postern.state.v1.DelayDistribution
+	54,  // 178: postern.state.v1.DnsProfile.principal:type_name -> postern.state.v1.DelayDistribution
+	54,  // 179: postern.state.v1.DnsProfile.detection:type_name -> postern.state.v1.DelayDistribution
+	56,  // 180: postern.state.v1.AuditEvent.changes:type_name -> postern.state.v1.AuditChange
+	1,   // 181: postern.state.v1.AuditChange.key:type_name -> postern.state.v1.Key
+	58,  // 182: postern.state.v1.Server.ports:type_name -> postern.state.v1.ServerPort
+	156, // 183: postern.state.v1.Parameter.version:type_name -> postern.ssm.v1.ParameterHistory
+	68,  // 184: postern.state.v1.Parameter.secret:type_name -> postern.state.v1.Sealed
+	157, // 185: postern.state.v1.Parameter.tags:type_name -> postern.ssm.v1.Tag
+	186, // [186:186] is the sub-list for method output_type
+	186, // [186:186] is the sub-list for method input_type
+	186, // [186:186] is the sub-list for extension type_name
+	186, // [186:186] is the sub-list for extension extendee
+	0,   // [0:186] is the sub-list for field type_name
 }
 
 func init() { file_postern_state_v1_state_proto_init() }
@@ -7426,13 +7617,19 @@ func file_postern_state_v1_state_proto_init() {
 	}
 	file_postern_state_v1_state_proto_msgTypes[13].OneofWrappers = []any{}
 	file_postern_state_v1_state_proto_msgTypes[25].OneofWrappers = []any{}
+	file_postern_state_v1_state_proto_msgTypes[42].OneofWrappers = []any{
+		(*RoutingPolicy_Failover)(nil),
+		(*RoutingPolicy_Weight)(nil),
+		(*RoutingPolicy_Region)(nil),
+		(*RoutingPolicy_MultiValue)(nil),
+	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_state_v1_state_proto_rawDesc), len(file_postern_state_v1_state_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   66,
+			NumMessages:   67,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
