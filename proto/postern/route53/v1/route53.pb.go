@@ -3471,11 +3471,71 @@ func (x *ListTagsForResourcesResponse) GetResourceTagSets() []*ResourceTagSet {
 	return nil
 }
 
+type CreateHealthCheckSourceRequest struct {
+	state                   protoimpl.MessageState   `protogen:"open.v1"`
+	CallerReference         *string                  `protobuf:"bytes,1,opt,name=caller_reference,json=callerReference,proto3,oneof" json:"caller_reference,omitempty"`
+	HealthCheckSourceConfig *HealthCheckSourceConfig `protobuf:"bytes,2,opt,name=health_check_source_config,json=healthCheckSourceConfig,proto3" json:"health_check_source_config,omitempty"`
+	Tags                    []*Tag                   `protobuf:"bytes,3,rep,name=tags,proto3" json:"tags,omitempty"`
+	unknownFields           protoimpl.UnknownFields
+	sizeCache               protoimpl.SizeCache
+}
+
+func (x *CreateHealthCheckSourceRequest) Reset() {
+	*x = CreateHealthCheckSourceRequest{}
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[60]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateHealthCheckSourceRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateHealthCheckSourceRequest) ProtoMessage() {}
+
+func (x *CreateHealthCheckSourceRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_route53_v1_route53_proto_msgTypes[60]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateHealthCheckSourceRequest.ProtoReflect.Descriptor instead.
+func (*CreateHealthCheckSourceRequest) Descriptor() ([]byte, []int) {
+	return file_postern_route53_v1_route53_proto_rawDescGZIP(), []int{60}
+}
+
+func (x *CreateHealthCheckSourceRequest) GetCallerReference() string {
+	if x != nil && x.CallerReference != nil {
+		return *x.CallerReference
+	}
+	return ""
+}
+
+func (x *CreateHealthCheckSourceRequest) GetHealthCheckSourceConfig() *HealthCheckSourceConfig {
+	if x != nil {
+		return x.HealthCheckSourceConfig
+	}
+	return nil
+}
+
+func (x *CreateHealthCheckSourceRequest) GetTags() []*Tag {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
 var File_postern_route53_v1_route53_proto protoreflect.FileDescriptor
 
 const file_postern_route53_v1_route53_proto_rawDesc = "" +
 	"\n" +
-	" postern/route53/v1/route53.proto\x12\x12postern.route53.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1cpostern/aws/v1/options.proto\"\"\n" +
+	" postern/route53/v1/route53.proto\x12\x12postern.route53.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1cpostern/aws/v1/options.proto\x1a$postern/route53/v1/healthcheck.proto\"\"\n" +
 	"\x10GetChangeRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"f\n" +
 	"\x11GetChangeResponse\x12Q\n" +
@@ -3876,7 +3936,12 @@ const file_postern_route53_v1_route53_proto_rawDesc = "" +
 	"\fresource_ids\x18\x02 \x03(\tB\x1d\xaa\xbb\x18\x19\x12\vResourceIds\x1a\n" +
 	"ResourceIdR\vresourceIds\"\x95\x01\n" +
 	"\x1cListTagsForResourcesResponse\x12u\n" +
-	"\x11resource_tag_sets\x18\x01 \x03(\v2\".postern.route53.v1.ResourceTagSetB%\xaa\xbb\x18!\x12\x0fResourceTagSets\x1a\x0eResourceTagSetR\x0fresourceTagSets2\x9f\x1d\n" +
+	"\x11resource_tag_sets\x18\x01 \x03(\v2\".postern.route53.v1.ResourceTagSetB%\xaa\xbb\x18!\x12\x0fResourceTagSets\x1a\x0eResourceTagSetR\x0fresourceTagSets\"\xc4\x02\n" +
+	"\x1eCreateHealthCheckSourceRequest\x12E\n" +
+	"\x10caller_reference\x18\x01 \x01(\tB\x15\xaa\xbb\x18\x11\x12\x0fCallerReferenceH\x00R\x0fcallerReference\x88\x01\x01\x12\x87\x01\n" +
+	"\x1ahealth_check_source_config\x18\x02 \x01(\v2+.postern.route53.v1.HealthCheckSourceConfigB\x1d\xaa\xbb\x18\x19\x12\x17HealthCheckSourceConfigR\x17healthCheckSourceConfig\x12<\n" +
+	"\x04tags\x18\x03 \x03(\v2\x17.postern.route53.v1.TagB\x0f\xaa\xbb\x18\v\x12\x04Tags\x1a\x03TagR\x04tagsB\x13\n" +
+	"\x11_caller_reference2\xb0,\n" +
 	"\aRoute53\x12\x99\x01\n" +
 	"\x10CreateHostedZone\x12+.postern.route53.v1.CreateHostedZoneRequest\x1a,.postern.route53.v1.CreateHostedZoneResponse\"*\xa2\xbb\x18\x05\b\xc9\x01\x10\x01\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/2013-04-01/hostedzone\x12\x89\x01\n" +
 	"\rGetHostedZone\x12(.postern.route53.v1.GetHostedZoneRequest\x1a).postern.route53.v1.GetHostedZoneResponse\"#\x82\xd3\xe4\x93\x02\x1d\x12\x1b/2013-04-01/hostedzone/{id}\x12\xb0\x01\n" +
@@ -3895,7 +3960,18 @@ const file_postern_route53_v1_route53_proto_rawDesc = "" +
 	"\x18ChangeResourceRecordSets\x123.postern.route53.v1.ChangeResourceRecordSetsRequest\x1a4.postern.route53.v1.ChangeResourceRecordSetsResponse\"2\xa2\xbb\x18\x02\x10\x01\x82\xd3\xe4\x93\x02&:\x01*\"!/2013-04-01/hostedzone/{id}/rrset\x12\xaa\x01\n" +
 	"\x16ListResourceRecordSets\x121.postern.route53.v1.ListResourceRecordSetsRequest\x1a2.postern.route53.v1.ListResourceRecordSetsResponse\")\x82\xd3\xe4\x93\x02#\x12!/2013-04-01/hostedzone/{id}/rrset\x12\x87\x01\n" +
 	"\rTestDNSAnswer\x12(.postern.route53.v1.TestDNSAnswerRequest\x1a).postern.route53.v1.TestDNSAnswerResponse\"!\x82\xd3\xe4\x93\x02\x1b\x12\x19/2013-04-01/testdnsanswer\x12y\n" +
-	"\tGetChange\x12$.postern.route53.v1.GetChangeRequest\x1a%.postern.route53.v1.GetChangeResponse\"\x1f\x82\xd3\xe4\x93\x02\x19\x12\x17/2013-04-01/change/{id}\x12\xc0\x01\n" +
+	"\tGetChange\x12$.postern.route53.v1.GetChangeRequest\x1a%.postern.route53.v1.GetChangeResponse\"\x1f\x82\xd3\xe4\x93\x02\x19\x12\x17/2013-04-01/change/{id}\x12\x9d\x01\n" +
+	"\x11CreateHealthCheck\x12,.postern.route53.v1.CreateHealthCheckRequest\x1a-.postern.route53.v1.CreateHealthCheckResponse\"+\xa2\xbb\x18\x05\b\xc9\x01\x10\x01\x82\xd3\xe4\x93\x02\x1c:\x01*\"\x17/2013-04-01/healthcheck\x12\x9a\x01\n" +
+	"\x0eGetHealthCheck\x12).postern.route53.v1.GetHealthCheckRequest\x1a*.postern.route53.v1.GetHealthCheckResponse\"1\x82\xd3\xe4\x93\x02+\x12)/2013-04-01/healthcheck/{health_check_id}\x12\xac\x01\n" +
+	"\x11UpdateHealthCheck\x12,.postern.route53.v1.UpdateHealthCheckRequest\x1a-.postern.route53.v1.UpdateHealthCheckResponse\":\xa2\xbb\x18\x02\x10\x01\x82\xd3\xe4\x93\x02.:\x01*\")/2013-04-01/healthcheck/{health_check_id}\x12\xa9\x01\n" +
+	"\x11DeleteHealthCheck\x12,.postern.route53.v1.DeleteHealthCheckRequest\x1a-.postern.route53.v1.DeleteHealthCheckResponse\"7\xa2\xbb\x18\x02\x10\x01\x82\xd3\xe4\x93\x02+*)/2013-04-01/healthcheck/{health_check_id}\x12\x8e\x01\n" +
+	"\x10ListHealthChecks\x12+.postern.route53.v1.ListHealthChecksRequest\x1a,.postern.route53.v1.ListHealthChecksResponse\"\x1f\x82\xd3\xe4\x93\x02\x19\x12\x17/2013-04-01/healthcheck\x12\xb3\x01\n" +
+	"\x14GetHealthCheckStatus\x12/.postern.route53.v1.GetHealthCheckStatusRequest\x1a0.postern.route53.v1.GetHealthCheckStatusResponse\"8\x82\xd3\xe4\x93\x022\x120/2013-04-01/healthcheck/{health_check_id}/status\x12\xb5\x01\n" +
+	"\x17CreateHealthCheckSource\x122.postern.route53.v1.CreateHealthCheckSourceRequest\x1a3.postern.route53.v1.CreateHealthCheckSourceResponse\"1\xa2\xbb\x18\x05\b\xc9\x01\x10\x01\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/2013-04-01/healthchecksource\x12\xb9\x01\n" +
+	"\x14GetHealthCheckSource\x12/.postern.route53.v1.GetHealthCheckSourceRequest\x1a0.postern.route53.v1.GetHealthCheckSourceResponse\">\x82\xd3\xe4\x93\x028\x126/2013-04-01/healthchecksource/{health_check_source_id}\x12\xc8\x01\n" +
+	"\x17DeleteHealthCheckSource\x122.postern.route53.v1.DeleteHealthCheckSourceRequest\x1a3.postern.route53.v1.DeleteHealthCheckSourceResponse\"D\xa2\xbb\x18\x02\x10\x01\x82\xd3\xe4\x93\x028*6/2013-04-01/healthchecksource/{health_check_source_id}\x12\xa6\x01\n" +
+	"\x16ListHealthCheckSources\x121.postern.route53.v1.ListHealthCheckSourcesRequest\x1a2.postern.route53.v1.ListHealthCheckSourcesResponse\"%\x82\xd3\xe4\x93\x02\x1f\x12\x1d/2013-04-01/healthchecksource\x12\xc7\x01\n" +
+	"\x18ListHealthChecksBySource\x123.postern.route53.v1.ListHealthChecksBySourceRequest\x1a4.postern.route53.v1.ListHealthChecksBySourceResponse\"@\x82\xd3\xe4\x93\x02:\x128/2013-04-01/healthchecks/source/{health_check_source_id}\x12\xc0\x01\n" +
 	"\x15ChangeTagsForResource\x120.postern.route53.v1.ChangeTagsForResourceRequest\x1a1.postern.route53.v1.ChangeTagsForResourceResponse\"B\xa2\xbb\x18\x02\x10\x01\x82\xd3\xe4\x93\x026:\x01*\"1/2013-04-01/tags/{resource_type}/{resource_id=**}\x12\xb1\x01\n" +
 	"\x13ListTagsForResource\x12..postern.route53.v1.ListTagsForResourceRequest\x1a/.postern.route53.v1.ListTagsForResourceResponse\"9\x82\xd3\xe4\x93\x023\x121/2013-04-01/tags/{resource_type}/{resource_id=**}\x12\xa6\x01\n" +
 	"\x14ListTagsForResources\x12/.postern.route53.v1.ListTagsForResourcesRequest\x1a0.postern.route53.v1.ListTagsForResourcesResponse\"+\x82\xd3\xe4\x93\x02%:\x01*\" /2013-04-01/tags/{resource_type}\x1aJ\xba\xbb\x18F\b\x04\x12\aroute53\x1a\n" +
@@ -3913,7 +3989,7 @@ func file_postern_route53_v1_route53_proto_rawDescGZIP() []byte {
 	return file_postern_route53_v1_route53_proto_rawDescData
 }
 
-var file_postern_route53_v1_route53_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
+var file_postern_route53_v1_route53_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
 var file_postern_route53_v1_route53_proto_goTypes = []any{
 	(*GetChangeRequest)(nil),                          // 0: postern.route53.v1.GetChangeRequest
 	(*GetChangeResponse)(nil),                         // 1: postern.route53.v1.GetChangeResponse
@@ -3975,6 +4051,29 @@ var file_postern_route53_v1_route53_proto_goTypes = []any{
 	(*ResourceTagSet)(nil),                            // 57: postern.route53.v1.ResourceTagSet
 	(*ListTagsForResourcesRequest)(nil),               // 58: postern.route53.v1.ListTagsForResourcesRequest
 	(*ListTagsForResourcesResponse)(nil),              // 59: postern.route53.v1.ListTagsForResourcesResponse
+	(*CreateHealthCheckSourceRequest)(nil),            // 60: postern.route53.v1.CreateHealthCheckSourceRequest
+	(*HealthCheckSourceConfig)(nil),                   // 61: postern.route53.v1.HealthCheckSourceConfig
+	(*CreateHealthCheckRequest)(nil),                  // 62: postern.route53.v1.CreateHealthCheckRequest
+	(*GetHealthCheckRequest)(nil),                     // 63: postern.route53.v1.GetHealthCheckRequest
+	(*UpdateHealthCheckRequest)(nil),                  // 64: postern.route53.v1.UpdateHealthCheckRequest
+	(*DeleteHealthCheckRequest)(nil),                  // 65: postern.route53.v1.DeleteHealthCheckRequest
+	(*ListHealthChecksRequest)(nil),                   // 66: postern.route53.v1.ListHealthChecksRequest
+	(*GetHealthCheckStatusRequest)(nil),               // 67: postern.route53.v1.GetHealthCheckStatusRequest
+	(*GetHealthCheckSourceRequest)(nil),               // 68: postern.route53.v1.GetHealthCheckSourceRequest
+	(*DeleteHealthCheckSourceRequest)(nil),            // 69: postern.route53.v1.DeleteHealthCheckSourceRequest
+	(*ListHealthCheckSourcesRequest)(nil),             // 70: postern.route53.v1.ListHealthCheckSourcesRequest
+	(*ListHealthChecksBySourceRequest)(nil),           // 71: postern.route53.v1.ListHealthChecksBySourceRequest
+	(*CreateHealthCheckResponse)(nil),                 // 72: postern.route53.v1.CreateHealthCheckResponse
+	(*GetHealthCheckResponse)(nil),                    // 73: postern.route53.v1.GetHealthCheckResponse
+	(*UpdateHealthCheckResponse)(nil),                 // 74: postern.route53.v1.UpdateHealthCheckResponse
+	(*DeleteHealthCheckResponse)(nil),                 // 75: postern.route53.v1.DeleteHealthCheckResponse
+	(*ListHealthChecksResponse)(nil),                  // 76: postern.route53.v1.ListHealthChecksResponse
+	(*GetHealthCheckStatusResponse)(nil),              // 77: postern.route53.v1.GetHealthCheckStatusResponse
+	(*CreateHealthCheckSourceResponse)(nil),           // 78: postern.route53.v1.CreateHealthCheckSourceResponse
+	(*GetHealthCheckSourceResponse)(nil),              // 79: postern.route53.v1.GetHealthCheckSourceResponse
+	(*DeleteHealthCheckSourceResponse)(nil),           // 80: postern.route53.v1.DeleteHealthCheckSourceResponse
+	(*ListHealthCheckSourcesResponse)(nil),            // 81: postern.route53.v1.ListHealthCheckSourcesResponse
+	(*ListHealthChecksBySourceResponse)(nil),          // 82: postern.route53.v1.ListHealthChecksBySourceResponse
 }
 var file_postern_route53_v1_route53_proto_depIdxs = []int32{
 	2,  // 0: postern.route53.v1.GetChangeResponse.change_info:type_name -> postern.route53.v1.ChangeInfo
@@ -4017,53 +4116,77 @@ var file_postern_route53_v1_route53_proto_depIdxs = []int32{
 	57, // 37: postern.route53.v1.ListTagsForResourceResponse.resource_tag_set:type_name -> postern.route53.v1.ResourceTagSet
 	54, // 38: postern.route53.v1.ResourceTagSet.tags:type_name -> postern.route53.v1.Tag
 	57, // 39: postern.route53.v1.ListTagsForResourcesResponse.resource_tag_sets:type_name -> postern.route53.v1.ResourceTagSet
-	3,  // 40: postern.route53.v1.Route53.CreateHostedZone:input_type -> postern.route53.v1.CreateHostedZoneRequest
-	10, // 41: postern.route53.v1.Route53.GetHostedZone:input_type -> postern.route53.v1.GetHostedZoneRequest
-	12, // 42: postern.route53.v1.Route53.UpdateHostedZoneComment:input_type -> postern.route53.v1.UpdateHostedZoneCommentRequest
-	14, // 43: postern.route53.v1.Route53.DeleteHostedZone:input_type -> postern.route53.v1.DeleteHostedZoneRequest
-	16, // 44: postern.route53.v1.Route53.ListHostedZones:input_type -> postern.route53.v1.ListHostedZonesRequest
-	18, // 45: postern.route53.v1.Route53.ListHostedZonesByName:input_type -> postern.route53.v1.ListHostedZonesByNameRequest
-	20, // 46: postern.route53.v1.Route53.ListHostedZonesByVPC:input_type -> postern.route53.v1.ListHostedZonesByVPCRequest
-	24, // 47: postern.route53.v1.Route53.GetHostedZoneCount:input_type -> postern.route53.v1.GetHostedZoneCountRequest
-	26, // 48: postern.route53.v1.Route53.GetDNSSEC:input_type -> postern.route53.v1.GetDNSSECRequest
-	29, // 49: postern.route53.v1.Route53.AssociateVPCWithHostedZone:input_type -> postern.route53.v1.AssociateVPCWithHostedZoneRequest
-	31, // 50: postern.route53.v1.Route53.DisassociateVPCFromHostedZone:input_type -> postern.route53.v1.DisassociateVPCFromHostedZoneRequest
-	33, // 51: postern.route53.v1.Route53.CreateVPCAssociationAuthorization:input_type -> postern.route53.v1.CreateVPCAssociationAuthorizationRequest
-	35, // 52: postern.route53.v1.Route53.DeleteVPCAssociationAuthorization:input_type -> postern.route53.v1.DeleteVPCAssociationAuthorizationRequest
-	37, // 53: postern.route53.v1.Route53.ListVPCAssociationAuthorizations:input_type -> postern.route53.v1.ListVPCAssociationAuthorizationsRequest
-	39, // 54: postern.route53.v1.Route53.ChangeResourceRecordSets:input_type -> postern.route53.v1.ChangeResourceRecordSetsRequest
-	48, // 55: postern.route53.v1.Route53.ListResourceRecordSets:input_type -> postern.route53.v1.ListResourceRecordSetsRequest
-	50, // 56: postern.route53.v1.Route53.TestDNSAnswer:input_type -> postern.route53.v1.TestDNSAnswerRequest
-	0,  // 57: postern.route53.v1.Route53.GetChange:input_type -> postern.route53.v1.GetChangeRequest
-	52, // 58: postern.route53.v1.Route53.ChangeTagsForResource:input_type -> postern.route53.v1.ChangeTagsForResourceRequest
-	55, // 59: postern.route53.v1.Route53.ListTagsForResource:input_type -> postern.route53.v1.ListTagsForResourceRequest
-	58, // 60: postern.route53.v1.Route53.ListTagsForResources:input_type -> postern.route53.v1.ListTagsForResourcesRequest
-	4,  // 61: postern.route53.v1.Route53.CreateHostedZone:output_type -> postern.route53.v1.CreateHostedZoneResponse
-	11, // 62: postern.route53.v1.Route53.GetHostedZone:output_type -> postern.route53.v1.GetHostedZoneResponse
-	13, // 63: postern.route53.v1.Route53.UpdateHostedZoneComment:output_type -> postern.route53.v1.UpdateHostedZoneCommentResponse
-	15, // 64: postern.route53.v1.Route53.DeleteHostedZone:output_type -> postern.route53.v1.DeleteHostedZoneResponse
-	17, // 65: postern.route53.v1.Route53.ListHostedZones:output_type -> postern.route53.v1.ListHostedZonesResponse
-	19, // 66: postern.route53.v1.Route53.ListHostedZonesByName:output_type -> postern.route53.v1.ListHostedZonesByNameResponse
-	21, // 67: postern.route53.v1.Route53.ListHostedZonesByVPC:output_type -> postern.route53.v1.ListHostedZonesByVPCResponse
-	25, // 68: postern.route53.v1.Route53.GetHostedZoneCount:output_type -> postern.route53.v1.GetHostedZoneCountResponse
-	27, // 69: postern.route53.v1.Route53.GetDNSSEC:output_type -> postern.route53.v1.GetDNSSECResponse
-	30, // 70: postern.route53.v1.Route53.AssociateVPCWithHostedZone:output_type -> postern.route53.v1.AssociateVPCWithHostedZoneResponse
-	32, // 71: postern.route53.v1.Route53.DisassociateVPCFromHostedZone:output_type -> postern.route53.v1.DisassociateVPCFromHostedZoneResponse
-	34, // 72: postern.route53.v1.Route53.CreateVPCAssociationAuthorization:output_type -> postern.route53.v1.CreateVPCAssociationAuthorizationResponse
-	36, // 73: postern.route53.v1.Route53.DeleteVPCAssociationAuthorization:output_type -> postern.route53.v1.DeleteVPCAssociationAuthorizationResponse
-	38, // 74: postern.route53.v1.Route53.ListVPCAssociationAuthorizations:output_type -> postern.route53.v1.ListVPCAssociationAuthorizationsResponse
-	40, // 75: postern.route53.v1.Route53.ChangeResourceRecordSets:output_type -> postern.route53.v1.ChangeResourceRecordSetsResponse
-	49, // 76: postern.route53.v1.Route53.ListResourceRecordSets:output_type -> postern.route53.v1.ListResourceRecordSetsResponse
-	51, // 77: postern.route53.v1.Route53.TestDNSAnswer:output_type -> postern.route53.v1.TestDNSAnswerResponse
-	1,  // 78: postern.route53.v1.Route53.GetChange:output_type -> postern.route53.v1.GetChangeResponse
-	53, // 79: postern.route53.v1.Route53.ChangeTagsForResource:output_type -> postern.route53.v1.ChangeTagsForResourceResponse
-	56, // 80: postern.route53.v1.Route53.ListTagsForResource:output_type -> postern.route53.v1.ListTagsForResourceResponse
-	59, // 81: postern.route53.v1.Route53.ListTagsForResources:output_type -> postern.route53.v1.ListTagsForResourcesResponse
-	61, // [61:82] is the sub-list for method output_type
-	40, // [40:61] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	61, // 40: postern.route53.v1.CreateHealthCheckSourceRequest.health_check_source_config:type_name -> postern.route53.v1.HealthCheckSourceConfig
+	54, // 41: postern.route53.v1.CreateHealthCheckSourceRequest.tags:type_name -> postern.route53.v1.Tag
+	3,  // 42: postern.route53.v1.Route53.CreateHostedZone:input_type -> postern.route53.v1.CreateHostedZoneRequest
+	10, // 43: postern.route53.v1.Route53.GetHostedZone:input_type -> postern.route53.v1.GetHostedZoneRequest
+	12, // 44: postern.route53.v1.Route53.UpdateHostedZoneComment:input_type -> postern.route53.v1.UpdateHostedZoneCommentRequest
+	14, // 45: postern.route53.v1.Route53.DeleteHostedZone:input_type -> postern.route53.v1.DeleteHostedZoneRequest
+	16, // 46: postern.route53.v1.Route53.ListHostedZones:input_type -> postern.route53.v1.ListHostedZonesRequest
+	18, // 47: postern.route53.v1.Route53.ListHostedZonesByName:input_type -> postern.route53.v1.ListHostedZonesByNameRequest
+	20, // 48: postern.route53.v1.Route53.ListHostedZonesByVPC:input_type -> postern.route53.v1.ListHostedZonesByVPCRequest
+	24, // 49: postern.route53.v1.Route53.GetHostedZoneCount:input_type -> postern.route53.v1.GetHostedZoneCountRequest
+	26, // 50: postern.route53.v1.Route53.GetDNSSEC:input_type -> postern.route53.v1.GetDNSSECRequest
+	29, // 51: postern.route53.v1.Route53.AssociateVPCWithHostedZone:input_type -> postern.route53.v1.AssociateVPCWithHostedZoneRequest
+	31, // 52: postern.route53.v1.Route53.DisassociateVPCFromHostedZone:input_type -> postern.route53.v1.DisassociateVPCFromHostedZoneRequest
+	33, // 53: postern.route53.v1.Route53.CreateVPCAssociationAuthorization:input_type -> postern.route53.v1.CreateVPCAssociationAuthorizationRequest
+	35, // 54: postern.route53.v1.Route53.DeleteVPCAssociationAuthorization:input_type -> postern.route53.v1.DeleteVPCAssociationAuthorizationRequest
+	37, // 55: postern.route53.v1.Route53.ListVPCAssociationAuthorizations:input_type -> postern.route53.v1.ListVPCAssociationAuthorizationsRequest
+	39, // 56: postern.route53.v1.Route53.ChangeResourceRecordSets:input_type -> postern.route53.v1.ChangeResourceRecordSetsRequest
+	48, // 57: postern.route53.v1.Route53.ListResourceRecordSets:input_type -> postern.route53.v1.ListResourceRecordSetsRequest
+	50, // 58: postern.route53.v1.Route53.TestDNSAnswer:input_type -> postern.route53.v1.TestDNSAnswerRequest
+	0,  // 59: postern.route53.v1.Route53.GetChange:input_type -> postern.route53.v1.GetChangeRequest
+	62, // 60: postern.route53.v1.Route53.CreateHealthCheck:input_type -> postern.route53.v1.CreateHealthCheckRequest
+	63, // 61: postern.route53.v1.Route53.GetHealthCheck:input_type -> postern.route53.v1.GetHealthCheckRequest
+	64, // 62: postern.route53.v1.Route53.UpdateHealthCheck:input_type -> postern.route53.v1.UpdateHealthCheckRequest
+	65, // 63: postern.route53.v1.Route53.DeleteHealthCheck:input_type -> postern.route53.v1.DeleteHealthCheckRequest
+	66, // 64: postern.route53.v1.Route53.ListHealthChecks:input_type -> postern.route53.v1.ListHealthChecksRequest
+	67, // 65: postern.route53.v1.Route53.GetHealthCheckStatus:input_type -> postern.route53.v1.GetHealthCheckStatusRequest
+	60, // 66: postern.route53.v1.Route53.CreateHealthCheckSource:input_type -> postern.route53.v1.CreateHealthCheckSourceRequest
+	68, // 67: postern.route53.v1.Route53.GetHealthCheckSource:input_type -> postern.route53.v1.GetHealthCheckSourceRequest
+	69, // 68: postern.route53.v1.Route53.DeleteHealthCheckSource:input_type -> postern.route53.v1.DeleteHealthCheckSourceRequest
+	70, // 69: postern.route53.v1.Route53.ListHealthCheckSources:input_type -> postern.route53.v1.ListHealthCheckSourcesRequest
+	71, // 70: postern.route53.v1.Route53.ListHealthChecksBySource:input_type -> postern.route53.v1.ListHealthChecksBySourceRequest
+	52, // 71: postern.route53.v1.Route53.ChangeTagsForResource:input_type -> postern.route53.v1.ChangeTagsForResourceRequest
+	55, // 72: postern.route53.v1.Route53.ListTagsForResource:input_type -> postern.route53.v1.ListTagsForResourceRequest
+	58, // 73: postern.route53.v1.Route53.ListTagsForResources:input_type -> postern.route53.v1.ListTagsForResourcesRequest
+	4,  // 74: postern.route53.v1.Route53.CreateHostedZone:output_type -> postern.route53.v1.CreateHostedZoneResponse
+	11, // 75: postern.route53.v1.Route53.GetHostedZone:output_type -> postern.route53.v1.GetHostedZoneResponse
+	13, // 76: postern.route53.v1.Route53.UpdateHostedZoneComment:output_type -> postern.route53.v1.UpdateHostedZoneCommentResponse
+	15, // 77: postern.route53.v1.Route53.DeleteHostedZone:output_type -> postern.route53.v1.DeleteHostedZoneResponse
+	17, // 78: postern.route53.v1.Route53.ListHostedZones:output_type -> postern.route53.v1.ListHostedZonesResponse
+	19, // 79: postern.route53.v1.Route53.ListHostedZonesByName:output_type -> postern.route53.v1.ListHostedZonesByNameResponse
+	21, // 80: postern.route53.v1.Route53.ListHostedZonesByVPC:output_type -> postern.route53.v1.ListHostedZonesByVPCResponse
+	25, // 81: postern.route53.v1.Route53.GetHostedZoneCount:output_type -> postern.route53.v1.GetHostedZoneCountResponse
+	27, // 82: postern.route53.v1.Route53.GetDNSSEC:output_type -> postern.route53.v1.GetDNSSECResponse
+	30, // 83: postern.route53.v1.Route53.AssociateVPCWithHostedZone:output_type -> postern.route53.v1.AssociateVPCWithHostedZoneResponse
+	32, // 84: postern.route53.v1.Route53.DisassociateVPCFromHostedZone:output_type -> postern.route53.v1.DisassociateVPCFromHostedZoneResponse
+	34, // 85: postern.route53.v1.Route53.CreateVPCAssociationAuthorization:output_type -> postern.route53.v1.CreateVPCAssociationAuthorizationResponse
+	36, // 86: postern.route53.v1.Route53.DeleteVPCAssociationAuthorization:output_type -> postern.route53.v1.DeleteVPCAssociationAuthorizationResponse
+	38, // 87: postern.route53.v1.Route53.ListVPCAssociationAuthorizations:output_type -> postern.route53.v1.ListVPCAssociationAuthorizationsResponse
+	40, // 88: postern.route53.v1.Route53.ChangeResourceRecordSets:output_type -> postern.route53.v1.ChangeResourceRecordSetsResponse
+	49, // 89: postern.route53.v1.Route53.ListResourceRecordSets:output_type -> postern.route53.v1.ListResourceRecordSetsResponse
+	51, // 90: postern.route53.v1.Route53.TestDNSAnswer:output_type -> postern.route53.v1.TestDNSAnswerResponse
+	1,  // 91: postern.route53.v1.Route53.GetChange:output_type -> postern.route53.v1.GetChangeResponse
+	72, // 92: postern.route53.v1.Route53.CreateHealthCheck:output_type -> postern.route53.v1.CreateHealthCheckResponse
+	73, // 93: postern.route53.v1.Route53.GetHealthCheck:output_type -> postern.route53.v1.GetHealthCheckResponse
+	74, // 94: postern.route53.v1.Route53.UpdateHealthCheck:output_type -> postern.route53.v1.UpdateHealthCheckResponse
+	75, // 95: postern.route53.v1.Route53.DeleteHealthCheck:output_type -> postern.route53.v1.DeleteHealthCheckResponse
+	76, // 96: postern.route53.v1.Route53.ListHealthChecks:output_type -> postern.route53.v1.ListHealthChecksResponse
+	77, // 97: postern.route53.v1.Route53.GetHealthCheckStatus:output_type -> postern.route53.v1.GetHealthCheckStatusResponse
+	78, // 98: postern.route53.v1.Route53.CreateHealthCheckSource:output_type -> postern.route53.v1.CreateHealthCheckSourceResponse
+	79, // 99: postern.route53.v1.Route53.GetHealthCheckSource:output_type -> postern.route53.v1.GetHealthCheckSourceResponse
+	80, // 100: postern.route53.v1.Route53.DeleteHealthCheckSource:output_type -> postern.route53.v1.DeleteHealthCheckSourceResponse
+	81, // 101: postern.route53.v1.Route53.ListHealthCheckSources:output_type -> postern.route53.v1.ListHealthCheckSourcesResponse
+	82, // 102: postern.route53.v1.Route53.ListHealthChecksBySource:output_type -> postern.route53.v1.ListHealthChecksBySourceResponse
+	53, // 103: postern.route53.v1.Route53.ChangeTagsForResource:output_type -> postern.route53.v1.ChangeTagsForResourceResponse
+	56, // 104: postern.route53.v1.Route53.ListTagsForResource:output_type -> postern.route53.v1.ListTagsForResourceResponse
+	59, // 105: postern.route53.v1.Route53.ListTagsForResources:output_type -> postern.route53.v1.ListTagsForResourcesResponse
+	74, // [74:106] is the sub-list for method output_type
+	42, // [42:74] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_postern_route53_v1_route53_proto_init() }
@@ -4071,6 +4194,7 @@ func file_postern_route53_v1_route53_proto_init() {
 	if File_postern_route53_v1_route53_proto != nil {
 		return
 	}
+	file_postern_route53_v1_healthcheck_proto_init()
 	file_postern_route53_v1_route53_proto_msgTypes[2].OneofWrappers = []any{}
 	file_postern_route53_v1_route53_proto_msgTypes[3].OneofWrappers = []any{}
 	file_postern_route53_v1_route53_proto_msgTypes[4].OneofWrappers = []any{}
@@ -4105,13 +4229,14 @@ func file_postern_route53_v1_route53_proto_init() {
 	file_postern_route53_v1_route53_proto_msgTypes[51].OneofWrappers = []any{}
 	file_postern_route53_v1_route53_proto_msgTypes[54].OneofWrappers = []any{}
 	file_postern_route53_v1_route53_proto_msgTypes[57].OneofWrappers = []any{}
+	file_postern_route53_v1_route53_proto_msgTypes[60].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_route53_v1_route53_proto_rawDesc), len(file_postern_route53_v1_route53_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   60,
+			NumMessages:   61,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -39,6 +39,17 @@ const (
 	Route53_ListResourceRecordSets_FullMethodName            = "/postern.route53.v1.Route53/ListResourceRecordSets"
 	Route53_TestDNSAnswer_FullMethodName                     = "/postern.route53.v1.Route53/TestDNSAnswer"
 	Route53_GetChange_FullMethodName                         = "/postern.route53.v1.Route53/GetChange"
+	Route53_CreateHealthCheck_FullMethodName                 = "/postern.route53.v1.Route53/CreateHealthCheck"
+	Route53_GetHealthCheck_FullMethodName                    = "/postern.route53.v1.Route53/GetHealthCheck"
+	Route53_UpdateHealthCheck_FullMethodName                 = "/postern.route53.v1.Route53/UpdateHealthCheck"
+	Route53_DeleteHealthCheck_FullMethodName                 = "/postern.route53.v1.Route53/DeleteHealthCheck"
+	Route53_ListHealthChecks_FullMethodName                  = "/postern.route53.v1.Route53/ListHealthChecks"
+	Route53_GetHealthCheckStatus_FullMethodName              = "/postern.route53.v1.Route53/GetHealthCheckStatus"
+	Route53_CreateHealthCheckSource_FullMethodName           = "/postern.route53.v1.Route53/CreateHealthCheckSource"
+	Route53_GetHealthCheckSource_FullMethodName              = "/postern.route53.v1.Route53/GetHealthCheckSource"
+	Route53_DeleteHealthCheckSource_FullMethodName           = "/postern.route53.v1.Route53/DeleteHealthCheckSource"
+	Route53_ListHealthCheckSources_FullMethodName            = "/postern.route53.v1.Route53/ListHealthCheckSources"
+	Route53_ListHealthChecksBySource_FullMethodName          = "/postern.route53.v1.Route53/ListHealthChecksBySource"
 	Route53_ChangeTagsForResource_FullMethodName             = "/postern.route53.v1.Route53/ChangeTagsForResource"
 	Route53_ListTagsForResource_FullMethodName               = "/postern.route53.v1.Route53/ListTagsForResource"
 	Route53_ListTagsForResources_FullMethodName              = "/postern.route53.v1.Route53/ListTagsForResources"
@@ -66,6 +77,17 @@ type Route53Client interface {
 	ListResourceRecordSets(ctx context.Context, in *ListResourceRecordSetsRequest, opts ...grpc.CallOption) (*ListResourceRecordSetsResponse, error)
 	TestDNSAnswer(ctx context.Context, in *TestDNSAnswerRequest, opts ...grpc.CallOption) (*TestDNSAnswerResponse, error)
 	GetChange(ctx context.Context, in *GetChangeRequest, opts ...grpc.CallOption) (*GetChangeResponse, error)
+	CreateHealthCheck(ctx context.Context, in *CreateHealthCheckRequest, opts ...grpc.CallOption) (*CreateHealthCheckResponse, error)
+	GetHealthCheck(ctx context.Context, in *GetHealthCheckRequest, opts ...grpc.CallOption) (*GetHealthCheckResponse, error)
+	UpdateHealthCheck(ctx context.Context, in *UpdateHealthCheckRequest, opts ...grpc.CallOption) (*UpdateHealthCheckResponse, error)
+	DeleteHealthCheck(ctx context.Context, in *DeleteHealthCheckRequest, opts ...grpc.CallOption) (*DeleteHealthCheckResponse, error)
+	ListHealthChecks(ctx context.Context, in *ListHealthChecksRequest, opts ...grpc.CallOption) (*ListHealthChecksResponse, error)
+	GetHealthCheckStatus(ctx context.Context, in *GetHealthCheckStatusRequest, opts ...grpc.CallOption) (*GetHealthCheckStatusResponse, error)
+	CreateHealthCheckSource(ctx context.Context, in *CreateHealthCheckSourceRequest, opts ...grpc.CallOption) (*CreateHealthCheckSourceResponse, error)
+	GetHealthCheckSource(ctx context.Context, in *GetHealthCheckSourceRequest, opts ...grpc.CallOption) (*GetHealthCheckSourceResponse, error)
+	DeleteHealthCheckSource(ctx context.Context, in *DeleteHealthCheckSourceRequest, opts ...grpc.CallOption) (*DeleteHealthCheckSourceResponse, error)
+	ListHealthCheckSources(ctx context.Context, in *ListHealthCheckSourcesRequest, opts ...grpc.CallOption) (*ListHealthCheckSourcesResponse, error)
+	ListHealthChecksBySource(ctx context.Context, in *ListHealthChecksBySourceRequest, opts ...grpc.CallOption) (*ListHealthChecksBySourceResponse, error)
 	// The id is a wildcard because clients send "/hostedzone/Z..." in it, which is
 	// to be refused by name.
 	ChangeTagsForResource(ctx context.Context, in *ChangeTagsForResourceRequest, opts ...grpc.CallOption) (*ChangeTagsForResourceResponse, error)
@@ -263,6 +285,116 @@ func (c *route53Client) GetChange(ctx context.Context, in *GetChangeRequest, opt
 	return out, nil
 }
 
+func (c *route53Client) CreateHealthCheck(ctx context.Context, in *CreateHealthCheckRequest, opts ...grpc.CallOption) (*CreateHealthCheckResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateHealthCheckResponse)
+	err := c.cc.Invoke(ctx, Route53_CreateHealthCheck_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *route53Client) GetHealthCheck(ctx context.Context, in *GetHealthCheckRequest, opts ...grpc.CallOption) (*GetHealthCheckResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetHealthCheckResponse)
+	err := c.cc.Invoke(ctx, Route53_GetHealthCheck_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *route53Client) UpdateHealthCheck(ctx context.Context, in *UpdateHealthCheckRequest, opts ...grpc.CallOption) (*UpdateHealthCheckResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UpdateHealthCheckResponse)
+	err := c.cc.Invoke(ctx, Route53_UpdateHealthCheck_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *route53Client) DeleteHealthCheck(ctx context.Context, in *DeleteHealthCheckRequest, opts ...grpc.CallOption) (*DeleteHealthCheckResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteHealthCheckResponse)
+	err := c.cc.Invoke(ctx, Route53_DeleteHealthCheck_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *route53Client) ListHealthChecks(ctx context.Context, in *ListHealthChecksRequest, opts ...grpc.CallOption) (*ListHealthChecksResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListHealthChecksResponse)
+	err := c.cc.Invoke(ctx, Route53_ListHealthChecks_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *route53Client) GetHealthCheckStatus(ctx context.Context, in *GetHealthCheckStatusRequest, opts ...grpc.CallOption) (*GetHealthCheckStatusResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetHealthCheckStatusResponse)
+	err := c.cc.Invoke(ctx, Route53_GetHealthCheckStatus_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *route53Client) CreateHealthCheckSource(ctx context.Context, in *CreateHealthCheckSourceRequest, opts ...grpc.CallOption) (*CreateHealthCheckSourceResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateHealthCheckSourceResponse)
+	err := c.cc.Invoke(ctx, Route53_CreateHealthCheckSource_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *route53Client) GetHealthCheckSource(ctx context.Context, in *GetHealthCheckSourceRequest, opts ...grpc.CallOption) (*GetHealthCheckSourceResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetHealthCheckSourceResponse)
+	err := c.cc.Invoke(ctx, Route53_GetHealthCheckSource_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *route53Client) DeleteHealthCheckSource(ctx context.Context, in *DeleteHealthCheckSourceRequest, opts ...grpc.CallOption) (*DeleteHealthCheckSourceResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteHealthCheckSourceResponse)
+	err := c.cc.Invoke(ctx, Route53_DeleteHealthCheckSource_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *route53Client) ListHealthCheckSources(ctx context.Context, in *ListHealthCheckSourcesRequest, opts ...grpc.CallOption) (*ListHealthCheckSourcesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListHealthCheckSourcesResponse)
+	err := c.cc.Invoke(ctx, Route53_ListHealthCheckSources_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *route53Client) ListHealthChecksBySource(ctx context.Context, in *ListHealthChecksBySourceRequest, opts ...grpc.CallOption) (*ListHealthChecksBySourceResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListHealthChecksBySourceResponse)
+	err := c.cc.Invoke(ctx, Route53_ListHealthChecksBySource_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *route53Client) ChangeTagsForResource(ctx context.Context, in *ChangeTagsForResourceRequest, opts ...grpc.CallOption) (*ChangeTagsForResourceResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ChangeTagsForResourceResponse)
@@ -315,6 +447,17 @@ type Route53Server interface {
 	ListResourceRecordSets(context.Context, *ListResourceRecordSetsRequest) (*ListResourceRecordSetsResponse, error)
 	TestDNSAnswer(context.Context, *TestDNSAnswerRequest) (*TestDNSAnswerResponse, error)
 	GetChange(context.Context, *GetChangeRequest) (*GetChangeResponse, error)
+	CreateHealthCheck(context.Context, *CreateHealthCheckRequest) (*CreateHealthCheckResponse, error)
+	GetHealthCheck(context.Context, *GetHealthCheckRequest) (*GetHealthCheckResponse, error)
+	UpdateHealthCheck(context.Context, *UpdateHealthCheckRequest) (*UpdateHealthCheckResponse, error)
+	DeleteHealthCheck(context.Context, *DeleteHealthCheckRequest) (*DeleteHealthCheckResponse, error)
+	ListHealthChecks(context.Context, *ListHealthChecksRequest) (*ListHealthChecksResponse, error)
+	GetHealthCheckStatus(context.Context, *GetHealthCheckStatusRequest) (*GetHealthCheckStatusResponse, error)
+	CreateHealthCheckSource(context.Context, *CreateHealthCheckSourceRequest) (*CreateHealthCheckSourceResponse, error)
+	GetHealthCheckSource(context.Context, *GetHealthCheckSourceRequest) (*GetHealthCheckSourceResponse, error)
+	DeleteHealthCheckSource(context.Context, *DeleteHealthCheckSourceRequest) (*DeleteHealthCheckSourceResponse, error)
+	ListHealthCheckSources(context.Context, *ListHealthCheckSourcesRequest) (*ListHealthCheckSourcesResponse, error)
+	ListHealthChecksBySource(context.Context, *ListHealthChecksBySourceRequest) (*ListHealthChecksBySourceResponse, error)
 	// The id is a wildcard because clients send "/hostedzone/Z..." in it, which is
 	// to be refused by name.
 	ChangeTagsForResource(context.Context, *ChangeTagsForResourceRequest) (*ChangeTagsForResourceResponse, error)
@@ -385,6 +528,39 @@ func (UnimplementedRoute53Server) TestDNSAnswer(context.Context, *TestDNSAnswerR
 }
 func (UnimplementedRoute53Server) GetChange(context.Context, *GetChangeRequest) (*GetChangeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetChange not implemented")
+}
+func (UnimplementedRoute53Server) CreateHealthCheck(context.Context, *CreateHealthCheckRequest) (*CreateHealthCheckResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateHealthCheck not implemented")
+}
+func (UnimplementedRoute53Server) GetHealthCheck(context.Context, *GetHealthCheckRequest) (*GetHealthCheckResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetHealthCheck not implemented")
+}
+func (UnimplementedRoute53Server) UpdateHealthCheck(context.Context, *UpdateHealthCheckRequest) (*UpdateHealthCheckResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method UpdateHealthCheck not implemented")
+}
+func (UnimplementedRoute53Server) DeleteHealthCheck(context.Context, *DeleteHealthCheckRequest) (*DeleteHealthCheckResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteHealthCheck not implemented")
+}
+func (UnimplementedRoute53Server) ListHealthChecks(context.Context, *ListHealthChecksRequest) (*ListHealthChecksResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListHealthChecks not implemented")
+}
+func (UnimplementedRoute53Server) GetHealthCheckStatus(context.Context, *GetHealthCheckStatusRequest) (*GetHealthCheckStatusResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetHealthCheckStatus not implemented")
+}
+func (UnimplementedRoute53Server) CreateHealthCheckSource(context.Context, *CreateHealthCheckSourceRequest) (*CreateHealthCheckSourceResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateHealthCheckSource not implemented")
+}
+func (UnimplementedRoute53Server) GetHealthCheckSource(context.Context, *GetHealthCheckSourceRequest) (*GetHealthCheckSourceResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetHealthCheckSource not implemented")
+}
+func (UnimplementedRoute53Server) DeleteHealthCheckSource(context.Context, *DeleteHealthCheckSourceRequest) (*DeleteHealthCheckSourceResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteHealthCheckSource not implemented")
+}
+func (UnimplementedRoute53Server) ListHealthCheckSources(context.Context, *ListHealthCheckSourcesRequest) (*ListHealthCheckSourcesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListHealthCheckSources not implemented")
+}
+func (UnimplementedRoute53Server) ListHealthChecksBySource(context.Context, *ListHealthChecksBySourceRequest) (*ListHealthChecksBySourceResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListHealthChecksBySource not implemented")
 }
 func (UnimplementedRoute53Server) ChangeTagsForResource(context.Context, *ChangeTagsForResourceRequest) (*ChangeTagsForResourceResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ChangeTagsForResource not implemented")
@@ -740,6 +916,204 @@ func _Route53_GetChange_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Route53_CreateHealthCheck_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateHealthCheckRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(Route53Server).CreateHealthCheck(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Route53_CreateHealthCheck_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(Route53Server).CreateHealthCheck(ctx, req.(*CreateHealthCheckRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Route53_GetHealthCheck_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetHealthCheckRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(Route53Server).GetHealthCheck(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Route53_GetHealthCheck_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(Route53Server).GetHealthCheck(ctx, req.(*GetHealthCheckRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Route53_UpdateHealthCheck_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UpdateHealthCheckRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(Route53Server).UpdateHealthCheck(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Route53_UpdateHealthCheck_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(Route53Server).UpdateHealthCheck(ctx, req.(*UpdateHealthCheckRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Route53_DeleteHealthCheck_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteHealthCheckRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(Route53Server).DeleteHealthCheck(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Route53_DeleteHealthCheck_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(Route53Server).DeleteHealthCheck(ctx, req.(*DeleteHealthCheckRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Route53_ListHealthChecks_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListHealthChecksRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(Route53Server).ListHealthChecks(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Route53_ListHealthChecks_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(Route53Server).ListHealthChecks(ctx, req.(*ListHealthChecksRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Route53_GetHealthCheckStatus_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetHealthCheckStatusRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(Route53Server).GetHealthCheckStatus(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Route53_GetHealthCheckStatus_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(Route53Server).GetHealthCheckStatus(ctx, req.(*GetHealthCheckStatusRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Route53_CreateHealthCheckSource_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateHealthCheckSourceRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(Route53Server).CreateHealthCheckSource(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Route53_CreateHealthCheckSource_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(Route53Server).CreateHealthCheckSource(ctx, req.(*CreateHealthCheckSourceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Route53_GetHealthCheckSource_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetHealthCheckSourceRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(Route53Server).GetHealthCheckSource(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Route53_GetHealthCheckSource_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(Route53Server).GetHealthCheckSource(ctx, req.(*GetHealthCheckSourceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Route53_DeleteHealthCheckSource_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteHealthCheckSourceRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(Route53Server).DeleteHealthCheckSource(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Route53_DeleteHealthCheckSource_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(Route53Server).DeleteHealthCheckSource(ctx, req.(*DeleteHealthCheckSourceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Route53_ListHealthCheckSources_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListHealthCheckSourcesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(Route53Server).ListHealthCheckSources(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Route53_ListHealthCheckSources_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(Route53Server).ListHealthCheckSources(ctx, req.(*ListHealthCheckSourcesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Route53_ListHealthChecksBySource_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListHealthChecksBySourceRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(Route53Server).ListHealthChecksBySource(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Route53_ListHealthChecksBySource_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(Route53Server).ListHealthChecksBySource(ctx, req.(*ListHealthChecksBySourceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Route53_ChangeTagsForResource_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ChangeTagsForResourceRequest)
 	if err := dec(in); err != nil {
@@ -872,6 +1246,50 @@ var Route53_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetChange",
 			Handler:    _Route53_GetChange_Handler,
+		},
+		{
+			MethodName: "CreateHealthCheck",
+			Handler:    _Route53_CreateHealthCheck_Handler,
+		},
+		{
+			MethodName: "GetHealthCheck",
+			Handler:    _Route53_GetHealthCheck_Handler,
+		},
+		{
+			MethodName: "UpdateHealthCheck",
+			Handler:    _Route53_UpdateHealthCheck_Handler,
+		},
+		{
+			MethodName: "DeleteHealthCheck",
+			Handler:    _Route53_DeleteHealthCheck_Handler,
+		},
+		{
+			MethodName: "ListHealthChecks",
+			Handler:    _Route53_ListHealthChecks_Handler,
+		},
+		{
+			MethodName: "GetHealthCheckStatus",
+			Handler:    _Route53_GetHealthCheckStatus_Handler,
+		},
+		{
+			MethodName: "CreateHealthCheckSource",
+			Handler:    _Route53_CreateHealthCheckSource_Handler,
+		},
+		{
+			MethodName: "GetHealthCheckSource",
+			Handler:    _Route53_GetHealthCheckSource_Handler,
+		},
+		{
+			MethodName: "DeleteHealthCheckSource",
+			Handler:    _Route53_DeleteHealthCheckSource_Handler,
+		},
+		{
+			MethodName: "ListHealthCheckSources",
+			Handler:    _Route53_ListHealthCheckSources_Handler,
+		},
+		{
+			MethodName: "ListHealthChecksBySource",
+			Handler:    _Route53_ListHealthChecksBySource_Handler,
 		},
 		{
 			MethodName: "ChangeTagsForResource",

@@ -83,21 +83,23 @@ const (
 	Type_TYPE_BASE_PATH_MAPPING Type = 39
 	// id: domain name record's id "/" vpce-...
 	Type_TYPE_DOMAIN_NAME_ACCESS_ASSOCIATION Type = 40
-	Type_TYPE_DNS_FAULT                      Type = 44 // id: kind and target; account and region empty
-	Type_TYPE_DOCUMENTATION_PART             Type = 45 // id: API id "/" part id
-	Type_TYPE_DOCUMENTATION_VERSION          Type = 46 // id: API id "/" version
-	Type_TYPE_CLIENT_CERTIFICATE             Type = 47 // id: client certificate id
-	Type_TYPE_VPC_LINK                       Type = 48 // id: VPC link id
-	Type_TYPE_RESOLVER_ENDPOINT              Type = 50 // id: rslvr-in-... or rslvr-out-...
-	Type_TYPE_RESOLVER_RULE                  Type = 51 // id: rslvr-rr-...
-	Type_TYPE_RESOLVER_RULE_ASSOCIATION      Type = 52 // id: VPC id "/" rslvr-rrassoc-...
-	Type_TYPE_AUDIT_EVENT                    Type = 57 // id: index, 20 digits "." place in the entry, 6 digits; account and region empty
-	Type_TYPE_IAM_ACCOUNT                    Type = 60 // id: "account"; region empty
-	Type_TYPE_ACCOUNT_ALIAS                  Type = 61 // id: alias; account and region empty
-	Type_TYPE_USER                           Type = 62 // id: name in lower case; region empty
-	Type_TYPE_ROLE                           Type = 63 // id: name in lower case; region empty
-	Type_TYPE_MANAGED_POLICY                 Type = 64 // id: name in lower case; region empty
-	Type_TYPE_ACCESS_KEY                     Type = 65 // id: AKIA...; account and region empty
+	Type_TYPE_DNS_FAULT                      Type = 44  // id: kind and target; account and region empty
+	Type_TYPE_HEALTH_CHECK                   Type = 180 // id: UUID; region empty
+	Type_TYPE_HEALTH_CHECK_SOURCE            Type = 181 // id: UUID; region empty
+	Type_TYPE_DOCUMENTATION_PART             Type = 45  // id: API id "/" part id
+	Type_TYPE_DOCUMENTATION_VERSION          Type = 46  // id: API id "/" version
+	Type_TYPE_CLIENT_CERTIFICATE             Type = 47  // id: client certificate id
+	Type_TYPE_VPC_LINK                       Type = 48  // id: VPC link id
+	Type_TYPE_RESOLVER_ENDPOINT              Type = 50  // id: rslvr-in-... or rslvr-out-...
+	Type_TYPE_RESOLVER_RULE                  Type = 51  // id: rslvr-rr-...
+	Type_TYPE_RESOLVER_RULE_ASSOCIATION      Type = 52  // id: VPC id "/" rslvr-rrassoc-...
+	Type_TYPE_AUDIT_EVENT                    Type = 57  // id: index, 20 digits "." place in the entry, 6 digits; account and region empty
+	Type_TYPE_IAM_ACCOUNT                    Type = 60  // id: "account"; region empty
+	Type_TYPE_ACCOUNT_ALIAS                  Type = 61  // id: alias; account and region empty
+	Type_TYPE_USER                           Type = 62  // id: name in lower case; region empty
+	Type_TYPE_ROLE                           Type = 63  // id: name in lower case; region empty
+	Type_TYPE_MANAGED_POLICY                 Type = 64  // id: name in lower case; region empty
+	Type_TYPE_ACCESS_KEY                     Type = 65  // id: AKIA...; account and region empty
 	// id: ASIA..., which sorts by the session's expiry; account and region empty
 	Type_TYPE_SESSION                           Type = 66
 	Type_TYPE_SIGNING_DAY                       Type = 67  // id: "day"; account and region empty
@@ -188,6 +190,8 @@ var (
 		39:  "TYPE_BASE_PATH_MAPPING",
 		40:  "TYPE_DOMAIN_NAME_ACCESS_ASSOCIATION",
 		44:  "TYPE_DNS_FAULT",
+		180: "TYPE_HEALTH_CHECK",
+		181: "TYPE_HEALTH_CHECK_SOURCE",
 		45:  "TYPE_DOCUMENTATION_PART",
 		46:  "TYPE_DOCUMENTATION_VERSION",
 		47:  "TYPE_CLIENT_CERTIFICATE",
@@ -287,6 +291,8 @@ var (
 		"TYPE_BASE_PATH_MAPPING":                 39,
 		"TYPE_DOMAIN_NAME_ACCESS_ASSOCIATION":    40,
 		"TYPE_DNS_FAULT":                         44,
+		"TYPE_HEALTH_CHECK":                      180,
+		"TYPE_HEALTH_CHECK_SOURCE":               181,
 		"TYPE_DOCUMENTATION_PART":                45,
 		"TYPE_DOCUMENTATION_VERSION":             46,
 		"TYPE_CLIENT_CERTIFICATE":                47,
@@ -495,6 +501,8 @@ type Record struct {
 	//	*Record_BasePathMapping
 	//	*Record_DomainNameAccessAssociation
 	//	*Record_DnsFault
+	//	*Record_HealthCheck
+	//	*Record_HealthCheckSource
 	//	*Record_DocumentationPart
 	//	*Record_DocumentationVersion
 	//	*Record_ClientCertificate
@@ -959,6 +967,24 @@ func (x *Record) GetDnsFault() *DnsFault {
 	if x != nil {
 		if x, ok := x.Value.(*Record_DnsFault); ok {
 			return x.DnsFault
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetHealthCheck() *HealthCheck {
+	if x != nil {
+		if x, ok := x.Value.(*Record_HealthCheck); ok {
+			return x.HealthCheck
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetHealthCheckSource() *HealthCheckSource {
+	if x != nil {
+		if x, ok := x.Value.(*Record_HealthCheckSource); ok {
+			return x.HealthCheckSource
 		}
 	}
 	return nil
@@ -1635,6 +1661,14 @@ type Record_DnsFault struct {
 	DnsFault *DnsFault `protobuf:"bytes,54,opt,name=dns_fault,json=dnsFault,proto3,oneof"`
 }
 
+type Record_HealthCheck struct {
+	HealthCheck *HealthCheck `protobuf:"bytes,180,opt,name=health_check,json=healthCheck,proto3,oneof"`
+}
+
+type Record_HealthCheckSource struct {
+	HealthCheckSource *HealthCheckSource `protobuf:"bytes,181,opt,name=health_check_source,json=healthCheckSource,proto3,oneof"`
+}
+
 type Record_DocumentationPart struct {
 	DocumentationPart *v1.DocumentationPart `protobuf:"bytes,55,opt,name=documentation_part,json=documentationPart,proto3,oneof"`
 }
@@ -1940,6 +1974,10 @@ func (*Record_BasePathMapping) isRecord_Value() {}
 func (*Record_DomainNameAccessAssociation) isRecord_Value() {}
 
 func (*Record_DnsFault) isRecord_Value() {}
+
+func (*Record_HealthCheck) isRecord_Value() {}
+
+func (*Record_HealthCheckSource) isRecord_Value() {}
 
 func (*Record_DocumentationPart) isRecord_Value() {}
 
@@ -6509,12 +6547,12 @@ var File_postern_state_v1_state_proto protoreflect.FileDescriptor
 
 const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\n" +
-	"\x1cpostern/state/v1/state.proto\x12\x10postern.state.v1\x1a&postern/apigateway/v1/domainname.proto\x1a!postern/apigateway/v1/types.proto\x1a.postern/cloudformation/v1/cloudformation.proto\x1a&postern/ec2/v1/blockpublicaccess.proto\x1a postern/ec2/v1/dhcpoptions.proto\x1a\x1cpostern/ec2/v1/flowlog.proto\x1a\x1cpostern/ec2/v1/gateway.proto\x1a\x1dpostern/ec2/v1/instance.proto\x1a\x1cpostern/ec2/v1/peering.proto\x1a\x1fpostern/ec2/v1/prefixlist.proto\x1a#postern/ec2/v1/transitgateway.proto\x1a\x1apostern/ec2/v1/types.proto\x1a\x1fpostern/ec2/v1/vpngateway.proto\x1a\x18postern/ecr/v1/ecr.proto\x1a\x1epostern/lambda/v1/lambda.proto\x1a\x1apostern/logs/v1/logs.proto\x1a\x1epostern/outage/v1/outage.proto\x1a0postern/route53resolver/v1/route53resolver.proto\x1a\x16postern/s3/v1/s3.proto\x1a\x18postern/ssm/v1/ssm.proto\x1a\x1fpostern/state/v1/balancer.proto\x1a\x1apostern/state/v1/hub.proto\x1a\x1fpostern/state/v1/identity.proto\x1a\x1fpostern/state/v1/instance.proto\x1a\x1cpostern/state/v1/stack.proto\"s\n" +
+	"\x1cpostern/state/v1/state.proto\x12\x10postern.state.v1\x1a&postern/apigateway/v1/domainname.proto\x1a!postern/apigateway/v1/types.proto\x1a.postern/cloudformation/v1/cloudformation.proto\x1a&postern/ec2/v1/blockpublicaccess.proto\x1a postern/ec2/v1/dhcpoptions.proto\x1a\x1cpostern/ec2/v1/flowlog.proto\x1a\x1cpostern/ec2/v1/gateway.proto\x1a\x1dpostern/ec2/v1/instance.proto\x1a\x1cpostern/ec2/v1/peering.proto\x1a\x1fpostern/ec2/v1/prefixlist.proto\x1a#postern/ec2/v1/transitgateway.proto\x1a\x1apostern/ec2/v1/types.proto\x1a\x1fpostern/ec2/v1/vpngateway.proto\x1a\x18postern/ecr/v1/ecr.proto\x1a\x1epostern/lambda/v1/lambda.proto\x1a\x1apostern/logs/v1/logs.proto\x1a\x1epostern/outage/v1/outage.proto\x1a0postern/route53resolver/v1/route53resolver.proto\x1a\x16postern/s3/v1/s3.proto\x1a\x18postern/ssm/v1/ssm.proto\x1a\x1fpostern/state/v1/balancer.proto\x1a\"postern/state/v1/healthcheck.proto\x1a\x1apostern/state/v1/hub.proto\x1a\x1fpostern/state/v1/identity.proto\x1a\x1fpostern/state/v1/instance.proto\x1a\x1cpostern/state/v1/stack.proto\"s\n" +
 	"\x03Key\x12*\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x16.postern.state.v1.TypeR\x04type\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x16\n" +
 	"\x06region\x18\x03 \x01(\tR\x06region\x12\x0e\n" +
-	"\x02id\x18\x04 \x01(\tR\x02id\"\xa74\n" +
+	"\x02id\x18\x04 \x01(\tR\x02id\"\xc45\n" +
 	"\x06Record\x12'\n" +
 	"\x03key\x18\x01 \x01(\v2\x15.postern.state.v1.KeyR\x03key\x12!\n" +
 	"\fcreate_index\x18\x02 \x01(\x04R\vcreateIndex\x12!\n" +
@@ -6570,7 +6608,9 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"domainName\x12T\n" +
 	"\x11base_path_mapping\x181 \x01(\v2&.postern.apigateway.v1.BasePathMappingH\x00R\x0fbasePathMapping\x12t\n" +
 	"\x1edomain_name_access_association\x182 \x01(\v2-.postern.state.v1.DomainNameAccessAssociationH\x00R\x1bdomainNameAccessAssociation\x129\n" +
-	"\tdns_fault\x186 \x01(\v2\x1a.postern.state.v1.DnsFaultH\x00R\bdnsFault\x12Y\n" +
+	"\tdns_fault\x186 \x01(\v2\x1a.postern.state.v1.DnsFaultH\x00R\bdnsFault\x12C\n" +
+	"\fhealth_check\x18\xb4\x01 \x01(\v2\x1d.postern.state.v1.HealthCheckH\x00R\vhealthCheck\x12V\n" +
+	"\x13health_check_source\x18\xb5\x01 \x01(\v2#.postern.state.v1.HealthCheckSourceH\x00R\x11healthCheckSource\x12Y\n" +
 	"\x12documentation_part\x187 \x01(\v2(.postern.apigateway.v1.DocumentationPartH\x00R\x11documentationPart\x12]\n" +
 	"\x15documentation_version\x188 \x01(\v2&.postern.state.v1.DocumentationVersionH\x00R\x14documentationVersion\x12T\n" +
 	"\x12client_certificate\x189 \x01(\v2#.postern.state.v1.ClientCertificateH\x00R\x11clientCertificate\x12;\n" +
@@ -7021,7 +7061,7 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\tParameter\x12:\n" +
 	"\aversion\x18\x01 \x01(\v2 .postern.ssm.v1.ParameterHistoryR\aversion\x120\n" +
 	"\x06secret\x18\x02 \x01(\v2\x18.postern.state.v1.SealedR\x06secret\x12'\n" +
-	"\x04tags\x18\x03 \x03(\v2\x13.postern.ssm.v1.TagR\x04tags*\xca\x11\n" +
+	"\x04tags\x18\x03 \x03(\v2\x13.postern.ssm.v1.TagR\x04tags*\x81\x12\n" +
 	"\x04Type\x12\x14\n" +
 	"\x10TYPE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rTYPE_REST_API\x10\x01\x12\x11\n" +
@@ -7068,7 +7108,9 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x10TYPE_DOMAIN_NAME\x10&\x12\x1a\n" +
 	"\x16TYPE_BASE_PATH_MAPPING\x10'\x12'\n" +
 	"#TYPE_DOMAIN_NAME_ACCESS_ASSOCIATION\x10(\x12\x12\n" +
-	"\x0eTYPE_DNS_FAULT\x10,\x12\x1b\n" +
+	"\x0eTYPE_DNS_FAULT\x10,\x12\x16\n" +
+	"\x11TYPE_HEALTH_CHECK\x10\xb4\x01\x12\x1d\n" +
+	"\x18TYPE_HEALTH_CHECK_SOURCE\x10\xb5\x01\x12\x1b\n" +
 	"\x17TYPE_DOCUMENTATION_PART\x10-\x12\x1e\n" +
 	"\x1aTYPE_DOCUMENTATION_VERSION\x10.\x12\x1b\n" +
 	"\x17TYPE_CLIENT_CERTIFICATE\x10/\x12\x11\n" +
@@ -7233,76 +7275,78 @@ var file_postern_state_v1_state_proto_goTypes = []any{
 	(*v11.NatGateway)(nil),                    // 85: postern.ec2.v1.NatGateway
 	(*v11.VpcPeeringConnection)(nil),          // 86: postern.ec2.v1.VpcPeeringConnection
 	(*v1.BasePathMapping)(nil),                // 87: postern.apigateway.v1.BasePathMapping
-	(*v1.DocumentationPart)(nil),              // 88: postern.apigateway.v1.DocumentationPart
-	(*v1.VpcLink)(nil),                        // 89: postern.apigateway.v1.VpcLink
-	(*IamAccount)(nil),                        // 90: postern.state.v1.IamAccount
-	(*AccountAlias)(nil),                      // 91: postern.state.v1.AccountAlias
-	(*User)(nil),                              // 92: postern.state.v1.User
-	(*Role)(nil),                              // 93: postern.state.v1.Role
-	(*ManagedPolicy)(nil),                     // 94: postern.state.v1.ManagedPolicy
-	(*AccessKey)(nil),                         // 95: postern.state.v1.AccessKey
-	(*Session)(nil),                           // 96: postern.state.v1.Session
-	(*SigningDay)(nil),                        // 97: postern.state.v1.SigningDay
-	(*Group)(nil),                             // 98: postern.state.v1.Group
-	(*MfaDevice)(nil),                         // 99: postern.state.v1.MfaDevice
-	(*SessionCount)(nil),                      // 100: postern.state.v1.SessionCount
-	(*InstanceProfile)(nil),                   // 101: postern.state.v1.InstanceProfile
-	(*OidcProvider)(nil),                      // 102: postern.state.v1.OidcProvider
-	(*v11.FlowLog)(nil),                       // 103: postern.ec2.v1.FlowLog
-	(*v11.VpnGateway)(nil),                    // 104: postern.ec2.v1.VpnGateway
-	(*v11.CustomerGateway)(nil),               // 105: postern.ec2.v1.CustomerGateway
-	(*SamlProvider)(nil),                      // 106: postern.state.v1.SamlProvider
-	(*v11.VpcBlockPublicAccessOptions)(nil),   // 107: postern.ec2.v1.VpcBlockPublicAccessOptions
-	(*v11.VpcBlockPublicAccessExclusion)(nil), // 108: postern.ec2.v1.VpcBlockPublicAccessExclusion
-	(*v11.TransitGateway)(nil),                // 109: postern.ec2.v1.TransitGateway
-	(*v11.TransitGatewayVpcAttachment)(nil),   // 110: postern.ec2.v1.TransitGatewayVpcAttachment
-	(*TransitGatewayRouteTable)(nil),          // 111: postern.state.v1.TransitGatewayRouteTable
-	(*ResourceShare)(nil),                     // 112: postern.state.v1.ResourceShare
-	(*Instance)(nil),                          // 113: postern.state.v1.Instance
-	(*v11.Volume)(nil),                        // 114: postern.ec2.v1.Volume
-	(*LaunchTemplate)(nil),                    // 115: postern.state.v1.LaunchTemplate
-	(*v11.KeyPairInfo)(nil),                   // 116: postern.ec2.v1.KeyPairInfo
-	(*v11.InstanceConnectEndpoint)(nil),       // 117: postern.ec2.v1.InstanceConnectEndpoint
-	(*v12.Bucket)(nil),                        // 118: postern.s3.v1.Bucket
-	(*v12.Object)(nil),                        // 119: postern.s3.v1.Object
-	(*v12.Upload)(nil),                        // 120: postern.s3.v1.Upload
-	(*v13.LogGroup)(nil),                      // 121: postern.logs.v1.LogGroup
-	(*v14.Repository)(nil),                    // 122: postern.ecr.v1.Repository
-	(*Stack)(nil),                             // 123: postern.state.v1.Stack
-	(*StackResource)(nil),                     // 124: postern.state.v1.StackResource
-	(*v15.StackEvent)(nil),                    // 125: postern.cloudformation.v1.StackEvent
-	(*ChangeSet)(nil),                         // 126: postern.state.v1.ChangeSet
-	(*StackUndo)(nil),                         // 127: postern.state.v1.StackUndo
-	(*v16.LayerVersion)(nil),                  // 128: postern.lambda.v1.LayerVersion
-	(*v17.StoredOutage)(nil),                  // 129: postern.outage.v1.StoredOutage
-	(*LoadBalancer)(nil),                      // 130: postern.state.v1.LoadBalancer
-	(*TargetGroup)(nil),                       // 131: postern.state.v1.TargetGroup
-	(*VpcLinkV2)(nil),                         // 132: postern.state.v1.VpcLinkV2
-	(*AcmCertificate)(nil),                    // 133: postern.state.v1.AcmCertificate
-	(*v16.FunctionConfiguration)(nil),         // 134: postern.lambda.v1.FunctionConfiguration
-	(*v16.AliasConfiguration)(nil),            // 135: postern.lambda.v1.AliasConfiguration
-	(*v16.FunctionUrlConfig)(nil),             // 136: postern.lambda.v1.FunctionUrlConfig
-	(*v16.FunctionEventInvokeConfig)(nil),     // 137: postern.lambda.v1.FunctionEventInvokeConfig
-	(*v16.ProvisionedConcurrencyConfig)(nil),  // 138: postern.lambda.v1.ProvisionedConcurrencyConfig
-	(*v1.Deployment)(nil),                     // 139: postern.apigateway.v1.Deployment
-	(*v1.DocumentationVersion)(nil),           // 140: postern.apigateway.v1.DocumentationVersion
-	(*v1.ClientCertificate)(nil),              // 141: postern.apigateway.v1.ClientCertificate
-	(*v1.ApiKey)(nil),                         // 142: postern.apigateway.v1.ApiKey
-	(*v1.DomainName)(nil),                     // 143: postern.apigateway.v1.DomainName
-	(*v1.DomainNameAccessAssociation)(nil),    // 144: postern.apigateway.v1.DomainNameAccessAssociation
-	(*v11.Vpc)(nil),                           // 145: postern.ec2.v1.Vpc
-	(*v11.SecurityGroup)(nil),                 // 146: postern.ec2.v1.SecurityGroup
-	(*v11.SecurityGroupRule)(nil),             // 147: postern.ec2.v1.SecurityGroupRule
-	(*v11.ManagedPrefixList)(nil),             // 148: postern.ec2.v1.ManagedPrefixList
-	(*v11.PrefixListEntry)(nil),               // 149: postern.ec2.v1.PrefixListEntry
-	(*v11.VpcEndpoint)(nil),                   // 150: postern.ec2.v1.VpcEndpoint
-	(*v18.ResolverEndpoint)(nil),              // 151: postern.route53resolver.v1.ResolverEndpoint
-	(*v18.IpAddressResponse)(nil),             // 152: postern.route53resolver.v1.IpAddressResponse
-	(*v18.Tag)(nil),                           // 153: postern.route53resolver.v1.Tag
-	(*v18.ResolverRule)(nil),                  // 154: postern.route53resolver.v1.ResolverRule
-	(*v18.ResolverRuleAssociation)(nil),       // 155: postern.route53resolver.v1.ResolverRuleAssociation
-	(*v19.ParameterHistory)(nil),              // 156: postern.ssm.v1.ParameterHistory
-	(*v19.Tag)(nil),                           // 157: postern.ssm.v1.Tag
+	(*HealthCheck)(nil),                       // 88: postern.state.v1.HealthCheck
+	(*HealthCheckSource)(nil),                 // 89: postern.state.v1.HealthCheckSource
+	(*v1.DocumentationPart)(nil),              // 90: postern.apigateway.v1.DocumentationPart
+	(*v1.VpcLink)(nil),                        // 91: postern.apigateway.v1.VpcLink
+	(*IamAccount)(nil),                        // 92: postern.state.v1.IamAccount
+	(*AccountAlias)(nil),                      // 93: postern.state.v1.AccountAlias
+	(*User)(nil),                              // 94: postern.state.v1.User
+	(*Role)(nil),                              // 95: postern.state.v1.Role
+	(*ManagedPolicy)(nil),                     // 96: postern.state.v1.ManagedPolicy
+	(*AccessKey)(nil),                         // 97: postern.state.v1.AccessKey
+	(*Session)(nil),                           // 98: postern.state.v1.Session
+	(*SigningDay)(nil),                        // 99: postern.state.v1.SigningDay
+	(*Group)(nil),                             // 100: postern.state.v1.Group
+	(*MfaDevice)(nil),                         // 101: postern.state.v1.MfaDevice
+	(*SessionCount)(nil),                      // 102: postern.state.v1.SessionCount
+	(*InstanceProfile)(nil),                   // 103: postern.state.v1.InstanceProfile
+	(*OidcProvider)(nil),                      // 104: postern.state.v1.OidcProvider
+	(*v11.FlowLog)(nil),                       // 105: postern.ec2.v1.FlowLog
+	(*v11.VpnGateway)(nil),                    // 106: postern.ec2.v1.VpnGateway
+	(*v11.CustomerGateway)(nil),               // 107: postern.ec2.v1.CustomerGateway
+	(*SamlProvider)(nil),                      // 108: postern.state.v1.SamlProvider
+	(*v11.VpcBlockPublicAccessOptions)(nil),   // 109: postern.ec2.v1.VpcBlockPublicAccessOptions
+	(*v11.VpcBlockPublicAccessExclusion)(nil), // 110: postern.ec2.v1.VpcBlockPublicAccessExclusion
+	(*v11.TransitGateway)(nil),                // 111: postern.ec2.v1.TransitGateway
+	(*v11.TransitGatewayVpcAttachment)(nil),   // 112: postern.ec2.v1.TransitGatewayVpcAttachment
+	(*TransitGatewayRouteTable)(nil),          // 113: postern.state.v1.TransitGatewayRouteTable
+	(*ResourceShare)(nil),                     // 114: postern.state.v1.ResourceShare
+	(*Instance)(nil),                          // 115: postern.state.v1.Instance
+	(*v11.Volume)(nil),                        // 116: postern.ec2.v1.Volume
+	(*LaunchTemplate)(nil),                    // 117: postern.state.v1.LaunchTemplate
+	(*v11.KeyPairInfo)(nil),                   // 118: postern.ec2.v1.KeyPairInfo
+	(*v11.InstanceConnectEndpoint)(nil),       // 119: postern.ec2.v1.InstanceConnectEndpoint
+	(*v12.Bucket)(nil),                        // 120: postern.s3.v1.Bucket
+	(*v12.Object)(nil),                        // 121: postern.s3.v1.Object
+	(*v12.Upload)(nil),                        // 122: postern.s3.v1.Upload
+	(*v13.LogGroup)(nil),                      // 123: postern.logs.v1.LogGroup
+	(*v14.Repository)(nil),                    // 124: postern.ecr.v1.Repository
+	(*Stack)(nil),                             // 125: postern.state.v1.Stack
+	(*StackResource)(nil),                     // 126: postern.state.v1.StackResource
+	(*v15.StackEvent)(nil),                    // 127: postern.cloudformation.v1.StackEvent
+	(*ChangeSet)(nil),                         // 128: postern.state.v1.ChangeSet
+	(*StackUndo)(nil),                         // 129: postern.state.v1.StackUndo
+	(*v16.LayerVersion)(nil),                  // 130: postern.lambda.v1.LayerVersion
+	(*v17.StoredOutage)(nil),                  // 131: postern.outage.v1.StoredOutage
+	(*LoadBalancer)(nil),                      // 132: postern.state.v1.LoadBalancer
+	(*TargetGroup)(nil),                       // 133: postern.state.v1.TargetGroup
+	(*VpcLinkV2)(nil),                         // 134: postern.state.v1.VpcLinkV2
+	(*AcmCertificate)(nil),                    // 135: postern.state.v1.AcmCertificate
+	(*v16.FunctionConfiguration)(nil),         // 136: postern.lambda.v1.FunctionConfiguration
+	(*v16.AliasConfiguration)(nil),            // 137: postern.lambda.v1.AliasConfiguration
+	(*v16.FunctionUrlConfig)(nil),             // 138: postern.lambda.v1.FunctionUrlConfig
+	(*v16.FunctionEventInvokeConfig)(nil),     // 139: postern.lambda.v1.FunctionEventInvokeConfig
+	(*v16.ProvisionedConcurrencyConfig)(nil),  // 140: postern.lambda.v1.ProvisionedConcurrencyConfig
+	(*v1.Deployment)(nil),                     // 141: postern.apigateway.v1.Deployment
+	(*v1.DocumentationVersion)(nil),           // 142: postern.apigateway.v1.DocumentationVersion
+	(*v1.ClientCertificate)(nil),              // 143: postern.apigateway.v1.ClientCertificate
+	(*v1.ApiKey)(nil),                         // 144: postern.apigateway.v1.ApiKey
+	(*v1.DomainName)(nil),                     // 145: postern.apigateway.v1.DomainName
+	(*v1.DomainNameAccessAssociation)(nil),    // 146: postern.apigateway.v1.DomainNameAccessAssociation
+	(*v11.Vpc)(nil),                           // 147: postern.ec2.v1.Vpc
+	(*v11.SecurityGroup)(nil),                 // 148: postern.ec2.v1.SecurityGroup
+	(*v11.SecurityGroupRule)(nil),             // 149: postern.ec2.v1.SecurityGroupRule
+	(*v11.ManagedPrefixList)(nil),             // 150: postern.ec2.v1.ManagedPrefixList
+	(*v11.PrefixListEntry)(nil),               // 151: postern.ec2.v1.PrefixListEntry
+	(*v11.VpcEndpoint)(nil),                   // 152: postern.ec2.v1.VpcEndpoint
+	(*v18.ResolverEndpoint)(nil),              // 153: postern.route53resolver.v1.ResolverEndpoint
+	(*v18.IpAddressResponse)(nil),             // 154: postern.route53resolver.v1.IpAddressResponse
+	(*v18.Tag)(nil),                           // 155: postern.route53resolver.v1.Tag
+	(*v18.ResolverRule)(nil),                  // 156: postern.route53resolver.v1.ResolverRule
+	(*v18.ResolverRuleAssociation)(nil),       // 157: postern.route53resolver.v1.ResolverRuleAssociation
+	(*v19.ParameterHistory)(nil),              // 158: postern.ssm.v1.ParameterHistory
+	(*v19.Tag)(nil),                           // 159: postern.ssm.v1.Tag
 }
 var file_postern_state_v1_state_proto_depIdxs = []int32{
 	0,   // 0: postern.state.v1.Key.type:type_name -> postern.state.v1.Type
@@ -7346,156 +7390,158 @@ var file_postern_state_v1_state_proto_depIdxs = []int32{
 	87,  // 38: postern.state.v1.Record.base_path_mapping:type_name -> postern.apigateway.v1.BasePathMapping
 	28,  // 39: postern.state.v1.Record.domain_name_access_association:type_name -> postern.state.v1.DomainNameAccessAssociation
 	52,  // 40: postern.state.v1.Record.dns_fault:type_name -> postern.state.v1.DnsFault
-	88,  // 41: postern.state.v1.Record.documentation_part:type_name -> postern.apigateway.v1.DocumentationPart
-	19,  // 42: postern.state.v1.Record.documentation_version:type_name -> postern.state.v1.DocumentationVersion
-	20,  // 43: postern.state.v1.Record.client_certificate:type_name -> postern.state.v1.ClientCertificate
-	89,  // 44: postern.state.v1.Record.vpc_link:type_name -> postern.apigateway.v1.VpcLink
-	35,  // 45: postern.state.v1.Record.resolver_endpoint:type_name -> postern.state.v1.ResolverEndpoint
-	36,  // 46: postern.state.v1.Record.resolver_rule:type_name -> postern.state.v1.ResolverRule
-	37,  // 47: postern.state.v1.Record.resolver_rule_association:type_name -> postern.state.v1.ResolverRuleAssociation
-	55,  // 48: postern.state.v1.Record.audit_event:type_name -> postern.state.v1.AuditEvent
-	90,  // 49: postern.state.v1.Record.iam_account:type_name -> postern.state.v1.IamAccount
-	91,  // 50: postern.state.v1.Record.account_alias:type_name -> postern.state.v1.AccountAlias
-	92,  // 51: postern.state.v1.Record.user:type_name -> postern.state.v1.User
-	93,  // 52: postern.state.v1.Record.role:type_name -> postern.state.v1.Role
-	94,  // 53: postern.state.v1.Record.managed_policy:type_name -> postern.state.v1.ManagedPolicy
-	95,  // 54: postern.state.v1.Record.access_key:type_name -> postern.state.v1.AccessKey
-	96,  // 55: postern.state.v1.Record.session:type_name -> postern.state.v1.Session
-	97,  // 56: postern.state.v1.Record.signing_day:type_name -> postern.state.v1.SigningDay
-	98,  // 57: postern.state.v1.Record.group:type_name -> postern.state.v1.Group
-	99,  // 58: postern.state.v1.Record.mfa_device:type_name -> postern.state.v1.MfaDevice
-	100, // 59: postern.state.v1.Record.session_count:type_name -> postern.state.v1.SessionCount
-	46,  // 60: postern.state.v1.Record.dns_history:type_name -> postern.state.v1.DnsHistory
-	101, // 61: postern.state.v1.Record.instance_profile:type_name -> postern.state.v1.InstanceProfile
-	102, // 62: postern.state.v1.Record.oidc_provider:type_name -> postern.state.v1.OidcProvider
-	103, // 63: postern.state.v1.Record.flow_log:type_name -> postern.ec2.v1.FlowLog
-	104, // 64: postern.state.v1.Record.vpn_gateway:type_name -> postern.ec2.v1.VpnGateway
-	105, // 65: postern.state.v1.Record.customer_gateway:type_name -> postern.ec2.v1.CustomerGateway
-	106, // 66: postern.state.v1.Record.saml_provider:type_name -> postern.state.v1.SamlProvider
-	107, // 67: postern.state.v1.Record.vpc_block_public_access_options:type_name -> postern.ec2.v1.VpcBlockPublicAccessOptions
-	108, // 68: postern.state.v1.Record.vpc_block_public_access_exclusion:type_name -> postern.ec2.v1.VpcBlockPublicAccessExclusion
-	109, // 69: postern.state.v1.Record.transit_gateway:type_name -> postern.ec2.v1.TransitGateway
-	110, // 70: postern.state.v1.Record.transit_gateway_attachment:type_name -> postern.ec2.v1.TransitGatewayVpcAttachment
-	111, // 71: postern.state.v1.Record.transit_gateway_route_table:type_name -> postern.state.v1.TransitGatewayRouteTable
-	112, // 72: postern.state.v1.Record.resource_share:type_name -> postern.state.v1.ResourceShare
-	113, // 73: postern.state.v1.Record.instance:type_name -> postern.state.v1.Instance
-	114, // 74: postern.state.v1.Record.volume:type_name -> postern.ec2.v1.Volume
-	115, // 75: postern.state.v1.Record.launch_template:type_name -> postern.state.v1.LaunchTemplate
-	116, // 76: postern.state.v1.Record.key_pair:type_name -> postern.ec2.v1.KeyPairInfo
-	117, // 77: postern.state.v1.Record.instance_connect_endpoint:type_name -> postern.ec2.v1.InstanceConnectEndpoint
-	59,  // 78: postern.state.v1.Record.parameter:type_name -> postern.state.v1.Parameter
-	118, // 79: postern.state.v1.Record.bucket:type_name -> postern.s3.v1.Bucket
-	119, // 80: postern.state.v1.Record.object:type_name -> postern.s3.v1.Object
-	120, // 81: postern.state.v1.Record.upload:type_name -> postern.s3.v1.Upload
-	121, // 82: postern.state.v1.Record.log_group:type_name -> postern.logs.v1.LogGroup
-	122, // 83: postern.state.v1.Record.image_repository:type_name -> postern.ecr.v1.Repository
-	123, // 84: postern.state.v1.Record.stack:type_name -> postern.state.v1.Stack
-	124, // 85: postern.state.v1.Record.stack_resource:type_name -> postern.state.v1.StackResource
-	125, // 86: postern.state.v1.Record.stack_event:type_name -> postern.cloudformation.v1.StackEvent
-	126, // 87: postern.state.v1.Record.change_set:type_name -> postern.state.v1.ChangeSet
-	127, // 88: postern.state.v1.Record.stack_undo:type_name -> postern.state.v1.StackUndo
-	14,  // 89: postern.state.v1.Record.function:type_name -> postern.state.v1.Function
-	128, // 90: postern.state.v1.Record.layer_version:type_name -> postern.lambda.v1.LayerVersion
-	15,  // 91: postern.state.v1.Record.last_version:type_name -> postern.state.v1.LastVersion
-	3,   // 92: postern.state.v1.Record.sealing:type_name -> postern.state.v1.Sealing
-	129, // 93: postern.state.v1.Record.outage:type_name -> postern.outage.v1.StoredOutage
-	130, // 94: postern.state.v1.Record.load_balancer:type_name -> postern.state.v1.LoadBalancer
-	131, // 95: postern.state.v1.Record.target_group:type_name -> postern.state.v1.TargetGroup
-	132, // 96: postern.state.v1.Record.vpc_link_v2:type_name -> postern.state.v1.VpcLinkV2
-	133, // 97: postern.state.v1.Record.acm_certificate:type_name -> postern.state.v1.AcmCertificate
-	1,   // 98: postern.state.v1.Guard.key:type_name -> postern.state.v1.Key
-	4,   // 99: postern.state.v1.Txn.guards:type_name -> postern.state.v1.Guard
-	2,   // 100: postern.state.v1.Txn.puts:type_name -> postern.state.v1.Record
-	1,   // 101: postern.state.v1.Txn.deletes:type_name -> postern.state.v1.Key
-	0,   // 102: postern.state.v1.Txn.wipe_keeps:type_name -> postern.state.v1.Type
-	55,  // 103: postern.state.v1.Txn.audit:type_name -> postern.state.v1.AuditEvent
-	6,   // 104: postern.state.v1.Txn.receipt:type_name -> postern.state.v1.Receipt
-	38,  // 105: postern.state.v1.Receipt.answer:type_name -> postern.state.v1.Token
-	5,   // 106: postern.state.v1.Entry.txns:type_name -> postern.state.v1.Txn
-	9,   // 107: postern.state.v1.RaftSnapshotFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
-	10,  // 108: postern.state.v1.RaftSnapshotFrame.records:type_name -> postern.state.v1.RaftSnapshotRecords
-	11,  // 109: postern.state.v1.RaftSnapshotFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
-	2,   // 110: postern.state.v1.RaftSnapshotRecords.records:type_name -> postern.state.v1.Record
-	9,   // 111: postern.state.v1.EncodedFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
-	13,  // 112: postern.state.v1.EncodedFrame.records:type_name -> postern.state.v1.EncodedRecords
-	11,  // 113: postern.state.v1.EncodedFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
-	134, // 114: postern.state.v1.Function.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
-	68,  // 115: postern.state.v1.Function.environment:type_name -> postern.state.v1.Sealed
-	60,  // 116: postern.state.v1.Function.tags:type_name -> postern.state.v1.Function.TagsEntry
-	135, // 117: postern.state.v1.Function.aliases:type_name -> postern.lambda.v1.AliasConfiguration
-	17,  // 118: postern.state.v1.Function.permissions:type_name -> postern.state.v1.Permission
-	16,  // 119: postern.state.v1.Function.settings:type_name -> postern.state.v1.QualifierSettings
-	61,  // 120: postern.state.v1.Function.layer_code:type_name -> postern.state.v1.Function.LayerCodeEntry
-	136, // 121: postern.state.v1.QualifierSettings.url:type_name -> postern.lambda.v1.FunctionUrlConfig
-	137, // 122: postern.state.v1.QualifierSettings.events:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
-	138, // 123: postern.state.v1.QualifierSettings.provisioned:type_name -> postern.lambda.v1.ProvisionedConcurrencyConfig
-	139, // 124: postern.state.v1.Deployment.deployment:type_name -> postern.apigateway.v1.Deployment
-	69,  // 125: postern.state.v1.Deployment.rest_api:type_name -> postern.apigateway.v1.RestApi
-	70,  // 126: postern.state.v1.Deployment.resources:type_name -> postern.apigateway.v1.Resource
-	73,  // 127: postern.state.v1.Deployment.models:type_name -> postern.apigateway.v1.Model
-	74,  // 128: postern.state.v1.Deployment.request_validators:type_name -> postern.apigateway.v1.RequestValidator
-	75,  // 129: postern.state.v1.Deployment.authorizers:type_name -> postern.apigateway.v1.Authorizer
-	76,  // 130: postern.state.v1.Deployment.gateway_responses:type_name -> postern.apigateway.v1.GatewayResponse
-	140, // 131: postern.state.v1.DocumentationVersion.version:type_name -> postern.apigateway.v1.DocumentationVersion
-	88,  // 132: postern.state.v1.DocumentationVersion.parts:type_name -> postern.apigateway.v1.DocumentationPart
-	141, // 133: postern.state.v1.ClientCertificate.certificate:type_name -> postern.apigateway.v1.ClientCertificate
-	68,  // 134: postern.state.v1.ClientCertificate.private_key:type_name -> postern.state.v1.Sealed
-	142, // 135: postern.state.v1.ApiKey.key:type_name -> postern.apigateway.v1.ApiKey
-	68,  // 136: postern.state.v1.ApiKey.sealed:type_name -> postern.state.v1.Sealed
-	26,  // 137: postern.state.v1.Usage.days:type_name -> postern.state.v1.UsageDay
-	25,  // 138: postern.state.v1.Usage.last_report:type_name -> postern.state.v1.UsageReport
-	143, // 139: postern.state.v1.DomainName.domain:type_name -> postern.apigateway.v1.DomainName
-	29,  // 140: postern.state.v1.DomainName.certificate:type_name -> postern.state.v1.Certificate
-	144, // 141: postern.state.v1.DomainNameAccessAssociation.association:type_name -> postern.apigateway.v1.DomainNameAccessAssociation
-	68,  // 142: postern.state.v1.Certificate.private_key:type_name -> postern.state.v1.Sealed
-	145, // 143: postern.state.v1.Vpc.vpc:type_name -> postern.ec2.v1.Vpc
-	146, // 144: postern.state.v1.SecurityGroup.group:type_name -> postern.ec2.v1.SecurityGroup
-	147, // 145: postern.state.v1.SecurityGroup.rules:type_name -> postern.ec2.v1.SecurityGroupRule
-	148, // 146: postern.state.v1.PrefixList.list:type_name -> postern.ec2.v1.ManagedPrefixList
-	149, // 147: postern.state.v1.PrefixList.entries:type_name -> postern.ec2.v1.PrefixListEntry
-	150, // 148: postern.state.v1.VpcEndpoint.endpoint:type_name -> postern.ec2.v1.VpcEndpoint
-	34,  // 149: postern.state.v1.VpcEndpoint.late:type_name -> postern.state.v1.LateInterface
-	151, // 150: postern.state.v1.ResolverEndpoint.endpoint:type_name -> postern.route53resolver.v1.ResolverEndpoint
-	152, // 151: postern.state.v1.ResolverEndpoint.addresses:type_name -> postern.route53resolver.v1.IpAddressResponse
-	153, // 152: postern.state.v1.ResolverEndpoint.tags:type_name -> postern.route53resolver.v1.Tag
-	154, // 153: postern.state.v1.ResolverRule.rule:type_name -> postern.route53resolver.v1.ResolverRule
-	153, // 154: postern.state.v1.ResolverRule.tags:type_name -> postern.route53resolver.v1.Tag
-	155, // 155: postern.state.v1.ResolverRuleAssociation.association:type_name -> postern.route53resolver.v1.ResolverRuleAssociation
-	39,  // 156: postern.state.v1.Settings.dns_clock:type_name -> postern.state.v1.DnsClock
-	53,  // 157: postern.state.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
-	62,  // 158: postern.state.v1.Settings.functions:type_name -> postern.state.v1.Settings.FunctionsEntry
-	63,  // 159: postern.state.v1.Settings.issuers:type_name -> postern.state.v1.Settings.IssuersEntry
-	64,  // 160: postern.state.v1.Settings.load_balancers:type_name -> postern.state.v1.Settings.LoadBalancersEntry
-	65,  // 161: postern.state.v1.Settings.organizations:type_name -> postern.state.v1.Settings.OrganizationsEntry
-	66,  // 162: postern.state.v1.Settings.revoked:type_name -> postern.state.v1.Settings.RevokedEntry
-	42,  // 163: postern.state.v1.RRset.members:type_name -> postern.state.v1.RRset
-	43,  // 164: postern.state.v1.RRset.routing:type_name -> postern.state.v1.RoutingPolicy
-	42,  // 165: postern.state.v1.RecordChange.before:type_name -> postern.state.v1.RRset
-	42,  // 166: postern.state.v1.RecordChange.after:type_name -> postern.state.v1.RRset
-	44,  // 167: postern.state.v1.DnsChange.records:type_name -> postern.state.v1.RecordChange
-	53,  // 168: postern.state.v1.DnsChange.custom_profile:type_name -> postern.state.v1.DnsProfile
-	47,  // 169: postern.state.v1.DnsChange.zone:type_name -> postern.state.v1.ZoneRef
-	49,  // 170: postern.state.v1.HostedZone.vpcs:type_name -> postern.state.v1.ZoneVpc
-	67,  // 171: postern.state.v1.HostedZone.tags:type_name -> postern.state.v1.HostedZone.TagsEntry
-	49,  // 172: postern.state.v1.HostedZone.authorized_vpcs:type_name -> postern.state.v1.ZoneVpc
-	51,  // 173: postern.state.v1.ResourceRecordSet.alias:type_name -> postern.state.v1.ZoneAlias
-	43,  // 174: postern.state.v1.ResourceRecordSet.routing:type_name -> postern.state.v1.RoutingPolicy
-	54,  // 175: postern.state.v1.DnsProfile.enqueue:type_name -> postern.state.v1.DelayDistribution
-	54,  // 176: postern.state.v1.DnsProfile.sync:type_name -> postern.state.v1.DelayDistribution
-	54,  // 177: postern.state.v1.DnsProfile.endpoint:type_name -> postern.state.v1.DelayDistribution
-	54,  // 178: postern.state.v1.DnsProfile.principal:type_name -> postern.state.v1.DelayDistribution
-	54,  // 179: postern.state.v1.DnsProfile.detection:type_name -> postern.state.v1.DelayDistribution
-	56,  // 180: postern.state.v1.AuditEvent.changes:type_name -> postern.state.v1.AuditChange
-	1,   // 181: postern.state.v1.AuditChange.key:type_name -> postern.state.v1.Key
-	58,  // 182: postern.state.v1.Server.ports:type_name -> postern.state.v1.ServerPort
-	156, // 183: postern.state.v1.Parameter.version:type_name -> postern.ssm.v1.ParameterHistory
-	68,  // 184: postern.state.v1.Parameter.secret:type_name -> postern.state.v1.Sealed
-	157, // 185: postern.state.v1.Parameter.tags:type_name -> postern.ssm.v1.Tag
-	186, // [186:186] is the sub-list for method output_type
-	186, // [186:186] is the sub-list for method input_type
-	186, // [186:186] is the sub-list for extension type_name
-	186, // [186:186] is the sub-list for extension extendee
-	0,   // [0:186] is the sub-list for field type_name
+	88,  // 41: postern.state.v1.Record.health_check:type_name -> postern.state.v1.HealthCheck
+	89,  // 42: postern.state.v1.Record.health_check_source:type_name -> postern.state.v1.HealthCheckSource
+	90,  // 43: postern.state.v1.Record.documentation_part:type_name -> postern.apigateway.v1.DocumentationPart
+	19,  // 44: postern.state.v1.Record.documentation_version:type_name -> postern.state.v1.DocumentationVersion
+	20,  // 45: postern.state.v1.Record.client_certificate:type_name -> postern.state.v1.ClientCertificate
+	91,  // 46: postern.state.v1.Record.vpc_link:type_name -> postern.apigateway.v1.VpcLink
+	35,  // 47: postern.state.v1.Record.resolver_endpoint:type_name -> postern.state.v1.ResolverEndpoint
+	36,  // 48: postern.state.v1.Record.resolver_rule:type_name -> postern.state.v1.ResolverRule
+	37,  // 49: postern.state.v1.Record.resolver_rule_association:type_name -> postern.state.v1.ResolverRuleAssociation
+	55,  // 50: postern.state.v1.Record.audit_event:type_name -> postern.state.v1.AuditEvent
+	92,  // 51: postern.state.v1.Record.iam_account:type_name -> postern.state.v1.IamAccount
+	93,  // 52: postern.state.v1.Record.account_alias:type_name -> postern.state.v1.AccountAlias
+	94,  // 53: postern.state.v1.Record.user:type_name -> postern.state.v1.User
+	95,  // 54: postern.state.v1.Record.role:type_name -> postern.state.v1.Role
+	96,  // 55: postern.state.v1.Record.managed_policy:type_name -> postern.state.v1.ManagedPolicy
+	97,  // 56: postern.state.v1.Record.access_key:type_name -> postern.state.v1.AccessKey
+	98,  // 57: postern.state.v1.Record.session:type_name -> postern.state.v1.Session
+	99,  // 58: postern.state.v1.Record.signing_day:type_name -> postern.state.v1.SigningDay
+	100, // 59: postern.state.v1.Record.group:type_name -> postern.state.v1.Group
+	101, // 60: postern.state.v1.Record.mfa_device:type_name -> postern.state.v1.MfaDevice
+	102, // 61: postern.state.v1.Record.session_count:type_name -> postern.state.v1.SessionCount
+	46,  // 62: postern.state.v1.Record.dns_history:type_name -> postern.state.v1.DnsHistory
+	103, // 63: postern.state.v1.Record.instance_profile:type_name -> postern.state.v1.InstanceProfile
+	104, // 64: postern.state.v1.Record.oidc_provider:type_name -> postern.state.v1.OidcProvider
+	105, // 65: postern.state.v1.Record.flow_log:type_name -> postern.ec2.v1.FlowLog
+	106, // 66: postern.state.v1.Record.vpn_gateway:type_name -> postern.ec2.v1.VpnGateway
+	107, // 67: postern.state.v1.Record.customer_gateway:type_name -> postern.ec2.v1.CustomerGateway
+	108, // 68: postern.state.v1.Record.saml_provider:type_name -> postern.state.v1.SamlProvider
+	109, // 69: postern.state.v1.Record.vpc_block_public_access_options:type_name -> postern.ec2.v1.VpcBlockPublicAccessOptions
+	110, // 70: postern.state.v1.Record.vpc_block_public_access_exclusion:type_name -> postern.ec2.v1.VpcBlockPublicAccessExclusion
+	111, // 71: postern.state.v1.Record.transit_gateway:type_name -> postern.ec2.v1.TransitGateway
+	112, // 72: postern.state.v1.Record.transit_gateway_attachment:type_name -> postern.ec2.v1.TransitGatewayVpcAttachment
+	113, // 73: postern.state.v1.Record.transit_gateway_route_table:type_name -> postern.state.v1.TransitGatewayRouteTable
+	114, // 74: postern.state.v1.Record.resource_share:type_name -> postern.state.v1.ResourceShare
+	115, // 75: postern.state.v1.Record.instance:type_name -> postern.state.v1.Instance
+	116, // 76: postern.state.v1.Record.volume:type_name -> postern.ec2.v1.Volume
+	117, // 77: postern.state.v1.Record.launch_template:type_name -> postern.state.v1.LaunchTemplate
+	118, // 78: postern.state.v1.Record.key_pair:type_name -> postern.ec2.v1.KeyPairInfo
+	119, // 79: postern.state.v1.Record.instance_connect_endpoint:type_name -> postern.ec2.v1.InstanceConnectEndpoint
+	59,  // 80: postern.state.v1.Record.parameter:type_name -> postern.state.v1.Parameter
+	120, // 81: postern.state.v1.Record.bucket:type_name -> postern.s3.v1.Bucket
+	121, // 82: postern.state.v1.Record.object:type_name -> postern.s3.v1.Object
+	122, // 83: postern.state.v1.Record.upload:type_name -> postern.s3.v1.Upload
+	123, // 84: postern.state.v1.Record.log_group:type_name -> postern.logs.v1.LogGroup
+	124, // 85: postern.state.v1.Record.image_repository:type_name -> postern.ecr.v1.Repository
+	125, // 86: postern.state.v1.Record.stack:type_name -> postern.state.v1.Stack
+	126, // 87: postern.state.v1.Record.stack_resource:type_name -> postern.state.v1.StackResource
+	127, // 88: postern.state.v1.Record.stack_event:type_name -> postern.cloudformation.v1.StackEvent
+	128, // 89: postern.state.v1.Record.change_set:type_name -> postern.state.v1.ChangeSet
+	129, // 90: postern.state.v1.Record.stack_undo:type_name -> postern.state.v1.StackUndo
+	14,  // 91: postern.state.v1.Record.function:type_name -> postern.state.v1.Function
+	130, // 92: postern.state.v1.Record.layer_version:type_name -> postern.lambda.v1.LayerVersion
+	15,  // 93: postern.state.v1.Record.last_version:type_name -> postern.state.v1.LastVersion
+	3,   // 94: postern.state.v1.Record.sealing:type_name -> postern.state.v1.Sealing
+	131, // 95: postern.state.v1.Record.outage:type_name -> postern.outage.v1.StoredOutage
+	132, // 96: postern.state.v1.Record.load_balancer:type_name -> postern.state.v1.LoadBalancer
+	133, // 97: postern.state.v1.Record.target_group:type_name -> postern.state.v1.TargetGroup
+	134, // 98: postern.state.v1.Record.vpc_link_v2:type_name -> postern.state.v1.VpcLinkV2
+	135, // 99: postern.state.v1.Record.acm_certificate:type_name -> postern.state.v1.AcmCertificate
+	1,   // 100: postern.state.v1.Guard.key:type_name -> postern.state.v1.Key
+	4,   // 101: postern.state.v1.Txn.guards:type_name -> postern.state.v1.Guard
+	2,   // 102: postern.state.v1.Txn.puts:type_name -> postern.state.v1.Record
+	1,   // 103: postern.state.v1.Txn.deletes:type_name -> postern.state.v1.Key
+	0,   // 104: postern.state.v1.Txn.wipe_keeps:type_name -> postern.state.v1.Type
+	55,  // 105: postern.state.v1.Txn.audit:type_name -> postern.state.v1.AuditEvent
+	6,   // 106: postern.state.v1.Txn.receipt:type_name -> postern.state.v1.Receipt
+	38,  // 107: postern.state.v1.Receipt.answer:type_name -> postern.state.v1.Token
+	5,   // 108: postern.state.v1.Entry.txns:type_name -> postern.state.v1.Txn
+	9,   // 109: postern.state.v1.RaftSnapshotFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
+	10,  // 110: postern.state.v1.RaftSnapshotFrame.records:type_name -> postern.state.v1.RaftSnapshotRecords
+	11,  // 111: postern.state.v1.RaftSnapshotFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
+	2,   // 112: postern.state.v1.RaftSnapshotRecords.records:type_name -> postern.state.v1.Record
+	9,   // 113: postern.state.v1.EncodedFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
+	13,  // 114: postern.state.v1.EncodedFrame.records:type_name -> postern.state.v1.EncodedRecords
+	11,  // 115: postern.state.v1.EncodedFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
+	136, // 116: postern.state.v1.Function.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
+	68,  // 117: postern.state.v1.Function.environment:type_name -> postern.state.v1.Sealed
+	60,  // 118: postern.state.v1.Function.tags:type_name -> postern.state.v1.Function.TagsEntry
+	137, // 119: postern.state.v1.Function.aliases:type_name -> postern.lambda.v1.AliasConfiguration
+	17,  // 120: postern.state.v1.Function.permissions:type_name -> postern.state.v1.Permission
+	16,  // 121: postern.state.v1.Function.settings:type_name -> postern.state.v1.QualifierSettings
+	61,  // 122: postern.state.v1.Function.layer_code:type_name -> postern.state.v1.Function.LayerCodeEntry
+	138, // 123: postern.state.v1.QualifierSettings.url:type_name -> postern.lambda.v1.FunctionUrlConfig
+	139, // 124: postern.state.v1.QualifierSettings.events:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
+	140, // 125: postern.state.v1.QualifierSettings.provisioned:type_name -> postern.lambda.v1.ProvisionedConcurrencyConfig
+	141, // 126: postern.state.v1.Deployment.deployment:type_name -> postern.apigateway.v1.Deployment
+	69,  // 127: postern.state.v1.Deployment.rest_api:type_name -> postern.apigateway.v1.RestApi
+	70,  // 128: postern.state.v1.Deployment.resources:type_name -> postern.apigateway.v1.Resource
+	73,  // 129: postern.state.v1.Deployment.models:type_name -> postern.apigateway.v1.Model
+	74,  // 130: postern.state.v1.Deployment.request_validators:type_name -> postern.apigateway.v1.RequestValidator
+	75,  // 131: postern.state.v1.Deployment.authorizers:type_name -> postern.apigateway.v1.Authorizer
+	76,  // 132: postern.state.v1.Deployment.gateway_responses:type_name -> postern.apigateway.v1.GatewayResponse
+	142, // 133: postern.state.v1.DocumentationVersion.version:type_name -> postern.apigateway.v1.DocumentationVersion
+	90,  // 134: postern.state.v1.DocumentationVersion.parts:type_name -> postern.apigateway.v1.DocumentationPart
+	143, // 135: postern.state.v1.ClientCertificate.certificate:type_name -> postern.apigateway.v1.ClientCertificate
+	68,  // 136: postern.state.v1.ClientCertificate.private_key:type_name -> postern.state.v1.Sealed
+	144, // 137: postern.state.v1.ApiKey.key:type_name -> postern.apigateway.v1.ApiKey
+	68,  // 138: postern.state.v1.ApiKey.sealed:type_name -> postern.state.v1.Sealed
+	26,  // 139: postern.state.v1.Usage.days:type_name -> postern.state.v1.UsageDay
+	25,  // 140: postern.state.v1.Usage.last_report:type_name -> postern.state.v1.UsageReport
+	145, // 141: postern.state.v1.DomainName.domain:type_name -> postern.apigateway.v1.DomainName
+	29,  // 142: postern.state.v1.DomainName.certificate:type_name -> postern.state.v1.Certificate
+	146, // 143: postern.state.v1.DomainNameAccessAssociation.association:type_name -> postern.apigateway.v1.DomainNameAccessAssociation
+	68,  // 144: postern.state.v1.Certificate.private_key:type_name -> postern.state.v1.Sealed
+	147, // 145: postern.state.v1.Vpc.vpc:type_name -> postern.ec2.v1.Vpc
+	148, // 146: postern.state.v1.SecurityGroup.group:type_name -> postern.ec2.v1.SecurityGroup
+	149, // 147: postern.state.v1.SecurityGroup.rules:type_name -> postern.ec2.v1.SecurityGroupRule
+	150, // 148: postern.state.v1.PrefixList.list:type_name -> postern.ec2.v1.ManagedPrefixList
+	151, // 149: postern.state.v1.PrefixList.entries:type_name -> postern.ec2.v1.PrefixListEntry
+	152, // 150: postern.state.v1.VpcEndpoint.endpoint:type_name -> postern.ec2.v1.VpcEndpoint
+	34,  // 151: postern.state.v1.VpcEndpoint.late:type_name -> postern.state.v1.LateInterface
+	153, // 152: postern.state.v1.ResolverEndpoint.endpoint:type_name -> postern.route53resolver.v1.ResolverEndpoint
+	154, // 153: postern.state.v1.ResolverEndpoint.addresses:type_name -> postern.route53resolver.v1.IpAddressResponse
+	155, // 154: postern.state.v1.ResolverEndpoint.tags:type_name -> postern.route53resolver.v1.Tag
+	156, // 155: postern.state.v1.ResolverRule.rule:type_name -> postern.route53resolver.v1.ResolverRule
+	155, // 156: postern.state.v1.ResolverRule.tags:type_name -> postern.route53resolver.v1.Tag
+	157, // 157: postern.state.v1.ResolverRuleAssociation.association:type_name -> postern.route53resolver.v1.ResolverRuleAssociation
+	39,  // 158: postern.state.v1.Settings.dns_clock:type_name -> postern.state.v1.DnsClock
+	53,  // 159: postern.state.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	62,  // 160: postern.state.v1.Settings.functions:type_name -> postern.state.v1.Settings.FunctionsEntry
+	63,  // 161: postern.state.v1.Settings.issuers:type_name -> postern.state.v1.Settings.IssuersEntry
+	64,  // 162: postern.state.v1.Settings.load_balancers:type_name -> postern.state.v1.Settings.LoadBalancersEntry
+	65,  // 163: postern.state.v1.Settings.organizations:type_name -> postern.state.v1.Settings.OrganizationsEntry
+	66,  // 164: postern.state.v1.Settings.revoked:type_name -> postern.state.v1.Settings.RevokedEntry
+	42,  // 165: postern.state.v1.RRset.members:type_name -> postern.state.v1.RRset
+	43,  // 166: postern.state.v1.RRset.routing:type_name -> postern.state.v1.RoutingPolicy
+	42,  // 167: postern.state.v1.RecordChange.before:type_name -> postern.state.v1.RRset
+	42,  // 168: postern.state.v1.RecordChange.after:type_name -> postern.state.v1.RRset
+	44,  // 169: postern.state.v1.DnsChange.records:type_name -> postern.state.v1.RecordChange
+	53,  // 170: postern.state.v1.DnsChange.custom_profile:type_name -> postern.state.v1.DnsProfile
+	47,  // 171: postern.state.v1.DnsChange.zone:type_name -> postern.state.v1.ZoneRef
+	49,  // 172: postern.state.v1.HostedZone.vpcs:type_name -> postern.state.v1.ZoneVpc
+	67,  // 173: postern.state.v1.HostedZone.tags:type_name -> postern.state.v1.HostedZone.TagsEntry
+	49,  // 174: postern.state.v1.HostedZone.authorized_vpcs:type_name -> postern.state.v1.ZoneVpc
+	51,  // 175: postern.state.v1.ResourceRecordSet.alias:type_name -> postern.state.v1.ZoneAlias
+	43,  // 176: postern.state.v1.ResourceRecordSet.routing:type_name -> postern.state.v1.RoutingPolicy
+	54,  // 177: postern.state.v1.DnsProfile.enqueue:type_name -> postern.state.v1.DelayDistribution
+	54,  // 178: postern.state.v1.DnsProfile.sync:type_name -> postern.state.v1.DelayDistribution
+	54,  // 179: postern.state.v1.DnsProfile.endpoint:type_name -> postern.state.v1.DelayDistribution
+	54,  // 180: postern.state.v1.DnsProfile.principal:type_name -> postern.state.v1.DelayDistribution
+	54,  // 181: postern.state.v1.DnsProfile.detection:type_name -> postern.state.v1.DelayDistribution
+	56,  // 182: postern.state.v1.AuditEvent.changes:type_name -> postern.state.v1.AuditChange
+	1,   // 183: postern.state.v1.AuditChange.key:type_name -> postern.state.v1.Key
+	58,  // 184: postern.state.v1.Server.ports:type_name -> postern.state.v1.ServerPort
+	158, // 185: postern.state.v1.Parameter.version:type_name -> postern.ssm.v1.ParameterHistory
+	68,  // 186: postern.state.v1.Parameter.secret:type_name -> postern.state.v1.Sealed
+	159, // 187: postern.state.v1.Parameter.tags:type_name -> postern.ssm.v1.Tag
+	188, // [188:188] is the sub-list for method output_type
+	188, // [188:188] is the sub-list for method input_type
+	188, // [188:188] is the sub-list for extension type_name
+	188, // [188:188] is the sub-list for extension extendee
+	0,   // [0:188] is the sub-list for field type_name
 }
 
 func init() { file_postern_state_v1_state_proto_init() }
@@ -7504,6 +7550,7 @@ func file_postern_state_v1_state_proto_init() {
 		return
 	}
 	file_postern_state_v1_balancer_proto_init()
+	file_postern_state_v1_healthcheck_proto_init()
 	file_postern_state_v1_hub_proto_init()
 	file_postern_state_v1_identity_proto_init()
 	file_postern_state_v1_instance_proto_init()
@@ -7547,6 +7594,8 @@ func file_postern_state_v1_state_proto_init() {
 		(*Record_BasePathMapping)(nil),
 		(*Record_DomainNameAccessAssociation)(nil),
 		(*Record_DnsFault)(nil),
+		(*Record_HealthCheck)(nil),
+		(*Record_HealthCheckSource)(nil),
 		(*Record_DocumentationPart)(nil),
 		(*Record_DocumentationVersion)(nil),
 		(*Record_ClientCertificate)(nil),

@@ -777,6 +777,7 @@ type Answer struct {
 	//	*Answer_Search
 	//	*Answer_Explanation
 	//	*Answer_Progress
+	//	*Answer_Check
 	//	*Answer_Logs
 	//	*Answer_Decisions
 	//	*Answer_Trial
@@ -866,6 +867,15 @@ func (x *Answer) GetProgress() *v11.Progress {
 	if x != nil {
 		if x, ok := x.Message.(*Answer_Progress); ok {
 			return x.Progress
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetCheck() *v11.CheckReport {
+	if x != nil {
+		if x, ok := x.Message.(*Answer_Check); ok {
+			return x.Check
 		}
 	}
 	return nil
@@ -973,6 +983,10 @@ type Answer_Progress struct {
 	Progress *v11.Progress `protobuf:"bytes,5,opt,name=progress,proto3,oneof"`
 }
 
+type Answer_Check struct {
+	Check *v11.CheckReport `protobuf:"bytes,180,opt,name=check,proto3,oneof"`
+}
+
 type Answer_Logs struct {
 	Logs *v1.LogPage `protobuf:"bytes,6,opt,name=logs,proto3,oneof"`
 }
@@ -1016,6 +1030,8 @@ func (*Answer_Search) isAnswer_Message() {}
 func (*Answer_Explanation) isAnswer_Message() {}
 
 func (*Answer_Progress) isAnswer_Message() {}
+
+func (*Answer_Check) isAnswer_Message() {}
 
 func (*Answer_Logs) isAnswer_Message() {}
 
@@ -1670,6 +1686,7 @@ type Query struct {
 	//	*Query_Decision
 	//	*Query_Name
 	//	*Query_Progress
+	//	*Query_Check
 	//	*Query_Logs
 	//	*Query_Decisions
 	//	*Query_Trial
@@ -1750,6 +1767,15 @@ func (x *Query) GetProgress() *v11.ProgressQuestion {
 	if x != nil {
 		if x, ok := x.Question.(*Query_Progress); ok {
 			return x.Progress
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetCheck() *v11.CheckQuestion {
+	if x != nil {
+		if x, ok := x.Question.(*Query_Check); ok {
+			return x.Check
 		}
 	}
 	return nil
@@ -1853,6 +1879,10 @@ type Query_Progress struct {
 	Progress *v11.ProgressQuestion `protobuf:"bytes,4,opt,name=progress,proto3,oneof"`
 }
 
+type Query_Check struct {
+	Check *v11.CheckQuestion `protobuf:"bytes,180,opt,name=check,proto3,oneof"`
+}
+
 type Query_Logs struct {
 	Logs *v1.LogQuery `protobuf:"bytes,5,opt,name=logs,proto3,oneof"`
 }
@@ -1894,6 +1924,8 @@ func (*Query_Decision) isQuery_Question() {}
 func (*Query_Name) isQuery_Question() {}
 
 func (*Query_Progress) isQuery_Question() {}
+
+func (*Query_Check) isQuery_Question() {}
 
 func (*Query_Logs) isQuery_Question() {}
 
@@ -2169,7 +2201,7 @@ var File_postern_sync_v1_sync_proto protoreflect.FileDescriptor
 
 const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\n" +
-	"\x1apostern/sync/v1/sync.proto\x12\x0fpostern.sync.v1\x1a\x1cpostern/dns/v1/explain.proto\x1a\x1epostern/edge/v1/balancer.proto\x1a\x1cpostern/edge/v1/canary.proto\x1a\x1epostern/edge/v1/decision.proto\x1a\x19postern/edge/v1/log.proto\x1a\x1bpostern/edge/v1/probe.proto\x1a\x1dpostern/edge/v1/traffic.proto\x1a\x1bpostern/edge/v1/usage.proto\"\x87\x02\n" +
+	"\x1apostern/sync/v1/sync.proto\x12\x0fpostern.sync.v1\x1a\x1cpostern/dns/v1/explain.proto\x1a postern/dns/v1/healthcheck.proto\x1a\x1epostern/edge/v1/balancer.proto\x1a\x1cpostern/edge/v1/canary.proto\x1a\x1epostern/edge/v1/decision.proto\x1a\x19postern/edge/v1/log.proto\x1a\x1bpostern/edge/v1/probe.proto\x1a\x1dpostern/edge/v1/traffic.proto\x1a\x1bpostern/edge/v1/usage.proto\"\x87\x02\n" +
 	"\x10SubscribeRequest\x12.\n" +
 	"\x05hello\x18\x01 \x01(\v2\x16.postern.sync.v1.HelloH\x00R\x05hello\x12(\n" +
 	"\x03ack\x18\x02 \x01(\v2\x14.postern.sync.v1.AckH\x00R\x03ack\x12+\n" +
@@ -2223,13 +2255,14 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\tRejection\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05since\x18\x03 \x01(\x04R\x05since\"\x95\x06\n" +
+	"\x05since\x18\x03 \x01(\x04R\x05since\"\xcb\x06\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x127\n" +
 	"\bdecision\x18\x02 \x01(\v2\x19.postern.edge.v1.DecisionH\x00R\bdecision\x129\n" +
 	"\x06search\x18\x03 \x01(\v2\x1f.postern.edge.v1.DecisionSearchH\x00R\x06search\x12?\n" +
 	"\vexplanation\x18\x04 \x01(\v2\x1b.postern.dns.v1.ExplanationH\x00R\vexplanation\x126\n" +
-	"\bprogress\x18\x05 \x01(\v2\x18.postern.dns.v1.ProgressH\x00R\bprogress\x12.\n" +
+	"\bprogress\x18\x05 \x01(\v2\x18.postern.dns.v1.ProgressH\x00R\bprogress\x124\n" +
+	"\x05check\x18\xb4\x01 \x01(\v2\x1b.postern.dns.v1.CheckReportH\x00R\x05check\x12.\n" +
 	"\x04logs\x18\x06 \x01(\v2\x18.postern.edge.v1.LogPageH\x00R\x04logs\x12=\n" +
 	"\tdecisions\x18\a \x01(\v2\x1d.postern.edge.v1.DecisionListH\x00R\tdecisions\x124\n" +
 	"\x05trial\x18\b \x01(\v2\x1c.postern.edge.v1.TrialResultH\x00R\x05trial\x12C\n" +
@@ -2282,12 +2315,13 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\";\n" +
 	"\aRefused\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
-	"\aremoved\x18\x02 \x01(\bR\aremoved\"\xbd\x05\n" +
+	"\aremoved\x18\x02 \x01(\bR\aremoved\"\xf5\x05\n" +
 	"\x05Query\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
 	"\bdecision\x18\x02 \x01(\tH\x00R\bdecision\x12.\n" +
 	"\x04name\x18\x03 \x01(\v2\x18.postern.dns.v1.QuestionH\x00R\x04name\x12>\n" +
-	"\bprogress\x18\x04 \x01(\v2 .postern.dns.v1.ProgressQuestionH\x00R\bprogress\x12/\n" +
+	"\bprogress\x18\x04 \x01(\v2 .postern.dns.v1.ProgressQuestionH\x00R\bprogress\x126\n" +
+	"\x05check\x18\xb4\x01 \x01(\v2\x1d.postern.dns.v1.CheckQuestionH\x00R\x05check\x12/\n" +
 	"\x04logs\x18\x05 \x01(\v2\x19.postern.edge.v1.LogQueryH\x00R\x04logs\x12>\n" +
 	"\tdecisions\x18\x06 \x01(\v2\x1e.postern.edge.v1.DecisionQueryH\x00R\tdecisions\x124\n" +
 	"\x05trial\x18\a \x01(\v2\x1c.postern.edge.v1.PolicyTrialH\x00R\x05trial\x12J\n" +
@@ -2369,24 +2403,26 @@ var file_postern_sync_v1_sync_proto_goTypes = []any{
 	(*v1.DecisionSearch)(nil),       // 27: postern.edge.v1.DecisionSearch
 	(*v11.Explanation)(nil),         // 28: postern.dns.v1.Explanation
 	(*v11.Progress)(nil),            // 29: postern.dns.v1.Progress
-	(*v1.LogPage)(nil),              // 30: postern.edge.v1.LogPage
-	(*v1.DecisionList)(nil),         // 31: postern.edge.v1.DecisionList
-	(*v1.TrialResult)(nil),          // 32: postern.edge.v1.TrialResult
-	(*v1.CanaryCounts)(nil),         // 33: postern.edge.v1.CanaryCounts
-	(*v1.Traffic)(nil),              // 34: postern.edge.v1.Traffic
-	(*v1.RequestPage)(nil),          // 35: postern.edge.v1.RequestPage
-	(*v1.HealthReport)(nil),         // 36: postern.edge.v1.HealthReport
-	(*v1.ProbeResult)(nil),          // 37: postern.edge.v1.ProbeResult
-	(*v11.Question)(nil),            // 38: postern.dns.v1.Question
-	(*v11.ProgressQuestion)(nil),    // 39: postern.dns.v1.ProgressQuestion
-	(*v1.LogQuery)(nil),             // 40: postern.edge.v1.LogQuery
-	(*v1.DecisionQuery)(nil),        // 41: postern.edge.v1.DecisionQuery
-	(*v1.PolicyTrial)(nil),          // 42: postern.edge.v1.PolicyTrial
-	(*v1.CanaryQuery)(nil),          // 43: postern.edge.v1.CanaryQuery
-	(*v1.TrafficQuery)(nil),         // 44: postern.edge.v1.TrafficQuery
-	(*v1.RequestQuery)(nil),         // 45: postern.edge.v1.RequestQuery
-	(*v1.HealthQuery)(nil),          // 46: postern.edge.v1.HealthQuery
-	(*v1.Probe)(nil),                // 47: postern.edge.v1.Probe
+	(*v11.CheckReport)(nil),         // 30: postern.dns.v1.CheckReport
+	(*v1.LogPage)(nil),              // 31: postern.edge.v1.LogPage
+	(*v1.DecisionList)(nil),         // 32: postern.edge.v1.DecisionList
+	(*v1.TrialResult)(nil),          // 33: postern.edge.v1.TrialResult
+	(*v1.CanaryCounts)(nil),         // 34: postern.edge.v1.CanaryCounts
+	(*v1.Traffic)(nil),              // 35: postern.edge.v1.Traffic
+	(*v1.RequestPage)(nil),          // 36: postern.edge.v1.RequestPage
+	(*v1.HealthReport)(nil),         // 37: postern.edge.v1.HealthReport
+	(*v1.ProbeResult)(nil),          // 38: postern.edge.v1.ProbeResult
+	(*v11.Question)(nil),            // 39: postern.dns.v1.Question
+	(*v11.ProgressQuestion)(nil),    // 40: postern.dns.v1.ProgressQuestion
+	(*v11.CheckQuestion)(nil),       // 41: postern.dns.v1.CheckQuestion
+	(*v1.LogQuery)(nil),             // 42: postern.edge.v1.LogQuery
+	(*v1.DecisionQuery)(nil),        // 43: postern.edge.v1.DecisionQuery
+	(*v1.PolicyTrial)(nil),          // 44: postern.edge.v1.PolicyTrial
+	(*v1.CanaryQuery)(nil),          // 45: postern.edge.v1.CanaryQuery
+	(*v1.TrafficQuery)(nil),         // 46: postern.edge.v1.TrafficQuery
+	(*v1.RequestQuery)(nil),         // 47: postern.edge.v1.RequestQuery
+	(*v1.HealthQuery)(nil),          // 48: postern.edge.v1.HealthQuery
+	(*v1.Probe)(nil),                // 49: postern.edge.v1.Probe
 }
 var file_postern_sync_v1_sync_proto_depIdxs = []int32{
 	2,  // 0: postern.sync.v1.SubscribeRequest.hello:type_name -> postern.sync.v1.Hello
@@ -2405,44 +2441,46 @@ var file_postern_sync_v1_sync_proto_depIdxs = []int32{
 	27, // 13: postern.sync.v1.Answer.search:type_name -> postern.edge.v1.DecisionSearch
 	28, // 14: postern.sync.v1.Answer.explanation:type_name -> postern.dns.v1.Explanation
 	29, // 15: postern.sync.v1.Answer.progress:type_name -> postern.dns.v1.Progress
-	30, // 16: postern.sync.v1.Answer.logs:type_name -> postern.edge.v1.LogPage
-	31, // 17: postern.sync.v1.Answer.decisions:type_name -> postern.edge.v1.DecisionList
-	32, // 18: postern.sync.v1.Answer.trial:type_name -> postern.edge.v1.TrialResult
-	10, // 19: postern.sync.v1.Answer.certificates:type_name -> postern.sync.v1.Certificates
-	33, // 20: postern.sync.v1.Answer.canary:type_name -> postern.edge.v1.CanaryCounts
-	34, // 21: postern.sync.v1.Answer.traffic:type_name -> postern.edge.v1.Traffic
-	35, // 22: postern.sync.v1.Answer.requests:type_name -> postern.edge.v1.RequestPage
-	36, // 23: postern.sync.v1.Answer.health:type_name -> postern.edge.v1.HealthReport
-	37, // 24: postern.sync.v1.Answer.probe:type_name -> postern.edge.v1.ProbeResult
-	11, // 25: postern.sync.v1.Certificates.certificates:type_name -> postern.sync.v1.Certificate
-	13, // 26: postern.sync.v1.SubscribeResponse.snapshot:type_name -> postern.sync.v1.Snapshot
-	15, // 27: postern.sync.v1.SubscribeResponse.current:type_name -> postern.sync.v1.Current
-	17, // 28: postern.sync.v1.SubscribeResponse.refused:type_name -> postern.sync.v1.Refused
-	18, // 29: postern.sync.v1.SubscribeResponse.query:type_name -> postern.sync.v1.Query
-	16, // 30: postern.sync.v1.SubscribeResponse.recorded:type_name -> postern.sync.v1.Recorded
-	14, // 31: postern.sync.v1.Snapshot.resources:type_name -> postern.sync.v1.Resource
-	38, // 32: postern.sync.v1.Query.name:type_name -> postern.dns.v1.Question
-	39, // 33: postern.sync.v1.Query.progress:type_name -> postern.dns.v1.ProgressQuestion
-	40, // 34: postern.sync.v1.Query.logs:type_name -> postern.edge.v1.LogQuery
-	41, // 35: postern.sync.v1.Query.decisions:type_name -> postern.edge.v1.DecisionQuery
-	42, // 36: postern.sync.v1.Query.trial:type_name -> postern.edge.v1.PolicyTrial
-	19, // 37: postern.sync.v1.Query.certificates:type_name -> postern.sync.v1.CertificateQuestion
-	43, // 38: postern.sync.v1.Query.canary:type_name -> postern.edge.v1.CanaryQuery
-	44, // 39: postern.sync.v1.Query.traffic:type_name -> postern.edge.v1.TrafficQuery
-	45, // 40: postern.sync.v1.Query.requests:type_name -> postern.edge.v1.RequestQuery
-	46, // 41: postern.sync.v1.Query.health:type_name -> postern.edge.v1.HealthQuery
-	47, // 42: postern.sync.v1.Query.probe:type_name -> postern.edge.v1.Probe
-	0,  // 43: postern.sync.v1.CachedSnapshot.domain:type_name -> postern.sync.v1.Domain
-	13, // 44: postern.sync.v1.CachedSnapshot.snapshot:type_name -> postern.sync.v1.Snapshot
-	1,  // 45: postern.sync.v1.EdgeSync.Subscribe:input_type -> postern.sync.v1.SubscribeRequest
-	22, // 46: postern.sync.v1.EdgeSync.SignCertificate:input_type -> postern.sync.v1.SignCertificateRequest
-	12, // 47: postern.sync.v1.EdgeSync.Subscribe:output_type -> postern.sync.v1.SubscribeResponse
-	23, // 48: postern.sync.v1.EdgeSync.SignCertificate:output_type -> postern.sync.v1.SignCertificateResponse
-	47, // [47:49] is the sub-list for method output_type
-	45, // [45:47] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	30, // 16: postern.sync.v1.Answer.check:type_name -> postern.dns.v1.CheckReport
+	31, // 17: postern.sync.v1.Answer.logs:type_name -> postern.edge.v1.LogPage
+	32, // 18: postern.sync.v1.Answer.decisions:type_name -> postern.edge.v1.DecisionList
+	33, // 19: postern.sync.v1.Answer.trial:type_name -> postern.edge.v1.TrialResult
+	10, // 20: postern.sync.v1.Answer.certificates:type_name -> postern.sync.v1.Certificates
+	34, // 21: postern.sync.v1.Answer.canary:type_name -> postern.edge.v1.CanaryCounts
+	35, // 22: postern.sync.v1.Answer.traffic:type_name -> postern.edge.v1.Traffic
+	36, // 23: postern.sync.v1.Answer.requests:type_name -> postern.edge.v1.RequestPage
+	37, // 24: postern.sync.v1.Answer.health:type_name -> postern.edge.v1.HealthReport
+	38, // 25: postern.sync.v1.Answer.probe:type_name -> postern.edge.v1.ProbeResult
+	11, // 26: postern.sync.v1.Certificates.certificates:type_name -> postern.sync.v1.Certificate
+	13, // 27: postern.sync.v1.SubscribeResponse.snapshot:type_name -> postern.sync.v1.Snapshot
+	15, // 28: postern.sync.v1.SubscribeResponse.current:type_name -> postern.sync.v1.Current
+	17, // 29: postern.sync.v1.SubscribeResponse.refused:type_name -> postern.sync.v1.Refused
+	18, // 30: postern.sync.v1.SubscribeResponse.query:type_name -> postern.sync.v1.Query
+	16, // 31: postern.sync.v1.SubscribeResponse.recorded:type_name -> postern.sync.v1.Recorded
+	14, // 32: postern.sync.v1.Snapshot.resources:type_name -> postern.sync.v1.Resource
+	39, // 33: postern.sync.v1.Query.name:type_name -> postern.dns.v1.Question
+	40, // 34: postern.sync.v1.Query.progress:type_name -> postern.dns.v1.ProgressQuestion
+	41, // 35: postern.sync.v1.Query.check:type_name -> postern.dns.v1.CheckQuestion
+	42, // 36: postern.sync.v1.Query.logs:type_name -> postern.edge.v1.LogQuery
+	43, // 37: postern.sync.v1.Query.decisions:type_name -> postern.edge.v1.DecisionQuery
+	44, // 38: postern.sync.v1.Query.trial:type_name -> postern.edge.v1.PolicyTrial
+	19, // 39: postern.sync.v1.Query.certificates:type_name -> postern.sync.v1.CertificateQuestion
+	45, // 40: postern.sync.v1.Query.canary:type_name -> postern.edge.v1.CanaryQuery
+	46, // 41: postern.sync.v1.Query.traffic:type_name -> postern.edge.v1.TrafficQuery
+	47, // 42: postern.sync.v1.Query.requests:type_name -> postern.edge.v1.RequestQuery
+	48, // 43: postern.sync.v1.Query.health:type_name -> postern.edge.v1.HealthQuery
+	49, // 44: postern.sync.v1.Query.probe:type_name -> postern.edge.v1.Probe
+	0,  // 45: postern.sync.v1.CachedSnapshot.domain:type_name -> postern.sync.v1.Domain
+	13, // 46: postern.sync.v1.CachedSnapshot.snapshot:type_name -> postern.sync.v1.Snapshot
+	1,  // 47: postern.sync.v1.EdgeSync.Subscribe:input_type -> postern.sync.v1.SubscribeRequest
+	22, // 48: postern.sync.v1.EdgeSync.SignCertificate:input_type -> postern.sync.v1.SignCertificateRequest
+	12, // 49: postern.sync.v1.EdgeSync.Subscribe:output_type -> postern.sync.v1.SubscribeResponse
+	23, // 50: postern.sync.v1.EdgeSync.SignCertificate:output_type -> postern.sync.v1.SignCertificateResponse
+	49, // [49:51] is the sub-list for method output_type
+	47, // [47:49] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_postern_sync_v1_sync_proto_init() }
@@ -2462,6 +2500,7 @@ func file_postern_sync_v1_sync_proto_init() {
 		(*Answer_Search)(nil),
 		(*Answer_Explanation)(nil),
 		(*Answer_Progress)(nil),
+		(*Answer_Check)(nil),
 		(*Answer_Logs)(nil),
 		(*Answer_Decisions)(nil),
 		(*Answer_Trial)(nil),
@@ -2483,6 +2522,7 @@ func file_postern_sync_v1_sync_proto_init() {
 		(*Query_Decision)(nil),
 		(*Query_Name)(nil),
 		(*Query_Progress)(nil),
+		(*Query_Check)(nil),
 		(*Query_Logs)(nil),
 		(*Query_Decisions)(nil),
 		(*Query_Trial)(nil),
