@@ -4560,7 +4560,7 @@ var File_postern_ec2_v1_ec2_proto protoreflect.FileDescriptor
 
 const file_postern_ec2_v1_ec2_proto_rawDesc = "" +
 	"\n" +
-	"\x18postern/ec2/v1/ec2.proto\x12\x0epostern.ec2.v1\x1a\x1cpostern/aws/v1/options.proto\x1a&postern/ec2/v1/blockpublicaccess.proto\x1a\x1epostern/ec2/v1/cidrblock.proto\x1a postern/ec2/v1/dhcpoptions.proto\x1a\x1cpostern/ec2/v1/flowlog.proto\x1a\x1cpostern/ec2/v1/gateway.proto\x1a\x1dpostern/ec2/v1/instance.proto\x1a\x1fpostern/ec2/v1/networkacl.proto\x1a%postern/ec2/v1/networkinterface.proto\x1a\x1cpostern/ec2/v1/peering.proto\x1a\x1fpostern/ec2/v1/prefixlist.proto\x1a\x1apostern/ec2/v1/route.proto\x1a&postern/ec2/v1/securitygrouprule.proto\x1a#postern/ec2/v1/transitgateway.proto\x1a\x1apostern/ec2/v1/types.proto\x1a\x1fpostern/ec2/v1/vpngateway.proto\"\x89\x01\n" +
+	"\x18postern/ec2/v1/ec2.proto\x12\x0epostern.ec2.v1\x1a\x1cpostern/aws/v1/options.proto\x1a&postern/ec2/v1/blockpublicaccess.proto\x1a\x1epostern/ec2/v1/cidrblock.proto\x1a postern/ec2/v1/dhcpoptions.proto\x1a\x1cpostern/ec2/v1/flowlog.proto\x1a\x1cpostern/ec2/v1/gateway.proto\x1a\x1dpostern/ec2/v1/instance.proto\x1a\x1fpostern/ec2/v1/networkacl.proto\x1a%postern/ec2/v1/networkinterface.proto\x1a\x1cpostern/ec2/v1/peering.proto\x1a\x1fpostern/ec2/v1/prefixlist.proto\x1a\x1apostern/ec2/v1/route.proto\x1a&postern/ec2/v1/securitygrouprule.proto\x1a#postern/ec2/v1/transitgateway.proto\x1a#postern/ec2/v1/transitpeering.proto\x1a\x1apostern/ec2/v1/types.proto\x1a\x1fpostern/ec2/v1/vpngateway.proto\"\x89\x01\n" +
 	"\x13SubnetConfiguration\x12 \n" +
 	"\tsubnet_id\x18\x01 \x01(\tH\x00R\bsubnetId\x88\x01\x01\x12\x17\n" +
 	"\x04ipv4\x18\x02 \x01(\tH\x01R\x04ipv4\x88\x01\x01\x12\x17\n" +
@@ -5213,7 +5213,7 @@ const file_postern_ec2_v1_ec2_proto_rawDesc = "" +
 	"\fnetwork_acls\x18\x01 \x03(\v2\x1a.postern.ec2.v1.NetworkAclB\x13\xaa\xbb\x18\x0f\x12\rnetworkAclSetR\vnetworkAcls\x12\"\n" +
 	"\n" +
 	"next_token\x18\x02 \x01(\tH\x00R\tnextToken\x88\x01\x01B\r\n" +
-	"\v_next_token2\x82\xb2\x01\n" +
+	"\v_next_token2\xbf\xb7\x01\n" +
 	"\x03EC2\x12X\n" +
 	"\tCreateVpc\x12 .postern.ec2.v1.CreateVpcRequest\x1a!.postern.ec2.v1.CreateVpcResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12Y\n" +
 	"\fDescribeVpcs\x12#.postern.ec2.v1.DescribeVpcsRequest\x1a$.postern.ec2.v1.DescribeVpcsResponse\x12X\n" +
@@ -5341,7 +5341,11 @@ const file_postern_ec2_v1_ec2_proto_rawDesc = "" +
 	"!RejectTransitGatewayVpcAttachment\x128.postern.ec2.v1.RejectTransitGatewayVpcAttachmentRequest\x1a9.postern.ec2.v1.RejectTransitGatewayVpcAttachmentResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\xa0\x01\n" +
 	"!ModifyTransitGatewayVpcAttachment\x128.postern.ec2.v1.ModifyTransitGatewayVpcAttachmentRequest\x1a9.postern.ec2.v1.ModifyTransitGatewayVpcAttachmentResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\xa0\x01\n" +
 	"!DeleteTransitGatewayVpcAttachment\x128.postern.ec2.v1.DeleteTransitGatewayVpcAttachmentRequest\x1a9.postern.ec2.v1.DeleteTransitGatewayVpcAttachmentResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\xa1\x01\n" +
-	"$DescribeTransitGatewayVpcAttachments\x12;.postern.ec2.v1.DescribeTransitGatewayVpcAttachmentsRequest\x1a<.postern.ec2.v1.DescribeTransitGatewayVpcAttachmentsResponse\x12\x98\x01\n" +
+	"$DescribeTransitGatewayVpcAttachments\x12;.postern.ec2.v1.DescribeTransitGatewayVpcAttachmentsRequest\x1a<.postern.ec2.v1.DescribeTransitGatewayVpcAttachmentsResponse\x12\xac\x01\n" +
+	"%CreateTransitGatewayPeeringAttachment\x12<.postern.ec2.v1.CreateTransitGatewayPeeringAttachmentRequest\x1a=.postern.ec2.v1.CreateTransitGatewayPeeringAttachmentResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\xac\x01\n" +
+	"%AcceptTransitGatewayPeeringAttachment\x12<.postern.ec2.v1.AcceptTransitGatewayPeeringAttachmentRequest\x1a=.postern.ec2.v1.AcceptTransitGatewayPeeringAttachmentResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\xac\x01\n" +
+	"%DeleteTransitGatewayPeeringAttachment\x12<.postern.ec2.v1.DeleteTransitGatewayPeeringAttachmentRequest\x1a=.postern.ec2.v1.DeleteTransitGatewayPeeringAttachmentResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\xad\x01\n" +
+	"(DescribeTransitGatewayPeeringAttachments\x12?.postern.ec2.v1.DescribeTransitGatewayPeeringAttachmentsRequest\x1a@.postern.ec2.v1.DescribeTransitGatewayPeeringAttachmentsResponse\x12\x98\x01\n" +
 	"!DescribeTransitGatewayAttachments\x128.postern.ec2.v1.DescribeTransitGatewayAttachmentsRequest\x1a9.postern.ec2.v1.DescribeTransitGatewayAttachmentsResponse\x12\x97\x01\n" +
 	"\x1eCreateTransitGatewayRouteTable\x125.postern.ec2.v1.CreateTransitGatewayRouteTableRequest\x1a6.postern.ec2.v1.CreateTransitGatewayRouteTableResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\x97\x01\n" +
 	"\x1eDeleteTransitGatewayRouteTable\x125.postern.ec2.v1.DeleteTransitGatewayRouteTableRequest\x1a6.postern.ec2.v1.DeleteTransitGatewayRouteTableResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12\x98\x01\n" +
@@ -5588,195 +5592,203 @@ var file_postern_ec2_v1_ec2_proto_goTypes = []any{
 	(*ModifyTransitGatewayVpcAttachmentRequest)(nil),           // 178: postern.ec2.v1.ModifyTransitGatewayVpcAttachmentRequest
 	(*DeleteTransitGatewayVpcAttachmentRequest)(nil),           // 179: postern.ec2.v1.DeleteTransitGatewayVpcAttachmentRequest
 	(*DescribeTransitGatewayVpcAttachmentsRequest)(nil),        // 180: postern.ec2.v1.DescribeTransitGatewayVpcAttachmentsRequest
-	(*DescribeTransitGatewayAttachmentsRequest)(nil),           // 181: postern.ec2.v1.DescribeTransitGatewayAttachmentsRequest
-	(*CreateTransitGatewayRouteTableRequest)(nil),              // 182: postern.ec2.v1.CreateTransitGatewayRouteTableRequest
-	(*DeleteTransitGatewayRouteTableRequest)(nil),              // 183: postern.ec2.v1.DeleteTransitGatewayRouteTableRequest
-	(*DescribeTransitGatewayRouteTablesRequest)(nil),           // 184: postern.ec2.v1.DescribeTransitGatewayRouteTablesRequest
-	(*AssociateTransitGatewayRouteTableRequest)(nil),           // 185: postern.ec2.v1.AssociateTransitGatewayRouteTableRequest
-	(*DisassociateTransitGatewayRouteTableRequest)(nil),        // 186: postern.ec2.v1.DisassociateTransitGatewayRouteTableRequest
-	(*GetTransitGatewayRouteTableAssociationsRequest)(nil),     // 187: postern.ec2.v1.GetTransitGatewayRouteTableAssociationsRequest
-	(*EnableTransitGatewayRouteTablePropagationRequest)(nil),   // 188: postern.ec2.v1.EnableTransitGatewayRouteTablePropagationRequest
-	(*DisableTransitGatewayRouteTablePropagationRequest)(nil),  // 189: postern.ec2.v1.DisableTransitGatewayRouteTablePropagationRequest
-	(*GetTransitGatewayRouteTablePropagationsRequest)(nil),     // 190: postern.ec2.v1.GetTransitGatewayRouteTablePropagationsRequest
-	(*GetTransitGatewayAttachmentPropagationsRequest)(nil),     // 191: postern.ec2.v1.GetTransitGatewayAttachmentPropagationsRequest
-	(*CreateTransitGatewayRouteRequest)(nil),                   // 192: postern.ec2.v1.CreateTransitGatewayRouteRequest
-	(*ReplaceTransitGatewayRouteRequest)(nil),                  // 193: postern.ec2.v1.ReplaceTransitGatewayRouteRequest
-	(*DeleteTransitGatewayRouteRequest)(nil),                   // 194: postern.ec2.v1.DeleteTransitGatewayRouteRequest
-	(*SearchTransitGatewayRoutesRequest)(nil),                  // 195: postern.ec2.v1.SearchTransitGatewayRoutesRequest
-	(*RunInstancesRequest)(nil),                                // 196: postern.ec2.v1.RunInstancesRequest
-	(*StartInstancesRequest)(nil),                              // 197: postern.ec2.v1.StartInstancesRequest
-	(*StopInstancesRequest)(nil),                               // 198: postern.ec2.v1.StopInstancesRequest
-	(*RebootInstancesRequest)(nil),                             // 199: postern.ec2.v1.RebootInstancesRequest
-	(*TerminateInstancesRequest)(nil),                          // 200: postern.ec2.v1.TerminateInstancesRequest
-	(*DescribeInstancesRequest)(nil),                           // 201: postern.ec2.v1.DescribeInstancesRequest
-	(*DescribeInstanceStatusRequest)(nil),                      // 202: postern.ec2.v1.DescribeInstanceStatusRequest
-	(*DescribeInstanceAttributeRequest)(nil),                   // 203: postern.ec2.v1.DescribeInstanceAttributeRequest
-	(*ModifyInstanceAttributeRequest)(nil),                     // 204: postern.ec2.v1.ModifyInstanceAttributeRequest
-	(*ModifyInstanceMetadataOptionsRequest)(nil),               // 205: postern.ec2.v1.ModifyInstanceMetadataOptionsRequest
-	(*MonitorInstancesRequest)(nil),                            // 206: postern.ec2.v1.MonitorInstancesRequest
-	(*UnmonitorInstancesRequest)(nil),                          // 207: postern.ec2.v1.UnmonitorInstancesRequest
-	(*DescribeInstanceCreditSpecificationsRequest)(nil),        // 208: postern.ec2.v1.DescribeInstanceCreditSpecificationsRequest
-	(*ModifyInstanceCreditSpecificationRequest)(nil),           // 209: postern.ec2.v1.ModifyInstanceCreditSpecificationRequest
-	(*AssociateIamInstanceProfileRequest)(nil),                 // 210: postern.ec2.v1.AssociateIamInstanceProfileRequest
-	(*ReplaceIamInstanceProfileAssociationRequest)(nil),        // 211: postern.ec2.v1.ReplaceIamInstanceProfileAssociationRequest
-	(*DisassociateIamInstanceProfileRequest)(nil),              // 212: postern.ec2.v1.DisassociateIamInstanceProfileRequest
-	(*DescribeIamInstanceProfileAssociationsRequest)(nil),      // 213: postern.ec2.v1.DescribeIamInstanceProfileAssociationsRequest
-	(*DescribeInstanceTypesRequest)(nil),                       // 214: postern.ec2.v1.DescribeInstanceTypesRequest
-	(*DescribeVolumesRequest)(nil),                             // 215: postern.ec2.v1.DescribeVolumesRequest
-	(*DescribeImagesRequest)(nil),                              // 216: postern.ec2.v1.DescribeImagesRequest
-	(*CreateLaunchTemplateRequest)(nil),                        // 217: postern.ec2.v1.CreateLaunchTemplateRequest
-	(*CreateLaunchTemplateVersionRequest)(nil),                 // 218: postern.ec2.v1.CreateLaunchTemplateVersionRequest
-	(*ModifyLaunchTemplateRequest)(nil),                        // 219: postern.ec2.v1.ModifyLaunchTemplateRequest
-	(*DeleteLaunchTemplateRequest)(nil),                        // 220: postern.ec2.v1.DeleteLaunchTemplateRequest
-	(*DescribeLaunchTemplatesRequest)(nil),                     // 221: postern.ec2.v1.DescribeLaunchTemplatesRequest
-	(*DescribeLaunchTemplateVersionsRequest)(nil),              // 222: postern.ec2.v1.DescribeLaunchTemplateVersionsRequest
-	(*CreateKeyPairRequest)(nil),                               // 223: postern.ec2.v1.CreateKeyPairRequest
-	(*ImportKeyPairRequest)(nil),                               // 224: postern.ec2.v1.ImportKeyPairRequest
-	(*DeleteKeyPairRequest)(nil),                               // 225: postern.ec2.v1.DeleteKeyPairRequest
-	(*DescribeKeyPairsRequest)(nil),                            // 226: postern.ec2.v1.DescribeKeyPairsRequest
-	(*CreateInstanceConnectEndpointRequest)(nil),               // 227: postern.ec2.v1.CreateInstanceConnectEndpointRequest
-	(*DeleteInstanceConnectEndpointRequest)(nil),               // 228: postern.ec2.v1.DeleteInstanceConnectEndpointRequest
-	(*DescribeInstanceConnectEndpointsRequest)(nil),            // 229: postern.ec2.v1.DescribeInstanceConnectEndpointsRequest
-	(*ModifySecurityGroupRulesResponse)(nil),                   // 230: postern.ec2.v1.ModifySecurityGroupRulesResponse
-	(*UpdateSecurityGroupRuleDescriptionsIngressResponse)(nil), // 231: postern.ec2.v1.UpdateSecurityGroupRuleDescriptionsIngressResponse
-	(*UpdateSecurityGroupRuleDescriptionsEgressResponse)(nil),  // 232: postern.ec2.v1.UpdateSecurityGroupRuleDescriptionsEgressResponse
-	(*CreateDhcpOptionsResponse)(nil),                          // 233: postern.ec2.v1.CreateDhcpOptionsResponse
-	(*AssociateDhcpOptionsResponse)(nil),                       // 234: postern.ec2.v1.AssociateDhcpOptionsResponse
-	(*DeleteDhcpOptionsResponse)(nil),                          // 235: postern.ec2.v1.DeleteDhcpOptionsResponse
-	(*DescribeDhcpOptionsResponse)(nil),                        // 236: postern.ec2.v1.DescribeDhcpOptionsResponse
-	(*CreateNetworkAclResponse)(nil),                           // 237: postern.ec2.v1.CreateNetworkAclResponse
-	(*DeleteNetworkAclResponse)(nil),                           // 238: postern.ec2.v1.DeleteNetworkAclResponse
-	(*CreateNetworkAclEntryResponse)(nil),                      // 239: postern.ec2.v1.CreateNetworkAclEntryResponse
-	(*ReplaceNetworkAclEntryResponse)(nil),                     // 240: postern.ec2.v1.ReplaceNetworkAclEntryResponse
-	(*DeleteNetworkAclEntryResponse)(nil),                      // 241: postern.ec2.v1.DeleteNetworkAclEntryResponse
-	(*ReplaceNetworkAclAssociationResponse)(nil),               // 242: postern.ec2.v1.ReplaceNetworkAclAssociationResponse
-	(*CreateManagedPrefixListResponse)(nil),                    // 243: postern.ec2.v1.CreateManagedPrefixListResponse
-	(*ModifyManagedPrefixListResponse)(nil),                    // 244: postern.ec2.v1.ModifyManagedPrefixListResponse
-	(*DeleteManagedPrefixListResponse)(nil),                    // 245: postern.ec2.v1.DeleteManagedPrefixListResponse
-	(*DescribeManagedPrefixListsResponse)(nil),                 // 246: postern.ec2.v1.DescribeManagedPrefixListsResponse
-	(*GetManagedPrefixListEntriesResponse)(nil),                // 247: postern.ec2.v1.GetManagedPrefixListEntriesResponse
-	(*CreateRouteTableResponse)(nil),                           // 248: postern.ec2.v1.CreateRouteTableResponse
-	(*DeleteRouteTableResponse)(nil),                           // 249: postern.ec2.v1.DeleteRouteTableResponse
-	(*AssociateRouteTableResponse)(nil),                        // 250: postern.ec2.v1.AssociateRouteTableResponse
-	(*DisassociateRouteTableResponse)(nil),                     // 251: postern.ec2.v1.DisassociateRouteTableResponse
-	(*ReplaceRouteTableAssociationResponse)(nil),               // 252: postern.ec2.v1.ReplaceRouteTableAssociationResponse
-	(*CreateRouteResponse)(nil),                                // 253: postern.ec2.v1.CreateRouteResponse
-	(*ReplaceRouteResponse)(nil),                               // 254: postern.ec2.v1.ReplaceRouteResponse
-	(*DeleteRouteResponse)(nil),                                // 255: postern.ec2.v1.DeleteRouteResponse
-	(*EnableVgwRoutePropagationResponse)(nil),                  // 256: postern.ec2.v1.EnableVgwRoutePropagationResponse
-	(*DisableVgwRoutePropagationResponse)(nil),                 // 257: postern.ec2.v1.DisableVgwRoutePropagationResponse
-	(*CreateInternetGatewayResponse)(nil),                      // 258: postern.ec2.v1.CreateInternetGatewayResponse
-	(*AttachInternetGatewayResponse)(nil),                      // 259: postern.ec2.v1.AttachInternetGatewayResponse
-	(*DetachInternetGatewayResponse)(nil),                      // 260: postern.ec2.v1.DetachInternetGatewayResponse
-	(*DeleteInternetGatewayResponse)(nil),                      // 261: postern.ec2.v1.DeleteInternetGatewayResponse
-	(*DescribeInternetGatewaysResponse)(nil),                   // 262: postern.ec2.v1.DescribeInternetGatewaysResponse
-	(*CreateEgressOnlyInternetGatewayResponse)(nil),            // 263: postern.ec2.v1.CreateEgressOnlyInternetGatewayResponse
-	(*DeleteEgressOnlyInternetGatewayResponse)(nil),            // 264: postern.ec2.v1.DeleteEgressOnlyInternetGatewayResponse
-	(*DescribeEgressOnlyInternetGatewaysResponse)(nil),         // 265: postern.ec2.v1.DescribeEgressOnlyInternetGatewaysResponse
-	(*AllocateAddressResponse)(nil),                            // 266: postern.ec2.v1.AllocateAddressResponse
-	(*ReleaseAddressResponse)(nil),                             // 267: postern.ec2.v1.ReleaseAddressResponse
-	(*AssociateAddressResponse)(nil),                           // 268: postern.ec2.v1.AssociateAddressResponse
-	(*DisassociateAddressResponse)(nil),                        // 269: postern.ec2.v1.DisassociateAddressResponse
-	(*DescribeAddressesResponse)(nil),                          // 270: postern.ec2.v1.DescribeAddressesResponse
-	(*DescribeAddressesAttributeResponse)(nil),                 // 271: postern.ec2.v1.DescribeAddressesAttributeResponse
-	(*CreateNatGatewayResponse)(nil),                           // 272: postern.ec2.v1.CreateNatGatewayResponse
-	(*DeleteNatGatewayResponse)(nil),                           // 273: postern.ec2.v1.DeleteNatGatewayResponse
-	(*DescribeNatGatewaysResponse)(nil),                        // 274: postern.ec2.v1.DescribeNatGatewaysResponse
-	(*CreateVpcPeeringConnectionResponse)(nil),                 // 275: postern.ec2.v1.CreateVpcPeeringConnectionResponse
-	(*AcceptVpcPeeringConnectionResponse)(nil),                 // 276: postern.ec2.v1.AcceptVpcPeeringConnectionResponse
-	(*RejectVpcPeeringConnectionResponse)(nil),                 // 277: postern.ec2.v1.RejectVpcPeeringConnectionResponse
-	(*DeleteVpcPeeringConnectionResponse)(nil),                 // 278: postern.ec2.v1.DeleteVpcPeeringConnectionResponse
-	(*DescribeVpcPeeringConnectionsResponse)(nil),              // 279: postern.ec2.v1.DescribeVpcPeeringConnectionsResponse
-	(*ModifyVpcPeeringConnectionOptionsResponse)(nil),          // 280: postern.ec2.v1.ModifyVpcPeeringConnectionOptionsResponse
-	(*AssociateVpcCidrBlockResponse)(nil),                      // 281: postern.ec2.v1.AssociateVpcCidrBlockResponse
-	(*DisassociateVpcCidrBlockResponse)(nil),                   // 282: postern.ec2.v1.DisassociateVpcCidrBlockResponse
-	(*AssociateSubnetCidrBlockResponse)(nil),                   // 283: postern.ec2.v1.AssociateSubnetCidrBlockResponse
-	(*DisassociateSubnetCidrBlockResponse)(nil),                // 284: postern.ec2.v1.DisassociateSubnetCidrBlockResponse
-	(*CreateFlowLogsResponse)(nil),                             // 285: postern.ec2.v1.CreateFlowLogsResponse
-	(*DeleteFlowLogsResponse)(nil),                             // 286: postern.ec2.v1.DeleteFlowLogsResponse
-	(*DescribeFlowLogsResponse)(nil),                           // 287: postern.ec2.v1.DescribeFlowLogsResponse
-	(*DescribeVpcBlockPublicAccessOptionsResponse)(nil),        // 288: postern.ec2.v1.DescribeVpcBlockPublicAccessOptionsResponse
-	(*ModifyVpcBlockPublicAccessOptionsResponse)(nil),          // 289: postern.ec2.v1.ModifyVpcBlockPublicAccessOptionsResponse
-	(*CreateVpcBlockPublicAccessExclusionResponse)(nil),        // 290: postern.ec2.v1.CreateVpcBlockPublicAccessExclusionResponse
-	(*ModifyVpcBlockPublicAccessExclusionResponse)(nil),        // 291: postern.ec2.v1.ModifyVpcBlockPublicAccessExclusionResponse
-	(*DeleteVpcBlockPublicAccessExclusionResponse)(nil),        // 292: postern.ec2.v1.DeleteVpcBlockPublicAccessExclusionResponse
-	(*DescribeVpcBlockPublicAccessExclusionsResponse)(nil),     // 293: postern.ec2.v1.DescribeVpcBlockPublicAccessExclusionsResponse
-	(*CreateNetworkInterfaceResponse)(nil),                     // 294: postern.ec2.v1.CreateNetworkInterfaceResponse
-	(*DeleteNetworkInterfaceResponse)(nil),                     // 295: postern.ec2.v1.DeleteNetworkInterfaceResponse
-	(*ModifyNetworkInterfaceAttributeResponse)(nil),            // 296: postern.ec2.v1.ModifyNetworkInterfaceAttributeResponse
-	(*AttachNetworkInterfaceResponse)(nil),                     // 297: postern.ec2.v1.AttachNetworkInterfaceResponse
-	(*DetachNetworkInterfaceResponse)(nil),                     // 298: postern.ec2.v1.DetachNetworkInterfaceResponse
-	(*AssignPrivateIpAddressesResponse)(nil),                   // 299: postern.ec2.v1.AssignPrivateIpAddressesResponse
-	(*UnassignPrivateIpAddressesResponse)(nil),                 // 300: postern.ec2.v1.UnassignPrivateIpAddressesResponse
-	(*AssignIpv6AddressesResponse)(nil),                        // 301: postern.ec2.v1.AssignIpv6AddressesResponse
-	(*UnassignIpv6AddressesResponse)(nil),                      // 302: postern.ec2.v1.UnassignIpv6AddressesResponse
-	(*CreateVpnGatewayResponse)(nil),                           // 303: postern.ec2.v1.CreateVpnGatewayResponse
-	(*AttachVpnGatewayResponse)(nil),                           // 304: postern.ec2.v1.AttachVpnGatewayResponse
-	(*DetachVpnGatewayResponse)(nil),                           // 305: postern.ec2.v1.DetachVpnGatewayResponse
-	(*DeleteVpnGatewayResponse)(nil),                           // 306: postern.ec2.v1.DeleteVpnGatewayResponse
-	(*DescribeVpnGatewaysResponse)(nil),                        // 307: postern.ec2.v1.DescribeVpnGatewaysResponse
-	(*CreateCustomerGatewayResponse)(nil),                      // 308: postern.ec2.v1.CreateCustomerGatewayResponse
-	(*DeleteCustomerGatewayResponse)(nil),                      // 309: postern.ec2.v1.DeleteCustomerGatewayResponse
-	(*DescribeCustomerGatewaysResponse)(nil),                   // 310: postern.ec2.v1.DescribeCustomerGatewaysResponse
-	(*CreateTransitGatewayResponse)(nil),                       // 311: postern.ec2.v1.CreateTransitGatewayResponse
-	(*ModifyTransitGatewayResponse)(nil),                       // 312: postern.ec2.v1.ModifyTransitGatewayResponse
-	(*DeleteTransitGatewayResponse)(nil),                       // 313: postern.ec2.v1.DeleteTransitGatewayResponse
-	(*DescribeTransitGatewaysResponse)(nil),                    // 314: postern.ec2.v1.DescribeTransitGatewaysResponse
-	(*CreateTransitGatewayVpcAttachmentResponse)(nil),          // 315: postern.ec2.v1.CreateTransitGatewayVpcAttachmentResponse
-	(*AcceptTransitGatewayVpcAttachmentResponse)(nil),          // 316: postern.ec2.v1.AcceptTransitGatewayVpcAttachmentResponse
-	(*RejectTransitGatewayVpcAttachmentResponse)(nil),          // 317: postern.ec2.v1.RejectTransitGatewayVpcAttachmentResponse
-	(*ModifyTransitGatewayVpcAttachmentResponse)(nil),          // 318: postern.ec2.v1.ModifyTransitGatewayVpcAttachmentResponse
-	(*DeleteTransitGatewayVpcAttachmentResponse)(nil),          // 319: postern.ec2.v1.DeleteTransitGatewayVpcAttachmentResponse
-	(*DescribeTransitGatewayVpcAttachmentsResponse)(nil),       // 320: postern.ec2.v1.DescribeTransitGatewayVpcAttachmentsResponse
-	(*DescribeTransitGatewayAttachmentsResponse)(nil),          // 321: postern.ec2.v1.DescribeTransitGatewayAttachmentsResponse
-	(*CreateTransitGatewayRouteTableResponse)(nil),             // 322: postern.ec2.v1.CreateTransitGatewayRouteTableResponse
-	(*DeleteTransitGatewayRouteTableResponse)(nil),             // 323: postern.ec2.v1.DeleteTransitGatewayRouteTableResponse
-	(*DescribeTransitGatewayRouteTablesResponse)(nil),          // 324: postern.ec2.v1.DescribeTransitGatewayRouteTablesResponse
-	(*AssociateTransitGatewayRouteTableResponse)(nil),          // 325: postern.ec2.v1.AssociateTransitGatewayRouteTableResponse
-	(*DisassociateTransitGatewayRouteTableResponse)(nil),       // 326: postern.ec2.v1.DisassociateTransitGatewayRouteTableResponse
-	(*GetTransitGatewayRouteTableAssociationsResponse)(nil),    // 327: postern.ec2.v1.GetTransitGatewayRouteTableAssociationsResponse
-	(*EnableTransitGatewayRouteTablePropagationResponse)(nil),  // 328: postern.ec2.v1.EnableTransitGatewayRouteTablePropagationResponse
-	(*DisableTransitGatewayRouteTablePropagationResponse)(nil), // 329: postern.ec2.v1.DisableTransitGatewayRouteTablePropagationResponse
-	(*GetTransitGatewayRouteTablePropagationsResponse)(nil),    // 330: postern.ec2.v1.GetTransitGatewayRouteTablePropagationsResponse
-	(*GetTransitGatewayAttachmentPropagationsResponse)(nil),    // 331: postern.ec2.v1.GetTransitGatewayAttachmentPropagationsResponse
-	(*CreateTransitGatewayRouteResponse)(nil),                  // 332: postern.ec2.v1.CreateTransitGatewayRouteResponse
-	(*ReplaceTransitGatewayRouteResponse)(nil),                 // 333: postern.ec2.v1.ReplaceTransitGatewayRouteResponse
-	(*DeleteTransitGatewayRouteResponse)(nil),                  // 334: postern.ec2.v1.DeleteTransitGatewayRouteResponse
-	(*SearchTransitGatewayRoutesResponse)(nil),                 // 335: postern.ec2.v1.SearchTransitGatewayRoutesResponse
-	(*RunInstancesResponse)(nil),                               // 336: postern.ec2.v1.RunInstancesResponse
-	(*StartInstancesResponse)(nil),                             // 337: postern.ec2.v1.StartInstancesResponse
-	(*StopInstancesResponse)(nil),                              // 338: postern.ec2.v1.StopInstancesResponse
-	(*RebootInstancesResponse)(nil),                            // 339: postern.ec2.v1.RebootInstancesResponse
-	(*TerminateInstancesResponse)(nil),                         // 340: postern.ec2.v1.TerminateInstancesResponse
-	(*DescribeInstancesResponse)(nil),                          // 341: postern.ec2.v1.DescribeInstancesResponse
-	(*DescribeInstanceStatusResponse)(nil),                     // 342: postern.ec2.v1.DescribeInstanceStatusResponse
-	(*DescribeInstanceAttributeResponse)(nil),                  // 343: postern.ec2.v1.DescribeInstanceAttributeResponse
-	(*ModifyInstanceAttributeResponse)(nil),                    // 344: postern.ec2.v1.ModifyInstanceAttributeResponse
-	(*ModifyInstanceMetadataOptionsResponse)(nil),              // 345: postern.ec2.v1.ModifyInstanceMetadataOptionsResponse
-	(*MonitorInstancesResponse)(nil),                           // 346: postern.ec2.v1.MonitorInstancesResponse
-	(*UnmonitorInstancesResponse)(nil),                         // 347: postern.ec2.v1.UnmonitorInstancesResponse
-	(*DescribeInstanceCreditSpecificationsResponse)(nil),       // 348: postern.ec2.v1.DescribeInstanceCreditSpecificationsResponse
-	(*ModifyInstanceCreditSpecificationResponse)(nil),          // 349: postern.ec2.v1.ModifyInstanceCreditSpecificationResponse
-	(*AssociateIamInstanceProfileResponse)(nil),                // 350: postern.ec2.v1.AssociateIamInstanceProfileResponse
-	(*ReplaceIamInstanceProfileAssociationResponse)(nil),       // 351: postern.ec2.v1.ReplaceIamInstanceProfileAssociationResponse
-	(*DisassociateIamInstanceProfileResponse)(nil),             // 352: postern.ec2.v1.DisassociateIamInstanceProfileResponse
-	(*DescribeIamInstanceProfileAssociationsResponse)(nil),     // 353: postern.ec2.v1.DescribeIamInstanceProfileAssociationsResponse
-	(*DescribeInstanceTypesResponse)(nil),                      // 354: postern.ec2.v1.DescribeInstanceTypesResponse
-	(*DescribeVolumesResponse)(nil),                            // 355: postern.ec2.v1.DescribeVolumesResponse
-	(*DescribeImagesResponse)(nil),                             // 356: postern.ec2.v1.DescribeImagesResponse
-	(*CreateLaunchTemplateResponse)(nil),                       // 357: postern.ec2.v1.CreateLaunchTemplateResponse
-	(*CreateLaunchTemplateVersionResponse)(nil),                // 358: postern.ec2.v1.CreateLaunchTemplateVersionResponse
-	(*ModifyLaunchTemplateResponse)(nil),                       // 359: postern.ec2.v1.ModifyLaunchTemplateResponse
-	(*DeleteLaunchTemplateResponse)(nil),                       // 360: postern.ec2.v1.DeleteLaunchTemplateResponse
-	(*DescribeLaunchTemplatesResponse)(nil),                    // 361: postern.ec2.v1.DescribeLaunchTemplatesResponse
-	(*DescribeLaunchTemplateVersionsResponse)(nil),             // 362: postern.ec2.v1.DescribeLaunchTemplateVersionsResponse
-	(*CreateKeyPairResponse)(nil),                              // 363: postern.ec2.v1.CreateKeyPairResponse
-	(*ImportKeyPairResponse)(nil),                              // 364: postern.ec2.v1.ImportKeyPairResponse
-	(*DeleteKeyPairResponse)(nil),                              // 365: postern.ec2.v1.DeleteKeyPairResponse
-	(*DescribeKeyPairsResponse)(nil),                           // 366: postern.ec2.v1.DescribeKeyPairsResponse
-	(*CreateInstanceConnectEndpointResponse)(nil),              // 367: postern.ec2.v1.CreateInstanceConnectEndpointResponse
-	(*DeleteInstanceConnectEndpointResponse)(nil),              // 368: postern.ec2.v1.DeleteInstanceConnectEndpointResponse
-	(*DescribeInstanceConnectEndpointsResponse)(nil),           // 369: postern.ec2.v1.DescribeInstanceConnectEndpointsResponse
+	(*CreateTransitGatewayPeeringAttachmentRequest)(nil),       // 181: postern.ec2.v1.CreateTransitGatewayPeeringAttachmentRequest
+	(*AcceptTransitGatewayPeeringAttachmentRequest)(nil),       // 182: postern.ec2.v1.AcceptTransitGatewayPeeringAttachmentRequest
+	(*DeleteTransitGatewayPeeringAttachmentRequest)(nil),       // 183: postern.ec2.v1.DeleteTransitGatewayPeeringAttachmentRequest
+	(*DescribeTransitGatewayPeeringAttachmentsRequest)(nil),    // 184: postern.ec2.v1.DescribeTransitGatewayPeeringAttachmentsRequest
+	(*DescribeTransitGatewayAttachmentsRequest)(nil),           // 185: postern.ec2.v1.DescribeTransitGatewayAttachmentsRequest
+	(*CreateTransitGatewayRouteTableRequest)(nil),              // 186: postern.ec2.v1.CreateTransitGatewayRouteTableRequest
+	(*DeleteTransitGatewayRouteTableRequest)(nil),              // 187: postern.ec2.v1.DeleteTransitGatewayRouteTableRequest
+	(*DescribeTransitGatewayRouteTablesRequest)(nil),           // 188: postern.ec2.v1.DescribeTransitGatewayRouteTablesRequest
+	(*AssociateTransitGatewayRouteTableRequest)(nil),           // 189: postern.ec2.v1.AssociateTransitGatewayRouteTableRequest
+	(*DisassociateTransitGatewayRouteTableRequest)(nil),        // 190: postern.ec2.v1.DisassociateTransitGatewayRouteTableRequest
+	(*GetTransitGatewayRouteTableAssociationsRequest)(nil),     // 191: postern.ec2.v1.GetTransitGatewayRouteTableAssociationsRequest
+	(*EnableTransitGatewayRouteTablePropagationRequest)(nil),   // 192: postern.ec2.v1.EnableTransitGatewayRouteTablePropagationRequest
+	(*DisableTransitGatewayRouteTablePropagationRequest)(nil),  // 193: postern.ec2.v1.DisableTransitGatewayRouteTablePropagationRequest
+	(*GetTransitGatewayRouteTablePropagationsRequest)(nil),     // 194: postern.ec2.v1.GetTransitGatewayRouteTablePropagationsRequest
+	(*GetTransitGatewayAttachmentPropagationsRequest)(nil),     // 195: postern.ec2.v1.GetTransitGatewayAttachmentPropagationsRequest
+	(*CreateTransitGatewayRouteRequest)(nil),                   // 196: postern.ec2.v1.CreateTransitGatewayRouteRequest
+	(*ReplaceTransitGatewayRouteRequest)(nil),                  // 197: postern.ec2.v1.ReplaceTransitGatewayRouteRequest
+	(*DeleteTransitGatewayRouteRequest)(nil),                   // 198: postern.ec2.v1.DeleteTransitGatewayRouteRequest
+	(*SearchTransitGatewayRoutesRequest)(nil),                  // 199: postern.ec2.v1.SearchTransitGatewayRoutesRequest
+	(*RunInstancesRequest)(nil),                                // 200: postern.ec2.v1.RunInstancesRequest
+	(*StartInstancesRequest)(nil),                              // 201: postern.ec2.v1.StartInstancesRequest
+	(*StopInstancesRequest)(nil),                               // 202: postern.ec2.v1.StopInstancesRequest
+	(*RebootInstancesRequest)(nil),                             // 203: postern.ec2.v1.RebootInstancesRequest
+	(*TerminateInstancesRequest)(nil),                          // 204: postern.ec2.v1.TerminateInstancesRequest
+	(*DescribeInstancesRequest)(nil),                           // 205: postern.ec2.v1.DescribeInstancesRequest
+	(*DescribeInstanceStatusRequest)(nil),                      // 206: postern.ec2.v1.DescribeInstanceStatusRequest
+	(*DescribeInstanceAttributeRequest)(nil),                   // 207: postern.ec2.v1.DescribeInstanceAttributeRequest
+	(*ModifyInstanceAttributeRequest)(nil),                     // 208: postern.ec2.v1.ModifyInstanceAttributeRequest
+	(*ModifyInstanceMetadataOptionsRequest)(nil),               // 209: postern.ec2.v1.ModifyInstanceMetadataOptionsRequest
+	(*MonitorInstancesRequest)(nil),                            // 210: postern.ec2.v1.MonitorInstancesRequest
+	(*UnmonitorInstancesRequest)(nil),                          // 211: postern.ec2.v1.UnmonitorInstancesRequest
+	(*DescribeInstanceCreditSpecificationsRequest)(nil),        // 212: postern.ec2.v1.DescribeInstanceCreditSpecificationsRequest
+	(*ModifyInstanceCreditSpecificationRequest)(nil),           // 213: postern.ec2.v1.ModifyInstanceCreditSpecificationRequest
+	(*AssociateIamInstanceProfileRequest)(nil),                 // 214: postern.ec2.v1.AssociateIamInstanceProfileRequest
+	(*ReplaceIamInstanceProfileAssociationRequest)(nil),        // 215: postern.ec2.v1.ReplaceIamInstanceProfileAssociationRequest
+	(*DisassociateIamInstanceProfileRequest)(nil),              // 216: postern.ec2.v1.DisassociateIamInstanceProfileRequest
+	(*DescribeIamInstanceProfileAssociationsRequest)(nil),      // 217: postern.ec2.v1.DescribeIamInstanceProfileAssociationsRequest
+	(*DescribeInstanceTypesRequest)(nil),                       // 218: postern.ec2.v1.DescribeInstanceTypesRequest
+	(*DescribeVolumesRequest)(nil),                             // 219: postern.ec2.v1.DescribeVolumesRequest
+	(*DescribeImagesRequest)(nil),                              // 220: postern.ec2.v1.DescribeImagesRequest
+	(*CreateLaunchTemplateRequest)(nil),                        // 221: postern.ec2.v1.CreateLaunchTemplateRequest
+	(*CreateLaunchTemplateVersionRequest)(nil),                 // 222: postern.ec2.v1.CreateLaunchTemplateVersionRequest
+	(*ModifyLaunchTemplateRequest)(nil),                        // 223: postern.ec2.v1.ModifyLaunchTemplateRequest
+	(*DeleteLaunchTemplateRequest)(nil),                        // 224: postern.ec2.v1.DeleteLaunchTemplateRequest
+	(*DescribeLaunchTemplatesRequest)(nil),                     // 225: postern.ec2.v1.DescribeLaunchTemplatesRequest
+	(*DescribeLaunchTemplateVersionsRequest)(nil),              // 226: postern.ec2.v1.DescribeLaunchTemplateVersionsRequest
+	(*CreateKeyPairRequest)(nil),                               // 227: postern.ec2.v1.CreateKeyPairRequest
+	(*ImportKeyPairRequest)(nil),                               // 228: postern.ec2.v1.ImportKeyPairRequest
+	(*DeleteKeyPairRequest)(nil),                               // 229: postern.ec2.v1.DeleteKeyPairRequest
+	(*DescribeKeyPairsRequest)(nil),                            // 230: postern.ec2.v1.DescribeKeyPairsRequest
+	(*CreateInstanceConnectEndpointRequest)(nil),               // 231: postern.ec2.v1.CreateInstanceConnectEndpointRequest
+	(*DeleteInstanceConnectEndpointRequest)(nil),               // 232: postern.ec2.v1.DeleteInstanceConnectEndpointRequest
+	(*DescribeInstanceConnectEndpointsRequest)(nil),            // 233: postern.ec2.v1.DescribeInstanceConnectEndpointsRequest
+	(*ModifySecurityGroupRulesResponse)(nil),                   // 234: postern.ec2.v1.ModifySecurityGroupRulesResponse
+	(*UpdateSecurityGroupRuleDescriptionsIngressResponse)(nil), // 235: postern.ec2.v1.UpdateSecurityGroupRuleDescriptionsIngressResponse
+	(*UpdateSecurityGroupRuleDescriptionsEgressResponse)(nil),  // 236: postern.ec2.v1.UpdateSecurityGroupRuleDescriptionsEgressResponse
+	(*CreateDhcpOptionsResponse)(nil),                          // 237: postern.ec2.v1.CreateDhcpOptionsResponse
+	(*AssociateDhcpOptionsResponse)(nil),                       // 238: postern.ec2.v1.AssociateDhcpOptionsResponse
+	(*DeleteDhcpOptionsResponse)(nil),                          // 239: postern.ec2.v1.DeleteDhcpOptionsResponse
+	(*DescribeDhcpOptionsResponse)(nil),                        // 240: postern.ec2.v1.DescribeDhcpOptionsResponse
+	(*CreateNetworkAclResponse)(nil),                           // 241: postern.ec2.v1.CreateNetworkAclResponse
+	(*DeleteNetworkAclResponse)(nil),                           // 242: postern.ec2.v1.DeleteNetworkAclResponse
+	(*CreateNetworkAclEntryResponse)(nil),                      // 243: postern.ec2.v1.CreateNetworkAclEntryResponse
+	(*ReplaceNetworkAclEntryResponse)(nil),                     // 244: postern.ec2.v1.ReplaceNetworkAclEntryResponse
+	(*DeleteNetworkAclEntryResponse)(nil),                      // 245: postern.ec2.v1.DeleteNetworkAclEntryResponse
+	(*ReplaceNetworkAclAssociationResponse)(nil),               // 246: postern.ec2.v1.ReplaceNetworkAclAssociationResponse
+	(*CreateManagedPrefixListResponse)(nil),                    // 247: postern.ec2.v1.CreateManagedPrefixListResponse
+	(*ModifyManagedPrefixListResponse)(nil),                    // 248: postern.ec2.v1.ModifyManagedPrefixListResponse
+	(*DeleteManagedPrefixListResponse)(nil),                    // 249: postern.ec2.v1.DeleteManagedPrefixListResponse
+	(*DescribeManagedPrefixListsResponse)(nil),                 // 250: postern.ec2.v1.DescribeManagedPrefixListsResponse
+	(*GetManagedPrefixListEntriesResponse)(nil),                // 251: postern.ec2.v1.GetManagedPrefixListEntriesResponse
+	(*CreateRouteTableResponse)(nil),                           // 252: postern.ec2.v1.CreateRouteTableResponse
+	(*DeleteRouteTableResponse)(nil),                           // 253: postern.ec2.v1.DeleteRouteTableResponse
+	(*AssociateRouteTableResponse)(nil),                        // 254: postern.ec2.v1.AssociateRouteTableResponse
+	(*DisassociateRouteTableResponse)(nil),                     // 255: postern.ec2.v1.DisassociateRouteTableResponse
+	(*ReplaceRouteTableAssociationResponse)(nil),               // 256: postern.ec2.v1.ReplaceRouteTableAssociationResponse
+	(*CreateRouteResponse)(nil),                                // 257: postern.ec2.v1.CreateRouteResponse
+	(*ReplaceRouteResponse)(nil),                               // 258: postern.ec2.v1.ReplaceRouteResponse
+	(*DeleteRouteResponse)(nil),                                // 259: postern.ec2.v1.DeleteRouteResponse
+	(*EnableVgwRoutePropagationResponse)(nil),                  // 260: postern.ec2.v1.EnableVgwRoutePropagationResponse
+	(*DisableVgwRoutePropagationResponse)(nil),                 // 261: postern.ec2.v1.DisableVgwRoutePropagationResponse
+	(*CreateInternetGatewayResponse)(nil),                      // 262: postern.ec2.v1.CreateInternetGatewayResponse
+	(*AttachInternetGatewayResponse)(nil),                      // 263: postern.ec2.v1.AttachInternetGatewayResponse
+	(*DetachInternetGatewayResponse)(nil),                      // 264: postern.ec2.v1.DetachInternetGatewayResponse
+	(*DeleteInternetGatewayResponse)(nil),                      // 265: postern.ec2.v1.DeleteInternetGatewayResponse
+	(*DescribeInternetGatewaysResponse)(nil),                   // 266: postern.ec2.v1.DescribeInternetGatewaysResponse
+	(*CreateEgressOnlyInternetGatewayResponse)(nil),            // 267: postern.ec2.v1.CreateEgressOnlyInternetGatewayResponse
+	(*DeleteEgressOnlyInternetGatewayResponse)(nil),            // 268: postern.ec2.v1.DeleteEgressOnlyInternetGatewayResponse
+	(*DescribeEgressOnlyInternetGatewaysResponse)(nil),         // 269: postern.ec2.v1.DescribeEgressOnlyInternetGatewaysResponse
+	(*AllocateAddressResponse)(nil),                            // 270: postern.ec2.v1.AllocateAddressResponse
+	(*ReleaseAddressResponse)(nil),                             // 271: postern.ec2.v1.ReleaseAddressResponse
+	(*AssociateAddressResponse)(nil),                           // 272: postern.ec2.v1.AssociateAddressResponse
+	(*DisassociateAddressResponse)(nil),                        // 273: postern.ec2.v1.DisassociateAddressResponse
+	(*DescribeAddressesResponse)(nil),                          // 274: postern.ec2.v1.DescribeAddressesResponse
+	(*DescribeAddressesAttributeResponse)(nil),                 // 275: postern.ec2.v1.DescribeAddressesAttributeResponse
+	(*CreateNatGatewayResponse)(nil),                           // 276: postern.ec2.v1.CreateNatGatewayResponse
+	(*DeleteNatGatewayResponse)(nil),                           // 277: postern.ec2.v1.DeleteNatGatewayResponse
+	(*DescribeNatGatewaysResponse)(nil),                        // 278: postern.ec2.v1.DescribeNatGatewaysResponse
+	(*CreateVpcPeeringConnectionResponse)(nil),                 // 279: postern.ec2.v1.CreateVpcPeeringConnectionResponse
+	(*AcceptVpcPeeringConnectionResponse)(nil),                 // 280: postern.ec2.v1.AcceptVpcPeeringConnectionResponse
+	(*RejectVpcPeeringConnectionResponse)(nil),                 // 281: postern.ec2.v1.RejectVpcPeeringConnectionResponse
+	(*DeleteVpcPeeringConnectionResponse)(nil),                 // 282: postern.ec2.v1.DeleteVpcPeeringConnectionResponse
+	(*DescribeVpcPeeringConnectionsResponse)(nil),              // 283: postern.ec2.v1.DescribeVpcPeeringConnectionsResponse
+	(*ModifyVpcPeeringConnectionOptionsResponse)(nil),          // 284: postern.ec2.v1.ModifyVpcPeeringConnectionOptionsResponse
+	(*AssociateVpcCidrBlockResponse)(nil),                      // 285: postern.ec2.v1.AssociateVpcCidrBlockResponse
+	(*DisassociateVpcCidrBlockResponse)(nil),                   // 286: postern.ec2.v1.DisassociateVpcCidrBlockResponse
+	(*AssociateSubnetCidrBlockResponse)(nil),                   // 287: postern.ec2.v1.AssociateSubnetCidrBlockResponse
+	(*DisassociateSubnetCidrBlockResponse)(nil),                // 288: postern.ec2.v1.DisassociateSubnetCidrBlockResponse
+	(*CreateFlowLogsResponse)(nil),                             // 289: postern.ec2.v1.CreateFlowLogsResponse
+	(*DeleteFlowLogsResponse)(nil),                             // 290: postern.ec2.v1.DeleteFlowLogsResponse
+	(*DescribeFlowLogsResponse)(nil),                           // 291: postern.ec2.v1.DescribeFlowLogsResponse
+	(*DescribeVpcBlockPublicAccessOptionsResponse)(nil),        // 292: postern.ec2.v1.DescribeVpcBlockPublicAccessOptionsResponse
+	(*ModifyVpcBlockPublicAccessOptionsResponse)(nil),          // 293: postern.ec2.v1.ModifyVpcBlockPublicAccessOptionsResponse
+	(*CreateVpcBlockPublicAccessExclusionResponse)(nil),        // 294: postern.ec2.v1.CreateVpcBlockPublicAccessExclusionResponse
+	(*ModifyVpcBlockPublicAccessExclusionResponse)(nil),        // 295: postern.ec2.v1.ModifyVpcBlockPublicAccessExclusionResponse
+	(*DeleteVpcBlockPublicAccessExclusionResponse)(nil),        // 296: postern.ec2.v1.DeleteVpcBlockPublicAccessExclusionResponse
+	(*DescribeVpcBlockPublicAccessExclusionsResponse)(nil),     // 297: postern.ec2.v1.DescribeVpcBlockPublicAccessExclusionsResponse
+	(*CreateNetworkInterfaceResponse)(nil),                     // 298: postern.ec2.v1.CreateNetworkInterfaceResponse
+	(*DeleteNetworkInterfaceResponse)(nil),                     // 299: postern.ec2.v1.DeleteNetworkInterfaceResponse
+	(*ModifyNetworkInterfaceAttributeResponse)(nil),            // 300: postern.ec2.v1.ModifyNetworkInterfaceAttributeResponse
+	(*AttachNetworkInterfaceResponse)(nil),                     // 301: postern.ec2.v1.AttachNetworkInterfaceResponse
+	(*DetachNetworkInterfaceResponse)(nil),                     // 302: postern.ec2.v1.DetachNetworkInterfaceResponse
+	(*AssignPrivateIpAddressesResponse)(nil),                   // 303: postern.ec2.v1.AssignPrivateIpAddressesResponse
+	(*UnassignPrivateIpAddressesResponse)(nil),                 // 304: postern.ec2.v1.UnassignPrivateIpAddressesResponse
+	(*AssignIpv6AddressesResponse)(nil),                        // 305: postern.ec2.v1.AssignIpv6AddressesResponse
+	(*UnassignIpv6AddressesResponse)(nil),                      // 306: postern.ec2.v1.UnassignIpv6AddressesResponse
+	(*CreateVpnGatewayResponse)(nil),                           // 307: postern.ec2.v1.CreateVpnGatewayResponse
+	(*AttachVpnGatewayResponse)(nil),                           // 308: postern.ec2.v1.AttachVpnGatewayResponse
+	(*DetachVpnGatewayResponse)(nil),                           // 309: postern.ec2.v1.DetachVpnGatewayResponse
+	(*DeleteVpnGatewayResponse)(nil),                           // 310: postern.ec2.v1.DeleteVpnGatewayResponse
+	(*DescribeVpnGatewaysResponse)(nil),                        // 311: postern.ec2.v1.DescribeVpnGatewaysResponse
+	(*CreateCustomerGatewayResponse)(nil),                      // 312: postern.ec2.v1.CreateCustomerGatewayResponse
+	(*DeleteCustomerGatewayResponse)(nil),                      // 313: postern.ec2.v1.DeleteCustomerGatewayResponse
+	(*DescribeCustomerGatewaysResponse)(nil),                   // 314: postern.ec2.v1.DescribeCustomerGatewaysResponse
+	(*CreateTransitGatewayResponse)(nil),                       // 315: postern.ec2.v1.CreateTransitGatewayResponse
+	(*ModifyTransitGatewayResponse)(nil),                       // 316: postern.ec2.v1.ModifyTransitGatewayResponse
+	(*DeleteTransitGatewayResponse)(nil),                       // 317: postern.ec2.v1.DeleteTransitGatewayResponse
+	(*DescribeTransitGatewaysResponse)(nil),                    // 318: postern.ec2.v1.DescribeTransitGatewaysResponse
+	(*CreateTransitGatewayVpcAttachmentResponse)(nil),          // 319: postern.ec2.v1.CreateTransitGatewayVpcAttachmentResponse
+	(*AcceptTransitGatewayVpcAttachmentResponse)(nil),          // 320: postern.ec2.v1.AcceptTransitGatewayVpcAttachmentResponse
+	(*RejectTransitGatewayVpcAttachmentResponse)(nil),          // 321: postern.ec2.v1.RejectTransitGatewayVpcAttachmentResponse
+	(*ModifyTransitGatewayVpcAttachmentResponse)(nil),          // 322: postern.ec2.v1.ModifyTransitGatewayVpcAttachmentResponse
+	(*DeleteTransitGatewayVpcAttachmentResponse)(nil),          // 323: postern.ec2.v1.DeleteTransitGatewayVpcAttachmentResponse
+	(*DescribeTransitGatewayVpcAttachmentsResponse)(nil),       // 324: postern.ec2.v1.DescribeTransitGatewayVpcAttachmentsResponse
+	(*CreateTransitGatewayPeeringAttachmentResponse)(nil),      // 325: postern.ec2.v1.CreateTransitGatewayPeeringAttachmentResponse
+	(*AcceptTransitGatewayPeeringAttachmentResponse)(nil),      // 326: postern.ec2.v1.AcceptTransitGatewayPeeringAttachmentResponse
+	(*DeleteTransitGatewayPeeringAttachmentResponse)(nil),      // 327: postern.ec2.v1.DeleteTransitGatewayPeeringAttachmentResponse
+	(*DescribeTransitGatewayPeeringAttachmentsResponse)(nil),   // 328: postern.ec2.v1.DescribeTransitGatewayPeeringAttachmentsResponse
+	(*DescribeTransitGatewayAttachmentsResponse)(nil),          // 329: postern.ec2.v1.DescribeTransitGatewayAttachmentsResponse
+	(*CreateTransitGatewayRouteTableResponse)(nil),             // 330: postern.ec2.v1.CreateTransitGatewayRouteTableResponse
+	(*DeleteTransitGatewayRouteTableResponse)(nil),             // 331: postern.ec2.v1.DeleteTransitGatewayRouteTableResponse
+	(*DescribeTransitGatewayRouteTablesResponse)(nil),          // 332: postern.ec2.v1.DescribeTransitGatewayRouteTablesResponse
+	(*AssociateTransitGatewayRouteTableResponse)(nil),          // 333: postern.ec2.v1.AssociateTransitGatewayRouteTableResponse
+	(*DisassociateTransitGatewayRouteTableResponse)(nil),       // 334: postern.ec2.v1.DisassociateTransitGatewayRouteTableResponse
+	(*GetTransitGatewayRouteTableAssociationsResponse)(nil),    // 335: postern.ec2.v1.GetTransitGatewayRouteTableAssociationsResponse
+	(*EnableTransitGatewayRouteTablePropagationResponse)(nil),  // 336: postern.ec2.v1.EnableTransitGatewayRouteTablePropagationResponse
+	(*DisableTransitGatewayRouteTablePropagationResponse)(nil), // 337: postern.ec2.v1.DisableTransitGatewayRouteTablePropagationResponse
+	(*GetTransitGatewayRouteTablePropagationsResponse)(nil),    // 338: postern.ec2.v1.GetTransitGatewayRouteTablePropagationsResponse
+	(*GetTransitGatewayAttachmentPropagationsResponse)(nil),    // 339: postern.ec2.v1.GetTransitGatewayAttachmentPropagationsResponse
+	(*CreateTransitGatewayRouteResponse)(nil),                  // 340: postern.ec2.v1.CreateTransitGatewayRouteResponse
+	(*ReplaceTransitGatewayRouteResponse)(nil),                 // 341: postern.ec2.v1.ReplaceTransitGatewayRouteResponse
+	(*DeleteTransitGatewayRouteResponse)(nil),                  // 342: postern.ec2.v1.DeleteTransitGatewayRouteResponse
+	(*SearchTransitGatewayRoutesResponse)(nil),                 // 343: postern.ec2.v1.SearchTransitGatewayRoutesResponse
+	(*RunInstancesResponse)(nil),                               // 344: postern.ec2.v1.RunInstancesResponse
+	(*StartInstancesResponse)(nil),                             // 345: postern.ec2.v1.StartInstancesResponse
+	(*StopInstancesResponse)(nil),                              // 346: postern.ec2.v1.StopInstancesResponse
+	(*RebootInstancesResponse)(nil),                            // 347: postern.ec2.v1.RebootInstancesResponse
+	(*TerminateInstancesResponse)(nil),                         // 348: postern.ec2.v1.TerminateInstancesResponse
+	(*DescribeInstancesResponse)(nil),                          // 349: postern.ec2.v1.DescribeInstancesResponse
+	(*DescribeInstanceStatusResponse)(nil),                     // 350: postern.ec2.v1.DescribeInstanceStatusResponse
+	(*DescribeInstanceAttributeResponse)(nil),                  // 351: postern.ec2.v1.DescribeInstanceAttributeResponse
+	(*ModifyInstanceAttributeResponse)(nil),                    // 352: postern.ec2.v1.ModifyInstanceAttributeResponse
+	(*ModifyInstanceMetadataOptionsResponse)(nil),              // 353: postern.ec2.v1.ModifyInstanceMetadataOptionsResponse
+	(*MonitorInstancesResponse)(nil),                           // 354: postern.ec2.v1.MonitorInstancesResponse
+	(*UnmonitorInstancesResponse)(nil),                         // 355: postern.ec2.v1.UnmonitorInstancesResponse
+	(*DescribeInstanceCreditSpecificationsResponse)(nil),       // 356: postern.ec2.v1.DescribeInstanceCreditSpecificationsResponse
+	(*ModifyInstanceCreditSpecificationResponse)(nil),          // 357: postern.ec2.v1.ModifyInstanceCreditSpecificationResponse
+	(*AssociateIamInstanceProfileResponse)(nil),                // 358: postern.ec2.v1.AssociateIamInstanceProfileResponse
+	(*ReplaceIamInstanceProfileAssociationResponse)(nil),       // 359: postern.ec2.v1.ReplaceIamInstanceProfileAssociationResponse
+	(*DisassociateIamInstanceProfileResponse)(nil),             // 360: postern.ec2.v1.DisassociateIamInstanceProfileResponse
+	(*DescribeIamInstanceProfileAssociationsResponse)(nil),     // 361: postern.ec2.v1.DescribeIamInstanceProfileAssociationsResponse
+	(*DescribeInstanceTypesResponse)(nil),                      // 362: postern.ec2.v1.DescribeInstanceTypesResponse
+	(*DescribeVolumesResponse)(nil),                            // 363: postern.ec2.v1.DescribeVolumesResponse
+	(*DescribeImagesResponse)(nil),                             // 364: postern.ec2.v1.DescribeImagesResponse
+	(*CreateLaunchTemplateResponse)(nil),                       // 365: postern.ec2.v1.CreateLaunchTemplateResponse
+	(*CreateLaunchTemplateVersionResponse)(nil),                // 366: postern.ec2.v1.CreateLaunchTemplateVersionResponse
+	(*ModifyLaunchTemplateResponse)(nil),                       // 367: postern.ec2.v1.ModifyLaunchTemplateResponse
+	(*DeleteLaunchTemplateResponse)(nil),                       // 368: postern.ec2.v1.DeleteLaunchTemplateResponse
+	(*DescribeLaunchTemplatesResponse)(nil),                    // 369: postern.ec2.v1.DescribeLaunchTemplatesResponse
+	(*DescribeLaunchTemplateVersionsResponse)(nil),             // 370: postern.ec2.v1.DescribeLaunchTemplateVersionsResponse
+	(*CreateKeyPairResponse)(nil),                              // 371: postern.ec2.v1.CreateKeyPairResponse
+	(*ImportKeyPairResponse)(nil),                              // 372: postern.ec2.v1.ImportKeyPairResponse
+	(*DeleteKeyPairResponse)(nil),                              // 373: postern.ec2.v1.DeleteKeyPairResponse
+	(*DescribeKeyPairsResponse)(nil),                           // 374: postern.ec2.v1.DescribeKeyPairsResponse
+	(*CreateInstanceConnectEndpointResponse)(nil),              // 375: postern.ec2.v1.CreateInstanceConnectEndpointResponse
+	(*DeleteInstanceConnectEndpointResponse)(nil),              // 376: postern.ec2.v1.DeleteInstanceConnectEndpointResponse
+	(*DescribeInstanceConnectEndpointsResponse)(nil),           // 377: postern.ec2.v1.DescribeInstanceConnectEndpointsResponse
 }
 var file_postern_ec2_v1_ec2_proto_depIdxs = []int32{
 	69,  // 0: postern.ec2.v1.CreateVpcRequest.tag_specifications:type_name -> postern.ec2.v1.TagSpecification
@@ -5971,231 +5983,239 @@ var file_postern_ec2_v1_ec2_proto_depIdxs = []int32{
 	178, // 189: postern.ec2.v1.EC2.ModifyTransitGatewayVpcAttachment:input_type -> postern.ec2.v1.ModifyTransitGatewayVpcAttachmentRequest
 	179, // 190: postern.ec2.v1.EC2.DeleteTransitGatewayVpcAttachment:input_type -> postern.ec2.v1.DeleteTransitGatewayVpcAttachmentRequest
 	180, // 191: postern.ec2.v1.EC2.DescribeTransitGatewayVpcAttachments:input_type -> postern.ec2.v1.DescribeTransitGatewayVpcAttachmentsRequest
-	181, // 192: postern.ec2.v1.EC2.DescribeTransitGatewayAttachments:input_type -> postern.ec2.v1.DescribeTransitGatewayAttachmentsRequest
-	182, // 193: postern.ec2.v1.EC2.CreateTransitGatewayRouteTable:input_type -> postern.ec2.v1.CreateTransitGatewayRouteTableRequest
-	183, // 194: postern.ec2.v1.EC2.DeleteTransitGatewayRouteTable:input_type -> postern.ec2.v1.DeleteTransitGatewayRouteTableRequest
-	184, // 195: postern.ec2.v1.EC2.DescribeTransitGatewayRouteTables:input_type -> postern.ec2.v1.DescribeTransitGatewayRouteTablesRequest
-	185, // 196: postern.ec2.v1.EC2.AssociateTransitGatewayRouteTable:input_type -> postern.ec2.v1.AssociateTransitGatewayRouteTableRequest
-	186, // 197: postern.ec2.v1.EC2.DisassociateTransitGatewayRouteTable:input_type -> postern.ec2.v1.DisassociateTransitGatewayRouteTableRequest
-	187, // 198: postern.ec2.v1.EC2.GetTransitGatewayRouteTableAssociations:input_type -> postern.ec2.v1.GetTransitGatewayRouteTableAssociationsRequest
-	188, // 199: postern.ec2.v1.EC2.EnableTransitGatewayRouteTablePropagation:input_type -> postern.ec2.v1.EnableTransitGatewayRouteTablePropagationRequest
-	189, // 200: postern.ec2.v1.EC2.DisableTransitGatewayRouteTablePropagation:input_type -> postern.ec2.v1.DisableTransitGatewayRouteTablePropagationRequest
-	190, // 201: postern.ec2.v1.EC2.GetTransitGatewayRouteTablePropagations:input_type -> postern.ec2.v1.GetTransitGatewayRouteTablePropagationsRequest
-	191, // 202: postern.ec2.v1.EC2.GetTransitGatewayAttachmentPropagations:input_type -> postern.ec2.v1.GetTransitGatewayAttachmentPropagationsRequest
-	192, // 203: postern.ec2.v1.EC2.CreateTransitGatewayRoute:input_type -> postern.ec2.v1.CreateTransitGatewayRouteRequest
-	193, // 204: postern.ec2.v1.EC2.ReplaceTransitGatewayRoute:input_type -> postern.ec2.v1.ReplaceTransitGatewayRouteRequest
-	194, // 205: postern.ec2.v1.EC2.DeleteTransitGatewayRoute:input_type -> postern.ec2.v1.DeleteTransitGatewayRouteRequest
-	195, // 206: postern.ec2.v1.EC2.SearchTransitGatewayRoutes:input_type -> postern.ec2.v1.SearchTransitGatewayRoutesRequest
-	196, // 207: postern.ec2.v1.EC2.RunInstances:input_type -> postern.ec2.v1.RunInstancesRequest
-	197, // 208: postern.ec2.v1.EC2.StartInstances:input_type -> postern.ec2.v1.StartInstancesRequest
-	198, // 209: postern.ec2.v1.EC2.StopInstances:input_type -> postern.ec2.v1.StopInstancesRequest
-	199, // 210: postern.ec2.v1.EC2.RebootInstances:input_type -> postern.ec2.v1.RebootInstancesRequest
-	200, // 211: postern.ec2.v1.EC2.TerminateInstances:input_type -> postern.ec2.v1.TerminateInstancesRequest
-	201, // 212: postern.ec2.v1.EC2.DescribeInstances:input_type -> postern.ec2.v1.DescribeInstancesRequest
-	202, // 213: postern.ec2.v1.EC2.DescribeInstanceStatus:input_type -> postern.ec2.v1.DescribeInstanceStatusRequest
-	203, // 214: postern.ec2.v1.EC2.DescribeInstanceAttribute:input_type -> postern.ec2.v1.DescribeInstanceAttributeRequest
-	204, // 215: postern.ec2.v1.EC2.ModifyInstanceAttribute:input_type -> postern.ec2.v1.ModifyInstanceAttributeRequest
-	205, // 216: postern.ec2.v1.EC2.ModifyInstanceMetadataOptions:input_type -> postern.ec2.v1.ModifyInstanceMetadataOptionsRequest
-	206, // 217: postern.ec2.v1.EC2.MonitorInstances:input_type -> postern.ec2.v1.MonitorInstancesRequest
-	207, // 218: postern.ec2.v1.EC2.UnmonitorInstances:input_type -> postern.ec2.v1.UnmonitorInstancesRequest
-	208, // 219: postern.ec2.v1.EC2.DescribeInstanceCreditSpecifications:input_type -> postern.ec2.v1.DescribeInstanceCreditSpecificationsRequest
-	209, // 220: postern.ec2.v1.EC2.ModifyInstanceCreditSpecification:input_type -> postern.ec2.v1.ModifyInstanceCreditSpecificationRequest
-	210, // 221: postern.ec2.v1.EC2.AssociateIamInstanceProfile:input_type -> postern.ec2.v1.AssociateIamInstanceProfileRequest
-	211, // 222: postern.ec2.v1.EC2.ReplaceIamInstanceProfileAssociation:input_type -> postern.ec2.v1.ReplaceIamInstanceProfileAssociationRequest
-	212, // 223: postern.ec2.v1.EC2.DisassociateIamInstanceProfile:input_type -> postern.ec2.v1.DisassociateIamInstanceProfileRequest
-	213, // 224: postern.ec2.v1.EC2.DescribeIamInstanceProfileAssociations:input_type -> postern.ec2.v1.DescribeIamInstanceProfileAssociationsRequest
-	214, // 225: postern.ec2.v1.EC2.DescribeInstanceTypes:input_type -> postern.ec2.v1.DescribeInstanceTypesRequest
-	215, // 226: postern.ec2.v1.EC2.DescribeVolumes:input_type -> postern.ec2.v1.DescribeVolumesRequest
-	216, // 227: postern.ec2.v1.EC2.DescribeImages:input_type -> postern.ec2.v1.DescribeImagesRequest
-	217, // 228: postern.ec2.v1.EC2.CreateLaunchTemplate:input_type -> postern.ec2.v1.CreateLaunchTemplateRequest
-	218, // 229: postern.ec2.v1.EC2.CreateLaunchTemplateVersion:input_type -> postern.ec2.v1.CreateLaunchTemplateVersionRequest
-	219, // 230: postern.ec2.v1.EC2.ModifyLaunchTemplate:input_type -> postern.ec2.v1.ModifyLaunchTemplateRequest
-	220, // 231: postern.ec2.v1.EC2.DeleteLaunchTemplate:input_type -> postern.ec2.v1.DeleteLaunchTemplateRequest
-	221, // 232: postern.ec2.v1.EC2.DescribeLaunchTemplates:input_type -> postern.ec2.v1.DescribeLaunchTemplatesRequest
-	222, // 233: postern.ec2.v1.EC2.DescribeLaunchTemplateVersions:input_type -> postern.ec2.v1.DescribeLaunchTemplateVersionsRequest
-	223, // 234: postern.ec2.v1.EC2.CreateKeyPair:input_type -> postern.ec2.v1.CreateKeyPairRequest
-	224, // 235: postern.ec2.v1.EC2.ImportKeyPair:input_type -> postern.ec2.v1.ImportKeyPairRequest
-	225, // 236: postern.ec2.v1.EC2.DeleteKeyPair:input_type -> postern.ec2.v1.DeleteKeyPairRequest
-	226, // 237: postern.ec2.v1.EC2.DescribeKeyPairs:input_type -> postern.ec2.v1.DescribeKeyPairsRequest
-	227, // 238: postern.ec2.v1.EC2.CreateInstanceConnectEndpoint:input_type -> postern.ec2.v1.CreateInstanceConnectEndpointRequest
-	228, // 239: postern.ec2.v1.EC2.DeleteInstanceConnectEndpoint:input_type -> postern.ec2.v1.DeleteInstanceConnectEndpointRequest
-	229, // 240: postern.ec2.v1.EC2.DescribeInstanceConnectEndpoints:input_type -> postern.ec2.v1.DescribeInstanceConnectEndpointsRequest
-	2,   // 241: postern.ec2.v1.EC2.CreateVpc:output_type -> postern.ec2.v1.CreateVpcResponse
-	4,   // 242: postern.ec2.v1.EC2.DescribeVpcs:output_type -> postern.ec2.v1.DescribeVpcsResponse
-	6,   // 243: postern.ec2.v1.EC2.DeleteVpc:output_type -> postern.ec2.v1.DeleteVpcResponse
-	8,   // 244: postern.ec2.v1.EC2.ModifyVpcAttribute:output_type -> postern.ec2.v1.ModifyVpcAttributeResponse
-	10,  // 245: postern.ec2.v1.EC2.DescribeVpcAttribute:output_type -> postern.ec2.v1.DescribeVpcAttributeResponse
-	12,  // 246: postern.ec2.v1.EC2.CreateDefaultVpc:output_type -> postern.ec2.v1.CreateDefaultVpcResponse
-	14,  // 247: postern.ec2.v1.EC2.CreateDefaultSubnet:output_type -> postern.ec2.v1.CreateDefaultSubnetResponse
-	16,  // 248: postern.ec2.v1.EC2.CreateSubnet:output_type -> postern.ec2.v1.CreateSubnetResponse
-	18,  // 249: postern.ec2.v1.EC2.DescribeSubnets:output_type -> postern.ec2.v1.DescribeSubnetsResponse
-	20,  // 250: postern.ec2.v1.EC2.ModifySubnetAttribute:output_type -> postern.ec2.v1.ModifySubnetAttributeResponse
-	22,  // 251: postern.ec2.v1.EC2.DeleteSubnet:output_type -> postern.ec2.v1.DeleteSubnetResponse
-	24,  // 252: postern.ec2.v1.EC2.CreateSecurityGroup:output_type -> postern.ec2.v1.CreateSecurityGroupResponse
-	26,  // 253: postern.ec2.v1.EC2.DeleteSecurityGroup:output_type -> postern.ec2.v1.DeleteSecurityGroupResponse
-	28,  // 254: postern.ec2.v1.EC2.DescribeSecurityGroups:output_type -> postern.ec2.v1.DescribeSecurityGroupsResponse
-	30,  // 255: postern.ec2.v1.EC2.DescribeSecurityGroupRules:output_type -> postern.ec2.v1.DescribeSecurityGroupRulesResponse
-	32,  // 256: postern.ec2.v1.EC2.AuthorizeSecurityGroupIngress:output_type -> postern.ec2.v1.AuthorizeSecurityGroupIngressResponse
-	34,  // 257: postern.ec2.v1.EC2.RevokeSecurityGroupIngress:output_type -> postern.ec2.v1.RevokeSecurityGroupIngressResponse
-	36,  // 258: postern.ec2.v1.EC2.AuthorizeSecurityGroupEgress:output_type -> postern.ec2.v1.AuthorizeSecurityGroupEgressResponse
-	38,  // 259: postern.ec2.v1.EC2.RevokeSecurityGroupEgress:output_type -> postern.ec2.v1.RevokeSecurityGroupEgressResponse
-	230, // 260: postern.ec2.v1.EC2.ModifySecurityGroupRules:output_type -> postern.ec2.v1.ModifySecurityGroupRulesResponse
-	231, // 261: postern.ec2.v1.EC2.UpdateSecurityGroupRuleDescriptionsIngress:output_type -> postern.ec2.v1.UpdateSecurityGroupRuleDescriptionsIngressResponse
-	232, // 262: postern.ec2.v1.EC2.UpdateSecurityGroupRuleDescriptionsEgress:output_type -> postern.ec2.v1.UpdateSecurityGroupRuleDescriptionsEgressResponse
-	40,  // 263: postern.ec2.v1.EC2.CreateVpcEndpoint:output_type -> postern.ec2.v1.CreateVpcEndpointResponse
-	42,  // 264: postern.ec2.v1.EC2.DescribeVpcEndpoints:output_type -> postern.ec2.v1.DescribeVpcEndpointsResponse
-	44,  // 265: postern.ec2.v1.EC2.ModifyVpcEndpoint:output_type -> postern.ec2.v1.ModifyVpcEndpointResponse
-	46,  // 266: postern.ec2.v1.EC2.DeleteVpcEndpoints:output_type -> postern.ec2.v1.DeleteVpcEndpointsResponse
-	48,  // 267: postern.ec2.v1.EC2.DescribeVpcEndpointServices:output_type -> postern.ec2.v1.DescribeVpcEndpointServicesResponse
-	233, // 268: postern.ec2.v1.EC2.CreateDhcpOptions:output_type -> postern.ec2.v1.CreateDhcpOptionsResponse
-	234, // 269: postern.ec2.v1.EC2.AssociateDhcpOptions:output_type -> postern.ec2.v1.AssociateDhcpOptionsResponse
-	235, // 270: postern.ec2.v1.EC2.DeleteDhcpOptions:output_type -> postern.ec2.v1.DeleteDhcpOptionsResponse
-	236, // 271: postern.ec2.v1.EC2.DescribeDhcpOptions:output_type -> postern.ec2.v1.DescribeDhcpOptionsResponse
-	237, // 272: postern.ec2.v1.EC2.CreateNetworkAcl:output_type -> postern.ec2.v1.CreateNetworkAclResponse
-	238, // 273: postern.ec2.v1.EC2.DeleteNetworkAcl:output_type -> postern.ec2.v1.DeleteNetworkAclResponse
-	239, // 274: postern.ec2.v1.EC2.CreateNetworkAclEntry:output_type -> postern.ec2.v1.CreateNetworkAclEntryResponse
-	240, // 275: postern.ec2.v1.EC2.ReplaceNetworkAclEntry:output_type -> postern.ec2.v1.ReplaceNetworkAclEntryResponse
-	241, // 276: postern.ec2.v1.EC2.DeleteNetworkAclEntry:output_type -> postern.ec2.v1.DeleteNetworkAclEntryResponse
-	242, // 277: postern.ec2.v1.EC2.ReplaceNetworkAclAssociation:output_type -> postern.ec2.v1.ReplaceNetworkAclAssociationResponse
-	243, // 278: postern.ec2.v1.EC2.CreateManagedPrefixList:output_type -> postern.ec2.v1.CreateManagedPrefixListResponse
-	244, // 279: postern.ec2.v1.EC2.ModifyManagedPrefixList:output_type -> postern.ec2.v1.ModifyManagedPrefixListResponse
-	245, // 280: postern.ec2.v1.EC2.DeleteManagedPrefixList:output_type -> postern.ec2.v1.DeleteManagedPrefixListResponse
-	246, // 281: postern.ec2.v1.EC2.DescribeManagedPrefixLists:output_type -> postern.ec2.v1.DescribeManagedPrefixListsResponse
-	247, // 282: postern.ec2.v1.EC2.GetManagedPrefixListEntries:output_type -> postern.ec2.v1.GetManagedPrefixListEntriesResponse
-	248, // 283: postern.ec2.v1.EC2.CreateRouteTable:output_type -> postern.ec2.v1.CreateRouteTableResponse
-	249, // 284: postern.ec2.v1.EC2.DeleteRouteTable:output_type -> postern.ec2.v1.DeleteRouteTableResponse
-	250, // 285: postern.ec2.v1.EC2.AssociateRouteTable:output_type -> postern.ec2.v1.AssociateRouteTableResponse
-	251, // 286: postern.ec2.v1.EC2.DisassociateRouteTable:output_type -> postern.ec2.v1.DisassociateRouteTableResponse
-	252, // 287: postern.ec2.v1.EC2.ReplaceRouteTableAssociation:output_type -> postern.ec2.v1.ReplaceRouteTableAssociationResponse
-	253, // 288: postern.ec2.v1.EC2.CreateRoute:output_type -> postern.ec2.v1.CreateRouteResponse
-	254, // 289: postern.ec2.v1.EC2.ReplaceRoute:output_type -> postern.ec2.v1.ReplaceRouteResponse
-	255, // 290: postern.ec2.v1.EC2.DeleteRoute:output_type -> postern.ec2.v1.DeleteRouteResponse
-	256, // 291: postern.ec2.v1.EC2.EnableVgwRoutePropagation:output_type -> postern.ec2.v1.EnableVgwRoutePropagationResponse
-	257, // 292: postern.ec2.v1.EC2.DisableVgwRoutePropagation:output_type -> postern.ec2.v1.DisableVgwRoutePropagationResponse
-	258, // 293: postern.ec2.v1.EC2.CreateInternetGateway:output_type -> postern.ec2.v1.CreateInternetGatewayResponse
-	259, // 294: postern.ec2.v1.EC2.AttachInternetGateway:output_type -> postern.ec2.v1.AttachInternetGatewayResponse
-	260, // 295: postern.ec2.v1.EC2.DetachInternetGateway:output_type -> postern.ec2.v1.DetachInternetGatewayResponse
-	261, // 296: postern.ec2.v1.EC2.DeleteInternetGateway:output_type -> postern.ec2.v1.DeleteInternetGatewayResponse
-	262, // 297: postern.ec2.v1.EC2.DescribeInternetGateways:output_type -> postern.ec2.v1.DescribeInternetGatewaysResponse
-	263, // 298: postern.ec2.v1.EC2.CreateEgressOnlyInternetGateway:output_type -> postern.ec2.v1.CreateEgressOnlyInternetGatewayResponse
-	264, // 299: postern.ec2.v1.EC2.DeleteEgressOnlyInternetGateway:output_type -> postern.ec2.v1.DeleteEgressOnlyInternetGatewayResponse
-	265, // 300: postern.ec2.v1.EC2.DescribeEgressOnlyInternetGateways:output_type -> postern.ec2.v1.DescribeEgressOnlyInternetGatewaysResponse
-	266, // 301: postern.ec2.v1.EC2.AllocateAddress:output_type -> postern.ec2.v1.AllocateAddressResponse
-	267, // 302: postern.ec2.v1.EC2.ReleaseAddress:output_type -> postern.ec2.v1.ReleaseAddressResponse
-	268, // 303: postern.ec2.v1.EC2.AssociateAddress:output_type -> postern.ec2.v1.AssociateAddressResponse
-	269, // 304: postern.ec2.v1.EC2.DisassociateAddress:output_type -> postern.ec2.v1.DisassociateAddressResponse
-	270, // 305: postern.ec2.v1.EC2.DescribeAddresses:output_type -> postern.ec2.v1.DescribeAddressesResponse
-	271, // 306: postern.ec2.v1.EC2.DescribeAddressesAttribute:output_type -> postern.ec2.v1.DescribeAddressesAttributeResponse
-	272, // 307: postern.ec2.v1.EC2.CreateNatGateway:output_type -> postern.ec2.v1.CreateNatGatewayResponse
-	273, // 308: postern.ec2.v1.EC2.DeleteNatGateway:output_type -> postern.ec2.v1.DeleteNatGatewayResponse
-	274, // 309: postern.ec2.v1.EC2.DescribeNatGateways:output_type -> postern.ec2.v1.DescribeNatGatewaysResponse
-	275, // 310: postern.ec2.v1.EC2.CreateVpcPeeringConnection:output_type -> postern.ec2.v1.CreateVpcPeeringConnectionResponse
-	276, // 311: postern.ec2.v1.EC2.AcceptVpcPeeringConnection:output_type -> postern.ec2.v1.AcceptVpcPeeringConnectionResponse
-	277, // 312: postern.ec2.v1.EC2.RejectVpcPeeringConnection:output_type -> postern.ec2.v1.RejectVpcPeeringConnectionResponse
-	278, // 313: postern.ec2.v1.EC2.DeleteVpcPeeringConnection:output_type -> postern.ec2.v1.DeleteVpcPeeringConnectionResponse
-	279, // 314: postern.ec2.v1.EC2.DescribeVpcPeeringConnections:output_type -> postern.ec2.v1.DescribeVpcPeeringConnectionsResponse
-	280, // 315: postern.ec2.v1.EC2.ModifyVpcPeeringConnectionOptions:output_type -> postern.ec2.v1.ModifyVpcPeeringConnectionOptionsResponse
-	50,  // 316: postern.ec2.v1.EC2.DescribeNetworkInterfaces:output_type -> postern.ec2.v1.DescribeNetworkInterfacesResponse
-	52,  // 317: postern.ec2.v1.EC2.DescribeAvailabilityZones:output_type -> postern.ec2.v1.DescribeAvailabilityZonesResponse
-	54,  // 318: postern.ec2.v1.EC2.DescribeRegions:output_type -> postern.ec2.v1.DescribeRegionsResponse
-	56,  // 319: postern.ec2.v1.EC2.CreateTags:output_type -> postern.ec2.v1.CreateTagsResponse
-	58,  // 320: postern.ec2.v1.EC2.DeleteTags:output_type -> postern.ec2.v1.DeleteTagsResponse
-	60,  // 321: postern.ec2.v1.EC2.DescribeTags:output_type -> postern.ec2.v1.DescribeTagsResponse
-	62,  // 322: postern.ec2.v1.EC2.DescribeAccountAttributes:output_type -> postern.ec2.v1.DescribeAccountAttributesResponse
-	64,  // 323: postern.ec2.v1.EC2.DescribePrefixLists:output_type -> postern.ec2.v1.DescribePrefixListsResponse
-	66,  // 324: postern.ec2.v1.EC2.DescribeRouteTables:output_type -> postern.ec2.v1.DescribeRouteTablesResponse
-	68,  // 325: postern.ec2.v1.EC2.DescribeNetworkAcls:output_type -> postern.ec2.v1.DescribeNetworkAclsResponse
-	281, // 326: postern.ec2.v1.EC2.AssociateVpcCidrBlock:output_type -> postern.ec2.v1.AssociateVpcCidrBlockResponse
-	282, // 327: postern.ec2.v1.EC2.DisassociateVpcCidrBlock:output_type -> postern.ec2.v1.DisassociateVpcCidrBlockResponse
-	283, // 328: postern.ec2.v1.EC2.AssociateSubnetCidrBlock:output_type -> postern.ec2.v1.AssociateSubnetCidrBlockResponse
-	284, // 329: postern.ec2.v1.EC2.DisassociateSubnetCidrBlock:output_type -> postern.ec2.v1.DisassociateSubnetCidrBlockResponse
-	285, // 330: postern.ec2.v1.EC2.CreateFlowLogs:output_type -> postern.ec2.v1.CreateFlowLogsResponse
-	286, // 331: postern.ec2.v1.EC2.DeleteFlowLogs:output_type -> postern.ec2.v1.DeleteFlowLogsResponse
-	287, // 332: postern.ec2.v1.EC2.DescribeFlowLogs:output_type -> postern.ec2.v1.DescribeFlowLogsResponse
-	288, // 333: postern.ec2.v1.EC2.DescribeVpcBlockPublicAccessOptions:output_type -> postern.ec2.v1.DescribeVpcBlockPublicAccessOptionsResponse
-	289, // 334: postern.ec2.v1.EC2.ModifyVpcBlockPublicAccessOptions:output_type -> postern.ec2.v1.ModifyVpcBlockPublicAccessOptionsResponse
-	290, // 335: postern.ec2.v1.EC2.CreateVpcBlockPublicAccessExclusion:output_type -> postern.ec2.v1.CreateVpcBlockPublicAccessExclusionResponse
-	291, // 336: postern.ec2.v1.EC2.ModifyVpcBlockPublicAccessExclusion:output_type -> postern.ec2.v1.ModifyVpcBlockPublicAccessExclusionResponse
-	292, // 337: postern.ec2.v1.EC2.DeleteVpcBlockPublicAccessExclusion:output_type -> postern.ec2.v1.DeleteVpcBlockPublicAccessExclusionResponse
-	293, // 338: postern.ec2.v1.EC2.DescribeVpcBlockPublicAccessExclusions:output_type -> postern.ec2.v1.DescribeVpcBlockPublicAccessExclusionsResponse
-	294, // 339: postern.ec2.v1.EC2.CreateNetworkInterface:output_type -> postern.ec2.v1.CreateNetworkInterfaceResponse
-	295, // 340: postern.ec2.v1.EC2.DeleteNetworkInterface:output_type -> postern.ec2.v1.DeleteNetworkInterfaceResponse
-	296, // 341: postern.ec2.v1.EC2.ModifyNetworkInterfaceAttribute:output_type -> postern.ec2.v1.ModifyNetworkInterfaceAttributeResponse
-	297, // 342: postern.ec2.v1.EC2.AttachNetworkInterface:output_type -> postern.ec2.v1.AttachNetworkInterfaceResponse
-	298, // 343: postern.ec2.v1.EC2.DetachNetworkInterface:output_type -> postern.ec2.v1.DetachNetworkInterfaceResponse
-	299, // 344: postern.ec2.v1.EC2.AssignPrivateIpAddresses:output_type -> postern.ec2.v1.AssignPrivateIpAddressesResponse
-	300, // 345: postern.ec2.v1.EC2.UnassignPrivateIpAddresses:output_type -> postern.ec2.v1.UnassignPrivateIpAddressesResponse
-	301, // 346: postern.ec2.v1.EC2.AssignIpv6Addresses:output_type -> postern.ec2.v1.AssignIpv6AddressesResponse
-	302, // 347: postern.ec2.v1.EC2.UnassignIpv6Addresses:output_type -> postern.ec2.v1.UnassignIpv6AddressesResponse
-	303, // 348: postern.ec2.v1.EC2.CreateVpnGateway:output_type -> postern.ec2.v1.CreateVpnGatewayResponse
-	304, // 349: postern.ec2.v1.EC2.AttachVpnGateway:output_type -> postern.ec2.v1.AttachVpnGatewayResponse
-	305, // 350: postern.ec2.v1.EC2.DetachVpnGateway:output_type -> postern.ec2.v1.DetachVpnGatewayResponse
-	306, // 351: postern.ec2.v1.EC2.DeleteVpnGateway:output_type -> postern.ec2.v1.DeleteVpnGatewayResponse
-	307, // 352: postern.ec2.v1.EC2.DescribeVpnGateways:output_type -> postern.ec2.v1.DescribeVpnGatewaysResponse
-	308, // 353: postern.ec2.v1.EC2.CreateCustomerGateway:output_type -> postern.ec2.v1.CreateCustomerGatewayResponse
-	309, // 354: postern.ec2.v1.EC2.DeleteCustomerGateway:output_type -> postern.ec2.v1.DeleteCustomerGatewayResponse
-	310, // 355: postern.ec2.v1.EC2.DescribeCustomerGateways:output_type -> postern.ec2.v1.DescribeCustomerGatewaysResponse
-	311, // 356: postern.ec2.v1.EC2.CreateTransitGateway:output_type -> postern.ec2.v1.CreateTransitGatewayResponse
-	312, // 357: postern.ec2.v1.EC2.ModifyTransitGateway:output_type -> postern.ec2.v1.ModifyTransitGatewayResponse
-	313, // 358: postern.ec2.v1.EC2.DeleteTransitGateway:output_type -> postern.ec2.v1.DeleteTransitGatewayResponse
-	314, // 359: postern.ec2.v1.EC2.DescribeTransitGateways:output_type -> postern.ec2.v1.DescribeTransitGatewaysResponse
-	315, // 360: postern.ec2.v1.EC2.CreateTransitGatewayVpcAttachment:output_type -> postern.ec2.v1.CreateTransitGatewayVpcAttachmentResponse
-	316, // 361: postern.ec2.v1.EC2.AcceptTransitGatewayVpcAttachment:output_type -> postern.ec2.v1.AcceptTransitGatewayVpcAttachmentResponse
-	317, // 362: postern.ec2.v1.EC2.RejectTransitGatewayVpcAttachment:output_type -> postern.ec2.v1.RejectTransitGatewayVpcAttachmentResponse
-	318, // 363: postern.ec2.v1.EC2.ModifyTransitGatewayVpcAttachment:output_type -> postern.ec2.v1.ModifyTransitGatewayVpcAttachmentResponse
-	319, // 364: postern.ec2.v1.EC2.DeleteTransitGatewayVpcAttachment:output_type -> postern.ec2.v1.DeleteTransitGatewayVpcAttachmentResponse
-	320, // 365: postern.ec2.v1.EC2.DescribeTransitGatewayVpcAttachments:output_type -> postern.ec2.v1.DescribeTransitGatewayVpcAttachmentsResponse
-	321, // 366: postern.ec2.v1.EC2.DescribeTransitGatewayAttachments:output_type -> postern.ec2.v1.DescribeTransitGatewayAttachmentsResponse
-	322, // 367: postern.ec2.v1.EC2.CreateTransitGatewayRouteTable:output_type -> postern.ec2.v1.CreateTransitGatewayRouteTableResponse
-	323, // 368: postern.ec2.v1.EC2.DeleteTransitGatewayRouteTable:output_type -> postern.ec2.v1.DeleteTransitGatewayRouteTableResponse
-	324, // 369: postern.ec2.v1.EC2.DescribeTransitGatewayRouteTables:output_type -> postern.ec2.v1.DescribeTransitGatewayRouteTablesResponse
-	325, // 370: postern.ec2.v1.EC2.AssociateTransitGatewayRouteTable:output_type -> postern.ec2.v1.AssociateTransitGatewayRouteTableResponse
-	326, // 371: postern.ec2.v1.EC2.DisassociateTransitGatewayRouteTable:output_type -> postern.ec2.v1.DisassociateTransitGatewayRouteTableResponse
-	327, // 372: postern.ec2.v1.EC2.GetTransitGatewayRouteTableAssociations:output_type -> postern.ec2.v1.GetTransitGatewayRouteTableAssociationsResponse
-	328, // 373: postern.ec2.v1.EC2.EnableTransitGatewayRouteTablePropagation:output_type -> postern.ec2.v1.EnableTransitGatewayRouteTablePropagationResponse
-	329, // 374: postern.ec2.v1.EC2.DisableTransitGatewayRouteTablePropagation:output_type -> postern.ec2.v1.DisableTransitGatewayRouteTablePropagationResponse
-	330, // 375: postern.ec2.v1.EC2.GetTransitGatewayRouteTablePropagations:output_type -> postern.ec2.v1.GetTransitGatewayRouteTablePropagationsResponse
-	331, // 376: postern.ec2.v1.EC2.GetTransitGatewayAttachmentPropagations:output_type -> postern.ec2.v1.GetTransitGatewayAttachmentPropagationsResponse
-	332, // 377: postern.ec2.v1.EC2.CreateTransitGatewayRoute:output_type -> postern.ec2.v1.CreateTransitGatewayRouteResponse
-	333, // 378: postern.ec2.v1.EC2.ReplaceTransitGatewayRoute:output_type -> postern.ec2.v1.ReplaceTransitGatewayRouteResponse
-	334, // 379: postern.ec2.v1.EC2.DeleteTransitGatewayRoute:output_type -> postern.ec2.v1.DeleteTransitGatewayRouteResponse
-	335, // 380: postern.ec2.v1.EC2.SearchTransitGatewayRoutes:output_type -> postern.ec2.v1.SearchTransitGatewayRoutesResponse
-	336, // 381: postern.ec2.v1.EC2.RunInstances:output_type -> postern.ec2.v1.RunInstancesResponse
-	337, // 382: postern.ec2.v1.EC2.StartInstances:output_type -> postern.ec2.v1.StartInstancesResponse
-	338, // 383: postern.ec2.v1.EC2.StopInstances:output_type -> postern.ec2.v1.StopInstancesResponse
-	339, // 384: postern.ec2.v1.EC2.RebootInstances:output_type -> postern.ec2.v1.RebootInstancesResponse
-	340, // 385: postern.ec2.v1.EC2.TerminateInstances:output_type -> postern.ec2.v1.TerminateInstancesResponse
-	341, // 386: postern.ec2.v1.EC2.DescribeInstances:output_type -> postern.ec2.v1.DescribeInstancesResponse
-	342, // 387: postern.ec2.v1.EC2.DescribeInstanceStatus:output_type -> postern.ec2.v1.DescribeInstanceStatusResponse
-	343, // 388: postern.ec2.v1.EC2.DescribeInstanceAttribute:output_type -> postern.ec2.v1.DescribeInstanceAttributeResponse
-	344, // 389: postern.ec2.v1.EC2.ModifyInstanceAttribute:output_type -> postern.ec2.v1.ModifyInstanceAttributeResponse
-	345, // 390: postern.ec2.v1.EC2.ModifyInstanceMetadataOptions:output_type -> postern.ec2.v1.ModifyInstanceMetadataOptionsResponse
-	346, // 391: postern.ec2.v1.EC2.MonitorInstances:output_type -> postern.ec2.v1.MonitorInstancesResponse
-	347, // 392: postern.ec2.v1.EC2.UnmonitorInstances:output_type -> postern.ec2.v1.UnmonitorInstancesResponse
-	348, // 393: postern.ec2.v1.EC2.DescribeInstanceCreditSpecifications:output_type -> postern.ec2.v1.DescribeInstanceCreditSpecificationsResponse
-	349, // 394: postern.ec2.v1.EC2.ModifyInstanceCreditSpecification:output_type -> postern.ec2.v1.ModifyInstanceCreditSpecificationResponse
-	350, // 395: postern.ec2.v1.EC2.AssociateIamInstanceProfile:output_type -> postern.ec2.v1.AssociateIamInstanceProfileResponse
-	351, // 396: postern.ec2.v1.EC2.ReplaceIamInstanceProfileAssociation:output_type -> postern.ec2.v1.ReplaceIamInstanceProfileAssociationResponse
-	352, // 397: postern.ec2.v1.EC2.DisassociateIamInstanceProfile:output_type -> postern.ec2.v1.DisassociateIamInstanceProfileResponse
-	353, // 398: postern.ec2.v1.EC2.DescribeIamInstanceProfileAssociations:output_type -> postern.ec2.v1.DescribeIamInstanceProfileAssociationsResponse
-	354, // 399: postern.ec2.v1.EC2.DescribeInstanceTypes:output_type -> postern.ec2.v1.DescribeInstanceTypesResponse
-	355, // 400: postern.ec2.v1.EC2.DescribeVolumes:output_type -> postern.ec2.v1.DescribeVolumesResponse
-	356, // 401: postern.ec2.v1.EC2.DescribeImages:output_type -> postern.ec2.v1.DescribeImagesResponse
-	357, // 402: postern.ec2.v1.EC2.CreateLaunchTemplate:output_type -> postern.ec2.v1.CreateLaunchTemplateResponse
-	358, // 403: postern.ec2.v1.EC2.CreateLaunchTemplateVersion:output_type -> postern.ec2.v1.CreateLaunchTemplateVersionResponse
-	359, // 404: postern.ec2.v1.EC2.ModifyLaunchTemplate:output_type -> postern.ec2.v1.ModifyLaunchTemplateResponse
-	360, // 405: postern.ec2.v1.EC2.DeleteLaunchTemplate:output_type -> postern.ec2.v1.DeleteLaunchTemplateResponse
-	361, // 406: postern.ec2.v1.EC2.DescribeLaunchTemplates:output_type -> postern.ec2.v1.DescribeLaunchTemplatesResponse
-	362, // 407: postern.ec2.v1.EC2.DescribeLaunchTemplateVersions:output_type -> postern.ec2.v1.DescribeLaunchTemplateVersionsResponse
-	363, // 408: postern.ec2.v1.EC2.CreateKeyPair:output_type -> postern.ec2.v1.CreateKeyPairResponse
-	364, // 409: postern.ec2.v1.EC2.ImportKeyPair:output_type -> postern.ec2.v1.ImportKeyPairResponse
-	365, // 410: postern.ec2.v1.EC2.DeleteKeyPair:output_type -> postern.ec2.v1.DeleteKeyPairResponse
-	366, // 411: postern.ec2.v1.EC2.DescribeKeyPairs:output_type -> postern.ec2.v1.DescribeKeyPairsResponse
-	367, // 412: postern.ec2.v1.EC2.CreateInstanceConnectEndpoint:output_type -> postern.ec2.v1.CreateInstanceConnectEndpointResponse
-	368, // 413: postern.ec2.v1.EC2.DeleteInstanceConnectEndpoint:output_type -> postern.ec2.v1.DeleteInstanceConnectEndpointResponse
-	369, // 414: postern.ec2.v1.EC2.DescribeInstanceConnectEndpoints:output_type -> postern.ec2.v1.DescribeInstanceConnectEndpointsResponse
-	241, // [241:415] is the sub-list for method output_type
-	67,  // [67:241] is the sub-list for method input_type
+	181, // 192: postern.ec2.v1.EC2.CreateTransitGatewayPeeringAttachment:input_type -> postern.ec2.v1.CreateTransitGatewayPeeringAttachmentRequest
+	182, // 193: postern.ec2.v1.EC2.AcceptTransitGatewayPeeringAttachment:input_type -> postern.ec2.v1.AcceptTransitGatewayPeeringAttachmentRequest
+	183, // 194: postern.ec2.v1.EC2.DeleteTransitGatewayPeeringAttachment:input_type -> postern.ec2.v1.DeleteTransitGatewayPeeringAttachmentRequest
+	184, // 195: postern.ec2.v1.EC2.DescribeTransitGatewayPeeringAttachments:input_type -> postern.ec2.v1.DescribeTransitGatewayPeeringAttachmentsRequest
+	185, // 196: postern.ec2.v1.EC2.DescribeTransitGatewayAttachments:input_type -> postern.ec2.v1.DescribeTransitGatewayAttachmentsRequest
+	186, // 197: postern.ec2.v1.EC2.CreateTransitGatewayRouteTable:input_type -> postern.ec2.v1.CreateTransitGatewayRouteTableRequest
+	187, // 198: postern.ec2.v1.EC2.DeleteTransitGatewayRouteTable:input_type -> postern.ec2.v1.DeleteTransitGatewayRouteTableRequest
+	188, // 199: postern.ec2.v1.EC2.DescribeTransitGatewayRouteTables:input_type -> postern.ec2.v1.DescribeTransitGatewayRouteTablesRequest
+	189, // 200: postern.ec2.v1.EC2.AssociateTransitGatewayRouteTable:input_type -> postern.ec2.v1.AssociateTransitGatewayRouteTableRequest
+	190, // 201: postern.ec2.v1.EC2.DisassociateTransitGatewayRouteTable:input_type -> postern.ec2.v1.DisassociateTransitGatewayRouteTableRequest
+	191, // 202: postern.ec2.v1.EC2.GetTransitGatewayRouteTableAssociations:input_type -> postern.ec2.v1.GetTransitGatewayRouteTableAssociationsRequest
+	192, // 203: postern.ec2.v1.EC2.EnableTransitGatewayRouteTablePropagation:input_type -> postern.ec2.v1.EnableTransitGatewayRouteTablePropagationRequest
+	193, // 204: postern.ec2.v1.EC2.DisableTransitGatewayRouteTablePropagation:input_type -> postern.ec2.v1.DisableTransitGatewayRouteTablePropagationRequest
+	194, // 205: postern.ec2.v1.EC2.GetTransitGatewayRouteTablePropagations:input_type -> postern.ec2.v1.GetTransitGatewayRouteTablePropagationsRequest
+	195, // 206: postern.ec2.v1.EC2.GetTransitGatewayAttachmentPropagations:input_type -> postern.ec2.v1.GetTransitGatewayAttachmentPropagationsRequest
+	196, // 207: postern.ec2.v1.EC2.CreateTransitGatewayRoute:input_type -> postern.ec2.v1.CreateTransitGatewayRouteRequest
+	197, // 208: postern.ec2.v1.EC2.ReplaceTransitGatewayRoute:input_type -> postern.ec2.v1.ReplaceTransitGatewayRouteRequest
+	198, // 209: postern.ec2.v1.EC2.DeleteTransitGatewayRoute:input_type -> postern.ec2.v1.DeleteTransitGatewayRouteRequest
+	199, // 210: postern.ec2.v1.EC2.SearchTransitGatewayRoutes:input_type -> postern.ec2.v1.SearchTransitGatewayRoutesRequest
+	200, // 211: postern.ec2.v1.EC2.RunInstances:input_type -> postern.ec2.v1.RunInstancesRequest
+	201, // 212: postern.ec2.v1.EC2.StartInstances:input_type -> postern.ec2.v1.StartInstancesRequest
+	202, // 213: postern.ec2.v1.EC2.StopInstances:input_type -> postern.ec2.v1.StopInstancesRequest
+	203, // 214: postern.ec2.v1.EC2.RebootInstances:input_type -> postern.ec2.v1.RebootInstancesRequest
+	204, // 215: postern.ec2.v1.EC2.TerminateInstances:input_type -> postern.ec2.v1.TerminateInstancesRequest
+	205, // 216: postern.ec2.v1.EC2.DescribeInstances:input_type -> postern.ec2.v1.DescribeInstancesRequest
+	206, // 217: postern.ec2.v1.EC2.DescribeInstanceStatus:input_type -> postern.ec2.v1.DescribeInstanceStatusRequest
+	207, // 218: postern.ec2.v1.EC2.DescribeInstanceAttribute:input_type -> postern.ec2.v1.DescribeInstanceAttributeRequest
+	208, // 219: postern.ec2.v1.EC2.ModifyInstanceAttribute:input_type -> postern.ec2.v1.ModifyInstanceAttributeRequest
+	209, // 220: postern.ec2.v1.EC2.ModifyInstanceMetadataOptions:input_type -> postern.ec2.v1.ModifyInstanceMetadataOptionsRequest
+	210, // 221: postern.ec2.v1.EC2.MonitorInstances:input_type -> postern.ec2.v1.MonitorInstancesRequest
+	211, // 222: postern.ec2.v1.EC2.UnmonitorInstances:input_type -> postern.ec2.v1.UnmonitorInstancesRequest
+	212, // 223: postern.ec2.v1.EC2.DescribeInstanceCreditSpecifications:input_type -> postern.ec2.v1.DescribeInstanceCreditSpecificationsRequest
+	213, // 224: postern.ec2.v1.EC2.ModifyInstanceCreditSpecification:input_type -> postern.ec2.v1.ModifyInstanceCreditSpecificationRequest
+	214, // 225: postern.ec2.v1.EC2.AssociateIamInstanceProfile:input_type -> postern.ec2.v1.AssociateIamInstanceProfileRequest
+	215, // 226: postern.ec2.v1.EC2.ReplaceIamInstanceProfileAssociation:input_type -> postern.ec2.v1.ReplaceIamInstanceProfileAssociationRequest
+	216, // 227: postern.ec2.v1.EC2.DisassociateIamInstanceProfile:input_type -> postern.ec2.v1.DisassociateIamInstanceProfileRequest
+	217, // 228: postern.ec2.v1.EC2.DescribeIamInstanceProfileAssociations:input_type -> postern.ec2.v1.DescribeIamInstanceProfileAssociationsRequest
+	218, // 229: postern.ec2.v1.EC2.DescribeInstanceTypes:input_type -> postern.ec2.v1.DescribeInstanceTypesRequest
+	219, // 230: postern.ec2.v1.EC2.DescribeVolumes:input_type -> postern.ec2.v1.DescribeVolumesRequest
+	220, // 231: postern.ec2.v1.EC2.DescribeImages:input_type -> postern.ec2.v1.DescribeImagesRequest
+	221, // 232: postern.ec2.v1.EC2.CreateLaunchTemplate:input_type -> postern.ec2.v1.CreateLaunchTemplateRequest
+	222, // 233: postern.ec2.v1.EC2.CreateLaunchTemplateVersion:input_type -> postern.ec2.v1.CreateLaunchTemplateVersionRequest
+	223, // 234: postern.ec2.v1.EC2.ModifyLaunchTemplate:input_type -> postern.ec2.v1.ModifyLaunchTemplateRequest
+	224, // 235: postern.ec2.v1.EC2.DeleteLaunchTemplate:input_type -> postern.ec2.v1.DeleteLaunchTemplateRequest
+	225, // 236: postern.ec2.v1.EC2.DescribeLaunchTemplates:input_type -> postern.ec2.v1.DescribeLaunchTemplatesRequest
+	226, // 237: postern.ec2.v1.EC2.DescribeLaunchTemplateVersions:input_type -> postern.ec2.v1.DescribeLaunchTemplateVersionsRequest
+	227, // 238: postern.ec2.v1.EC2.CreateKeyPair:input_type -> postern.ec2.v1.CreateKeyPairRequest
+	228, // 239: postern.ec2.v1.EC2.ImportKeyPair:input_type -> postern.ec2.v1.ImportKeyPairRequest
+	229, // 240: postern.ec2.v1.EC2.DeleteKeyPair:input_type -> postern.ec2.v1.DeleteKeyPairRequest
+	230, // 241: postern.ec2.v1.EC2.DescribeKeyPairs:input_type -> postern.ec2.v1.DescribeKeyPairsRequest
+	231, // 242: postern.ec2.v1.EC2.CreateInstanceConnectEndpoint:input_type -> postern.ec2.v1.CreateInstanceConnectEndpointRequest
+	232, // 243: postern.ec2.v1.EC2.DeleteInstanceConnectEndpoint:input_type -> postern.ec2.v1.DeleteInstanceConnectEndpointRequest
+	233, // 244: postern.ec2.v1.EC2.DescribeInstanceConnectEndpoints:input_type -> postern.ec2.v1.DescribeInstanceConnectEndpointsRequest
+	2,   // 245: postern.ec2.v1.EC2.CreateVpc:output_type -> postern.ec2.v1.CreateVpcResponse
+	4,   // 246: postern.ec2.v1.EC2.DescribeVpcs:output_type -> postern.ec2.v1.DescribeVpcsResponse
+	6,   // 247: postern.ec2.v1.EC2.DeleteVpc:output_type -> postern.ec2.v1.DeleteVpcResponse
+	8,   // 248: postern.ec2.v1.EC2.ModifyVpcAttribute:output_type -> postern.ec2.v1.ModifyVpcAttributeResponse
+	10,  // 249: postern.ec2.v1.EC2.DescribeVpcAttribute:output_type -> postern.ec2.v1.DescribeVpcAttributeResponse
+	12,  // 250: postern.ec2.v1.EC2.CreateDefaultVpc:output_type -> postern.ec2.v1.CreateDefaultVpcResponse
+	14,  // 251: postern.ec2.v1.EC2.CreateDefaultSubnet:output_type -> postern.ec2.v1.CreateDefaultSubnetResponse
+	16,  // 252: postern.ec2.v1.EC2.CreateSubnet:output_type -> postern.ec2.v1.CreateSubnetResponse
+	18,  // 253: postern.ec2.v1.EC2.DescribeSubnets:output_type -> postern.ec2.v1.DescribeSubnetsResponse
+	20,  // 254: postern.ec2.v1.EC2.ModifySubnetAttribute:output_type -> postern.ec2.v1.ModifySubnetAttributeResponse
+	22,  // 255: postern.ec2.v1.EC2.DeleteSubnet:output_type -> postern.ec2.v1.DeleteSubnetResponse
+	24,  // 256: postern.ec2.v1.EC2.CreateSecurityGroup:output_type -> postern.ec2.v1.CreateSecurityGroupResponse
+	26,  // 257: postern.ec2.v1.EC2.DeleteSecurityGroup:output_type -> postern.ec2.v1.DeleteSecurityGroupResponse
+	28,  // 258: postern.ec2.v1.EC2.DescribeSecurityGroups:output_type -> postern.ec2.v1.DescribeSecurityGroupsResponse
+	30,  // 259: postern.ec2.v1.EC2.DescribeSecurityGroupRules:output_type -> postern.ec2.v1.DescribeSecurityGroupRulesResponse
+	32,  // 260: postern.ec2.v1.EC2.AuthorizeSecurityGroupIngress:output_type -> postern.ec2.v1.AuthorizeSecurityGroupIngressResponse
+	34,  // 261: postern.ec2.v1.EC2.RevokeSecurityGroupIngress:output_type -> postern.ec2.v1.RevokeSecurityGroupIngressResponse
+	36,  // 262: postern.ec2.v1.EC2.AuthorizeSecurityGroupEgress:output_type -> postern.ec2.v1.AuthorizeSecurityGroupEgressResponse
+	38,  // 263: postern.ec2.v1.EC2.RevokeSecurityGroupEgress:output_type -> postern.ec2.v1.RevokeSecurityGroupEgressResponse
+	234, // 264: postern.ec2.v1.EC2.ModifySecurityGroupRules:output_type -> postern.ec2.v1.ModifySecurityGroupRulesResponse
+	235, // 265: postern.ec2.v1.EC2.UpdateSecurityGroupRuleDescriptionsIngress:output_type -> postern.ec2.v1.UpdateSecurityGroupRuleDescriptionsIngressResponse
+	236, // 266: postern.ec2.v1.EC2.UpdateSecurityGroupRuleDescriptionsEgress:output_type -> postern.ec2.v1.UpdateSecurityGroupRuleDescriptionsEgressResponse
+	40,  // 267: postern.ec2.v1.EC2.CreateVpcEndpoint:output_type -> postern.ec2.v1.CreateVpcEndpointResponse
+	42,  // 268: postern.ec2.v1.EC2.DescribeVpcEndpoints:output_type -> postern.ec2.v1.DescribeVpcEndpointsResponse
+	44,  // 269: postern.ec2.v1.EC2.ModifyVpcEndpoint:output_type -> postern.ec2.v1.ModifyVpcEndpointResponse
+	46,  // 270: postern.ec2.v1.EC2.DeleteVpcEndpoints:output_type -> postern.ec2.v1.DeleteVpcEndpointsResponse
+	48,  // 271: postern.ec2.v1.EC2.DescribeVpcEndpointServices:output_type -> postern.ec2.v1.DescribeVpcEndpointServicesResponse
+	237, // 272: postern.ec2.v1.EC2.CreateDhcpOptions:output_type -> postern.ec2.v1.CreateDhcpOptionsResponse
+	238, // 273: postern.ec2.v1.EC2.AssociateDhcpOptions:output_type -> postern.ec2.v1.AssociateDhcpOptionsResponse
+	239, // 274: postern.ec2.v1.EC2.DeleteDhcpOptions:output_type -> postern.ec2.v1.DeleteDhcpOptionsResponse
+	240, // 275: postern.ec2.v1.EC2.DescribeDhcpOptions:output_type -> postern.ec2.v1.DescribeDhcpOptionsResponse
+	241, // 276: postern.ec2.v1.EC2.CreateNetworkAcl:output_type -> postern.ec2.v1.CreateNetworkAclResponse
+	242, // 277: postern.ec2.v1.EC2.DeleteNetworkAcl:output_type -> postern.ec2.v1.DeleteNetworkAclResponse
+	243, // 278: postern.ec2.v1.EC2.CreateNetworkAclEntry:output_type -> postern.ec2.v1.CreateNetworkAclEntryResponse
+	244, // 279: postern.ec2.v1.EC2.ReplaceNetworkAclEntry:output_type -> postern.ec2.v1.ReplaceNetworkAclEntryResponse
+	245, // 280: postern.ec2.v1.EC2.DeleteNetworkAclEntry:output_type -> postern.ec2.v1.DeleteNetworkAclEntryResponse
+	246, // 281: postern.ec2.v1.EC2.ReplaceNetworkAclAssociation:output_type -> postern.ec2.v1.ReplaceNetworkAclAssociationResponse
+	247, // 282: postern.ec2.v1.EC2.CreateManagedPrefixList:output_type -> postern.ec2.v1.CreateManagedPrefixListResponse
+	248, // 283: postern.ec2.v1.EC2.ModifyManagedPrefixList:output_type -> postern.ec2.v1.ModifyManagedPrefixListResponse
+	249, // 284: postern.ec2.v1.EC2.DeleteManagedPrefixList:output_type -> postern.ec2.v1.DeleteManagedPrefixListResponse
+	250, // 285: postern.ec2.v1.EC2.DescribeManagedPrefixLists:output_type -> postern.ec2.v1.DescribeManagedPrefixListsResponse
+	251, // 286: postern.ec2.v1.EC2.GetManagedPrefixListEntries:output_type -> postern.ec2.v1.GetManagedPrefixListEntriesResponse
+	252, // 287: postern.ec2.v1.EC2.CreateRouteTable:output_type -> postern.ec2.v1.CreateRouteTableResponse
+	253, // 288: postern.ec2.v1.EC2.DeleteRouteTable:output_type -> postern.ec2.v1.DeleteRouteTableResponse
+	254, // 289: postern.ec2.v1.EC2.AssociateRouteTable:output_type -> postern.ec2.v1.AssociateRouteTableResponse
+	255, // 290: postern.ec2.v1.EC2.DisassociateRouteTable:output_type -> postern.ec2.v1.DisassociateRouteTableResponse
+	256, // 291: postern.ec2.v1.EC2.ReplaceRouteTableAssociation:output_type -> postern.ec2.v1.ReplaceRouteTableAssociationResponse
+	257, // 292: postern.ec2.v1.EC2.CreateRoute:output_type -> postern.ec2.v1.CreateRouteResponse
+	258, // 293: postern.ec2.v1.EC2.ReplaceRoute:output_type -> postern.ec2.v1.ReplaceRouteResponse
+	259, // 294: postern.ec2.v1.EC2.DeleteRoute:output_type -> postern.ec2.v1.DeleteRouteResponse
+	260, // 295: postern.ec2.v1.EC2.EnableVgwRoutePropagation:output_type -> postern.ec2.v1.EnableVgwRoutePropagationResponse
+	261, // 296: postern.ec2.v1.EC2.DisableVgwRoutePropagation:output_type -> postern.ec2.v1.DisableVgwRoutePropagationResponse
+	262, // 297: postern.ec2.v1.EC2.CreateInternetGateway:output_type -> postern.ec2.v1.CreateInternetGatewayResponse
+	263, // 298: postern.ec2.v1.EC2.AttachInternetGateway:output_type -> postern.ec2.v1.AttachInternetGatewayResponse
+	264, // 299: postern.ec2.v1.EC2.DetachInternetGateway:output_type -> postern.ec2.v1.DetachInternetGatewayResponse
+	265, // 300: postern.ec2.v1.EC2.DeleteInternetGateway:output_type -> postern.ec2.v1.DeleteInternetGatewayResponse
+	266, // 301: postern.ec2.v1.EC2.DescribeInternetGateways:output_type -> postern.ec2.v1.DescribeInternetGatewaysResponse
+	267, // 302: postern.ec2.v1.EC2.CreateEgressOnlyInternetGateway:output_type -> postern.ec2.v1.CreateEgressOnlyInternetGatewayResponse
+	268, // 303: postern.ec2.v1.EC2.DeleteEgressOnlyInternetGateway:output_type -> postern.ec2.v1.DeleteEgressOnlyInternetGatewayResponse
+	269, // 304: postern.ec2.v1.EC2.DescribeEgressOnlyInternetGateways:output_type -> postern.ec2.v1.DescribeEgressOnlyInternetGatewaysResponse
+	270, // 305: postern.ec2.v1.EC2.AllocateAddress:output_type -> postern.ec2.v1.AllocateAddressResponse
+	271, // 306: postern.ec2.v1.EC2.ReleaseAddress:output_type -> postern.ec2.v1.ReleaseAddressResponse
+	272, // 307: postern.ec2.v1.EC2.AssociateAddress:output_type -> postern.ec2.v1.AssociateAddressResponse
+	273, // 308: postern.ec2.v1.EC2.DisassociateAddress:output_type -> postern.ec2.v1.DisassociateAddressResponse
+	274, // 309: postern.ec2.v1.EC2.DescribeAddresses:output_type -> postern.ec2.v1.DescribeAddressesResponse
+	275, // 310: postern.ec2.v1.EC2.DescribeAddressesAttribute:output_type -> postern.ec2.v1.DescribeAddressesAttributeResponse
+	276, // 311: postern.ec2.v1.EC2.CreateNatGateway:output_type -> postern.ec2.v1.CreateNatGatewayResponse
+	277, // 312: postern.ec2.v1.EC2.DeleteNatGateway:output_type -> postern.ec2.v1.DeleteNatGatewayResponse
+	278, // 313: postern.ec2.v1.EC2.DescribeNatGateways:output_type -> postern.ec2.v1.DescribeNatGatewaysResponse
+	279, // 314: postern.ec2.v1.EC2.CreateVpcPeeringConnection:output_type -> postern.ec2.v1.CreateVpcPeeringConnectionResponse
+	280, // 315: postern.ec2.v1.EC2.AcceptVpcPeeringConnection:output_type -> postern.ec2.v1.AcceptVpcPeeringConnectionResponse
+	281, // 316: postern.ec2.v1.EC2.RejectVpcPeeringConnection:output_type -> postern.ec2.v1.RejectVpcPeeringConnectionResponse
+	282, // 317: postern.ec2.v1.EC2.DeleteVpcPeeringConnection:output_type -> postern.ec2.v1.DeleteVpcPeeringConnectionResponse
+	283, // 318: postern.ec2.v1.EC2.DescribeVpcPeeringConnections:output_type -> postern.ec2.v1.DescribeVpcPeeringConnectionsResponse
+	284, // 319: postern.ec2.v1.EC2.ModifyVpcPeeringConnectionOptions:output_type -> postern.ec2.v1.ModifyVpcPeeringConnectionOptionsResponse
+	50,  // 320: postern.ec2.v1.EC2.DescribeNetworkInterfaces:output_type -> postern.ec2.v1.DescribeNetworkInterfacesResponse
+	52,  // 321: postern.ec2.v1.EC2.DescribeAvailabilityZones:output_type -> postern.ec2.v1.DescribeAvailabilityZonesResponse
+	54,  // 322: postern.ec2.v1.EC2.DescribeRegions:output_type -> postern.ec2.v1.DescribeRegionsResponse
+	56,  // 323: postern.ec2.v1.EC2.CreateTags:output_type -> postern.ec2.v1.CreateTagsResponse
+	58,  // 324: postern.ec2.v1.EC2.DeleteTags:output_type -> postern.ec2.v1.DeleteTagsResponse
+	60,  // 325: postern.ec2.v1.EC2.DescribeTags:output_type -> postern.ec2.v1.DescribeTagsResponse
+	62,  // 326: postern.ec2.v1.EC2.DescribeAccountAttributes:output_type -> postern.ec2.v1.DescribeAccountAttributesResponse
+	64,  // 327: postern.ec2.v1.EC2.DescribePrefixLists:output_type -> postern.ec2.v1.DescribePrefixListsResponse
+	66,  // 328: postern.ec2.v1.EC2.DescribeRouteTables:output_type -> postern.ec2.v1.DescribeRouteTablesResponse
+	68,  // 329: postern.ec2.v1.EC2.DescribeNetworkAcls:output_type -> postern.ec2.v1.DescribeNetworkAclsResponse
+	285, // 330: postern.ec2.v1.EC2.AssociateVpcCidrBlock:output_type -> postern.ec2.v1.AssociateVpcCidrBlockResponse
+	286, // 331: postern.ec2.v1.EC2.DisassociateVpcCidrBlock:output_type -> postern.ec2.v1.DisassociateVpcCidrBlockResponse
+	287, // 332: postern.ec2.v1.EC2.AssociateSubnetCidrBlock:output_type -> postern.ec2.v1.AssociateSubnetCidrBlockResponse
+	288, // 333: postern.ec2.v1.EC2.DisassociateSubnetCidrBlock:output_type -> postern.ec2.v1.DisassociateSubnetCidrBlockResponse
+	289, // 334: postern.ec2.v1.EC2.CreateFlowLogs:output_type -> postern.ec2.v1.CreateFlowLogsResponse
+	290, // 335: postern.ec2.v1.EC2.DeleteFlowLogs:output_type -> postern.ec2.v1.DeleteFlowLogsResponse
+	291, // 336: postern.ec2.v1.EC2.DescribeFlowLogs:output_type -> postern.ec2.v1.DescribeFlowLogsResponse
+	292, // 337: postern.ec2.v1.EC2.DescribeVpcBlockPublicAccessOptions:output_type -> postern.ec2.v1.DescribeVpcBlockPublicAccessOptionsResponse
+	293, // 338: postern.ec2.v1.EC2.ModifyVpcBlockPublicAccessOptions:output_type -> postern.ec2.v1.ModifyVpcBlockPublicAccessOptionsResponse
+	294, // 339: postern.ec2.v1.EC2.CreateVpcBlockPublicAccessExclusion:output_type -> postern.ec2.v1.CreateVpcBlockPublicAccessExclusionResponse
+	295, // 340: postern.ec2.v1.EC2.ModifyVpcBlockPublicAccessExclusion:output_type -> postern.ec2.v1.ModifyVpcBlockPublicAccessExclusionResponse
+	296, // 341: postern.ec2.v1.EC2.DeleteVpcBlockPublicAccessExclusion:output_type -> postern.ec2.v1.DeleteVpcBlockPublicAccessExclusionResponse
+	297, // 342: postern.ec2.v1.EC2.DescribeVpcBlockPublicAccessExclusions:output_type -> postern.ec2.v1.DescribeVpcBlockPublicAccessExclusionsResponse
+	298, // 343: postern.ec2.v1.EC2.CreateNetworkInterface:output_type -> postern.ec2.v1.CreateNetworkInterfaceResponse
+	299, // 344: postern.ec2.v1.EC2.DeleteNetworkInterface:output_type -> postern.ec2.v1.DeleteNetworkInterfaceResponse
+	300, // 345: postern.ec2.v1.EC2.ModifyNetworkInterfaceAttribute:output_type -> postern.ec2.v1.ModifyNetworkInterfaceAttributeResponse
+	301, // 346: postern.ec2.v1.EC2.AttachNetworkInterface:output_type -> postern.ec2.v1.AttachNetworkInterfaceResponse
+	302, // 347: postern.ec2.v1.EC2.DetachNetworkInterface:output_type -> postern.ec2.v1.DetachNetworkInterfaceResponse
+	303, // 348: postern.ec2.v1.EC2.AssignPrivateIpAddresses:output_type -> postern.ec2.v1.AssignPrivateIpAddressesResponse
+	304, // 349: postern.ec2.v1.EC2.UnassignPrivateIpAddresses:output_type -> postern.ec2.v1.UnassignPrivateIpAddressesResponse
+	305, // 350: postern.ec2.v1.EC2.AssignIpv6Addresses:output_type -> postern.ec2.v1.AssignIpv6AddressesResponse
+	306, // 351: postern.ec2.v1.EC2.UnassignIpv6Addresses:output_type -> postern.ec2.v1.UnassignIpv6AddressesResponse
+	307, // 352: postern.ec2.v1.EC2.CreateVpnGateway:output_type -> postern.ec2.v1.CreateVpnGatewayResponse
+	308, // 353: postern.ec2.v1.EC2.AttachVpnGateway:output_type -> postern.ec2.v1.AttachVpnGatewayResponse
+	309, // 354: postern.ec2.v1.EC2.DetachVpnGateway:output_type -> postern.ec2.v1.DetachVpnGatewayResponse
+	310, // 355: postern.ec2.v1.EC2.DeleteVpnGateway:output_type -> postern.ec2.v1.DeleteVpnGatewayResponse
+	311, // 356: postern.ec2.v1.EC2.DescribeVpnGateways:output_type -> postern.ec2.v1.DescribeVpnGatewaysResponse
+	312, // 357: postern.ec2.v1.EC2.CreateCustomerGateway:output_type -> postern.ec2.v1.CreateCustomerGatewayResponse
+	313, // 358: postern.ec2.v1.EC2.DeleteCustomerGateway:output_type -> postern.ec2.v1.DeleteCustomerGatewayResponse
+	314, // 359: postern.ec2.v1.EC2.DescribeCustomerGateways:output_type -> postern.ec2.v1.DescribeCustomerGatewaysResponse
+	315, // 360: postern.ec2.v1.EC2.CreateTransitGateway:output_type -> postern.ec2.v1.CreateTransitGatewayResponse
+	316, // 361: postern.ec2.v1.EC2.ModifyTransitGateway:output_type -> postern.ec2.v1.ModifyTransitGatewayResponse
+	317, // 362: postern.ec2.v1.EC2.DeleteTransitGateway:output_type -> postern.ec2.v1.DeleteTransitGatewayResponse
+	318, // 363: postern.ec2.v1.EC2.DescribeTransitGateways:output_type -> postern.ec2.v1.DescribeTransitGatewaysResponse
+	319, // 364: postern.ec2.v1.EC2.CreateTransitGatewayVpcAttachment:output_type -> postern.ec2.v1.CreateTransitGatewayVpcAttachmentResponse
+	320, // 365: postern.ec2.v1.EC2.AcceptTransitGatewayVpcAttachment:output_type -> postern.ec2.v1.AcceptTransitGatewayVpcAttachmentResponse
+	321, // 366: postern.ec2.v1.EC2.RejectTransitGatewayVpcAttachment:output_type -> postern.ec2.v1.RejectTransitGatewayVpcAttachmentResponse
+	322, // 367: postern.ec2.v1.EC2.ModifyTransitGatewayVpcAttachment:output_type -> postern.ec2.v1.ModifyTransitGatewayVpcAttachmentResponse
+	323, // 368: postern.ec2.v1.EC2.DeleteTransitGatewayVpcAttachment:output_type -> postern.ec2.v1.DeleteTransitGatewayVpcAttachmentResponse
+	324, // 369: postern.ec2.v1.EC2.DescribeTransitGatewayVpcAttachments:output_type -> postern.ec2.v1.DescribeTransitGatewayVpcAttachmentsResponse
+	325, // 370: postern.ec2.v1.EC2.CreateTransitGatewayPeeringAttachment:output_type -> postern.ec2.v1.CreateTransitGatewayPeeringAttachmentResponse
+	326, // 371: postern.ec2.v1.EC2.AcceptTransitGatewayPeeringAttachment:output_type -> postern.ec2.v1.AcceptTransitGatewayPeeringAttachmentResponse
+	327, // 372: postern.ec2.v1.EC2.DeleteTransitGatewayPeeringAttachment:output_type -> postern.ec2.v1.DeleteTransitGatewayPeeringAttachmentResponse
+	328, // 373: postern.ec2.v1.EC2.DescribeTransitGatewayPeeringAttachments:output_type -> postern.ec2.v1.DescribeTransitGatewayPeeringAttachmentsResponse
+	329, // 374: postern.ec2.v1.EC2.DescribeTransitGatewayAttachments:output_type -> postern.ec2.v1.DescribeTransitGatewayAttachmentsResponse
+	330, // 375: postern.ec2.v1.EC2.CreateTransitGatewayRouteTable:output_type -> postern.ec2.v1.CreateTransitGatewayRouteTableResponse
+	331, // 376: postern.ec2.v1.EC2.DeleteTransitGatewayRouteTable:output_type -> postern.ec2.v1.DeleteTransitGatewayRouteTableResponse
+	332, // 377: postern.ec2.v1.EC2.DescribeTransitGatewayRouteTables:output_type -> postern.ec2.v1.DescribeTransitGatewayRouteTablesResponse
+	333, // 378: postern.ec2.v1.EC2.AssociateTransitGatewayRouteTable:output_type -> postern.ec2.v1.AssociateTransitGatewayRouteTableResponse
+	334, // 379: postern.ec2.v1.EC2.DisassociateTransitGatewayRouteTable:output_type -> postern.ec2.v1.DisassociateTransitGatewayRouteTableResponse
+	335, // 380: postern.ec2.v1.EC2.GetTransitGatewayRouteTableAssociations:output_type -> postern.ec2.v1.GetTransitGatewayRouteTableAssociationsResponse
+	336, // 381: postern.ec2.v1.EC2.EnableTransitGatewayRouteTablePropagation:output_type -> postern.ec2.v1.EnableTransitGatewayRouteTablePropagationResponse
+	337, // 382: postern.ec2.v1.EC2.DisableTransitGatewayRouteTablePropagation:output_type -> postern.ec2.v1.DisableTransitGatewayRouteTablePropagationResponse
+	338, // 383: postern.ec2.v1.EC2.GetTransitGatewayRouteTablePropagations:output_type -> postern.ec2.v1.GetTransitGatewayRouteTablePropagationsResponse
+	339, // 384: postern.ec2.v1.EC2.GetTransitGatewayAttachmentPropagations:output_type -> postern.ec2.v1.GetTransitGatewayAttachmentPropagationsResponse
+	340, // 385: postern.ec2.v1.EC2.CreateTransitGatewayRoute:output_type -> postern.ec2.v1.CreateTransitGatewayRouteResponse
+	341, // 386: postern.ec2.v1.EC2.ReplaceTransitGatewayRoute:output_type -> postern.ec2.v1.ReplaceTransitGatewayRouteResponse
+	342, // 387: postern.ec2.v1.EC2.DeleteTransitGatewayRoute:output_type -> postern.ec2.v1.DeleteTransitGatewayRouteResponse
+	343, // 388: postern.ec2.v1.EC2.SearchTransitGatewayRoutes:output_type -> postern.ec2.v1.SearchTransitGatewayRoutesResponse
+	344, // 389: postern.ec2.v1.EC2.RunInstances:output_type -> postern.ec2.v1.RunInstancesResponse
+	345, // 390: postern.ec2.v1.EC2.StartInstances:output_type -> postern.ec2.v1.StartInstancesResponse
+	346, // 391: postern.ec2.v1.EC2.StopInstances:output_type -> postern.ec2.v1.StopInstancesResponse
+	347, // 392: postern.ec2.v1.EC2.RebootInstances:output_type -> postern.ec2.v1.RebootInstancesResponse
+	348, // 393: postern.ec2.v1.EC2.TerminateInstances:output_type -> postern.ec2.v1.TerminateInstancesResponse
+	349, // 394: postern.ec2.v1.EC2.DescribeInstances:output_type -> postern.ec2.v1.DescribeInstancesResponse
+	350, // 395: postern.ec2.v1.EC2.DescribeInstanceStatus:output_type -> postern.ec2.v1.DescribeInstanceStatusResponse
+	351, // 396: postern.ec2.v1.EC2.DescribeInstanceAttribute:output_type -> postern.ec2.v1.DescribeInstanceAttributeResponse
+	352, // 397: postern.ec2.v1.EC2.ModifyInstanceAttribute:output_type -> postern.ec2.v1.ModifyInstanceAttributeResponse
+	353, // 398: postern.ec2.v1.EC2.ModifyInstanceMetadataOptions:output_type -> postern.ec2.v1.ModifyInstanceMetadataOptionsResponse
+	354, // 399: postern.ec2.v1.EC2.MonitorInstances:output_type -> postern.ec2.v1.MonitorInstancesResponse
+	355, // 400: postern.ec2.v1.EC2.UnmonitorInstances:output_type -> postern.ec2.v1.UnmonitorInstancesResponse
+	356, // 401: postern.ec2.v1.EC2.DescribeInstanceCreditSpecifications:output_type -> postern.ec2.v1.DescribeInstanceCreditSpecificationsResponse
+	357, // 402: postern.ec2.v1.EC2.ModifyInstanceCreditSpecification:output_type -> postern.ec2.v1.ModifyInstanceCreditSpecificationResponse
+	358, // 403: postern.ec2.v1.EC2.AssociateIamInstanceProfile:output_type -> postern.ec2.v1.AssociateIamInstanceProfileResponse
+	359, // 404: postern.ec2.v1.EC2.ReplaceIamInstanceProfileAssociation:output_type -> postern.ec2.v1.ReplaceIamInstanceProfileAssociationResponse
+	360, // 405: postern.ec2.v1.EC2.DisassociateIamInstanceProfile:output_type -> postern.ec2.v1.DisassociateIamInstanceProfileResponse
+	361, // 406: postern.ec2.v1.EC2.DescribeIamInstanceProfileAssociations:output_type -> postern.ec2.v1.DescribeIamInstanceProfileAssociationsResponse
+	362, // 407: postern.ec2.v1.EC2.DescribeInstanceTypes:output_type -> postern.ec2.v1.DescribeInstanceTypesResponse
+	363, // 408: postern.ec2.v1.EC2.DescribeVolumes:output_type -> postern.ec2.v1.DescribeVolumesResponse
+	364, // 409: postern.ec2.v1.EC2.DescribeImages:output_type -> postern.ec2.v1.DescribeImagesResponse
+	365, // 410: postern.ec2.v1.EC2.CreateLaunchTemplate:output_type -> postern.ec2.v1.CreateLaunchTemplateResponse
+	366, // 411: postern.ec2.v1.EC2.CreateLaunchTemplateVersion:output_type -> postern.ec2.v1.CreateLaunchTemplateVersionResponse
+	367, // 412: postern.ec2.v1.EC2.ModifyLaunchTemplate:output_type -> postern.ec2.v1.ModifyLaunchTemplateResponse
+	368, // 413: postern.ec2.v1.EC2.DeleteLaunchTemplate:output_type -> postern.ec2.v1.DeleteLaunchTemplateResponse
+	369, // 414: postern.ec2.v1.EC2.DescribeLaunchTemplates:output_type -> postern.ec2.v1.DescribeLaunchTemplatesResponse
+	370, // 415: postern.ec2.v1.EC2.DescribeLaunchTemplateVersions:output_type -> postern.ec2.v1.DescribeLaunchTemplateVersionsResponse
+	371, // 416: postern.ec2.v1.EC2.CreateKeyPair:output_type -> postern.ec2.v1.CreateKeyPairResponse
+	372, // 417: postern.ec2.v1.EC2.ImportKeyPair:output_type -> postern.ec2.v1.ImportKeyPairResponse
+	373, // 418: postern.ec2.v1.EC2.DeleteKeyPair:output_type -> postern.ec2.v1.DeleteKeyPairResponse
+	374, // 419: postern.ec2.v1.EC2.DescribeKeyPairs:output_type -> postern.ec2.v1.DescribeKeyPairsResponse
+	375, // 420: postern.ec2.v1.EC2.CreateInstanceConnectEndpoint:output_type -> postern.ec2.v1.CreateInstanceConnectEndpointResponse
+	376, // 421: postern.ec2.v1.EC2.DeleteInstanceConnectEndpoint:output_type -> postern.ec2.v1.DeleteInstanceConnectEndpointResponse
+	377, // 422: postern.ec2.v1.EC2.DescribeInstanceConnectEndpoints:output_type -> postern.ec2.v1.DescribeInstanceConnectEndpointsResponse
+	245, // [245:423] is the sub-list for method output_type
+	67,  // [67:245] is the sub-list for method input_type
 	67,  // [67:67] is the sub-list for extension type_name
 	67,  // [67:67] is the sub-list for extension extendee
 	0,   // [0:67] is the sub-list for field type_name
@@ -6219,6 +6239,7 @@ func file_postern_ec2_v1_ec2_proto_init() {
 	file_postern_ec2_v1_route_proto_init()
 	file_postern_ec2_v1_securitygrouprule_proto_init()
 	file_postern_ec2_v1_transitgateway_proto_init()
+	file_postern_ec2_v1_transitpeering_proto_init()
 	file_postern_ec2_v1_types_proto_init()
 	file_postern_ec2_v1_vpngateway_proto_init()
 	file_postern_ec2_v1_ec2_proto_msgTypes[0].OneofWrappers = []any{}

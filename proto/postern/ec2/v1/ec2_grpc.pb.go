@@ -146,6 +146,10 @@ const (
 	EC2_ModifyTransitGatewayVpcAttachment_FullMethodName          = "/postern.ec2.v1.EC2/ModifyTransitGatewayVpcAttachment"
 	EC2_DeleteTransitGatewayVpcAttachment_FullMethodName          = "/postern.ec2.v1.EC2/DeleteTransitGatewayVpcAttachment"
 	EC2_DescribeTransitGatewayVpcAttachments_FullMethodName       = "/postern.ec2.v1.EC2/DescribeTransitGatewayVpcAttachments"
+	EC2_CreateTransitGatewayPeeringAttachment_FullMethodName      = "/postern.ec2.v1.EC2/CreateTransitGatewayPeeringAttachment"
+	EC2_AcceptTransitGatewayPeeringAttachment_FullMethodName      = "/postern.ec2.v1.EC2/AcceptTransitGatewayPeeringAttachment"
+	EC2_DeleteTransitGatewayPeeringAttachment_FullMethodName      = "/postern.ec2.v1.EC2/DeleteTransitGatewayPeeringAttachment"
+	EC2_DescribeTransitGatewayPeeringAttachments_FullMethodName   = "/postern.ec2.v1.EC2/DescribeTransitGatewayPeeringAttachments"
 	EC2_DescribeTransitGatewayAttachments_FullMethodName          = "/postern.ec2.v1.EC2/DescribeTransitGatewayAttachments"
 	EC2_CreateTransitGatewayRouteTable_FullMethodName             = "/postern.ec2.v1.EC2/CreateTransitGatewayRouteTable"
 	EC2_DeleteTransitGatewayRouteTable_FullMethodName             = "/postern.ec2.v1.EC2/DeleteTransitGatewayRouteTable"
@@ -326,6 +330,10 @@ type EC2Client interface {
 	ModifyTransitGatewayVpcAttachment(ctx context.Context, in *ModifyTransitGatewayVpcAttachmentRequest, opts ...grpc.CallOption) (*ModifyTransitGatewayVpcAttachmentResponse, error)
 	DeleteTransitGatewayVpcAttachment(ctx context.Context, in *DeleteTransitGatewayVpcAttachmentRequest, opts ...grpc.CallOption) (*DeleteTransitGatewayVpcAttachmentResponse, error)
 	DescribeTransitGatewayVpcAttachments(ctx context.Context, in *DescribeTransitGatewayVpcAttachmentsRequest, opts ...grpc.CallOption) (*DescribeTransitGatewayVpcAttachmentsResponse, error)
+	CreateTransitGatewayPeeringAttachment(ctx context.Context, in *CreateTransitGatewayPeeringAttachmentRequest, opts ...grpc.CallOption) (*CreateTransitGatewayPeeringAttachmentResponse, error)
+	AcceptTransitGatewayPeeringAttachment(ctx context.Context, in *AcceptTransitGatewayPeeringAttachmentRequest, opts ...grpc.CallOption) (*AcceptTransitGatewayPeeringAttachmentResponse, error)
+	DeleteTransitGatewayPeeringAttachment(ctx context.Context, in *DeleteTransitGatewayPeeringAttachmentRequest, opts ...grpc.CallOption) (*DeleteTransitGatewayPeeringAttachmentResponse, error)
+	DescribeTransitGatewayPeeringAttachments(ctx context.Context, in *DescribeTransitGatewayPeeringAttachmentsRequest, opts ...grpc.CallOption) (*DescribeTransitGatewayPeeringAttachmentsResponse, error)
 	DescribeTransitGatewayAttachments(ctx context.Context, in *DescribeTransitGatewayAttachmentsRequest, opts ...grpc.CallOption) (*DescribeTransitGatewayAttachmentsResponse, error)
 	CreateTransitGatewayRouteTable(ctx context.Context, in *CreateTransitGatewayRouteTableRequest, opts ...grpc.CallOption) (*CreateTransitGatewayRouteTableResponse, error)
 	DeleteTransitGatewayRouteTable(ctx context.Context, in *DeleteTransitGatewayRouteTableRequest, opts ...grpc.CallOption) (*DeleteTransitGatewayRouteTableResponse, error)
@@ -1635,6 +1643,46 @@ func (c *eC2Client) DescribeTransitGatewayVpcAttachments(ctx context.Context, in
 	return out, nil
 }
 
+func (c *eC2Client) CreateTransitGatewayPeeringAttachment(ctx context.Context, in *CreateTransitGatewayPeeringAttachmentRequest, opts ...grpc.CallOption) (*CreateTransitGatewayPeeringAttachmentResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateTransitGatewayPeeringAttachmentResponse)
+	err := c.cc.Invoke(ctx, EC2_CreateTransitGatewayPeeringAttachment_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) AcceptTransitGatewayPeeringAttachment(ctx context.Context, in *AcceptTransitGatewayPeeringAttachmentRequest, opts ...grpc.CallOption) (*AcceptTransitGatewayPeeringAttachmentResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AcceptTransitGatewayPeeringAttachmentResponse)
+	err := c.cc.Invoke(ctx, EC2_AcceptTransitGatewayPeeringAttachment_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DeleteTransitGatewayPeeringAttachment(ctx context.Context, in *DeleteTransitGatewayPeeringAttachmentRequest, opts ...grpc.CallOption) (*DeleteTransitGatewayPeeringAttachmentResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteTransitGatewayPeeringAttachmentResponse)
+	err := c.cc.Invoke(ctx, EC2_DeleteTransitGatewayPeeringAttachment_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eC2Client) DescribeTransitGatewayPeeringAttachments(ctx context.Context, in *DescribeTransitGatewayPeeringAttachmentsRequest, opts ...grpc.CallOption) (*DescribeTransitGatewayPeeringAttachmentsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeTransitGatewayPeeringAttachmentsResponse)
+	err := c.cc.Invoke(ctx, EC2_DescribeTransitGatewayPeeringAttachments_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *eC2Client) DescribeTransitGatewayAttachments(ctx context.Context, in *DescribeTransitGatewayAttachmentsRequest, opts ...grpc.CallOption) (*DescribeTransitGatewayAttachmentsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(DescribeTransitGatewayAttachmentsResponse)
@@ -2254,6 +2302,10 @@ type EC2Server interface {
 	ModifyTransitGatewayVpcAttachment(context.Context, *ModifyTransitGatewayVpcAttachmentRequest) (*ModifyTransitGatewayVpcAttachmentResponse, error)
 	DeleteTransitGatewayVpcAttachment(context.Context, *DeleteTransitGatewayVpcAttachmentRequest) (*DeleteTransitGatewayVpcAttachmentResponse, error)
 	DescribeTransitGatewayVpcAttachments(context.Context, *DescribeTransitGatewayVpcAttachmentsRequest) (*DescribeTransitGatewayVpcAttachmentsResponse, error)
+	CreateTransitGatewayPeeringAttachment(context.Context, *CreateTransitGatewayPeeringAttachmentRequest) (*CreateTransitGatewayPeeringAttachmentResponse, error)
+	AcceptTransitGatewayPeeringAttachment(context.Context, *AcceptTransitGatewayPeeringAttachmentRequest) (*AcceptTransitGatewayPeeringAttachmentResponse, error)
+	DeleteTransitGatewayPeeringAttachment(context.Context, *DeleteTransitGatewayPeeringAttachmentRequest) (*DeleteTransitGatewayPeeringAttachmentResponse, error)
+	DescribeTransitGatewayPeeringAttachments(context.Context, *DescribeTransitGatewayPeeringAttachmentsRequest) (*DescribeTransitGatewayPeeringAttachmentsResponse, error)
 	DescribeTransitGatewayAttachments(context.Context, *DescribeTransitGatewayAttachmentsRequest) (*DescribeTransitGatewayAttachmentsResponse, error)
 	CreateTransitGatewayRouteTable(context.Context, *CreateTransitGatewayRouteTableRequest) (*CreateTransitGatewayRouteTableResponse, error)
 	DeleteTransitGatewayRouteTable(context.Context, *DeleteTransitGatewayRouteTableRequest) (*DeleteTransitGatewayRouteTableResponse, error)
@@ -2687,6 +2739,18 @@ func (UnimplementedEC2Server) DeleteTransitGatewayVpcAttachment(context.Context,
 }
 func (UnimplementedEC2Server) DescribeTransitGatewayVpcAttachments(context.Context, *DescribeTransitGatewayVpcAttachmentsRequest) (*DescribeTransitGatewayVpcAttachmentsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DescribeTransitGatewayVpcAttachments not implemented")
+}
+func (UnimplementedEC2Server) CreateTransitGatewayPeeringAttachment(context.Context, *CreateTransitGatewayPeeringAttachmentRequest) (*CreateTransitGatewayPeeringAttachmentResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateTransitGatewayPeeringAttachment not implemented")
+}
+func (UnimplementedEC2Server) AcceptTransitGatewayPeeringAttachment(context.Context, *AcceptTransitGatewayPeeringAttachmentRequest) (*AcceptTransitGatewayPeeringAttachmentResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AcceptTransitGatewayPeeringAttachment not implemented")
+}
+func (UnimplementedEC2Server) DeleteTransitGatewayPeeringAttachment(context.Context, *DeleteTransitGatewayPeeringAttachmentRequest) (*DeleteTransitGatewayPeeringAttachmentResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteTransitGatewayPeeringAttachment not implemented")
+}
+func (UnimplementedEC2Server) DescribeTransitGatewayPeeringAttachments(context.Context, *DescribeTransitGatewayPeeringAttachmentsRequest) (*DescribeTransitGatewayPeeringAttachmentsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeTransitGatewayPeeringAttachments not implemented")
 }
 func (UnimplementedEC2Server) DescribeTransitGatewayAttachments(context.Context, *DescribeTransitGatewayAttachmentsRequest) (*DescribeTransitGatewayAttachmentsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DescribeTransitGatewayAttachments not implemented")
@@ -5106,6 +5170,78 @@ func _EC2_DescribeTransitGatewayVpcAttachments_Handler(srv interface{}, ctx cont
 	return interceptor(ctx, in, info, handler)
 }
 
+func _EC2_CreateTransitGatewayPeeringAttachment_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateTransitGatewayPeeringAttachmentRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).CreateTransitGatewayPeeringAttachment(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_CreateTransitGatewayPeeringAttachment_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).CreateTransitGatewayPeeringAttachment(ctx, req.(*CreateTransitGatewayPeeringAttachmentRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_AcceptTransitGatewayPeeringAttachment_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AcceptTransitGatewayPeeringAttachmentRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).AcceptTransitGatewayPeeringAttachment(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_AcceptTransitGatewayPeeringAttachment_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).AcceptTransitGatewayPeeringAttachment(ctx, req.(*AcceptTransitGatewayPeeringAttachmentRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DeleteTransitGatewayPeeringAttachment_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteTransitGatewayPeeringAttachmentRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DeleteTransitGatewayPeeringAttachment(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DeleteTransitGatewayPeeringAttachment_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DeleteTransitGatewayPeeringAttachment(ctx, req.(*DeleteTransitGatewayPeeringAttachmentRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _EC2_DescribeTransitGatewayPeeringAttachments_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeTransitGatewayPeeringAttachmentsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EC2Server).DescribeTransitGatewayPeeringAttachments(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EC2_DescribeTransitGatewayPeeringAttachments_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EC2Server).DescribeTransitGatewayPeeringAttachments(ctx, req.(*DescribeTransitGatewayPeeringAttachmentsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _EC2_DescribeTransitGatewayAttachments_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(DescribeTransitGatewayAttachmentsRequest)
 	if err := dec(in); err != nil {
@@ -6494,6 +6630,22 @@ var EC2_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DescribeTransitGatewayVpcAttachments",
 			Handler:    _EC2_DescribeTransitGatewayVpcAttachments_Handler,
+		},
+		{
+			MethodName: "CreateTransitGatewayPeeringAttachment",
+			Handler:    _EC2_CreateTransitGatewayPeeringAttachment_Handler,
+		},
+		{
+			MethodName: "AcceptTransitGatewayPeeringAttachment",
+			Handler:    _EC2_AcceptTransitGatewayPeeringAttachment_Handler,
+		},
+		{
+			MethodName: "DeleteTransitGatewayPeeringAttachment",
+			Handler:    _EC2_DeleteTransitGatewayPeeringAttachment_Handler,
+		},
+		{
+			MethodName: "DescribeTransitGatewayPeeringAttachments",
+			Handler:    _EC2_DescribeTransitGatewayPeeringAttachments_Handler,
 		},
 		{
 			MethodName: "DescribeTransitGatewayAttachments",

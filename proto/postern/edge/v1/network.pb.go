@@ -536,8 +536,11 @@ type TransitGateway struct {
 	Id      string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Account string                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`
 	// The available and pending attachments by the IDs of their VPCs.
-	Attachments   map[string]*TransitAttachment `protobuf:"bytes,3,rep,name=attachments,proto3" json:"attachments,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Tables        map[string]*TransitTable      `protobuf:"bytes,4,rep,name=tables,proto3" json:"tables,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Attachments map[string]*TransitAttachment `protobuf:"bytes,3,rep,name=attachments,proto3" json:"attachments,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Tables      map[string]*TransitTable      `protobuf:"bytes,4,rep,name=tables,proto3" json:"tables,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Region      string                        `protobuf:"bytes,190,opt,name=region,proto3" json:"region,omitempty"`
+	// The available and pending peering attachments by the IDs of the other gateways.
+	Peers         map[string]*TransitAttachment `protobuf:"bytes,191,rep,name=peers,proto3" json:"peers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -596,6 +599,20 @@ func (x *TransitGateway) GetAttachments() map[string]*TransitAttachment {
 func (x *TransitGateway) GetTables() map[string]*TransitTable {
 	if x != nil {
 		return x.Tables
+	}
+	return nil
+}
+
+func (x *TransitGateway) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *TransitGateway) GetPeers() map[string]*TransitAttachment {
+	if x != nil {
+		return x.Peers
 	}
 	return nil
 }
@@ -725,9 +742,11 @@ func (x *TransitTable) GetRoutes() map[string]*TransitRoute {
 
 type TransitRoute struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The VPC to which the route leads. It is empty for a blackhole.
-	Vpc           string `protobuf:"bytes,1,opt,name=vpc,proto3" json:"vpc,omitempty"`
-	Type          string `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"` // static or propagated
+	// The VPC to which the route leads. A blackhole has neither a VPC nor a peer.
+	Vpc  string `protobuf:"bytes,1,opt,name=vpc,proto3" json:"vpc,omitempty"`
+	Type string `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"` // static or propagated
+	// The peered gateway to which the route leads.
+	Peer          string `protobuf:"bytes,190,opt,name=peer,proto3" json:"peer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -772,6 +791,13 @@ func (x *TransitRoute) GetVpc() string {
 func (x *TransitRoute) GetType() string {
 	if x != nil {
 		return x.Type
+	}
+	return ""
+}
+
+func (x *TransitRoute) GetPeer() string {
+	if x != nil {
+		return x.Peer
 	}
 	return ""
 }
@@ -848,18 +874,24 @@ const file_postern_edge_v1_network_proto_rawDesc = "" +
 	"\x05cidrs\x18\x01 \x03(\tR\x05cidrs\"3\n" +
 	"\aPeering\x12\x10\n" +
 	"\x03vpc\x18\x01 \x01(\tR\x03vpc\x12\x16\n" +
-	"\x06status\x18\x02 \x01(\tR\x06status\"\x91\x03\n" +
+	"\x06status\x18\x02 \x01(\tR\x06status\"\xcb\x04\n" +
 	"\x0eTransitGateway\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12R\n" +
 	"\vattachments\x18\x03 \x03(\v20.postern.edge.v1.TransitGateway.AttachmentsEntryR\vattachments\x12C\n" +
-	"\x06tables\x18\x04 \x03(\v2+.postern.edge.v1.TransitGateway.TablesEntryR\x06tables\x1ab\n" +
+	"\x06tables\x18\x04 \x03(\v2+.postern.edge.v1.TransitGateway.TablesEntryR\x06tables\x12\x17\n" +
+	"\x06region\x18\xbe\x01 \x01(\tR\x06region\x12A\n" +
+	"\x05peers\x18\xbf\x01 \x03(\v2*.postern.edge.v1.TransitGateway.PeersEntryR\x05peers\x1ab\n" +
 	"\x10AttachmentsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x128\n" +
 	"\x05value\x18\x02 \x01(\v2\".postern.edge.v1.TransitAttachmentR\x05value:\x028\x01\x1aX\n" +
 	"\vTablesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x123\n" +
-	"\x05value\x18\x02 \x01(\v2\x1d.postern.edge.v1.TransitTableR\x05value:\x028\x01\"\x9c\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x1d.postern.edge.v1.TransitTableR\x05value:\x028\x01\x1a\\\n" +
+	"\n" +
+	"PeersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x128\n" +
+	"\x05value\x18\x02 \x01(\v2\".postern.edge.v1.TransitAttachmentR\x05value:\x028\x01\"\x9c\x01\n" +
 	"\x11TransitAttachment\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tavailable\x18\x02 \x01(\bR\tavailable\x12\x18\n" +
@@ -870,10 +902,11 @@ const file_postern_edge_v1_network_proto_rawDesc = "" +
 	"\x06routes\x18\x01 \x03(\v2).postern.edge.v1.TransitTable.RoutesEntryR\x06routes\x1aX\n" +
 	"\vRoutesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x123\n" +
-	"\x05value\x18\x02 \x01(\v2\x1d.postern.edge.v1.TransitRouteR\x05value:\x028\x01\"4\n" +
+	"\x05value\x18\x02 \x01(\v2\x1d.postern.edge.v1.TransitRouteR\x05value:\x028\x01\"I\n" +
 	"\fTransitRoute\x12\x10\n" +
 	"\x03vpc\x18\x01 \x01(\tR\x03vpc\x12\x12\n" +
-	"\x04type\x18\x02 \x01(\tR\x04type*\xd3\x01\n" +
+	"\x04type\x18\x02 \x01(\tR\x04type\x12\x13\n" +
+	"\x04peer\x18\xbe\x01 \x01(\tR\x04peer*\xd3\x01\n" +
 	"\rInterfaceKind\x12\x1e\n" +
 	"\x1aINTERFACE_KIND_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17INTERFACE_KIND_FUNCTION\x10\x01\x12'\n" +
@@ -895,7 +928,7 @@ func file_postern_edge_v1_network_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_edge_v1_network_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_postern_edge_v1_network_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_postern_edge_v1_network_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_postern_edge_v1_network_proto_goTypes = []any{
 	(InterfaceKind)(0),           // 0: postern.edge.v1.InterfaceKind
 	(*VpcNetwork)(nil),           // 1: postern.edge.v1.VpcNetwork
@@ -919,10 +952,11 @@ var file_postern_edge_v1_network_proto_goTypes = []any{
 	nil,                          // 19: postern.edge.v1.GroupRules.PrefixListsEntry
 	nil,                          // 20: postern.edge.v1.TransitGateway.AttachmentsEntry
 	nil,                          // 21: postern.edge.v1.TransitGateway.TablesEntry
-	nil,                          // 22: postern.edge.v1.TransitTable.RoutesEntry
-	(*v1.SecurityGroupRule)(nil), // 23: postern.ec2.v1.SecurityGroupRule
-	(*v1.RouteTable)(nil),        // 24: postern.ec2.v1.RouteTable
-	(*v1.NetworkAcl)(nil),        // 25: postern.ec2.v1.NetworkAcl
+	nil,                          // 22: postern.edge.v1.TransitGateway.PeersEntry
+	nil,                          // 23: postern.edge.v1.TransitTable.RoutesEntry
+	(*v1.SecurityGroupRule)(nil), // 24: postern.ec2.v1.SecurityGroupRule
+	(*v1.RouteTable)(nil),        // 25: postern.ec2.v1.RouteTable
+	(*v1.NetworkAcl)(nil),        // 26: postern.ec2.v1.NetworkAcl
 }
 var file_postern_edge_v1_network_proto_depIdxs = []int32{
 	11, // 0: postern.edge.v1.VpcNetwork.subnets:type_name -> postern.edge.v1.VpcNetwork.SubnetsEntry
@@ -934,27 +968,29 @@ var file_postern_edge_v1_network_proto_depIdxs = []int32{
 	17, // 6: postern.edge.v1.VpcNetwork.peerings:type_name -> postern.edge.v1.VpcNetwork.PeeringsEntry
 	18, // 7: postern.edge.v1.VpcNetwork.nat_gateways:type_name -> postern.edge.v1.VpcNetwork.NatGatewaysEntry
 	0,  // 8: postern.edge.v1.NetworkInterface.kind:type_name -> postern.edge.v1.InterfaceKind
-	23, // 9: postern.edge.v1.GroupRules.rules:type_name -> postern.ec2.v1.SecurityGroupRule
+	24, // 9: postern.edge.v1.GroupRules.rules:type_name -> postern.ec2.v1.SecurityGroupRule
 	19, // 10: postern.edge.v1.GroupRules.prefix_lists:type_name -> postern.edge.v1.GroupRules.PrefixListsEntry
 	20, // 11: postern.edge.v1.TransitGateway.attachments:type_name -> postern.edge.v1.TransitGateway.AttachmentsEntry
 	21, // 12: postern.edge.v1.TransitGateway.tables:type_name -> postern.edge.v1.TransitGateway.TablesEntry
-	22, // 13: postern.edge.v1.TransitTable.routes:type_name -> postern.edge.v1.TransitTable.RoutesEntry
-	2,  // 14: postern.edge.v1.VpcNetwork.SubnetsEntry.value:type_name -> postern.edge.v1.Subnet
-	24, // 15: postern.edge.v1.VpcNetwork.RouteTablesEntry.value:type_name -> postern.ec2.v1.RouteTable
-	25, // 16: postern.edge.v1.VpcNetwork.AclsEntry.value:type_name -> postern.ec2.v1.NetworkAcl
-	3,  // 17: postern.edge.v1.VpcNetwork.InterfacesEntry.value:type_name -> postern.edge.v1.NetworkInterface
-	4,  // 18: postern.edge.v1.VpcNetwork.GroupsEntry.value:type_name -> postern.edge.v1.GroupRules
-	5,  // 19: postern.edge.v1.VpcNetwork.PrefixListsEntry.value:type_name -> postern.edge.v1.PrefixList
-	6,  // 20: postern.edge.v1.VpcNetwork.PeeringsEntry.value:type_name -> postern.edge.v1.Peering
-	5,  // 21: postern.edge.v1.GroupRules.PrefixListsEntry.value:type_name -> postern.edge.v1.PrefixList
-	8,  // 22: postern.edge.v1.TransitGateway.AttachmentsEntry.value:type_name -> postern.edge.v1.TransitAttachment
-	9,  // 23: postern.edge.v1.TransitGateway.TablesEntry.value:type_name -> postern.edge.v1.TransitTable
-	10, // 24: postern.edge.v1.TransitTable.RoutesEntry.value:type_name -> postern.edge.v1.TransitRoute
-	25, // [25:25] is the sub-list for method output_type
-	25, // [25:25] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	22, // 13: postern.edge.v1.TransitGateway.peers:type_name -> postern.edge.v1.TransitGateway.PeersEntry
+	23, // 14: postern.edge.v1.TransitTable.routes:type_name -> postern.edge.v1.TransitTable.RoutesEntry
+	2,  // 15: postern.edge.v1.VpcNetwork.SubnetsEntry.value:type_name -> postern.edge.v1.Subnet
+	25, // 16: postern.edge.v1.VpcNetwork.RouteTablesEntry.value:type_name -> postern.ec2.v1.RouteTable
+	26, // 17: postern.edge.v1.VpcNetwork.AclsEntry.value:type_name -> postern.ec2.v1.NetworkAcl
+	3,  // 18: postern.edge.v1.VpcNetwork.InterfacesEntry.value:type_name -> postern.edge.v1.NetworkInterface
+	4,  // 19: postern.edge.v1.VpcNetwork.GroupsEntry.value:type_name -> postern.edge.v1.GroupRules
+	5,  // 20: postern.edge.v1.VpcNetwork.PrefixListsEntry.value:type_name -> postern.edge.v1.PrefixList
+	6,  // 21: postern.edge.v1.VpcNetwork.PeeringsEntry.value:type_name -> postern.edge.v1.Peering
+	5,  // 22: postern.edge.v1.GroupRules.PrefixListsEntry.value:type_name -> postern.edge.v1.PrefixList
+	8,  // 23: postern.edge.v1.TransitGateway.AttachmentsEntry.value:type_name -> postern.edge.v1.TransitAttachment
+	9,  // 24: postern.edge.v1.TransitGateway.TablesEntry.value:type_name -> postern.edge.v1.TransitTable
+	8,  // 25: postern.edge.v1.TransitGateway.PeersEntry.value:type_name -> postern.edge.v1.TransitAttachment
+	10, // 26: postern.edge.v1.TransitTable.RoutesEntry.value:type_name -> postern.edge.v1.TransitRoute
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_postern_edge_v1_network_proto_init() }
@@ -968,7 +1004,7 @@ func file_postern_edge_v1_network_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_edge_v1_network_proto_rawDesc), len(file_postern_edge_v1_network_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -12,14 +12,15 @@ package statev1
 import (
 	v1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	v15 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
+	v16 "github.com/posternhq/postern/proto/postern/cloudwatch/v1"
 	v11 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	v14 "github.com/posternhq/postern/proto/postern/ecr/v1"
-	v16 "github.com/posternhq/postern/proto/postern/lambda/v1"
+	v17 "github.com/posternhq/postern/proto/postern/lambda/v1"
 	v13 "github.com/posternhq/postern/proto/postern/logs/v1"
-	v17 "github.com/posternhq/postern/proto/postern/outage/v1"
-	v18 "github.com/posternhq/postern/proto/postern/route53resolver/v1"
+	v18 "github.com/posternhq/postern/proto/postern/outage/v1"
+	v19 "github.com/posternhq/postern/proto/postern/route53resolver/v1"
 	v12 "github.com/posternhq/postern/proto/postern/s3/v1"
-	v19 "github.com/posternhq/postern/proto/postern/ssm/v1"
+	v110 "github.com/posternhq/postern/proto/postern/ssm/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -118,6 +119,7 @@ const (
 	// id: tgw-... "/" tgw-attach-...; a record in the account of the VPC, and one in that of the gateway
 	Type_TYPE_TRANSIT_GATEWAY_ATTACHMENT  Type = 131
 	Type_TYPE_TRANSIT_GATEWAY_ROUTE_TABLE Type = 132 // id: tgw-... "/" tgw-rtb-...
+	Type_TYPE_TRANSIT_GATEWAY_PEERING     Type = 192 // id: tgw-... "/" tgw-attach-...; a record for each of the two gateways
 	Type_TYPE_RESOURCE_SHARE              Type = 133 // id: the UUID in the share's ARN
 	Type_TYPE_INSTANCE                    Type = 134 // id: i-...
 	Type_TYPE_VOLUME                      Type = 135 // id: vol-...
@@ -130,6 +132,8 @@ const (
 	Type_TYPE_OBJECT                      Type = 83  // id: bucket "/" key; account and region empty
 	Type_TYPE_UPLOAD                      Type = 84  // id: bucket "/" upload id; account and region empty
 	Type_TYPE_LOG_GROUP                   Type = 85  // id: name
+	Type_TYPE_METRIC_ALARM                Type = 190 // id: name
+	Type_TYPE_METRIC_SERIES               Type = 191 // id: the result of alarm.SeriesID
 	Type_TYPE_IMAGE_REPOSITORY            Type = 86  // id: name
 	Type_TYPE_STACK                       Type = 90  // id: name "/" UUID
 	Type_TYPE_STACK_RESOURCE              Type = 91  // id: UUID of the stack "/" logical id
@@ -222,6 +226,7 @@ var (
 		130: "TYPE_TRANSIT_GATEWAY",
 		131: "TYPE_TRANSIT_GATEWAY_ATTACHMENT",
 		132: "TYPE_TRANSIT_GATEWAY_ROUTE_TABLE",
+		192: "TYPE_TRANSIT_GATEWAY_PEERING",
 		133: "TYPE_RESOURCE_SHARE",
 		134: "TYPE_INSTANCE",
 		135: "TYPE_VOLUME",
@@ -234,6 +239,8 @@ var (
 		83:  "TYPE_OBJECT",
 		84:  "TYPE_UPLOAD",
 		85:  "TYPE_LOG_GROUP",
+		190: "TYPE_METRIC_ALARM",
+		191: "TYPE_METRIC_SERIES",
 		86:  "TYPE_IMAGE_REPOSITORY",
 		90:  "TYPE_STACK",
 		91:  "TYPE_STACK_RESOURCE",
@@ -323,6 +330,7 @@ var (
 		"TYPE_TRANSIT_GATEWAY":                   130,
 		"TYPE_TRANSIT_GATEWAY_ATTACHMENT":        131,
 		"TYPE_TRANSIT_GATEWAY_ROUTE_TABLE":       132,
+		"TYPE_TRANSIT_GATEWAY_PEERING":           192,
 		"TYPE_RESOURCE_SHARE":                    133,
 		"TYPE_INSTANCE":                          134,
 		"TYPE_VOLUME":                            135,
@@ -335,6 +343,8 @@ var (
 		"TYPE_OBJECT":                            83,
 		"TYPE_UPLOAD":                            84,
 		"TYPE_LOG_GROUP":                         85,
+		"TYPE_METRIC_ALARM":                      190,
+		"TYPE_METRIC_SERIES":                     191,
 		"TYPE_IMAGE_REPOSITORY":                  86,
 		"TYPE_STACK":                             90,
 		"TYPE_STACK_RESOURCE":                    91,
@@ -552,6 +562,9 @@ type Record struct {
 	//	*Record_ChangeSet
 	//	*Record_StackUndo
 	//	*Record_Function
+	//	*Record_MetricAlarm
+	//	*Record_MetricSeries
+	//	*Record_TransitGatewayPeering
 	//	*Record_LayerVersion
 	//	*Record_LastVersion
 	//	*Record_Sealing
@@ -1431,7 +1444,34 @@ func (x *Record) GetFunction() *Function {
 	return nil
 }
 
-func (x *Record) GetLayerVersion() *v16.LayerVersion {
+func (x *Record) GetMetricAlarm() *v16.MetricAlarm {
+	if x != nil {
+		if x, ok := x.Value.(*Record_MetricAlarm); ok {
+			return x.MetricAlarm
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetMetricSeries() *v16.MetricSeries {
+	if x != nil {
+		if x, ok := x.Value.(*Record_MetricSeries); ok {
+			return x.MetricSeries
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetTransitGatewayPeering() *v11.TransitGatewayPeeringAttachment {
+	if x != nil {
+		if x, ok := x.Value.(*Record_TransitGatewayPeering); ok {
+			return x.TransitGatewayPeering
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetLayerVersion() *v17.LayerVersion {
 	if x != nil {
 		if x, ok := x.Value.(*Record_LayerVersion); ok {
 			return x.LayerVersion
@@ -1458,7 +1498,7 @@ func (x *Record) GetSealing() *Sealing {
 	return nil
 }
 
-func (x *Record) GetOutage() *v17.StoredOutage {
+func (x *Record) GetOutage() *v18.StoredOutage {
 	if x != nil {
 		if x, ok := x.Value.(*Record_Outage); ok {
 			return x.Outage
@@ -1867,8 +1907,20 @@ type Record_Function struct {
 	Function *Function `protobuf:"bytes,105,opt,name=function,proto3,oneof"`
 }
 
+type Record_MetricAlarm struct {
+	MetricAlarm *v16.MetricAlarm `protobuf:"bytes,190,opt,name=metric_alarm,json=metricAlarm,proto3,oneof"`
+}
+
+type Record_MetricSeries struct {
+	MetricSeries *v16.MetricSeries `protobuf:"bytes,191,opt,name=metric_series,json=metricSeries,proto3,oneof"`
+}
+
+type Record_TransitGatewayPeering struct {
+	TransitGatewayPeering *v11.TransitGatewayPeeringAttachment `protobuf:"bytes,192,opt,name=transit_gateway_peering,json=transitGatewayPeering,proto3,oneof"`
+}
+
 type Record_LayerVersion struct {
-	LayerVersion *v16.LayerVersion `protobuf:"bytes,106,opt,name=layer_version,json=layerVersion,proto3,oneof"`
+	LayerVersion *v17.LayerVersion `protobuf:"bytes,106,opt,name=layer_version,json=layerVersion,proto3,oneof"`
 }
 
 type Record_LastVersion struct {
@@ -1880,7 +1932,7 @@ type Record_Sealing struct {
 }
 
 type Record_Outage struct {
-	Outage *v17.StoredOutage `protobuf:"bytes,160,opt,name=outage,proto3,oneof"`
+	Outage *v18.StoredOutage `protobuf:"bytes,160,opt,name=outage,proto3,oneof"`
 }
 
 type Record_LoadBalancer struct {
@@ -2076,6 +2128,12 @@ func (*Record_ChangeSet) isRecord_Value() {}
 func (*Record_StackUndo) isRecord_Value() {}
 
 func (*Record_Function) isRecord_Value() {}
+
+func (*Record_MetricAlarm) isRecord_Value() {}
+
+func (*Record_MetricSeries) isRecord_Value() {}
+
+func (*Record_TransitGatewayPeering) isRecord_Value() {}
 
 func (*Record_LayerVersion) isRecord_Value() {}
 
@@ -2803,7 +2861,7 @@ func (x *EncodedRecords) GetRecords() [][]byte {
 // Function is a Lambda function. Its code is stored on the nodes' disks.
 type Function struct {
 	state         protoimpl.MessageState     `protogen:"open.v1"`
-	Configuration *v16.FunctionConfiguration `protobuf:"bytes,1,opt,name=configuration,proto3" json:"configuration,omitempty"`
+	Configuration *v17.FunctionConfiguration `protobuf:"bytes,1,opt,name=configuration,proto3" json:"configuration,omitempty"`
 	// The SHA-256 of the code, or empty if the function is a container image.
 	Code     []byte `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`
 	ImageUri string `protobuf:"bytes,3,opt,name=image_uri,json=imageUri,proto3" json:"image_uri,omitempty"`
@@ -2812,7 +2870,7 @@ type Function struct {
 	// The following fields are empty for a published version.
 	Tags map[string]string `protobuf:"bytes,4,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The aliases, sorted by name.
-	Aliases             []*v16.AliasConfiguration `protobuf:"bytes,5,rep,name=aliases,proto3" json:"aliases,omitempty"`
+	Aliases             []*v17.AliasConfiguration `protobuf:"bytes,5,rep,name=aliases,proto3" json:"aliases,omitempty"`
 	Permissions         []*Permission             `protobuf:"bytes,6,rep,name=permissions,proto3" json:"permissions,omitempty"`
 	ReservedConcurrency *int32                    `protobuf:"varint,7,opt,name=reserved_concurrency,json=reservedConcurrency,proto3,oneof" json:"reserved_concurrency,omitempty"`
 	// The number of the last published version.
@@ -2862,7 +2920,7 @@ func (*Function) Descriptor() ([]byte, []int) {
 	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{13}
 }
 
-func (x *Function) GetConfiguration() *v16.FunctionConfiguration {
+func (x *Function) GetConfiguration() *v17.FunctionConfiguration {
 	if x != nil {
 		return x.Configuration
 	}
@@ -2897,7 +2955,7 @@ func (x *Function) GetTags() map[string]string {
 	return nil
 }
 
-func (x *Function) GetAliases() []*v16.AliasConfiguration {
+func (x *Function) GetAliases() []*v17.AliasConfiguration {
 	if x != nil {
 		return x.Aliases
 	}
@@ -3018,9 +3076,9 @@ type QualifierSettings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The version or alias, or empty for the function itself.
 	Qualifier     string                            `protobuf:"bytes,1,opt,name=qualifier,proto3" json:"qualifier,omitempty"`
-	Url           *v16.FunctionUrlConfig            `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
-	Events        *v16.FunctionEventInvokeConfig    `protobuf:"bytes,3,opt,name=events,proto3" json:"events,omitempty"`
-	Provisioned   *v16.ProvisionedConcurrencyConfig `protobuf:"bytes,4,opt,name=provisioned,proto3" json:"provisioned,omitempty"`
+	Url           *v17.FunctionUrlConfig            `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
+	Events        *v17.FunctionEventInvokeConfig    `protobuf:"bytes,3,opt,name=events,proto3" json:"events,omitempty"`
+	Provisioned   *v17.ProvisionedConcurrencyConfig `protobuf:"bytes,4,opt,name=provisioned,proto3" json:"provisioned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3062,21 +3120,21 @@ func (x *QualifierSettings) GetQualifier() string {
 	return ""
 }
 
-func (x *QualifierSettings) GetUrl() *v16.FunctionUrlConfig {
+func (x *QualifierSettings) GetUrl() *v17.FunctionUrlConfig {
 	if x != nil {
 		return x.Url
 	}
 	return nil
 }
 
-func (x *QualifierSettings) GetEvents() *v16.FunctionEventInvokeConfig {
+func (x *QualifierSettings) GetEvents() *v17.FunctionEventInvokeConfig {
 	if x != nil {
 		return x.Events
 	}
 	return nil
 }
 
-func (x *QualifierSettings) GetProvisioned() *v16.ProvisionedConcurrencyConfig {
+func (x *QualifierSettings) GetProvisioned() *v17.ProvisionedConcurrencyConfig {
 	if x != nil {
 		return x.Provisioned
 	}
@@ -4231,10 +4289,10 @@ func (x *LateInterface) GetAcceptsAt() int64 {
 // ResolverEndpoint is an endpoint of Route 53 Resolver. Its status follows from the DNS clock.
 type ResolverEndpoint struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
-	Endpoint *v18.ResolverEndpoint  `protobuf:"bytes,1,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
+	Endpoint *v19.ResolverEndpoint  `protobuf:"bytes,1,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
 	// The id of an address equals the id of its network interface, except for the prefix.
-	Addresses []*v18.IpAddressResponse `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
-	Tags      []*v18.Tag               `protobuf:"bytes,3,rep,name=tags,proto3" json:"tags,omitempty"`
+	Addresses []*v19.IpAddressResponse `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	Tags      []*v19.Tag               `protobuf:"bytes,3,rep,name=tags,proto3" json:"tags,omitempty"`
 	// DNS-clock instant, in Unix nanoseconds, from which the endpoint is operational.
 	ReadyAt       int64 `protobuf:"varint,4,opt,name=ready_at,json=readyAt,proto3" json:"ready_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -4271,21 +4329,21 @@ func (*ResolverEndpoint) Descriptor() ([]byte, []int) {
 	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{34}
 }
 
-func (x *ResolverEndpoint) GetEndpoint() *v18.ResolverEndpoint {
+func (x *ResolverEndpoint) GetEndpoint() *v19.ResolverEndpoint {
 	if x != nil {
 		return x.Endpoint
 	}
 	return nil
 }
 
-func (x *ResolverEndpoint) GetAddresses() []*v18.IpAddressResponse {
+func (x *ResolverEndpoint) GetAddresses() []*v19.IpAddressResponse {
 	if x != nil {
 		return x.Addresses
 	}
 	return nil
 }
 
-func (x *ResolverEndpoint) GetTags() []*v18.Tag {
+func (x *ResolverEndpoint) GetTags() []*v19.Tag {
 	if x != nil {
 		return x.Tags
 	}
@@ -4301,8 +4359,8 @@ func (x *ResolverEndpoint) GetReadyAt() int64 {
 
 type ResolverRule struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Rule          *v18.ResolverRule      `protobuf:"bytes,1,opt,name=rule,proto3" json:"rule,omitempty"`
-	Tags          []*v18.Tag             `protobuf:"bytes,2,rep,name=tags,proto3" json:"tags,omitempty"`
+	Rule          *v19.ResolverRule      `protobuf:"bytes,1,opt,name=rule,proto3" json:"rule,omitempty"`
+	Tags          []*v19.Tag             `protobuf:"bytes,2,rep,name=tags,proto3" json:"tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4337,14 +4395,14 @@ func (*ResolverRule) Descriptor() ([]byte, []int) {
 	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{35}
 }
 
-func (x *ResolverRule) GetRule() *v18.ResolverRule {
+func (x *ResolverRule) GetRule() *v19.ResolverRule {
 	if x != nil {
 		return x.Rule
 	}
 	return nil
 }
 
-func (x *ResolverRule) GetTags() []*v18.Tag {
+func (x *ResolverRule) GetTags() []*v19.Tag {
 	if x != nil {
 		return x.Tags
 	}
@@ -4353,7 +4411,7 @@ func (x *ResolverRule) GetTags() []*v18.Tag {
 
 type ResolverRuleAssociation struct {
 	state       protoimpl.MessageState       `protogen:"open.v1"`
-	Association *v18.ResolverRuleAssociation `protobuf:"bytes,1,opt,name=association,proto3" json:"association,omitempty"`
+	Association *v19.ResolverRuleAssociation `protobuf:"bytes,1,opt,name=association,proto3" json:"association,omitempty"`
 	// DNS-clock instant, in Unix nanoseconds, from which the rule applies to the VPC.
 	ReadyAt       int64 `protobuf:"varint,2,opt,name=ready_at,json=readyAt,proto3" json:"ready_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -4390,7 +4448,7 @@ func (*ResolverRuleAssociation) Descriptor() ([]byte, []int) {
 	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{36}
 }
 
-func (x *ResolverRuleAssociation) GetAssociation() *v18.ResolverRuleAssociation {
+func (x *ResolverRuleAssociation) GetAssociation() *v19.ResolverRuleAssociation {
 	if x != nil {
 		return x.Association
 	}
@@ -6483,11 +6541,11 @@ func (x *ServerPort) GetBind() string {
 type Parameter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The version, without its value if it is a SecureString.
-	Version *v19.ParameterHistory `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	Version *v110.ParameterHistory `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
 	// The encrypted value of a SecureString.
 	Secret *Sealed `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
 	// The tags. They are stored with the current version.
-	Tags          []*v19.Tag `protobuf:"bytes,3,rep,name=tags,proto3" json:"tags,omitempty"`
+	Tags          []*v110.Tag `protobuf:"bytes,3,rep,name=tags,proto3" json:"tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6522,7 +6580,7 @@ func (*Parameter) Descriptor() ([]byte, []int) {
 	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{58}
 }
 
-func (x *Parameter) GetVersion() *v19.ParameterHistory {
+func (x *Parameter) GetVersion() *v110.ParameterHistory {
 	if x != nil {
 		return x.Version
 	}
@@ -6536,7 +6594,7 @@ func (x *Parameter) GetSecret() *Sealed {
 	return nil
 }
 
-func (x *Parameter) GetTags() []*v19.Tag {
+func (x *Parameter) GetTags() []*v110.Tag {
 	if x != nil {
 		return x.Tags
 	}
@@ -6547,12 +6605,12 @@ var File_postern_state_v1_state_proto protoreflect.FileDescriptor
 
 const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\n" +
-	"\x1cpostern/state/v1/state.proto\x12\x10postern.state.v1\x1a&postern/apigateway/v1/domainname.proto\x1a!postern/apigateway/v1/types.proto\x1a.postern/cloudformation/v1/cloudformation.proto\x1a&postern/ec2/v1/blockpublicaccess.proto\x1a postern/ec2/v1/dhcpoptions.proto\x1a\x1cpostern/ec2/v1/flowlog.proto\x1a\x1cpostern/ec2/v1/gateway.proto\x1a\x1dpostern/ec2/v1/instance.proto\x1a\x1cpostern/ec2/v1/peering.proto\x1a\x1fpostern/ec2/v1/prefixlist.proto\x1a#postern/ec2/v1/transitgateway.proto\x1a\x1apostern/ec2/v1/types.proto\x1a\x1fpostern/ec2/v1/vpngateway.proto\x1a\x18postern/ecr/v1/ecr.proto\x1a\x1epostern/lambda/v1/lambda.proto\x1a\x1apostern/logs/v1/logs.proto\x1a\x1epostern/outage/v1/outage.proto\x1a0postern/route53resolver/v1/route53resolver.proto\x1a\x16postern/s3/v1/s3.proto\x1a\x18postern/ssm/v1/ssm.proto\x1a\x1fpostern/state/v1/balancer.proto\x1a\"postern/state/v1/healthcheck.proto\x1a\x1apostern/state/v1/hub.proto\x1a\x1fpostern/state/v1/identity.proto\x1a\x1fpostern/state/v1/instance.proto\x1a\x1cpostern/state/v1/stack.proto\"s\n" +
+	"\x1cpostern/state/v1/state.proto\x12\x10postern.state.v1\x1a&postern/apigateway/v1/domainname.proto\x1a!postern/apigateway/v1/types.proto\x1a.postern/cloudformation/v1/cloudformation.proto\x1a&postern/cloudwatch/v1/cloudwatch.proto\x1a&postern/ec2/v1/blockpublicaccess.proto\x1a postern/ec2/v1/dhcpoptions.proto\x1a\x1cpostern/ec2/v1/flowlog.proto\x1a\x1cpostern/ec2/v1/gateway.proto\x1a\x1dpostern/ec2/v1/instance.proto\x1a\x1cpostern/ec2/v1/peering.proto\x1a\x1fpostern/ec2/v1/prefixlist.proto\x1a#postern/ec2/v1/transitgateway.proto\x1a#postern/ec2/v1/transitpeering.proto\x1a\x1apostern/ec2/v1/types.proto\x1a\x1fpostern/ec2/v1/vpngateway.proto\x1a\x18postern/ecr/v1/ecr.proto\x1a\x1epostern/lambda/v1/lambda.proto\x1a\x1apostern/logs/v1/logs.proto\x1a\x1epostern/outage/v1/outage.proto\x1a0postern/route53resolver/v1/route53resolver.proto\x1a\x16postern/s3/v1/s3.proto\x1a\x18postern/ssm/v1/ssm.proto\x1a\x1fpostern/state/v1/balancer.proto\x1a\"postern/state/v1/healthcheck.proto\x1a\x1apostern/state/v1/hub.proto\x1a\x1fpostern/state/v1/identity.proto\x1a\x1fpostern/state/v1/instance.proto\x1a\x1cpostern/state/v1/stack.proto\"s\n" +
 	"\x03Key\x12*\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x16.postern.state.v1.TypeR\x04type\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x16\n" +
 	"\x06region\x18\x03 \x01(\tR\x06region\x12\x0e\n" +
-	"\x02id\x18\x04 \x01(\tR\x02id\"\xc45\n" +
+	"\x02id\x18\x04 \x01(\tR\x02id\"\xc77\n" +
 	"\x06Record\x12'\n" +
 	"\x03key\x18\x01 \x01(\v2\x15.postern.state.v1.KeyR\x03key\x12!\n" +
 	"\fcreate_index\x18\x02 \x01(\x04R\vcreateIndex\x12!\n" +
@@ -6669,7 +6727,10 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"change_set\x18g \x01(\v2\x1b.postern.state.v1.ChangeSetH\x00R\tchangeSet\x12<\n" +
 	"\n" +
 	"stack_undo\x18h \x01(\v2\x1b.postern.state.v1.StackUndoH\x00R\tstackUndo\x128\n" +
-	"\bfunction\x18i \x01(\v2\x1a.postern.state.v1.FunctionH\x00R\bfunction\x12F\n" +
+	"\bfunction\x18i \x01(\v2\x1a.postern.state.v1.FunctionH\x00R\bfunction\x12H\n" +
+	"\fmetric_alarm\x18\xbe\x01 \x01(\v2\".postern.cloudwatch.v1.MetricAlarmH\x00R\vmetricAlarm\x12K\n" +
+	"\rmetric_series\x18\xbf\x01 \x01(\v2#.postern.cloudwatch.v1.MetricSeriesH\x00R\fmetricSeries\x12j\n" +
+	"\x17transit_gateway_peering\x18\xc0\x01 \x01(\v2/.postern.ec2.v1.TransitGatewayPeeringAttachmentH\x00R\x15transitGatewayPeering\x12F\n" +
 	"\rlayer_version\x18j \x01(\v2\x1f.postern.lambda.v1.LayerVersionH\x00R\flayerVersion\x12C\n" +
 	"\flast_version\x18\xfa\x01 \x01(\v2\x1d.postern.state.v1.LastVersionH\x00R\vlastVersion\x125\n" +
 	"\asealing\x18k \x01(\v2\x19.postern.state.v1.SealingH\x00R\asealing\x12:\n" +
@@ -7061,7 +7122,7 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\tParameter\x12:\n" +
 	"\aversion\x18\x01 \x01(\v2 .postern.ssm.v1.ParameterHistoryR\aversion\x120\n" +
 	"\x06secret\x18\x02 \x01(\v2\x18.postern.state.v1.SealedR\x06secret\x12'\n" +
-	"\x04tags\x18\x03 \x03(\v2\x13.postern.ssm.v1.TagR\x04tags*\x81\x12\n" +
+	"\x04tags\x18\x03 \x03(\v2\x13.postern.ssm.v1.TagR\x04tags*\xd5\x12\n" +
 	"\x04Type\x12\x14\n" +
 	"\x10TYPE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rTYPE_REST_API\x10\x01\x12\x11\n" +
@@ -7141,7 +7202,8 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"&TYPE_VPC_BLOCK_PUBLIC_ACCESS_EXCLUSION\x10N\x12\x19\n" +
 	"\x14TYPE_TRANSIT_GATEWAY\x10\x82\x01\x12$\n" +
 	"\x1fTYPE_TRANSIT_GATEWAY_ATTACHMENT\x10\x83\x01\x12%\n" +
-	" TYPE_TRANSIT_GATEWAY_ROUTE_TABLE\x10\x84\x01\x12\x18\n" +
+	" TYPE_TRANSIT_GATEWAY_ROUTE_TABLE\x10\x84\x01\x12!\n" +
+	"\x1cTYPE_TRANSIT_GATEWAY_PEERING\x10\xc0\x01\x12\x18\n" +
 	"\x13TYPE_RESOURCE_SHARE\x10\x85\x01\x12\x12\n" +
 	"\rTYPE_INSTANCE\x10\x86\x01\x12\x10\n" +
 	"\vTYPE_VOLUME\x10\x87\x01\x12\x19\n" +
@@ -7153,7 +7215,9 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\vTYPE_BUCKET\x10R\x12\x0f\n" +
 	"\vTYPE_OBJECT\x10S\x12\x0f\n" +
 	"\vTYPE_UPLOAD\x10T\x12\x12\n" +
-	"\x0eTYPE_LOG_GROUP\x10U\x12\x19\n" +
+	"\x0eTYPE_LOG_GROUP\x10U\x12\x16\n" +
+	"\x11TYPE_METRIC_ALARM\x10\xbe\x01\x12\x17\n" +
+	"\x12TYPE_METRIC_SERIES\x10\xbf\x01\x12\x19\n" +
 	"\x15TYPE_IMAGE_REPOSITORY\x10V\x12\x0e\n" +
 	"\n" +
 	"TYPE_STACK\x10Z\x12\x17\n" +
@@ -7187,166 +7251,169 @@ func file_postern_state_v1_state_proto_rawDescGZIP() []byte {
 var file_postern_state_v1_state_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_postern_state_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
 var file_postern_state_v1_state_proto_goTypes = []any{
-	(Type)(0),                                 // 0: postern.state.v1.Type
-	(*Key)(nil),                               // 1: postern.state.v1.Key
-	(*Record)(nil),                            // 2: postern.state.v1.Record
-	(*Sealing)(nil),                           // 3: postern.state.v1.Sealing
-	(*Guard)(nil),                             // 4: postern.state.v1.Guard
-	(*Txn)(nil),                               // 5: postern.state.v1.Txn
-	(*Receipt)(nil),                           // 6: postern.state.v1.Receipt
-	(*Entry)(nil),                             // 7: postern.state.v1.Entry
-	(*RaftSnapshotFrame)(nil),                 // 8: postern.state.v1.RaftSnapshotFrame
-	(*RaftSnapshotHeader)(nil),                // 9: postern.state.v1.RaftSnapshotHeader
-	(*RaftSnapshotRecords)(nil),               // 10: postern.state.v1.RaftSnapshotRecords
-	(*RaftSnapshotTrailer)(nil),               // 11: postern.state.v1.RaftSnapshotTrailer
-	(*EncodedFrame)(nil),                      // 12: postern.state.v1.EncodedFrame
-	(*EncodedRecords)(nil),                    // 13: postern.state.v1.EncodedRecords
-	(*Function)(nil),                          // 14: postern.state.v1.Function
-	(*LastVersion)(nil),                       // 15: postern.state.v1.LastVersion
-	(*QualifierSettings)(nil),                 // 16: postern.state.v1.QualifierSettings
-	(*Permission)(nil),                        // 17: postern.state.v1.Permission
-	(*Deployment)(nil),                        // 18: postern.state.v1.Deployment
-	(*DocumentationVersion)(nil),              // 19: postern.state.v1.DocumentationVersion
-	(*ClientCertificate)(nil),                 // 20: postern.state.v1.ClientCertificate
-	(*ApiKey)(nil),                            // 21: postern.state.v1.ApiKey
-	(*ApiKeyValue)(nil),                       // 22: postern.state.v1.ApiKeyValue
-	(*UsagePlanKey)(nil),                      // 23: postern.state.v1.UsagePlanKey
-	(*Usage)(nil),                             // 24: postern.state.v1.Usage
-	(*UsageReport)(nil),                       // 25: postern.state.v1.UsageReport
-	(*UsageDay)(nil),                          // 26: postern.state.v1.UsageDay
-	(*DomainName)(nil),                        // 27: postern.state.v1.DomainName
-	(*DomainNameAccessAssociation)(nil),       // 28: postern.state.v1.DomainNameAccessAssociation
-	(*Certificate)(nil),                       // 29: postern.state.v1.Certificate
-	(*Vpc)(nil),                               // 30: postern.state.v1.Vpc
-	(*SecurityGroup)(nil),                     // 31: postern.state.v1.SecurityGroup
-	(*PrefixList)(nil),                        // 32: postern.state.v1.PrefixList
-	(*VpcEndpoint)(nil),                       // 33: postern.state.v1.VpcEndpoint
-	(*LateInterface)(nil),                     // 34: postern.state.v1.LateInterface
-	(*ResolverEndpoint)(nil),                  // 35: postern.state.v1.ResolverEndpoint
-	(*ResolverRule)(nil),                      // 36: postern.state.v1.ResolverRule
-	(*ResolverRuleAssociation)(nil),           // 37: postern.state.v1.ResolverRuleAssociation
-	(*Token)(nil),                             // 38: postern.state.v1.Token
-	(*DnsClock)(nil),                          // 39: postern.state.v1.DnsClock
-	(*Settings)(nil),                          // 40: postern.state.v1.Settings
-	(*Place)(nil),                             // 41: postern.state.v1.Place
-	(*RRset)(nil),                             // 42: postern.state.v1.RRset
-	(*RoutingPolicy)(nil),                     // 43: postern.state.v1.RoutingPolicy
-	(*RecordChange)(nil),                      // 44: postern.state.v1.RecordChange
-	(*DnsChange)(nil),                         // 45: postern.state.v1.DnsChange
-	(*DnsHistory)(nil),                        // 46: postern.state.v1.DnsHistory
-	(*ZoneRef)(nil),                           // 47: postern.state.v1.ZoneRef
-	(*HostedZone)(nil),                        // 48: postern.state.v1.HostedZone
-	(*ZoneVpc)(nil),                           // 49: postern.state.v1.ZoneVpc
-	(*ResourceRecordSet)(nil),                 // 50: postern.state.v1.ResourceRecordSet
-	(*ZoneAlias)(nil),                         // 51: postern.state.v1.ZoneAlias
-	(*DnsFault)(nil),                          // 52: postern.state.v1.DnsFault
-	(*DnsProfile)(nil),                        // 53: postern.state.v1.DnsProfile
-	(*DelayDistribution)(nil),                 // 54: postern.state.v1.DelayDistribution
-	(*AuditEvent)(nil),                        // 55: postern.state.v1.AuditEvent
-	(*AuditChange)(nil),                       // 56: postern.state.v1.AuditChange
-	(*Server)(nil),                            // 57: postern.state.v1.Server
-	(*ServerPort)(nil),                        // 58: postern.state.v1.ServerPort
-	(*Parameter)(nil),                         // 59: postern.state.v1.Parameter
-	nil,                                       // 60: postern.state.v1.Function.TagsEntry
-	nil,                                       // 61: postern.state.v1.Function.LayerCodeEntry
-	nil,                                       // 62: postern.state.v1.Settings.FunctionsEntry
-	nil,                                       // 63: postern.state.v1.Settings.IssuersEntry
-	nil,                                       // 64: postern.state.v1.Settings.LoadBalancersEntry
-	nil,                                       // 65: postern.state.v1.Settings.OrganizationsEntry
-	nil,                                       // 66: postern.state.v1.Settings.RevokedEntry
-	nil,                                       // 67: postern.state.v1.HostedZone.TagsEntry
-	(*Sealed)(nil),                            // 68: postern.state.v1.Sealed
-	(*v1.RestApi)(nil),                        // 69: postern.apigateway.v1.RestApi
-	(*v1.Resource)(nil),                       // 70: postern.apigateway.v1.Resource
-	(*v1.Stage)(nil),                          // 71: postern.apigateway.v1.Stage
-	(*v1.Account)(nil),                        // 72: postern.apigateway.v1.Account
-	(*v1.Model)(nil),                          // 73: postern.apigateway.v1.Model
-	(*v1.RequestValidator)(nil),               // 74: postern.apigateway.v1.RequestValidator
-	(*v1.Authorizer)(nil),                     // 75: postern.apigateway.v1.Authorizer
-	(*v1.GatewayResponse)(nil),                // 76: postern.apigateway.v1.GatewayResponse
-	(*v1.UsagePlan)(nil),                      // 77: postern.apigateway.v1.UsagePlan
-	(*v11.Subnet)(nil),                        // 78: postern.ec2.v1.Subnet
-	(*v11.NetworkInterface)(nil),              // 79: postern.ec2.v1.NetworkInterface
-	(*v11.NetworkAcl)(nil),                    // 80: postern.ec2.v1.NetworkAcl
-	(*v11.DhcpOptions)(nil),                   // 81: postern.ec2.v1.DhcpOptions
-	(*v11.RouteTable)(nil),                    // 82: postern.ec2.v1.RouteTable
-	(*v11.InternetGateway)(nil),               // 83: postern.ec2.v1.InternetGateway
-	(*v11.Address)(nil),                       // 84: postern.ec2.v1.Address
-	(*v11.NatGateway)(nil),                    // 85: postern.ec2.v1.NatGateway
-	(*v11.VpcPeeringConnection)(nil),          // 86: postern.ec2.v1.VpcPeeringConnection
-	(*v1.BasePathMapping)(nil),                // 87: postern.apigateway.v1.BasePathMapping
-	(*HealthCheck)(nil),                       // 88: postern.state.v1.HealthCheck
-	(*HealthCheckSource)(nil),                 // 89: postern.state.v1.HealthCheckSource
-	(*v1.DocumentationPart)(nil),              // 90: postern.apigateway.v1.DocumentationPart
-	(*v1.VpcLink)(nil),                        // 91: postern.apigateway.v1.VpcLink
-	(*IamAccount)(nil),                        // 92: postern.state.v1.IamAccount
-	(*AccountAlias)(nil),                      // 93: postern.state.v1.AccountAlias
-	(*User)(nil),                              // 94: postern.state.v1.User
-	(*Role)(nil),                              // 95: postern.state.v1.Role
-	(*ManagedPolicy)(nil),                     // 96: postern.state.v1.ManagedPolicy
-	(*AccessKey)(nil),                         // 97: postern.state.v1.AccessKey
-	(*Session)(nil),                           // 98: postern.state.v1.Session
-	(*SigningDay)(nil),                        // 99: postern.state.v1.SigningDay
-	(*Group)(nil),                             // 100: postern.state.v1.Group
-	(*MfaDevice)(nil),                         // 101: postern.state.v1.MfaDevice
-	(*SessionCount)(nil),                      // 102: postern.state.v1.SessionCount
-	(*InstanceProfile)(nil),                   // 103: postern.state.v1.InstanceProfile
-	(*OidcProvider)(nil),                      // 104: postern.state.v1.OidcProvider
-	(*v11.FlowLog)(nil),                       // 105: postern.ec2.v1.FlowLog
-	(*v11.VpnGateway)(nil),                    // 106: postern.ec2.v1.VpnGateway
-	(*v11.CustomerGateway)(nil),               // 107: postern.ec2.v1.CustomerGateway
-	(*SamlProvider)(nil),                      // 108: postern.state.v1.SamlProvider
-	(*v11.VpcBlockPublicAccessOptions)(nil),   // 109: postern.ec2.v1.VpcBlockPublicAccessOptions
-	(*v11.VpcBlockPublicAccessExclusion)(nil), // 110: postern.ec2.v1.VpcBlockPublicAccessExclusion
-	(*v11.TransitGateway)(nil),                // 111: postern.ec2.v1.TransitGateway
-	(*v11.TransitGatewayVpcAttachment)(nil),   // 112: postern.ec2.v1.TransitGatewayVpcAttachment
-	(*TransitGatewayRouteTable)(nil),          // 113: postern.state.v1.TransitGatewayRouteTable
-	(*ResourceShare)(nil),                     // 114: postern.state.v1.ResourceShare
-	(*Instance)(nil),                          // 115: postern.state.v1.Instance
-	(*v11.Volume)(nil),                        // 116: postern.ec2.v1.Volume
-	(*LaunchTemplate)(nil),                    // 117: postern.state.v1.LaunchTemplate
-	(*v11.KeyPairInfo)(nil),                   // 118: postern.ec2.v1.KeyPairInfo
-	(*v11.InstanceConnectEndpoint)(nil),       // 119: postern.ec2.v1.InstanceConnectEndpoint
-	(*v12.Bucket)(nil),                        // 120: postern.s3.v1.Bucket
-	(*v12.Object)(nil),                        // 121: postern.s3.v1.Object
-	(*v12.Upload)(nil),                        // 122: postern.s3.v1.Upload
-	(*v13.LogGroup)(nil),                      // 123: postern.logs.v1.LogGroup
-	(*v14.Repository)(nil),                    // 124: postern.ecr.v1.Repository
-	(*Stack)(nil),                             // 125: postern.state.v1.Stack
-	(*StackResource)(nil),                     // 126: postern.state.v1.StackResource
-	(*v15.StackEvent)(nil),                    // 127: postern.cloudformation.v1.StackEvent
-	(*ChangeSet)(nil),                         // 128: postern.state.v1.ChangeSet
-	(*StackUndo)(nil),                         // 129: postern.state.v1.StackUndo
-	(*v16.LayerVersion)(nil),                  // 130: postern.lambda.v1.LayerVersion
-	(*v17.StoredOutage)(nil),                  // 131: postern.outage.v1.StoredOutage
-	(*LoadBalancer)(nil),                      // 132: postern.state.v1.LoadBalancer
-	(*TargetGroup)(nil),                       // 133: postern.state.v1.TargetGroup
-	(*VpcLinkV2)(nil),                         // 134: postern.state.v1.VpcLinkV2
-	(*AcmCertificate)(nil),                    // 135: postern.state.v1.AcmCertificate
-	(*v16.FunctionConfiguration)(nil),         // 136: postern.lambda.v1.FunctionConfiguration
-	(*v16.AliasConfiguration)(nil),            // 137: postern.lambda.v1.AliasConfiguration
-	(*v16.FunctionUrlConfig)(nil),             // 138: postern.lambda.v1.FunctionUrlConfig
-	(*v16.FunctionEventInvokeConfig)(nil),     // 139: postern.lambda.v1.FunctionEventInvokeConfig
-	(*v16.ProvisionedConcurrencyConfig)(nil),  // 140: postern.lambda.v1.ProvisionedConcurrencyConfig
-	(*v1.Deployment)(nil),                     // 141: postern.apigateway.v1.Deployment
-	(*v1.DocumentationVersion)(nil),           // 142: postern.apigateway.v1.DocumentationVersion
-	(*v1.ClientCertificate)(nil),              // 143: postern.apigateway.v1.ClientCertificate
-	(*v1.ApiKey)(nil),                         // 144: postern.apigateway.v1.ApiKey
-	(*v1.DomainName)(nil),                     // 145: postern.apigateway.v1.DomainName
-	(*v1.DomainNameAccessAssociation)(nil),    // 146: postern.apigateway.v1.DomainNameAccessAssociation
-	(*v11.Vpc)(nil),                           // 147: postern.ec2.v1.Vpc
-	(*v11.SecurityGroup)(nil),                 // 148: postern.ec2.v1.SecurityGroup
-	(*v11.SecurityGroupRule)(nil),             // 149: postern.ec2.v1.SecurityGroupRule
-	(*v11.ManagedPrefixList)(nil),             // 150: postern.ec2.v1.ManagedPrefixList
-	(*v11.PrefixListEntry)(nil),               // 151: postern.ec2.v1.PrefixListEntry
-	(*v11.VpcEndpoint)(nil),                   // 152: postern.ec2.v1.VpcEndpoint
-	(*v18.ResolverEndpoint)(nil),              // 153: postern.route53resolver.v1.ResolverEndpoint
-	(*v18.IpAddressResponse)(nil),             // 154: postern.route53resolver.v1.IpAddressResponse
-	(*v18.Tag)(nil),                           // 155: postern.route53resolver.v1.Tag
-	(*v18.ResolverRule)(nil),                  // 156: postern.route53resolver.v1.ResolverRule
-	(*v18.ResolverRuleAssociation)(nil),       // 157: postern.route53resolver.v1.ResolverRuleAssociation
-	(*v19.ParameterHistory)(nil),              // 158: postern.ssm.v1.ParameterHistory
-	(*v19.Tag)(nil),                           // 159: postern.ssm.v1.Tag
+	(Type)(0),                                   // 0: postern.state.v1.Type
+	(*Key)(nil),                                 // 1: postern.state.v1.Key
+	(*Record)(nil),                              // 2: postern.state.v1.Record
+	(*Sealing)(nil),                             // 3: postern.state.v1.Sealing
+	(*Guard)(nil),                               // 4: postern.state.v1.Guard
+	(*Txn)(nil),                                 // 5: postern.state.v1.Txn
+	(*Receipt)(nil),                             // 6: postern.state.v1.Receipt
+	(*Entry)(nil),                               // 7: postern.state.v1.Entry
+	(*RaftSnapshotFrame)(nil),                   // 8: postern.state.v1.RaftSnapshotFrame
+	(*RaftSnapshotHeader)(nil),                  // 9: postern.state.v1.RaftSnapshotHeader
+	(*RaftSnapshotRecords)(nil),                 // 10: postern.state.v1.RaftSnapshotRecords
+	(*RaftSnapshotTrailer)(nil),                 // 11: postern.state.v1.RaftSnapshotTrailer
+	(*EncodedFrame)(nil),                        // 12: postern.state.v1.EncodedFrame
+	(*EncodedRecords)(nil),                      // 13: postern.state.v1.EncodedRecords
+	(*Function)(nil),                            // 14: postern.state.v1.Function
+	(*LastVersion)(nil),                         // 15: postern.state.v1.LastVersion
+	(*QualifierSettings)(nil),                   // 16: postern.state.v1.QualifierSettings
+	(*Permission)(nil),                          // 17: postern.state.v1.Permission
+	(*Deployment)(nil),                          // 18: postern.state.v1.Deployment
+	(*DocumentationVersion)(nil),                // 19: postern.state.v1.DocumentationVersion
+	(*ClientCertificate)(nil),                   // 20: postern.state.v1.ClientCertificate
+	(*ApiKey)(nil),                              // 21: postern.state.v1.ApiKey
+	(*ApiKeyValue)(nil),                         // 22: postern.state.v1.ApiKeyValue
+	(*UsagePlanKey)(nil),                        // 23: postern.state.v1.UsagePlanKey
+	(*Usage)(nil),                               // 24: postern.state.v1.Usage
+	(*UsageReport)(nil),                         // 25: postern.state.v1.UsageReport
+	(*UsageDay)(nil),                            // 26: postern.state.v1.UsageDay
+	(*DomainName)(nil),                          // 27: postern.state.v1.DomainName
+	(*DomainNameAccessAssociation)(nil),         // 28: postern.state.v1.DomainNameAccessAssociation
+	(*Certificate)(nil),                         // 29: postern.state.v1.Certificate
+	(*Vpc)(nil),                                 // 30: postern.state.v1.Vpc
+	(*SecurityGroup)(nil),                       // 31: postern.state.v1.SecurityGroup
+	(*PrefixList)(nil),                          // 32: postern.state.v1.PrefixList
+	(*VpcEndpoint)(nil),                         // 33: postern.state.v1.VpcEndpoint
+	(*LateInterface)(nil),                       // 34: postern.state.v1.LateInterface
+	(*ResolverEndpoint)(nil),                    // 35: postern.state.v1.ResolverEndpoint
+	(*ResolverRule)(nil),                        // 36: postern.state.v1.ResolverRule
+	(*ResolverRuleAssociation)(nil),             // 37: postern.state.v1.ResolverRuleAssociation
+	(*Token)(nil),                               // 38: postern.state.v1.Token
+	(*DnsClock)(nil),                            // 39: postern.state.v1.DnsClock
+	(*Settings)(nil),                            // 40: postern.state.v1.Settings
+	(*Place)(nil),                               // 41: postern.state.v1.Place
+	(*RRset)(nil),                               // 42: postern.state.v1.RRset
+	(*RoutingPolicy)(nil),                       // 43: postern.state.v1.RoutingPolicy
+	(*RecordChange)(nil),                        // 44: postern.state.v1.RecordChange
+	(*DnsChange)(nil),                           // 45: postern.state.v1.DnsChange
+	(*DnsHistory)(nil),                          // 46: postern.state.v1.DnsHistory
+	(*ZoneRef)(nil),                             // 47: postern.state.v1.ZoneRef
+	(*HostedZone)(nil),                          // 48: postern.state.v1.HostedZone
+	(*ZoneVpc)(nil),                             // 49: postern.state.v1.ZoneVpc
+	(*ResourceRecordSet)(nil),                   // 50: postern.state.v1.ResourceRecordSet
+	(*ZoneAlias)(nil),                           // 51: postern.state.v1.ZoneAlias
+	(*DnsFault)(nil),                            // 52: postern.state.v1.DnsFault
+	(*DnsProfile)(nil),                          // 53: postern.state.v1.DnsProfile
+	(*DelayDistribution)(nil),                   // 54: postern.state.v1.DelayDistribution
+	(*AuditEvent)(nil),                          // 55: postern.state.v1.AuditEvent
+	(*AuditChange)(nil),                         // 56: postern.state.v1.AuditChange
+	(*Server)(nil),                              // 57: postern.state.v1.Server
+	(*ServerPort)(nil),                          // 58: postern.state.v1.ServerPort
+	(*Parameter)(nil),                           // 59: postern.state.v1.Parameter
+	nil,                                         // 60: postern.state.v1.Function.TagsEntry
+	nil,                                         // 61: postern.state.v1.Function.LayerCodeEntry
+	nil,                                         // 62: postern.state.v1.Settings.FunctionsEntry
+	nil,                                         // 63: postern.state.v1.Settings.IssuersEntry
+	nil,                                         // 64: postern.state.v1.Settings.LoadBalancersEntry
+	nil,                                         // 65: postern.state.v1.Settings.OrganizationsEntry
+	nil,                                         // 66: postern.state.v1.Settings.RevokedEntry
+	nil,                                         // 67: postern.state.v1.HostedZone.TagsEntry
+	(*Sealed)(nil),                              // 68: postern.state.v1.Sealed
+	(*v1.RestApi)(nil),                          // 69: postern.apigateway.v1.RestApi
+	(*v1.Resource)(nil),                         // 70: postern.apigateway.v1.Resource
+	(*v1.Stage)(nil),                            // 71: postern.apigateway.v1.Stage
+	(*v1.Account)(nil),                          // 72: postern.apigateway.v1.Account
+	(*v1.Model)(nil),                            // 73: postern.apigateway.v1.Model
+	(*v1.RequestValidator)(nil),                 // 74: postern.apigateway.v1.RequestValidator
+	(*v1.Authorizer)(nil),                       // 75: postern.apigateway.v1.Authorizer
+	(*v1.GatewayResponse)(nil),                  // 76: postern.apigateway.v1.GatewayResponse
+	(*v1.UsagePlan)(nil),                        // 77: postern.apigateway.v1.UsagePlan
+	(*v11.Subnet)(nil),                          // 78: postern.ec2.v1.Subnet
+	(*v11.NetworkInterface)(nil),                // 79: postern.ec2.v1.NetworkInterface
+	(*v11.NetworkAcl)(nil),                      // 80: postern.ec2.v1.NetworkAcl
+	(*v11.DhcpOptions)(nil),                     // 81: postern.ec2.v1.DhcpOptions
+	(*v11.RouteTable)(nil),                      // 82: postern.ec2.v1.RouteTable
+	(*v11.InternetGateway)(nil),                 // 83: postern.ec2.v1.InternetGateway
+	(*v11.Address)(nil),                         // 84: postern.ec2.v1.Address
+	(*v11.NatGateway)(nil),                      // 85: postern.ec2.v1.NatGateway
+	(*v11.VpcPeeringConnection)(nil),            // 86: postern.ec2.v1.VpcPeeringConnection
+	(*v1.BasePathMapping)(nil),                  // 87: postern.apigateway.v1.BasePathMapping
+	(*HealthCheck)(nil),                         // 88: postern.state.v1.HealthCheck
+	(*HealthCheckSource)(nil),                   // 89: postern.state.v1.HealthCheckSource
+	(*v1.DocumentationPart)(nil),                // 90: postern.apigateway.v1.DocumentationPart
+	(*v1.VpcLink)(nil),                          // 91: postern.apigateway.v1.VpcLink
+	(*IamAccount)(nil),                          // 92: postern.state.v1.IamAccount
+	(*AccountAlias)(nil),                        // 93: postern.state.v1.AccountAlias
+	(*User)(nil),                                // 94: postern.state.v1.User
+	(*Role)(nil),                                // 95: postern.state.v1.Role
+	(*ManagedPolicy)(nil),                       // 96: postern.state.v1.ManagedPolicy
+	(*AccessKey)(nil),                           // 97: postern.state.v1.AccessKey
+	(*Session)(nil),                             // 98: postern.state.v1.Session
+	(*SigningDay)(nil),                          // 99: postern.state.v1.SigningDay
+	(*Group)(nil),                               // 100: postern.state.v1.Group
+	(*MfaDevice)(nil),                           // 101: postern.state.v1.MfaDevice
+	(*SessionCount)(nil),                        // 102: postern.state.v1.SessionCount
+	(*InstanceProfile)(nil),                     // 103: postern.state.v1.InstanceProfile
+	(*OidcProvider)(nil),                        // 104: postern.state.v1.OidcProvider
+	(*v11.FlowLog)(nil),                         // 105: postern.ec2.v1.FlowLog
+	(*v11.VpnGateway)(nil),                      // 106: postern.ec2.v1.VpnGateway
+	(*v11.CustomerGateway)(nil),                 // 107: postern.ec2.v1.CustomerGateway
+	(*SamlProvider)(nil),                        // 108: postern.state.v1.SamlProvider
+	(*v11.VpcBlockPublicAccessOptions)(nil),     // 109: postern.ec2.v1.VpcBlockPublicAccessOptions
+	(*v11.VpcBlockPublicAccessExclusion)(nil),   // 110: postern.ec2.v1.VpcBlockPublicAccessExclusion
+	(*v11.TransitGateway)(nil),                  // 111: postern.ec2.v1.TransitGateway
+	(*v11.TransitGatewayVpcAttachment)(nil),     // 112: postern.ec2.v1.TransitGatewayVpcAttachment
+	(*TransitGatewayRouteTable)(nil),            // 113: postern.state.v1.TransitGatewayRouteTable
+	(*ResourceShare)(nil),                       // 114: postern.state.v1.ResourceShare
+	(*Instance)(nil),                            // 115: postern.state.v1.Instance
+	(*v11.Volume)(nil),                          // 116: postern.ec2.v1.Volume
+	(*LaunchTemplate)(nil),                      // 117: postern.state.v1.LaunchTemplate
+	(*v11.KeyPairInfo)(nil),                     // 118: postern.ec2.v1.KeyPairInfo
+	(*v11.InstanceConnectEndpoint)(nil),         // 119: postern.ec2.v1.InstanceConnectEndpoint
+	(*v12.Bucket)(nil),                          // 120: postern.s3.v1.Bucket
+	(*v12.Object)(nil),                          // 121: postern.s3.v1.Object
+	(*v12.Upload)(nil),                          // 122: postern.s3.v1.Upload
+	(*v13.LogGroup)(nil),                        // 123: postern.logs.v1.LogGroup
+	(*v14.Repository)(nil),                      // 124: postern.ecr.v1.Repository
+	(*Stack)(nil),                               // 125: postern.state.v1.Stack
+	(*StackResource)(nil),                       // 126: postern.state.v1.StackResource
+	(*v15.StackEvent)(nil),                      // 127: postern.cloudformation.v1.StackEvent
+	(*ChangeSet)(nil),                           // 128: postern.state.v1.ChangeSet
+	(*StackUndo)(nil),                           // 129: postern.state.v1.StackUndo
+	(*v16.MetricAlarm)(nil),                     // 130: postern.cloudwatch.v1.MetricAlarm
+	(*v16.MetricSeries)(nil),                    // 131: postern.cloudwatch.v1.MetricSeries
+	(*v11.TransitGatewayPeeringAttachment)(nil), // 132: postern.ec2.v1.TransitGatewayPeeringAttachment
+	(*v17.LayerVersion)(nil),                    // 133: postern.lambda.v1.LayerVersion
+	(*v18.StoredOutage)(nil),                    // 134: postern.outage.v1.StoredOutage
+	(*LoadBalancer)(nil),                        // 135: postern.state.v1.LoadBalancer
+	(*TargetGroup)(nil),                         // 136: postern.state.v1.TargetGroup
+	(*VpcLinkV2)(nil),                           // 137: postern.state.v1.VpcLinkV2
+	(*AcmCertificate)(nil),                      // 138: postern.state.v1.AcmCertificate
+	(*v17.FunctionConfiguration)(nil),           // 139: postern.lambda.v1.FunctionConfiguration
+	(*v17.AliasConfiguration)(nil),              // 140: postern.lambda.v1.AliasConfiguration
+	(*v17.FunctionUrlConfig)(nil),               // 141: postern.lambda.v1.FunctionUrlConfig
+	(*v17.FunctionEventInvokeConfig)(nil),       // 142: postern.lambda.v1.FunctionEventInvokeConfig
+	(*v17.ProvisionedConcurrencyConfig)(nil),    // 143: postern.lambda.v1.ProvisionedConcurrencyConfig
+	(*v1.Deployment)(nil),                       // 144: postern.apigateway.v1.Deployment
+	(*v1.DocumentationVersion)(nil),             // 145: postern.apigateway.v1.DocumentationVersion
+	(*v1.ClientCertificate)(nil),                // 146: postern.apigateway.v1.ClientCertificate
+	(*v1.ApiKey)(nil),                           // 147: postern.apigateway.v1.ApiKey
+	(*v1.DomainName)(nil),                       // 148: postern.apigateway.v1.DomainName
+	(*v1.DomainNameAccessAssociation)(nil),      // 149: postern.apigateway.v1.DomainNameAccessAssociation
+	(*v11.Vpc)(nil),                             // 150: postern.ec2.v1.Vpc
+	(*v11.SecurityGroup)(nil),                   // 151: postern.ec2.v1.SecurityGroup
+	(*v11.SecurityGroupRule)(nil),               // 152: postern.ec2.v1.SecurityGroupRule
+	(*v11.ManagedPrefixList)(nil),               // 153: postern.ec2.v1.ManagedPrefixList
+	(*v11.PrefixListEntry)(nil),                 // 154: postern.ec2.v1.PrefixListEntry
+	(*v11.VpcEndpoint)(nil),                     // 155: postern.ec2.v1.VpcEndpoint
+	(*v19.ResolverEndpoint)(nil),                // 156: postern.route53resolver.v1.ResolverEndpoint
+	(*v19.IpAddressResponse)(nil),               // 157: postern.route53resolver.v1.IpAddressResponse
+	(*v19.Tag)(nil),                             // 158: postern.route53resolver.v1.Tag
+	(*v19.ResolverRule)(nil),                    // 159: postern.route53resolver.v1.ResolverRule
+	(*v19.ResolverRuleAssociation)(nil),         // 160: postern.route53resolver.v1.ResolverRuleAssociation
+	(*v110.ParameterHistory)(nil),               // 161: postern.ssm.v1.ParameterHistory
+	(*v110.Tag)(nil),                            // 162: postern.ssm.v1.Tag
 }
 var file_postern_state_v1_state_proto_depIdxs = []int32{
 	0,   // 0: postern.state.v1.Key.type:type_name -> postern.state.v1.Type
@@ -7441,107 +7508,110 @@ var file_postern_state_v1_state_proto_depIdxs = []int32{
 	128, // 89: postern.state.v1.Record.change_set:type_name -> postern.state.v1.ChangeSet
 	129, // 90: postern.state.v1.Record.stack_undo:type_name -> postern.state.v1.StackUndo
 	14,  // 91: postern.state.v1.Record.function:type_name -> postern.state.v1.Function
-	130, // 92: postern.state.v1.Record.layer_version:type_name -> postern.lambda.v1.LayerVersion
-	15,  // 93: postern.state.v1.Record.last_version:type_name -> postern.state.v1.LastVersion
-	3,   // 94: postern.state.v1.Record.sealing:type_name -> postern.state.v1.Sealing
-	131, // 95: postern.state.v1.Record.outage:type_name -> postern.outage.v1.StoredOutage
-	132, // 96: postern.state.v1.Record.load_balancer:type_name -> postern.state.v1.LoadBalancer
-	133, // 97: postern.state.v1.Record.target_group:type_name -> postern.state.v1.TargetGroup
-	134, // 98: postern.state.v1.Record.vpc_link_v2:type_name -> postern.state.v1.VpcLinkV2
-	135, // 99: postern.state.v1.Record.acm_certificate:type_name -> postern.state.v1.AcmCertificate
-	1,   // 100: postern.state.v1.Guard.key:type_name -> postern.state.v1.Key
-	4,   // 101: postern.state.v1.Txn.guards:type_name -> postern.state.v1.Guard
-	2,   // 102: postern.state.v1.Txn.puts:type_name -> postern.state.v1.Record
-	1,   // 103: postern.state.v1.Txn.deletes:type_name -> postern.state.v1.Key
-	0,   // 104: postern.state.v1.Txn.wipe_keeps:type_name -> postern.state.v1.Type
-	55,  // 105: postern.state.v1.Txn.audit:type_name -> postern.state.v1.AuditEvent
-	6,   // 106: postern.state.v1.Txn.receipt:type_name -> postern.state.v1.Receipt
-	38,  // 107: postern.state.v1.Receipt.answer:type_name -> postern.state.v1.Token
-	5,   // 108: postern.state.v1.Entry.txns:type_name -> postern.state.v1.Txn
-	9,   // 109: postern.state.v1.RaftSnapshotFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
-	10,  // 110: postern.state.v1.RaftSnapshotFrame.records:type_name -> postern.state.v1.RaftSnapshotRecords
-	11,  // 111: postern.state.v1.RaftSnapshotFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
-	2,   // 112: postern.state.v1.RaftSnapshotRecords.records:type_name -> postern.state.v1.Record
-	9,   // 113: postern.state.v1.EncodedFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
-	13,  // 114: postern.state.v1.EncodedFrame.records:type_name -> postern.state.v1.EncodedRecords
-	11,  // 115: postern.state.v1.EncodedFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
-	136, // 116: postern.state.v1.Function.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
-	68,  // 117: postern.state.v1.Function.environment:type_name -> postern.state.v1.Sealed
-	60,  // 118: postern.state.v1.Function.tags:type_name -> postern.state.v1.Function.TagsEntry
-	137, // 119: postern.state.v1.Function.aliases:type_name -> postern.lambda.v1.AliasConfiguration
-	17,  // 120: postern.state.v1.Function.permissions:type_name -> postern.state.v1.Permission
-	16,  // 121: postern.state.v1.Function.settings:type_name -> postern.state.v1.QualifierSettings
-	61,  // 122: postern.state.v1.Function.layer_code:type_name -> postern.state.v1.Function.LayerCodeEntry
-	138, // 123: postern.state.v1.QualifierSettings.url:type_name -> postern.lambda.v1.FunctionUrlConfig
-	139, // 124: postern.state.v1.QualifierSettings.events:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
-	140, // 125: postern.state.v1.QualifierSettings.provisioned:type_name -> postern.lambda.v1.ProvisionedConcurrencyConfig
-	141, // 126: postern.state.v1.Deployment.deployment:type_name -> postern.apigateway.v1.Deployment
-	69,  // 127: postern.state.v1.Deployment.rest_api:type_name -> postern.apigateway.v1.RestApi
-	70,  // 128: postern.state.v1.Deployment.resources:type_name -> postern.apigateway.v1.Resource
-	73,  // 129: postern.state.v1.Deployment.models:type_name -> postern.apigateway.v1.Model
-	74,  // 130: postern.state.v1.Deployment.request_validators:type_name -> postern.apigateway.v1.RequestValidator
-	75,  // 131: postern.state.v1.Deployment.authorizers:type_name -> postern.apigateway.v1.Authorizer
-	76,  // 132: postern.state.v1.Deployment.gateway_responses:type_name -> postern.apigateway.v1.GatewayResponse
-	142, // 133: postern.state.v1.DocumentationVersion.version:type_name -> postern.apigateway.v1.DocumentationVersion
-	90,  // 134: postern.state.v1.DocumentationVersion.parts:type_name -> postern.apigateway.v1.DocumentationPart
-	143, // 135: postern.state.v1.ClientCertificate.certificate:type_name -> postern.apigateway.v1.ClientCertificate
-	68,  // 136: postern.state.v1.ClientCertificate.private_key:type_name -> postern.state.v1.Sealed
-	144, // 137: postern.state.v1.ApiKey.key:type_name -> postern.apigateway.v1.ApiKey
-	68,  // 138: postern.state.v1.ApiKey.sealed:type_name -> postern.state.v1.Sealed
-	26,  // 139: postern.state.v1.Usage.days:type_name -> postern.state.v1.UsageDay
-	25,  // 140: postern.state.v1.Usage.last_report:type_name -> postern.state.v1.UsageReport
-	145, // 141: postern.state.v1.DomainName.domain:type_name -> postern.apigateway.v1.DomainName
-	29,  // 142: postern.state.v1.DomainName.certificate:type_name -> postern.state.v1.Certificate
-	146, // 143: postern.state.v1.DomainNameAccessAssociation.association:type_name -> postern.apigateway.v1.DomainNameAccessAssociation
-	68,  // 144: postern.state.v1.Certificate.private_key:type_name -> postern.state.v1.Sealed
-	147, // 145: postern.state.v1.Vpc.vpc:type_name -> postern.ec2.v1.Vpc
-	148, // 146: postern.state.v1.SecurityGroup.group:type_name -> postern.ec2.v1.SecurityGroup
-	149, // 147: postern.state.v1.SecurityGroup.rules:type_name -> postern.ec2.v1.SecurityGroupRule
-	150, // 148: postern.state.v1.PrefixList.list:type_name -> postern.ec2.v1.ManagedPrefixList
-	151, // 149: postern.state.v1.PrefixList.entries:type_name -> postern.ec2.v1.PrefixListEntry
-	152, // 150: postern.state.v1.VpcEndpoint.endpoint:type_name -> postern.ec2.v1.VpcEndpoint
-	34,  // 151: postern.state.v1.VpcEndpoint.late:type_name -> postern.state.v1.LateInterface
-	153, // 152: postern.state.v1.ResolverEndpoint.endpoint:type_name -> postern.route53resolver.v1.ResolverEndpoint
-	154, // 153: postern.state.v1.ResolverEndpoint.addresses:type_name -> postern.route53resolver.v1.IpAddressResponse
-	155, // 154: postern.state.v1.ResolverEndpoint.tags:type_name -> postern.route53resolver.v1.Tag
-	156, // 155: postern.state.v1.ResolverRule.rule:type_name -> postern.route53resolver.v1.ResolverRule
-	155, // 156: postern.state.v1.ResolverRule.tags:type_name -> postern.route53resolver.v1.Tag
-	157, // 157: postern.state.v1.ResolverRuleAssociation.association:type_name -> postern.route53resolver.v1.ResolverRuleAssociation
-	39,  // 158: postern.state.v1.Settings.dns_clock:type_name -> postern.state.v1.DnsClock
-	53,  // 159: postern.state.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
-	62,  // 160: postern.state.v1.Settings.functions:type_name -> postern.state.v1.Settings.FunctionsEntry
-	63,  // 161: postern.state.v1.Settings.issuers:type_name -> postern.state.v1.Settings.IssuersEntry
-	64,  // 162: postern.state.v1.Settings.load_balancers:type_name -> postern.state.v1.Settings.LoadBalancersEntry
-	65,  // 163: postern.state.v1.Settings.organizations:type_name -> postern.state.v1.Settings.OrganizationsEntry
-	66,  // 164: postern.state.v1.Settings.revoked:type_name -> postern.state.v1.Settings.RevokedEntry
-	42,  // 165: postern.state.v1.RRset.members:type_name -> postern.state.v1.RRset
-	43,  // 166: postern.state.v1.RRset.routing:type_name -> postern.state.v1.RoutingPolicy
-	42,  // 167: postern.state.v1.RecordChange.before:type_name -> postern.state.v1.RRset
-	42,  // 168: postern.state.v1.RecordChange.after:type_name -> postern.state.v1.RRset
-	44,  // 169: postern.state.v1.DnsChange.records:type_name -> postern.state.v1.RecordChange
-	53,  // 170: postern.state.v1.DnsChange.custom_profile:type_name -> postern.state.v1.DnsProfile
-	47,  // 171: postern.state.v1.DnsChange.zone:type_name -> postern.state.v1.ZoneRef
-	49,  // 172: postern.state.v1.HostedZone.vpcs:type_name -> postern.state.v1.ZoneVpc
-	67,  // 173: postern.state.v1.HostedZone.tags:type_name -> postern.state.v1.HostedZone.TagsEntry
-	49,  // 174: postern.state.v1.HostedZone.authorized_vpcs:type_name -> postern.state.v1.ZoneVpc
-	51,  // 175: postern.state.v1.ResourceRecordSet.alias:type_name -> postern.state.v1.ZoneAlias
-	43,  // 176: postern.state.v1.ResourceRecordSet.routing:type_name -> postern.state.v1.RoutingPolicy
-	54,  // 177: postern.state.v1.DnsProfile.enqueue:type_name -> postern.state.v1.DelayDistribution
-	54,  // 178: postern.state.v1.DnsProfile.sync:type_name -> postern.state.v1.DelayDistribution
-	54,  // 179: postern.state.v1.DnsProfile.endpoint:type_name -> postern.state.v1.DelayDistribution
-	54,  // 180: postern.state.v1.DnsProfile.principal:type_name -> postern.state.v1.DelayDistribution
-	54,  // 181: postern.state.v1.DnsProfile.detection:type_name -> postern.state.v1.DelayDistribution
-	56,  // 182: postern.state.v1.AuditEvent.changes:type_name -> postern.state.v1.AuditChange
-	1,   // 183: postern.state.v1.AuditChange.key:type_name -> postern.state.v1.Key
-	58,  // 184: postern.state.v1.Server.ports:type_name -> postern.state.v1.ServerPort
-	158, // 185: postern.state.v1.Parameter.version:type_name -> postern.ssm.v1.ParameterHistory
-	68,  // 186: postern.state.v1.Parameter.secret:type_name -> postern.state.v1.Sealed
-	159, // 187: postern.state.v1.Parameter.tags:type_name -> postern.ssm.v1.Tag
-	188, // [188:188] is the sub-list for method output_type
-	188, // [188:188] is the sub-list for method input_type
-	188, // [188:188] is the sub-list for extension type_name
-	188, // [188:188] is the sub-list for extension extendee
-	0,   // [0:188] is the sub-list for field type_name
+	130, // 92: postern.state.v1.Record.metric_alarm:type_name -> postern.cloudwatch.v1.MetricAlarm
+	131, // 93: postern.state.v1.Record.metric_series:type_name -> postern.cloudwatch.v1.MetricSeries
+	132, // 94: postern.state.v1.Record.transit_gateway_peering:type_name -> postern.ec2.v1.TransitGatewayPeeringAttachment
+	133, // 95: postern.state.v1.Record.layer_version:type_name -> postern.lambda.v1.LayerVersion
+	15,  // 96: postern.state.v1.Record.last_version:type_name -> postern.state.v1.LastVersion
+	3,   // 97: postern.state.v1.Record.sealing:type_name -> postern.state.v1.Sealing
+	134, // 98: postern.state.v1.Record.outage:type_name -> postern.outage.v1.StoredOutage
+	135, // 99: postern.state.v1.Record.load_balancer:type_name -> postern.state.v1.LoadBalancer
+	136, // 100: postern.state.v1.Record.target_group:type_name -> postern.state.v1.TargetGroup
+	137, // 101: postern.state.v1.Record.vpc_link_v2:type_name -> postern.state.v1.VpcLinkV2
+	138, // 102: postern.state.v1.Record.acm_certificate:type_name -> postern.state.v1.AcmCertificate
+	1,   // 103: postern.state.v1.Guard.key:type_name -> postern.state.v1.Key
+	4,   // 104: postern.state.v1.Txn.guards:type_name -> postern.state.v1.Guard
+	2,   // 105: postern.state.v1.Txn.puts:type_name -> postern.state.v1.Record
+	1,   // 106: postern.state.v1.Txn.deletes:type_name -> postern.state.v1.Key
+	0,   // 107: postern.state.v1.Txn.wipe_keeps:type_name -> postern.state.v1.Type
+	55,  // 108: postern.state.v1.Txn.audit:type_name -> postern.state.v1.AuditEvent
+	6,   // 109: postern.state.v1.Txn.receipt:type_name -> postern.state.v1.Receipt
+	38,  // 110: postern.state.v1.Receipt.answer:type_name -> postern.state.v1.Token
+	5,   // 111: postern.state.v1.Entry.txns:type_name -> postern.state.v1.Txn
+	9,   // 112: postern.state.v1.RaftSnapshotFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
+	10,  // 113: postern.state.v1.RaftSnapshotFrame.records:type_name -> postern.state.v1.RaftSnapshotRecords
+	11,  // 114: postern.state.v1.RaftSnapshotFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
+	2,   // 115: postern.state.v1.RaftSnapshotRecords.records:type_name -> postern.state.v1.Record
+	9,   // 116: postern.state.v1.EncodedFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
+	13,  // 117: postern.state.v1.EncodedFrame.records:type_name -> postern.state.v1.EncodedRecords
+	11,  // 118: postern.state.v1.EncodedFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
+	139, // 119: postern.state.v1.Function.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
+	68,  // 120: postern.state.v1.Function.environment:type_name -> postern.state.v1.Sealed
+	60,  // 121: postern.state.v1.Function.tags:type_name -> postern.state.v1.Function.TagsEntry
+	140, // 122: postern.state.v1.Function.aliases:type_name -> postern.lambda.v1.AliasConfiguration
+	17,  // 123: postern.state.v1.Function.permissions:type_name -> postern.state.v1.Permission
+	16,  // 124: postern.state.v1.Function.settings:type_name -> postern.state.v1.QualifierSettings
+	61,  // 125: postern.state.v1.Function.layer_code:type_name -> postern.state.v1.Function.LayerCodeEntry
+	141, // 126: postern.state.v1.QualifierSettings.url:type_name -> postern.lambda.v1.FunctionUrlConfig
+	142, // 127: postern.state.v1.QualifierSettings.events:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
+	143, // 128: postern.state.v1.QualifierSettings.provisioned:type_name -> postern.lambda.v1.ProvisionedConcurrencyConfig
+	144, // 129: postern.state.v1.Deployment.deployment:type_name -> postern.apigateway.v1.Deployment
+	69,  // 130: postern.state.v1.Deployment.rest_api:type_name -> postern.apigateway.v1.RestApi
+	70,  // 131: postern.state.v1.Deployment.resources:type_name -> postern.apigateway.v1.Resource
+	73,  // 132: postern.state.v1.Deployment.models:type_name -> postern.apigateway.v1.Model
+	74,  // 133: postern.state.v1.Deployment.request_validators:type_name -> postern.apigateway.v1.RequestValidator
+	75,  // 134: postern.state.v1.Deployment.authorizers:type_name -> postern.apigateway.v1.Authorizer
+	76,  // 135: postern.state.v1.Deployment.gateway_responses:type_name -> postern.apigateway.v1.GatewayResponse
+	145, // 136: postern.state.v1.DocumentationVersion.version:type_name -> postern.apigateway.v1.DocumentationVersion
+	90,  // 137: postern.state.v1.DocumentationVersion.parts:type_name -> postern.apigateway.v1.DocumentationPart
+	146, // 138: postern.state.v1.ClientCertificate.certificate:type_name -> postern.apigateway.v1.ClientCertificate
+	68,  // 139: postern.state.v1.ClientCertificate.private_key:type_name -> postern.state.v1.Sealed
+	147, // 140: postern.state.v1.ApiKey.key:type_name -> postern.apigateway.v1.ApiKey
+	68,  // 141: postern.state.v1.ApiKey.sealed:type_name -> postern.state.v1.Sealed
+	26,  // 142: postern.state.v1.Usage.days:type_name -> postern.state.v1.UsageDay
+	25,  // 143: postern.state.v1.Usage.last_report:type_name -> postern.state.v1.UsageReport
+	148, // 144: postern.state.v1.DomainName.domain:type_name -> postern.apigateway.v1.DomainName
+	29,  // 145: postern.state.v1.DomainName.certificate:type_name -> postern.state.v1.Certificate
+	149, // 146: postern.state.v1.DomainNameAccessAssociation.association:type_name -> postern.apigateway.v1.DomainNameAccessAssociation
+	68,  // 147: postern.state.v1.Certificate.private_key:type_name -> postern.state.v1.Sealed
+	150, // 148: postern.state.v1.Vpc.vpc:type_name -> postern.ec2.v1.Vpc
+	151, // 149: postern.state.v1.SecurityGroup.group:type_name -> postern.ec2.v1.SecurityGroup
+	152, // 150: postern.state.v1.SecurityGroup.rules:type_name -> postern.ec2.v1.SecurityGroupRule
+	153, // 151: postern.state.v1.PrefixList.list:type_name -> postern.ec2.v1.ManagedPrefixList
+	154, // 152: postern.state.v1.PrefixList.entries:type_name -> postern.ec2.v1.PrefixListEntry
+	155, // 153: postern.state.v1.VpcEndpoint.endpoint:type_name -> postern.ec2.v1.VpcEndpoint
+	34,  // 154: postern.state.v1.VpcEndpoint.late:type_name -> postern.state.v1.LateInterface
+	156, // 155: postern.state.v1.ResolverEndpoint.endpoint:type_name -> postern.route53resolver.v1.ResolverEndpoint
+	157, // 156: postern.state.v1.ResolverEndpoint.addresses:type_name -> postern.route53resolver.v1.IpAddressResponse
+	158, // 157: postern.state.v1.ResolverEndpoint.tags:type_name -> postern.route53resolver.v1.Tag
+	159, // 158: postern.state.v1.ResolverRule.rule:type_name -> postern.route53resolver.v1.ResolverRule
+	158, // 159: postern.state.v1.ResolverRule.tags:type_name -> postern.route53resolver.v1.Tag
+	160, // 160: postern.state.v1.ResolverRuleAssociation.association:type_name -> postern.route53resolver.v1.ResolverRuleAssociation
+	39,  // 161: postern.state.v1.Settings.dns_clock:type_name -> postern.state.v1.DnsClock
+	53,  // 162: postern.state.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	62,  // 163: postern.state.v1.Settings.functions:type_name -> postern.state.v1.Settings.FunctionsEntry
+	63,  // 164: postern.state.v1.Settings.issuers:type_name -> postern.state.v1.Settings.IssuersEntry
+	64,  // 165: postern.state.v1.Settings.load_balancers:type_name -> postern.state.v1.Settings.LoadBalancersEntry
+	65,  // 166: postern.state.v1.Settings.organizations:type_name -> postern.state.v1.Settings.OrganizationsEntry
+	66,  // 167: postern.state.v1.Settings.revoked:type_name -> postern.state.v1.Settings.RevokedEntry
+	42,  // 168: postern.state.v1.RRset.members:type_name -> postern.state.v1.RRset
+	43,  // 169: postern.state.v1.RRset.routing:type_name -> postern.state.v1.RoutingPolicy
+	42,  // 170: postern.state.v1.RecordChange.before:type_name -> postern.state.v1.RRset
+	42,  // 171: postern.state.v1.RecordChange.after:type_name -> postern.state.v1.RRset
+	44,  // 172: postern.state.v1.DnsChange.records:type_name -> postern.state.v1.RecordChange
+	53,  // 173: postern.state.v1.DnsChange.custom_profile:type_name -> postern.state.v1.DnsProfile
+	47,  // 174: postern.state.v1.DnsChange.zone:type_name -> postern.state.v1.ZoneRef
+	49,  // 175: postern.state.v1.HostedZone.vpcs:type_name -> postern.state.v1.ZoneVpc
+	67,  // 176: postern.state.v1.HostedZone.tags:type_name -> postern.state.v1.HostedZone.TagsEntry
+	49,  // 177: postern.state.v1.HostedZone.authorized_vpcs:type_name -> postern.state.v1.ZoneVpc
+	51,  // 178: postern.state.v1.ResourceRecordSet.alias:type_name -> postern.state.v1.ZoneAlias
+	43,  // 179: postern.state.v1.ResourceRecordSet.routing:type_name -> postern.state.v1.RoutingPolicy
+	54,  // 180: postern.state.v1.DnsProfile.enqueue:type_name -> postern.state.v1.DelayDistribution
+	54,  // 181: postern.state.v1.DnsProfile.sync:type_name -> postern.state.v1.DelayDistribution
+	54,  // 182: postern.state.v1.DnsProfile.endpoint:type_name -> postern.state.v1.DelayDistribution
+	54,  // 183: postern.state.v1.DnsProfile.principal:type_name -> postern.state.v1.DelayDistribution
+	54,  // 184: postern.state.v1.DnsProfile.detection:type_name -> postern.state.v1.DelayDistribution
+	56,  // 185: postern.state.v1.AuditEvent.changes:type_name -> postern.state.v1.AuditChange
+	1,   // 186: postern.state.v1.AuditChange.key:type_name -> postern.state.v1.Key
+	58,  // 187: postern.state.v1.Server.ports:type_name -> postern.state.v1.ServerPort
+	161, // 188: postern.state.v1.Parameter.version:type_name -> postern.ssm.v1.ParameterHistory
+	68,  // 189: postern.state.v1.Parameter.secret:type_name -> postern.state.v1.Sealed
+	162, // 190: postern.state.v1.Parameter.tags:type_name -> postern.ssm.v1.Tag
+	191, // [191:191] is the sub-list for method output_type
+	191, // [191:191] is the sub-list for method input_type
+	191, // [191:191] is the sub-list for extension type_name
+	191, // [191:191] is the sub-list for extension extendee
+	0,   // [0:191] is the sub-list for field type_name
 }
 
 func init() { file_postern_state_v1_state_proto_init() }
@@ -7645,6 +7715,9 @@ func file_postern_state_v1_state_proto_init() {
 		(*Record_ChangeSet)(nil),
 		(*Record_StackUndo)(nil),
 		(*Record_Function)(nil),
+		(*Record_MetricAlarm)(nil),
+		(*Record_MetricSeries)(nil),
+		(*Record_TransitGatewayPeering)(nil),
 		(*Record_LayerVersion)(nil),
 		(*Record_LastVersion)(nil),
 		(*Record_Sealing)(nil),
