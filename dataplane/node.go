@@ -39,6 +39,7 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/pki"
+	"github.com/posternhq/postern/internal/requestfeed"
 	"github.com/posternhq/postern/internal/syncclient"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
@@ -128,6 +129,7 @@ func New(cfg Config) (*Node, error) {
 		Credentials: cfg.Credentials,
 		Relay:       n.relay,
 	})
+	journal := &requestfeed.Journal{}
 	n.edge, err = edge.New(edge.Config{
 		ID: cfg.ID, AZs: cfg.AZs, Port: uint16(cfg.Port), PublicAddr: cfg.Public, Trusted: cfg.TrustedProxies,
 		Network: cfg.Network, Logger: cfg.Logger, Registerer: cfg.Registerer, Keeper: keeper, Backends: backends,
@@ -137,6 +139,7 @@ func New(cfg Config) (*Node, error) {
 		Denials:      cfg.Denials,
 		BodyMemory:   cfg.BodyMemory,
 		OutageHit:    cfg.Faults.HitOutage,
+		Journal:      journal,
 		Logs:         n.logs, Lab: cfg.Lab,
 	})
 	if err != nil {
@@ -149,6 +152,7 @@ func New(cfg Config) (*Node, error) {
 		Certificate: keeper.ForDomain,
 		Stale:       func() bool { return cfg.MaxStaleness > 0 && n.freshness() > cfg.MaxStaleness },
 		OutageHit:   cfg.Faults.HitOutage,
+		Journal:     journal,
 		Logger:      logger.With("component", "balancer"),
 	})
 	first, _, _ := strings.Cut(cfg.Public, ",")
@@ -162,6 +166,7 @@ func New(cfg Config) (*Node, error) {
 		Decisions:    n.edge,
 		Logs:         n.edge,
 		Traffic:      n.edge.TrafficCounts,
+		Journal:      journal,
 		Usage:        n.edge.UsageMeter(),
 		Lacks:        n.lacks,
 		Pending:      n.pending,

@@ -21,6 +21,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/delivery"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/requestfeed"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
 	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
@@ -53,7 +54,7 @@ type lab struct {
 
 func newLab(t *testing.T, protocol string, targets ...*edgev1.Target) *lab {
 	network := &anyPort{Network: netx.Host()}
-	l := &lab{T: t, Server: New(Config{Network: network, Logger: slog.New(slog.DiscardHandler)})}
+	l := &lab{T: t, Server: New(Config{Network: network, Journal: &requestfeed.Journal{}, Logger: slog.New(slog.DiscardHandler)})}
 	forward := &elbv2v1.Action{
 		Type:          new(loadbalancer.Forward),
 		ForwardConfig: &elbv2v1.ForwardActionConfig{TargetGroups: []*elbv2v1.TargetGroupTuple{{TargetGroupArn: new("g"), Weight: new(int32(1))}}},

@@ -179,8 +179,9 @@ func (s *Server) serveTCP(ctx context.Context, f flow, c client) error {
 		upstream = secured
 	}
 	draw := func() outage.Effect { return s.drawForFlow(&f) }
-	upstream = &degradedConn{Conn: upstream, ctx: ctx, client: c.Conn, draw: draw}
-	relay.Both(c.Conn, c.Conn, upstream, seconds(e.listener.GetAttributes()[loadbalancer.TCPIdleTimeout], 350))
+	recorded := s.recordFlow(&f, &degradedConn{Conn: upstream, ctx: ctx, client: c.Conn, draw: draw})
+	defer recorded.finishRequest(false)
+	relay.Both(c.Conn, c.Conn, recorded, seconds(e.listener.GetAttributes()[loadbalancer.TCPIdleTimeout], 350))
 	return nil
 }
 

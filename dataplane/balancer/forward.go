@@ -47,7 +47,9 @@ func (s *Server) forward(w http.ResponseWriter, r *request, g *group) {
 	}
 	node := r.node.GetId()
 	path := t.GetTraffic()[node]
+	r.outcome.target = t
 	if !s.sufferDegradations(w, r, path.GetDegradations()) {
+		r.outcome.degraded = true
 		return
 	}
 	proxy := &httputil.ReverseProxy{
@@ -65,6 +67,8 @@ func (s *Server) forward(w http.ResponseWriter, r *request, g *group) {
 			r.addForwardedHeaders(p.Out.Header)
 		},
 		ModifyResponse: func(response *http.Response) error {
+			r.outcome.sent.Store(true)
+			r.outcome.status = response.StatusCode
 			x := exchange{server: s, request: r, target: t}
 			if err := x.stallIfDown(); err != nil {
 				return err
@@ -84,7 +88,11 @@ func (s *Server) forward(w http.ResponseWriter, r *request, g *group) {
 	}
 	// Keep net/http from guessing a Content-Type that the target has not sent.
 	w.Header()["Content-Type"] = nil
-	proxy.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), pathKey{}, path)))
+	ctx := context.WithValue(r.Context(), pathKey{}, path)
+	if s.cfg.Journal.Recording() {
+		ctx = r.outcome.observe(ctx)
+	}
+	proxy.ServeHTTP(w, r.WithContext(ctx))
 }
 
 // targetHost returns the Host header for the target. Unless an attribute preserves the header, AWS removes

@@ -38,9 +38,12 @@ func (s *Server) serveHTTP(ctx context.Context, e *entrance, c client) {
 			if now == nil || now.balancer.GetArn() != e.balancer.GetArn() {
 				panic(http.ErrAbortHandler)
 			}
-			if arrived := (&request{Request: r, entrance: now, client: c}); s.sufferOnArrival(w, arrived) {
+			arrived := &request{Request: r, entrance: now, client: c}
+			defer s.recordRequest(arrived)
+			if s.sufferOnArrival(w, arrived) {
 				s.serveRequest(w, arrived)
 			}
+			arrived.outcome.completed = true
 		}),
 		BaseContext:       func(net.Listener) context.Context { return ctx },
 		ReadHeaderTimeout: e.balancer.idleTimeout(),
@@ -81,7 +84,8 @@ func (l *oneConnection) Addr() net.Addr { return l.conn.LocalAddr() }
 type request struct {
 	*http.Request
 	*entrance
-	client client
+	client  client
+	outcome outcome
 }
 
 func (r *request) scheme() string { return strings.ToLower(r.listener.GetProtocol()) }
@@ -153,6 +157,7 @@ func (r *request) respond(w http.ResponseWriter, status int, contentType, body s
 		w.Header().Set("Server", "awselb/2.0")
 	}
 	r.addResponseHeaders(w.Header())
+	r.outcome.status = status
 	w.WriteHeader(status)
 	// Writing fails only if the client has left.
 	_, _ = io.WriteString(w, body)

@@ -16,6 +16,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/delivery"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/requestfeed"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
@@ -32,7 +33,9 @@ type Config struct {
 	Stale func() bool
 	// OutageHit, if set, is called with the text of each outage that affects a request.
 	OutageHit func(fault string)
-	Logger    *slog.Logger
+	// Journal, if set, records finished requests.
+	Journal *requestfeed.Journal
+	Logger  *slog.Logger
 }
 
 // Server serves all load balancers of one edge.

@@ -198,6 +198,31 @@ func (t *Table) Admit(e *Entrance, peer netip.AddrPort) (source netip.Addr, ok b
 	return t.network.admit(peer, node, e.port)
 }
 
+// IsVPCLink reports whether a client that Admit has returned is a VPC link.
+func (t *Table) IsVPCLink(e *Entrance, client netip.Addr) bool {
+	if t == nil {
+		return false
+	}
+	node, ok := t.network.end(e.vpc, e.address)
+	return ok && topology.IsVPCLink(node, client)
+}
+
+// IsServedByEdges reports whether a load balancer's target is an endpoint or another load balancer.
+func (t *Table) IsServedByEdges(e *Entrance, target *edgev1.Target) bool {
+	if t == nil {
+		return false
+	}
+	node, ok := t.network.end(e.vpc, e.address)
+	if !ok {
+		return false
+	}
+	switch t.network.Locate(node, optionalAddr(target.GetAddress())).Kind {
+	case topology.Passive, topology.ApplicationBalancer, topology.NetworkBalancer:
+		return true
+	}
+	return false
+}
+
 // PathToTarget returns the path that a client's connection takes from a node of a network load balancer to a target.
 // preserved is true if the target sees the client's address.
 func (t *Table) PathToTarget(

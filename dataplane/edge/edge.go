@@ -38,6 +38,8 @@ type Config struct {
 	ID string
 	// OutageHit, if set, is called with the text of each outage that affects a request.
 	OutageHit func(fault string)
+	// Journal, if set, records finished requests.
+	Journal *requestfeed.Journal
 	// AZs are the availability zones whose network interfaces are served. Empty means all zones.
 	AZs []string
 	// Port is the port of every network interface.

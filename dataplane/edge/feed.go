@@ -2,6 +2,7 @@ package edge
 
 import (
 	"net/http"
+	"strings"
 
 	"github.com/posternhq/postern/internal/requestfeed"
 )
@@ -27,4 +28,20 @@ func (q *request) feedEntry() requestfeed.Request {
 		entry.Route = truncateUTF8(q.httpRequest.Method, maxStoredMethod) + " /" + q.stage.Name + q.method.ResourcePath
 	}
 	return entry
+}
+
+// journalEntry describes a finished request for the journal.
+func (q *request) journalEntry(r *http.Request) requestfeed.Served {
+	path := r.URL.EscapedPath()
+	if q.method != nil && strings.Contains(q.method.ResourcePath, "{") {
+		path = strings.TrimSuffix(path, q.pathAfterStage) + q.method.ResourcePath
+	}
+	// A gateway response or an integration response can give an error the status 200.
+	status := max(q.out.status, q.outgoing.BackendStatus)
+	return requestfeed.Served{
+		Method:         r.Method,
+		URL:            "https://" + r.Host + path,
+		ReachedBackend: q.outgoing.Sent,
+		Succeeded:      q.completed && q.refused == allowed && status < http.StatusBadRequest,
+	}
 }

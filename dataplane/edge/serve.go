@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/posternhq/postern/dataplane/listen"
+	"github.com/posternhq/postern/internal/requestfeed"
 	"github.com/posternhq/postern/internal/tracing"
 )
 
@@ -33,6 +34,9 @@ func (e *Edge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		e.traffic.count(q.api, q.time.Add(took), q.trafficClass())
 		if ticket != nil {
 			e.feed.Finish(ticket, q.feedEntry())
+		}
+		if e.cfg.Journal.Recording() && !requestfeed.IsHealthCheck(r.UserAgent()) {
+			e.cfg.Journal.Add(q.journalEntry(r))
 		}
 		if span != nil {
 			span.Answered(q.spanAttributes())

@@ -73,6 +73,8 @@ type Call struct {
 	// Trace records the call for the logs. It may be nil.
 	Trace *Trace
 
+	// Sent is set if the request went to the backend, whether or not the backend responded.
+	Sent bool
 	// Answered is set to the headers of the backend's response when it arrives.
 	Answered http.Header
 	// BackendStatus is set to the backend's status, or to 500 if a function fails. An integration response can hide that

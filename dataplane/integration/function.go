@@ -64,6 +64,7 @@ func (p *Pool) serveFunction(w http.ResponseWriter, c *Call) (Fault, error) {
 	c.Function.isProxy = c.Integration.Type == mapping.AWSProxy
 	invocation := lambda.Call{ARN: call.ARN, Payload: call.Payload, Header: call.Header}
 	answer, fault, err := p.Invoke(c.Request.Context(), c.Integration.Timeout, c.Function, invocation)
+	c.Sent = fault == None || fault != Misconfigured && !isDialError(err) && c.Function.Outages.OfFunction(call.ARN).Total() == nil
 	c.Answered = answer.Header
 	if answer.Failed {
 		c.BackendStatus = http.StatusInternalServerError

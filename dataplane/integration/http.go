@@ -58,6 +58,7 @@ func (p *Pool) exchange(w http.ResponseWriter, c *Call) (Fault, error) {
 	span := tracing.Call(out)
 	c.Trace.send(out)
 	res, err := way.RoundTrip(out)
+	c.Sent = err == nil || !isDialError(err)
 	c.Trace.receive(res)
 	span.Returned(res, err)
 	if err != nil {
@@ -76,6 +77,12 @@ func (p *Pool) exchange(w http.ResponseWriter, c *Call) (Fault, error) {
 		return ResponseTooLarge, fmt.Errorf("backend's response has %d bytes", res.ContentLength)
 	}
 	return answer(ctx, w, c, res)
+}
+
+// isDialError reports whether a call has failed because no connection came about.
+func isDialError(err error) bool {
+	failed, ok := errors.AsType[*net.OpError](err)
+	return ok && failed.Op == "dial" || errors.Is(err, errLink)
 }
 
 // untilClosed is a response body that ends when the backend closes the connection. That close shows up as a

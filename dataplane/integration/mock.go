@@ -14,5 +14,6 @@ func serveMock(w http.ResponseWriter, c *Call) (Fault, error) {
 	if err != nil {
 		return faultOf(err), mappingError{err}
 	}
+	c.Sent = true
 	return write(w, c, &reply, backendBody{})
 }

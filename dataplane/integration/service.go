@@ -49,6 +49,7 @@ func (p *Pool) serveService(w http.ResponseWriter, c *Call) (Fault, error) {
 	span := tracing.Call(out)
 	c.Trace.send(out)
 	res, err := p.relay(ctx, c, out)
+	c.Sent = err == nil || ctx.Err() != nil
 	c.Trace.receive(res)
 	span.Returned(res, err)
 	if err != nil {

@@ -24,6 +24,7 @@ import (
 	"github.com/posternhq/postern/internal/delivery"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/file/durable"
+	"github.com/posternhq/postern/internal/requestfeed"
 	"github.com/posternhq/postern/internal/sched"
 	"github.com/posternhq/postern/internal/syncclient"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
@@ -97,6 +98,8 @@ type Config struct {
 	Health func(*edgev1.HealthQuery) *edgev1.HealthReport
 	// Traffic answers the control plane's queries for the number of recent requests. It may be nil.
 	Traffic func(*edgev1.TrafficQuery) *edgev1.Traffic
+	// Journal answers the control plane's queries for finished requests. It may be nil.
+	Journal *requestfeed.Journal
 	// Usage enforces the edge's rate limits and quotas. If it is nil, nothing is counted.
 	Usage *usage.Meter
 	// Pending returns the effects of the installed versions that have not started yet. It may be nil.
@@ -201,6 +204,10 @@ func (r *Receiver) answer(q *syncv1.Query) *syncv1.Answer {
 	}
 	if query := q.GetTraffic(); query != nil && r.cfg.Traffic != nil {
 		return &syncv1.Answer{Message: &syncv1.Answer_Traffic{Traffic: r.cfg.Traffic(query)}}
+	}
+	if query := q.GetRequests(); query != nil && r.cfg.Journal != nil {
+		page := r.cfg.Journal.Read(query.GetPositions()[r.cfg.ID])
+		return &syncv1.Answer{Message: &syncv1.Answer_Requests{Requests: page}}
 	}
 	if r.cfg.Decisions == nil {
 		return nil

@@ -1,18 +1,16 @@
 // Package requestfeed lets a chaos experiment read the requests that an edge serves.
 //
-// A feed records nothing until its first read, and stops again when nobody reads it. An edge that is not part of an
-// experiment therefore pays one atomic load for each request.
+// A Feed holds the requests to APIs with their times, and is read at the edge's admin listener. A Journal also holds the
+// requests to load balancers, and is read through the control plane. Both record nothing until their first read, and
+// stop again when nobody reads. Outside experiments, each costs one atomic load for each request.
 package requestfeed
 
 import (
-	"crypto/rand"
 	"encoding/json"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -20,15 +18,13 @@ import (
 // fields of the previous Page.
 const Path = "/requests"
 
-// A feed omits the requests whose User-Agent begins with one of these prefixes, because no user has sent them.
-const (
-	// LoadAgent identifies the built-in load of experiments, which records its own requests.
-	LoadAgent        = "postern-chaos/"
-	healthCheckAgent = "ELB-HealthChecker/"
-)
+// LoadAgent begins the User-Agent of the built-in load of experiments. A Feed omits that load, which records itself.
+const LoadAgent = "postern-chaos/"
 
-// capacity is the number of unread requests at which a feed stops recording.
-const capacity = 1 << 16
+// IsHealthCheck reports whether a User-Agent is that of a load balancer's or Route 53's health checks.
+func IsHealthCheck(agent string) bool {
+	return strings.HasPrefix(agent, "ELB-HealthChecker/") || strings.HasPrefix(agent, "Amazon-Route53-Health-Check-Service")
+}
 
 // Request is a finished request. It contains no path parameters, query or headers, which may be confidential.
 type Request struct {
@@ -66,25 +62,19 @@ type Ticket struct{ began time.Time }
 
 // Feed stores recent requests. The zero value is ready for use, and is safe for concurrent use.
 type Feed struct {
-	recording atomic.Bool
-
-	mu      sync.Mutex
-	session string
-	// first is the number of finished[0], and unread counts the requests since the last read.
-	first    int
-	unread   int
-	finished []Request
+	mu       sync.Mutex
+	finished recording[Request]
 	inFlight map[*Ticket]bool
 }
 
 // Begin records the start of a request. It returns nil if the request is not recorded. Otherwise, the caller must
 // call Finish.
 func (f *Feed) Begin(r *http.Request) *Ticket {
-	if !f.recording.Load() {
+	if !f.finished.active.Load() {
 		return nil
 	}
 	agent := r.UserAgent()
-	if strings.HasPrefix(agent, LoadAgent) || strings.HasPrefix(agent, healthCheckAgent) {
+	if strings.HasPrefix(agent, LoadAgent) || IsHealthCheck(agent) {
 		return nil
 	}
 	ticket := &Ticket{began: time.Now()}
@@ -101,17 +91,7 @@ func (f *Feed) Finish(ticket *Ticket, request Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delete(f.inFlight, ticket)
-	if f.unread == capacity {
-		f.recording.Store(false)
-		f.finished = nil
-		return
-	}
-	if len(f.finished) == 2*capacity {
-		f.finished = slices.Delete(f.finished, 0, capacity)
-		f.first += capacity
-	}
-	f.finished = append(f.finished, request)
-	f.unread++
+	f.finished.add(request)
 }
 
 // Read returns the requests that have finished since the page with the given session and next. For any other
@@ -122,16 +102,8 @@ func (f *Feed) Read(session string, next int) Page {
 	if f.inFlight == nil {
 		f.inFlight = map[*Ticket]bool{}
 	}
-	// Begin a new session also if a second reader has fallen behind, so that this reader notices its loss.
-	if !f.recording.Load() || session == f.session && next < f.first {
-		f.session = rand.Text()
-		f.recording.Store(true)
-	}
-	f.unread = 0
-	page := Page{Session: f.session, Next: f.first + len(f.finished)}
-	if session == f.session && next <= page.Next {
-		page.Finished = slices.Clone(f.finished[next-f.first:])
-	}
+	var page Page
+	page.Finished, page.Session, page.Next = f.finished.read(session, next)
 	now := time.Now()
 	for i := range page.Finished {
 		page.Finished[i].Age = now.Sub(page.Finished[i].began)

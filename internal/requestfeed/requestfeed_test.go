@@ -29,7 +29,7 @@ func TestRecordsOnlyUsersAfterFirstRead(t *testing.T) {
 		t.Error("Begin before the first read: got a ticket, want nil")
 	}
 	f.Read("", 0)
-	for agent, want := range map[string]bool{"curl/8": true, "": true, LoadAgent + "1": false, healthCheckAgent + "2.0": false} {
+	for agent, want := range map[string]bool{"curl/8": true, "": true, LoadAgent + "1": false, "ELB-HealthChecker/2.0": false} {
 		if got := f.Begin(requestFrom(agent)) != nil; got != want {
 			t.Errorf("request of the agent %q is recorded: got %v, want %v", agent, got, want)
 		}

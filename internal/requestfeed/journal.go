@@ -1,0 +1,67 @@
+package requestfeed
+
+import (
+	"strings"
+	"sync"
+
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+)
+
+// These limits keep a page below the size that an edge may send to a node.
+const (
+	maxMethodBytes = 16
+	maxURLBytes    = 512
+	maxDistinct    = 4096
+)
+
+// Served is a finished request. The message postern.admin.v1.ServedRequest describes its fields.
+type Served struct {
+	Method, URL               string
+	ReachedBackend, Succeeded bool
+}
+
+// Journal stores the recent requests to the APIs and load balancers of an edge. The zero value is ready for use, and is
+// safe for concurrent use.
+type Journal struct {
+	mu     sync.Mutex
+	served recording[Served]
+}
+
+// Recording reports whether the journal has a reader. A nil Journal has none.
+func (j *Journal) Recording() bool { return j != nil && j.served.active.Load() }
+
+// Add records a request. Callers first check Recording, so that they describe no request in vain.
+func (j *Journal) Add(request Served) {
+	request.Method = shortCopy(request.Method, maxMethodBytes)
+	request.URL = shortCopy(request.URL, maxURLBytes)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.served.add(request)
+}
+
+// shortCopy returns a prefix of a client's string that is valid in a protocol buffer, and shares no memory with it.
+func shortCopy(s string, limit int) string {
+	return strings.Clone(strings.ToValidUTF8(s[:min(len(s), limit)], ""))
+}
+
+// Read counts the requests since a position. If the position is nil or belongs to another session, the page contains
+// only the current position.
+func (j *Journal) Read(from *edgev1.FeedPosition) *edgev1.RequestPage {
+	j.mu.Lock()
+	requests, session, next := j.served.read(from.GetSession(), int(from.GetNext()))
+	j.mu.Unlock()
+	page := &edgev1.RequestPage{Position: &edgev1.FeedPosition{Session: session, Next: uint64(next)}}
+	counts := map[Served]*edgev1.RequestCount{}
+	for _, r := range requests {
+		if counts[r] == nil {
+			if len(counts) == maxDistinct {
+				page.Truncated = true
+				continue
+			}
+			counts[r] = &edgev1.RequestCount{Method: r.Method, Url: r.URL, ReachedBackend: r.ReachedBackend, Succeeded: r.Succeeded}
+			page.Requests = append(page.Requests, counts[r])
+		}
+		counts[r].Count++
+	}
+	return page
+}
