@@ -26,10 +26,16 @@ func (n *Network) OutagesBetween(from, to End) outage.List {
 	}
 	// A degraded host responds badly, but its own requests are not affected.
 	all := slices.Concat(n.OutagesAt(from).Where(outage.IsTotal), n.OutagesAt(to))
-	if from.VPC != nil && to.VPC != nil && from.VPC.GetId() != to.VPC.GetId() {
-		all = append(all, n.Outages.OnLinks(slices.Concat(n.links(from, to), n.links(to, from))...)...)
+	return append(all, n.Outages.OnLinks(n.LinksBetween(from, to)...)...)
+}
+
+// LinksBetween returns the IDs of the peering connections and attachments that a connection crosses in either direction.
+// The list can contain duplicates and empty strings.
+func (n *Network) LinksBetween(from, to End) []string {
+	if from.VPC == nil || to.VPC == nil || from.VPC.GetId() == to.VPC.GetId() {
+		return nil
 	}
-	return all
+	return slices.Concat(n.links(from, to), n.links(to, from))
 }
 
 // links returns the IDs of the peering connection or the attachments that packets cross in one direction.
@@ -74,21 +80,27 @@ func (n *Network) OutagesOnWayOut(from End, to netip.Addr) outage.List {
 	if len(n.Outages) == 0 {
 		return nil
 	}
+	links, translator := n.WayOut(from, to)
+	return slices.Concat(n.OutagesAt(from), n.Outages.OnLinks(links...), n.OutagesAt(translator)).Where(outage.IsTotal)
+}
+
+// WayOut returns the IDs of the attachments between a host and a public address, and the host's NAT device. The VPC of
+// that device is nil if there is none.
+func (n *Network) WayOut(from End, to netip.Addr) (links []string, translator End) {
 	to = cmp.Or(to, anyPublicAddress)
-	all := n.OutagesAt(from)
 	r, _ := from.RouteTo(to)
 	if id := r.GetTransitGatewayId(); id != "" {
 		g := n.Gateway(id)
 		exit := End{VPC: n.VPC(n.nextVPC(from, to))}
 		entrance := g.GetAttachments()[from.VPC.GetId()]
 		attachment := g.GetAttachments()[exit.VPC.GetId()]
-		all = append(all, n.Outages.OnLinks(entrance.GetId(), attachment.GetId())...)
+		links = []string{entrance.GetId(), attachment.GetId()}
 		// The gateway keeps a connection in its availability zone if it can.
 		exit.Subnet = cmp.Or(AttachmentSubnet(g, exit.VPC, from.zone()), cmp.Or(attachment.GetSubnets()...))
 		from = exit
 		r, _ = from.RouteTo(to)
 	}
-	return append(all, n.OutagesAt(translatorOf(from.VPC, r))...).Where(outage.IsTotal)
+	return links, translatorOf(from.VPC, r)
 }
 
 // translatorOf returns the NAT gateway or the NAT instance to which a route leads. Its VPC is nil if there is none.
