@@ -195,7 +195,9 @@ func (n *Node) Install(t *compile.Table) {
 
 // HealthReport returns what DNS servers need to know about the edge.
 func (n *Node) HealthReport() edgehealth.Report {
-	return edgehealth.Report{Edge: n.cfg.ID, Unhealthy: n.balancers.UnhealthyTargets()}
+	report := n.balancers.TargetReport()
+	report.Edge = n.cfg.ID
+	return report
 }
 
 // Feed returns the handler from which chaos experiments read the edge's requests.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"iter"
 	"net/netip"
 	"slices"
 	"strings"
@@ -46,9 +47,13 @@ func (s *Server) Explain(q *dnsv1.Question) *dnsv1.Explanation {
 	}
 	s.mu.Lock()
 	all := s.places()
-	s.mu.Unlock()
 	set := s.zones.Load()
-	inquiry := inquiry{query: query, set: set, at: set.At(s.cfg.Now()), forward: s.cfg.Forward}
+	var unsettled map[string]bool
+	if q.GetRouting() {
+		unsettled = s.unsettledServices()
+	}
+	s.mu.Unlock()
+	inquiry := inquiry{query: query, set: set, at: set.At(s.cfg.Now()), forward: s.cfg.Forward, allDraws: q.GetAllDraws()}
 	if q.GetFollowRules() {
 		inquiry.inbound = s.inboundPlace(all)
 	}
@@ -74,6 +79,9 @@ func (s *Server) Explain(q *dnsv1.Question) *dnsv1.Explanation {
 			break
 		}
 		e.Places = append(e.Places, inquiry.explain(p))
+		if q.GetRouting() {
+			e.Places[i].Routing = inquiry.routing(&p, unsettled)
+		}
 		size += proto.Size(e.Places[i])
 	}
 	return e
@@ -114,10 +122,11 @@ func newQuery(q *dnsv1.Question) (message.Query, error) {
 // inquiry is the state of one Explain call: a question that is put to every authority and resolver at the
 // same DNS time.
 type inquiry struct {
-	query   message.Query
-	set     *zone.Set
-	at      int64
-	forward string
+	query    message.Query
+	set      *zone.Set
+	at       int64
+	forward  string
+	allDraws bool
 	// inbound returns the place that answers for a Resolver rule's target. It is nil if rules are not followed.
 	inbound func(message.Target) *place
 	// hops counts the rules that the question has followed.
@@ -138,13 +147,15 @@ type reply struct {
 
 // ask returns the answer of an authority or resolver at the DNS time at. first is the authority that a
 // resolver tries first. asked reports whether an authority's data contributed to the answer.
-func (i *inquiry) ask(p *place, at int64, first int, visit func(*dnsv1.Link)) (r reply, asked bool) {
+func (i *inquiry) ask(p *place, at int64, first int, walk *zone.Walk, visit func(*dnsv1.Link)) (r reply, asked bool) {
 	upcoming := i.any
 	if p.authority != nil {
-		r, asked = reply{p.authority.Explain(i.set, i.query, at, visit), zone.Never}, true
+		r, asked = reply{p.authority.Explain(i.set, i.query, at, walk, visit), zone.Never}, true
 		upcoming = i.upcoming[p.number]
 	} else {
-		found := p.resolver.Explain(i.query, resolver.Inquiry{AZ: p.az, Set: i.set, At: at, First: first, Visit: visit})
+		found := p.resolver.Explain(i.query, resolver.Inquiry{
+			AZ: p.az, Set: i.set, At: at, First: first, Walk: walk, AllDraws: i.allDraws, Visit: visit,
+		})
 		r, asked = reply{found.Reply, found.Next}, found.Asked
 	}
 	if asked {
@@ -159,13 +170,30 @@ func (i *inquiry) ask(p *place, at int64, first int, visit func(*dnsv1.Link)) (r
 	return r, asked
 }
 
+// ways iterates over the ways in which a place can answer a question: the name server that a resolver asks first, and
+// the choices of routing policies. survey is passed to zone.Walks.
+func (p *place) ways(survey *zone.Survey) iter.Seq2[int, *zone.Walk] {
+	return func(yield func(int, *zone.Walk) bool) {
+		for first := range propagation.Authorities {
+			for walk := range zone.Walks(survey) {
+				if !yield(first, walk) {
+					return
+				}
+			}
+			if p.authority != nil {
+				return
+			}
+		}
+	}
+}
+
 func (i *inquiry) explain(p place) *dnsv1.PlaceAnswer {
 	out := &dnsv1.PlaceAnswer{Place: p.id, Kind: p.kind()}
 	outcomes := map[string]*dnsv1.Outcome{}
 	changesAt := int64(zone.Never)
-	for first := range propagation.Authorities {
+	for first, walk := range p.ways(nil) {
 		var links []*dnsv1.Link
-		r, asked := i.ask(&p, i.at, first, func(link *dnsv1.Link) {
+		r, asked := i.ask(&p, i.at, first, walk, func(link *dnsv1.Link) {
 			p.located(link)
 			links = append(links, link)
 		})
@@ -180,7 +208,7 @@ func (i *inquiry) explain(p place) *dnsv1.PlaceAnswer {
 			outcomes[key] = outcome
 			out.Outcomes = append(out.Outcomes, i.followRule(outcome, r.Reply)...)
 		}
-		at, then, looked := i.change(&p, first, r, key)
+		at, then, looked := i.change(&p, first, walk, r, key)
 		if at < changesAt {
 			changesAt = at
 			out.NotBefore = !looked
@@ -189,11 +217,8 @@ func (i *inquiry) explain(p place) *dnsv1.PlaceAnswer {
 				out.Then = i.result(then.Reply, p.authority == nil)
 			}
 		}
-		if p.authority != nil {
-			break
-		}
-		if asked {
-			outcome.Asked = append(outcome.Asked, propagation.AuthorityName(first))
+		if name := propagation.AuthorityName(first); asked && p.authority == nil && !slices.Contains(outcome.Asked, name) {
+			outcome.Asked = append(outcome.Asked, name)
 		}
 	}
 	if changesAt != zone.Never {
@@ -205,14 +230,20 @@ func (i *inquiry) explain(p place) *dnsv1.PlaceAnswer {
 // change predicts when the answer of the server p next changes, and returns that time and the new answer.
 // The time is zone.Never if the answer never changes. If looked is false, the search gave up early, and the
 // answer stays the same at least until at.
-func (i *inquiry) change(p *place, first int, now reply, key string) (at int64, then reply, looked bool) {
+func (i *inquiry) change(p *place, first int, walk *zone.Walk, now reply, key string) (at int64, then reply, looked bool) {
 	then = now
 	for range maxInstants {
 		if then.next == zone.Never {
 			return zone.Never, then, true
 		}
 		at = then.next
-		if then, _ = i.ask(p, at, first, nil); i.same(p, then.Reply) != key {
+		again := walk.Again()
+		then, _ = i.ask(p, at, first, again, nil)
+		if again.Drew() {
+			// From here on, the answer depends on chance.
+			break
+		}
+		if i.same(p, then.Reply) != key {
 			return at, then, true
 		}
 	}

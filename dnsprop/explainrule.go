@@ -24,36 +24,53 @@ func (s *Server) inboundPlace(places []place) func(message.Target) *place {
 	}
 }
 
-// followRule returns the outcomes of a question after a Resolver rule has forwarded it. Like forwardTo, it uses the
-// first target that answers. It returns the outcome itself if that target lies outside the simulation.
+// followRule returns the outcomes of a question after a Resolver rule has forwarded it. It returns the outcome itself
+// if the rule's target lies outside the simulation.
 func (i *inquiry) followRule(outcome *dnsv1.Outcome, r message.Reply) []*dnsv1.Outcome {
-	if i.inbound == nil || outcome.GetResult() != nil || r.Targets == nil {
-		return []*dnsv1.Outcome{outcome}
+	p, fails := i.ruleTarget(r)
+	if p != nil {
+		return i.explainForwarded(outcome, r, p)
+	}
+	if fails {
+		outcome.Result = &dnsv1.Result{Rcode: dns.RcodeToString[dns.RcodeServerFailure]}
+	}
+	return []*dnsv1.Outcome{outcome}
+}
+
+// ruleTarget returns the place at which the inquiry continues after a reply, or nil. Like forwardTo, it uses the first
+// target of a Resolver rule that answers. fails reports that none does.
+func (i *inquiry) ruleTarget(r message.Reply) (p *place, fails bool) {
+	if i.inbound == nil || r.Targets == nil {
+		return nil, false
 	}
 	for _, target := range r.Targets {
 		if target.VPC == "" && !target.Assigned {
-			return []*dnsv1.Outcome{outcome}
+			return nil, false
 		}
 		if target.VPC == "" || i.hops == maxHops {
 			continue
 		}
 		if p := i.inbound(target); p != nil {
-			return i.explainForwarded(outcome, r, p)
+			return p, false
 		}
 	}
-	outcome.Result = &dnsv1.Result{Rcode: dns.RcodeToString[dns.RcodeServerFailure]}
-	return []*dnsv1.Outcome{outcome}
+	return nil, true
 }
 
-// explainForwarded continues an outcome at the resolver of another VPC.
-func (i *inquiry) explainForwarded(outcome *dnsv1.Outcome, r message.Reply, p *place) []*dnsv1.Outcome {
+// forwarded returns the inquiry that a Resolver rule sends on after a reply.
+func (i *inquiry) forwarded(r message.Reply) *inquiry {
 	next := *i
 	next.hops++
 	if r.Next != "" {
 		next.query.Name = r.Next
 		next.query.Key = dns.CanonicalName(r.Next)
 	}
-	outcomes := next.explain(*p).GetOutcomes()
+	return &next
+}
+
+// explainForwarded continues an outcome at the resolver of another VPC.
+func (i *inquiry) explainForwarded(outcome *dnsv1.Outcome, r message.Reply, p *place) []*dnsv1.Outcome {
+	outcomes := i.forwarded(r).explain(*p).GetOutcomes()
 	for _, o := range outcomes {
 		o.Links = slices.Concat(outcome.GetLinks(), o.GetLinks())
 		if o.GetResult() != nil {

@@ -47,17 +47,29 @@ func (s *Server) pollEdges(ctx context.Context) {
 // because a server that has just started must not bring lost addresses back. s.mu is held.
 func (s *Server) updateHealth(atOnce bool) {
 	current := s.zones.Load()
-	next, changed := s.health.Update(health.Conditions{
+	conditions := health.Conditions{
+		Regions: s.settings.regions,
 		Edges:   s.settings.edges,
 		Outages: s.settings.outages,
 		Profile: s.settings.profile,
 		Seed:    s.settings.seed,
 		Now:     current.At(s.cfg.Now()),
 		AtOnce:  atOnce,
-	})
-	if changed {
+	}
+	interfaces, interfacesChanged := s.health.Update(conditions)
+	targets, targetsChanged := s.health.UpdateTargets(conditions)
+	if interfacesChanged || targetsChanged {
 		set := *current
-		set.Health = next
+		set.Health = interfaces
+		set.Targets = targets
 		s.zones.Store(&set)
 	}
+}
+
+// unsettledServices returns the endpoints and load balancers whose health the edges may be about to change. s.mu is held.
+func (s *Server) unsettledServices() map[string]bool {
+	if s.cfg.AskEdge == nil {
+		return nil
+	}
+	return s.health.Unsettled(health.Conditions{Edges: s.settings.edges, Outages: s.settings.outages})
 }

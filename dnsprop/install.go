@@ -97,6 +97,7 @@ func (s settings) apply(set *zone.Set) *zone.Set {
 	set.Clock = s.clock
 	set.PositiveTTL, set.NegativeTTL = s.profile.PositiveTTL, s.profile.NegativeTTL
 	set.Faults = s.faults
+	set.Seed = s.seed
 	return set
 }
 

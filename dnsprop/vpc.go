@@ -178,6 +178,7 @@ func resolverAddress(cidrs []string) (netip.Addr, error) {
 func newRules(m *dnsv1.Vpc, octet uint32) (resolver.VPC, error) {
 	rules := resolver.VPC{
 		ID:           m.GetId(),
+		Region:       m.GetRegion(),
 		DNSSupport:   m.GetEnableDnsSupport(),
 		DNSHostnames: m.GetEnableDnsHostnames(),
 	}

@@ -37,13 +37,13 @@ func monitoredEdges(v *state.View) []*dnsv1.Edge {
 	return edges
 }
 
-// endpointServices returns the VPC's endpoints that have several interfaces. A name keeps its only address.
+// endpointServices returns the VPC's endpoints that have interfaces.
 func endpointServices(v *state.View, vpc string) []*dnsv1.Service {
 	var services []*dnsv1.Service
 	isInVPC := func(r *statev1.Record) bool { return r.GetVpcEndpoint().GetEndpoint().GetVpcId() == vpc }
 	for _, r := range v.Where(statev1.Type_TYPE_VPC_ENDPOINT, isInVPC) {
 		ids := r.GetVpcEndpoint().GetEndpoint().GetNetworkInterfaceIds()
-		if len(ids) < 2 {
+		if len(ids) == 0 {
 			continue
 		}
 		service := &dnsv1.Service{Id: r.GetKey().GetId()}
@@ -57,44 +57,39 @@ func endpointServices(v *state.View, vpc string) []*dnsv1.Service {
 	return sortedByID(services)
 }
 
-// balancerServices returns the VPC's load balancers that have several interfaces.
+// balancerServices returns the VPC's load balancers.
 func balancerServices(v *state.View, vpc string) []*dnsv1.Service {
 	var services []*dnsv1.Service
 	for _, r := range reach.BalancersIn(v, vpc) {
 		b := r.GetLoadBalancer()
-		if len(b.GetInterfaces()) < 2 {
-			continue
-		}
 		service := &dnsv1.Service{Id: b.GetBalancer().GetLoadBalancerArn(), Name: strings.ToLower(b.GetBalancer().GetDnsName()) + "."}
 		for _, i := range b.GetInterfaces() {
 			address := cmp.Or(i.GetPublicAddress(), i.GetAddress())
 			service.Interfaces = append(service.Interfaces, &dnsv1.ServiceInterface{Id: i.GetId(), Zone: i.GetZone(), Address: address})
 		}
-		service.Groups = zonalGroups(v, r)
+		service.Groups, service.CrossZoneGroups = targetGroups(v, r)
 		services = append(services, service)
 	}
 	return sortedByID(services)
 }
 
-// zonalGroups returns the target groups of a network load balancer that do not cross zones.
-func zonalGroups(v *state.View, balancer *statev1.Record) []*dnsv1.ServiceGroup {
+// targetGroups returns the target groups of a load balancer. Only a network load balancer has zonal groups.
+func targetGroups(v *state.View, balancer *statev1.Record) (zonal, crossZone []*dnsv1.ServiceGroup) {
 	b := balancer.GetLoadBalancer()
-	if b.GetBalancer().GetType() != balancing.Network {
-		return nil
-	}
-	var groups []*dnsv1.ServiceGroup
 	for _, arn := range balancing.Groups(b) {
 		r := balancing.Beside(v, balancer, arn)
-		if loadbalancer.CrossesZones(balancing.BalancerAttributes(b), balancing.GroupAttributes(r.GetTargetGroup())) {
-			continue
-		}
 		group := &dnsv1.ServiceGroup{Arn: arn}
 		for _, m := range balancing.Members(v, b, r) {
 			group.Targets = append(group.Targets, &dnsv1.ServiceTarget{Address: m.Address, Port: uint32(m.Target.GetPort()), Zone: m.Zone})
 		}
-		groups = append(groups, group)
+		crosses := loadbalancer.CrossesZones(balancing.BalancerAttributes(b), balancing.GroupAttributes(r.GetTargetGroup()))
+		if crosses || b.GetBalancer().GetType() != balancing.Network {
+			crossZone = append(crossZone, group)
+		} else {
+			zonal = append(zonal, group)
+		}
 	}
-	return groups
+	return zonal, crossZone
 }
 
 func sortedByID(services []*dnsv1.Service) []*dnsv1.Service {

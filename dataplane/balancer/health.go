@@ -3,6 +3,7 @@ package balancer
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -41,6 +42,8 @@ type target struct {
 	// unchecked is the oldest version that may have changed the target since the last check began, or 0.
 	// checking holds that value while the next check runs.
 	unchecked, checking uint64
+	// outages is the fingerprint of the outages under which the last finished check began.
+	outages string
 }
 
 // watch starts the health checks of a new target, or gives the checks of a known target its new description.
@@ -91,7 +94,11 @@ func (s *Server) runChecks(ctx context.Context, t *target) {
 		t.checking = t.unchecked
 		t.unchecked = 0
 		t.mu.Unlock()
+		outages := s.current.Load().outages()
 		t.record(m.group, s.check(ctx, m))
+		t.mu.Lock()
+		t.outages = outages
+		t.mu.Unlock()
 		close(done)
 
 		var due <-chan time.Time
@@ -133,17 +140,53 @@ func (t *target) state() *elbv2v1.TargetHealth {
 	return t.health
 }
 
-// UnhealthyTargets returns the targets that have failed their health checks.
-func (s *Server) UnhealthyTargets() []edgehealth.Target {
-	var unhealthy []edgehealth.Target
-	for arn, g := range s.current.Load().groups {
-		for _, m := range g.members {
-			if m.health.state().GetState() == loadbalancer.Unhealthy {
-				unhealthy = append(unhealthy, edgehealth.Target{Group: arn, Address: m.GetAddress(), Port: m.GetPort()})
+// isSettled reports whether further checks are expected to confirm the target's state, given the fingerprint of the
+// current outages.
+func (t *target) isSettled(outages string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	// An outage on the way to the target changes its group. An HTTP check can also fail because of an outage behind it.
+	g := t.member.group
+	missesOutages := t.outages != outages && g.checksHTTP() && (g.GetInstant() || g.GetCheckInterval() > 0)
+	return t.health != nil && t.streak == 0 && t.unchecked == 0 && t.checking == 0 && !missesOutages
+}
+
+func (g *group) checksHTTP() bool { return loadbalancer.IsHTTP(g.GetGroup().GetHealthCheckProtocol()) }
+
+// outages returns the fingerprint of the configuration's outages.
+func (c *configuration) outages() string { return edgehealth.Fingerprint(c.table.Outages()) }
+
+// checkAfterOutages repeats the HTTP checks of groups without delays, if the outages differ from those of an older
+// configuration.
+func (c *configuration) checkAfterOutages(old *configuration) {
+	if c.outages() == old.outages() {
+		return
+	}
+	for _, g := range c.groups {
+		if g.GetInstant() && g.checksHTTP() {
+			for _, m := range g.members {
+				sched.Signal(m.health.wake)
 			}
 		}
 	}
-	return unhealthy
+}
+
+// TargetReport returns what DNS servers need to know about the targets.
+func (s *Server) TargetReport() edgehealth.Report {
+	c := s.current.Load()
+	report := edgehealth.Report{Outages: c.outages()}
+	for arn, g := range c.groups {
+		// Read the states last, so that a settled group is never reported with older states.
+		if slices.ContainsFunc(g.members, func(m *member) bool { return !m.health.isSettled(report.Outages) }) {
+			report.Unsettled = append(report.Unsettled, arn)
+		}
+		for _, m := range g.members {
+			if m.health.state().GetState() == loadbalancer.Unhealthy {
+				report.Unhealthy = append(report.Unhealthy, edgehealth.Target{Group: arn, Address: m.GetAddress(), Port: m.GetPort()})
+			}
+		}
+	}
+	return report
 }
 
 // reportPatience limits how long Health waits for a version and for checks. The control plane waits two seconds.

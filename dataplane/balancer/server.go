@@ -172,6 +172,7 @@ func (s *Server) follow() {
 	s.bind(next)
 	s.closeForbidden(next)
 	s.dropTargets(next)
+	next.checkAfterOutages(old)
 	for compiled, b := range old.balancers {
 		if next.balancers[compiled] == nil {
 			for _, t := range b.transports {
@@ -189,6 +190,7 @@ func (s *Server) followNetwork(old *configuration) {
 	next.replaced = make(chan struct{})
 	s.current.Store(&next)
 	close(old.replaced)
+	next.checkAfterOutages(old)
 	if !s.table.SameNetwork(old.table) {
 		s.closeForbidden(&next)
 	}

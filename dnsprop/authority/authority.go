@@ -73,12 +73,12 @@ type Answer struct {
 // Ask answers for a canonical name; false if the authority has no zone for it.
 // The resolvers of the same process call it instead of sending a query. Respond
 // uses the same lookup.
-func (a *Authority) Ask(set *zone.Set, name string, rtype uint16, at int64) (Answer, bool) {
+func (a *Authority) Ask(set *zone.Set, name string, rtype uint16, at int64, client zone.Client) (Answer, bool) {
 	z := set.Serving(name, a.cfg.Number, at)
 	if z == nil {
 		return Answer{}, false
 	}
-	return a.AskIn(set, z, name, rtype, at), true
+	return a.AskIn(set, z, name, rtype, at, client), true
 }
 
 // Zone returns the zone from which the authority answers for a canonical name:
@@ -96,9 +96,9 @@ func (a *Authority) Zone(set *zone.Set, private, name string, at int64) *zone.Zo
 
 // AskIn is like Ask, but looks in a specific zone of the authority. The zone may be private, in which case
 // only the resolvers of its VPCs may ask.
-func (a *Authority) AskIn(set *zone.Set, z *zone.Zone, name string, rtype uint16, at int64) Answer {
+func (a *Authority) AskIn(set *zone.Set, z *zone.Zone, name string, rtype uint16, at int64, client zone.Client) Answer {
 	answer := Answer{
-		Answer:      set.Lookup(z, name, rtype, a.cfg.Number, at),
+		Answer:      set.Lookup(z, name, rtype, a.cfg.Number, at, client),
 		Zone:        z,
 		Serial:      z.Serial(a.cfg.Number, at),
 		NegativeTTL: set.NegativeTTL,
@@ -135,11 +135,11 @@ func (a *Authority) Respond(q message.Query) message.Reply {
 	set := a.cfg.Zones()
 	at := set.At(a.cfg.Now())
 	a.CountHits(set, q.Key, at)
-	return a.respond(set, q, at, a.cfg.Shuffle, nil)
+	return a.respond(set, q, at, nil, a.cfg.Shuffle, nil)
 }
 
 func (a *Authority) respond(
-	set *zone.Set, q message.Query, at int64,
+	set *zone.Set, q message.Query, at int64, walk *zone.Walk,
 	shuffle func(int, func(i, j int)), visit func(string, *Answer),
 ) message.Reply {
 	switch a.Condition(set, q.Key, at) {
@@ -148,5 +148,5 @@ func (a *Authority) respond(
 	case zone.Failing:
 		return message.Reply{Rcode: dns.RcodeServerFailure}
 	}
-	return a.chain(set, q, at, shuffle, visit)
+	return a.chain(set, q, at, walk, shuffle, visit)
 }

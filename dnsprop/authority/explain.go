@@ -13,14 +13,14 @@ import (
 
 // Explain returns the answer that Respond would give with the zones in set at the DNS time at, without
 // shuffling the addresses. If visit is not nil, Explain calls it with the source of the answer for each
-// name in the CNAME chain.
-func (a *Authority) Explain(set *zone.Set, q message.Query, at int64, visit func(*dnsv1.Link)) message.Reply {
+// name in the CNAME chain. walk makes the choices of routing policies.
+func (a *Authority) Explain(set *zone.Set, q message.Query, at int64, walk *zone.Walk, visit func(*dnsv1.Link)) message.Reply {
 	asRecorded := func(int, func(int, int)) {}
 	if visit == nil {
-		return a.respond(set, q, at, asRecorded, nil)
+		return a.respond(set, q, at, walk, asRecorded, func(_ string, answer *Answer) { walk.Survey().NoteTTL(answer.TTL) })
 	}
 	visited := false
-	reply := a.respond(set, q, at, asRecorded, func(name string, answer *Answer) {
+	reply := a.respond(set, q, at, walk, asRecorded, func(name string, answer *Answer) {
 		visited = true
 		link := &dnsv1.Link{Name: name, Source: dnsv1.Source_SOURCE_AUTHORITY}
 		answer.Describe(link, a.cfg.Number, q.Type, at)
@@ -49,6 +49,7 @@ func (a *Answer) Describe(link *dnsv1.Link, number int, qtype uint16, at int64) 
 	link.ZoneId = a.Zone.ID()
 	link.Private = a.Zone.Private()
 	link.By = a.Wildcard
+	link.Choices = a.Decision.Choices()
 	version := a.Version
 	if a.Zone.Hosted() {
 		switch {

@@ -26,10 +26,10 @@ func (a *Authority) soa(answer *Answer, at int64) {
 // chain answers a query, and follows CNAMEs that stay in the zone. If visit is not
 // nil, chain calls it with the answer for each name.
 func (a *Authority) chain(
-	set *zone.Set, q message.Query, at int64,
+	set *zone.Set, q message.Query, at int64, walk *zone.Walk,
 	shuffle func(int, func(i, j int)), visit func(string, *Answer),
 ) message.Reply {
-	answer, ok := a.Ask(set, q.Key, q.Type, at)
+	answer, ok := a.Ask(set, q.Key, q.Type, at, zone.Client{Walk: walk})
 	if !ok {
 		return message.Reply{Rcode: dns.RcodeRefused, Errors: []message.ExtendedError{{Code: dns.ExtendedErrorCodeNotAuthoritative}}}
 	}
@@ -54,7 +54,7 @@ func (a *Authority) chain(
 		}
 		reply.Answer = append(reply.Answer, facts.Records(q.Name)...)
 		q.Name, q.Key = answer.Follow, answer.Follow
-		next, ok := a.Ask(set, q.Key, q.Type, at)
+		next, ok := a.Ask(set, q.Key, q.Type, at, zone.Client{Walk: walk})
 		if !ok || next.Zone != answer.Zone || link == maxLinks {
 			return reply
 		}

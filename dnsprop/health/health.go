@@ -4,6 +4,8 @@
 // target group has no healthy target in that zone. Each DNS server decides for itself, from its snapshot and from what
 // the edges tell it directly. Health therefore needs no control plane, and losing contact with one changes nothing.
 //
+// An alias that evaluates its target's health also needs the health of whole load balancers, and of the regions of APIs.
+//
 // The package does no I/O and reads no clock.
 package health
 
@@ -27,10 +29,15 @@ import (
 type Monitor struct {
 	// vpcs holds the VPCs that have services, by ID.
 	vpcs map[string]vpc
+	// balancers holds the services that have target groups, by the ID of their VPC.
+	balancers map[string][]*dnsv1.Service
+	// responses holds the latest response of each edge.
+	responses []Response
 	// failures counts the consecutive requests to which each edge has not responded.
 	failures         map[string]int
 	unhealthyTargets map[edgehealth.Target]bool
 	health           zone.Health
+	targets          map[string]zone.Timeline
 }
 
 type vpc struct {
@@ -40,17 +47,24 @@ type vpc struct {
 
 // SetServices replaces the endpoints and load balancers of a VPC.
 func (m *Monitor) SetServices(id, region string, services []*dnsv1.Service) {
+	delete(m.balancers, id)
 	if len(services) == 0 {
 		delete(m.vpcs, id)
 		return
 	}
 	if m.vpcs == nil {
 		m.vpcs = map[string]vpc{}
+		m.balancers = map[string][]*dnsv1.Service{}
 	}
 	m.vpcs[id] = vpc{region: region, services: services}
+	for _, s := range services {
+		if len(groupsOf(s)) > 0 {
+			m.balancers[id] = append(m.balancers[id], s)
+		}
+	}
 }
 
-// HasServices reports whether any name can lose an address.
+// HasServices reports whether there is any endpoint or load balancer.
 func (m *Monitor) HasServices() bool { return len(m.vpcs) > 0 }
 
 // Response is the result of asking one edge for its health.
@@ -76,10 +90,12 @@ func (m *Monitor) RecordResponses(responses []Response) {
 		}
 	}
 	m.failures = failures
+	m.responses = responses
 }
 
 // Conditions holds the inputs of Update that come from the snapshot and the clock.
 type Conditions struct {
+	Regions []string
 	Edges   []*dnsv1.Edge
 	Outages outage.List
 	Profile propagation.Profile
@@ -143,7 +159,7 @@ func (m *Monitor) observe(c Conditions, region string, service *dnsv1.Service, i
 				continue
 			}
 			local++
-			if m.unhealthyTargets[edgehealth.Target{Group: g.GetArn(), Address: t.GetAddress(), Port: t.GetPort()}] {
+			if m.isUnhealthy(g, t) {
 				failing++
 			}
 		}

@@ -107,7 +107,7 @@ func ObsoleteChanges(changes []Committed, at time.Time) []Committed {
 }
 
 func isEmptyRRset(s *statev1.RRset) bool {
-	return len(s.GetAddresses())+len(s.GetValues()) == 0 && s.GetAlias() == ""
+	return len(s.GetAddresses())+len(s.GetValues())+len(s.GetMembers()) == 0 && s.GetAlias() == ""
 }
 
 // settledCache caches, for each change, the name servers at which it is permanent at the time at, which means

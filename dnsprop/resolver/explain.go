@@ -2,6 +2,7 @@ package resolver
 
 import (
 	"net/netip"
+	"time"
 
 	"github.com/miekg/dns"
 
@@ -25,6 +26,10 @@ type Inquiry struct {
 	At  int64
 	// First is the name server to ask first, for the queried name and for each CNAME target.
 	First int
+	// Walk, if not nil, makes the choices of routing policies. If it has a survey, the caches are ignored.
+	Walk *zone.Walk
+	// AllDraws lets Walk also choose to ignore a cached answer that was drawn at random.
+	AllDraws bool
 	// Visit, if not nil, is called with the source of the answer for the queried name and for each CNAME
 	// target.
 	Visit func(*dnsv1.Link)
@@ -96,6 +101,7 @@ func (r *Resolver) considerEndpoint(p *PrivateZone, q message.Query, i Inquiry, 
 		}
 		return message.Reply{Rcode: dns.RcodeServerFailure}
 	}
+	i.Walk.Survey().NoteAddresses(i.Set, p.Endpoint, p.Addresses, i.At)
 	return p.facts(i.Set, i.At).Reply(q, asRecorded)
 }
 
@@ -121,6 +127,11 @@ func (r *Resolver) consider(c *cache, private string, q message.Query, i Inquiry
 	link := &dnsv1.Link{Name: q.Key, Source: dnsv1.Source_SOURCE_CACHE}
 	defer i.tell(link)
 	e, stale, owner := c.peek(q.Key, q.Type, i.At, out)
+	survey := i.Walk.Survey()
+	if survey != nil || e != nil && i.AllDraws && e.Decision.IsRandom() && i.Walk.Fork(2) == 1 {
+		e = nil
+		stale = nil
+	}
 	if e == nil {
 		out.Asked = true
 		if private == "" && !i.Set.Served(q.Key, i.At) {
@@ -128,15 +139,17 @@ func (r *Resolver) consider(c *cache, private string, q message.Query, i Inquiry
 			return message.Reply{Rcode: dns.RcodeRefused, Foreign: true}, ""
 		}
 		link.Source = dnsv1.Source_SOURCE_AUTHORITY
-		if el := c.names[q.Key]; el != nil {
+		if el := c.names[q.Key]; el != nil && survey == nil {
 			if f := el.Value.(*cached).failure; f.Holds(i.At) {
 				out.until(f.until, i.At)
 				link.Source, link.FailedUntil = dnsv1.Source_SOURCE_FAILURE, f.until
 			}
 		}
 		if link.Source == dnsv1.Source_SOURCE_AUTHORITY {
-			if e, _ = r.fetch(i.First, i.Set, private, q, i.At); e == nil {
+			if e, _ = r.fetch(i.First, i.Set, private, q, i.At, i.Walk); e == nil {
 				link.Source = dnsv1.Source_SOURCE_NONE
+			} else {
+				survey.NoteTTL(time.Duration(e.Expires - i.At))
 			}
 			if i.Visit != nil {
 				for a := range r.cfg.Authorities {

@@ -34,6 +34,8 @@ type Config struct {
 // VPC holds the rules for the resolver of a VPC.
 type VPC struct {
 	ID string
+	// Region decides which latency record answers.
+	Region string
 	// Without DNSSupport, the resolver refuses all queries. Private zones require
 	// DNSHostnames, too.
 	DNSSupport, DNSHostnames bool
@@ -294,7 +296,7 @@ func (r *Resolver) ask(c *cache, set *zone.Set, private string, q message.Query,
 		return nil, because(dns.ExtendedErrorCodeCachedError, "")
 	}
 	r.countHits(set, q.Key, at)
-	e, why := r.fetch(r.cfg.Pick(len(r.cfg.Authorities)), set, private, q, at)
+	e, why := r.fetch(r.cfg.Pick(len(r.cfg.Authorities)), set, private, q, at, nil)
 	if e == nil {
 		c.fail(q.Key, at, spare)
 		return nil, why
@@ -305,12 +307,14 @@ func (r *Resolver) ask(c *cache, set *zone.Set, private string, q message.Query,
 
 // fetch returns the authorities' answer, starting with the authority numbered first. If none answers, it
 // returns nil and the reason.
-func (r *Resolver) fetch(first int, set *zone.Set, private string, q message.Query, at int64) (*entry, []message.ExtendedError) {
+func (r *Resolver) fetch(
+	first int, set *zone.Set, private string, q message.Query, at int64, walk *zone.Walk,
+) (*entry, []message.ExtendedError) {
 	from, z, why := r.answering(first, set, private, q.Key, at)
 	if z == nil {
 		return nil, why
 	}
-	answer := r.cfg.Authorities[from].AskIn(set, z, q.Key, q.Type, at)
+	answer := r.cfg.Authorities[from].AskIn(set, z, q.Key, q.Type, at, zone.Client{Region: r.rules.Load().vpc.Region, Walk: walk})
 	return &entry{Answer: answer, Span: r.span(answer, q, at), Type: q.Type, From: from, By: q.Source}, nil
 }
 

@@ -181,7 +181,7 @@ func newTimeline(c *Config, n int) (*timeline, error) {
 // ask returns a name server's answer for a name at the DNS time at. It also reports whether that server's
 // zone data reflects the simulated change.
 func (c *Config) ask(server *authority.Authority, set *zone.Set, name string, at int64) (said, bool) {
-	answer, _ := server.Ask(set, name, dns.TypeA, at)
+	answer, _ := server.Ask(set, name, dns.TypeA, at, zone.Client{})
 	exists := !answer.RRset.Empty()
 	right := exists == (c.Operation != Disassociate)
 	if server.Condition(set, name, at) != zone.Answering {

@@ -35,10 +35,19 @@ type RRset struct {
 	// Alias is the target of a Route 53 alias record. Queries are answered with the target's records of the
 	// same type.
 	Alias string
+	// routing is nil unless the set is a group, is a member of one, or has its health evaluated.
+	routing *routing
 }
 
 // Empty reports whether the record set has neither records nor an alias target.
-func (s RRset) Empty() bool { return len(s.Addresses)+len(s.Data) == 0 && s.Alias == "" }
+func (s RRset) Empty() bool {
+	return len(s.Addresses)+len(s.Data) == 0 && s.Alias == "" && !s.routing.isGroup()
+}
+
+func (s RRset) same(t RRset) bool {
+	return s.TTL == t.TTL && s.Alias == t.Alias && slices.Equal(s.Addresses, t.Addresses) &&
+		slices.EqualFunc(s.Data, t.Data, dns.IsDuplicate) && s.routing.same(t.routing)
+}
 
 // Change is one committed change of public names, with the time at which it becomes visible on each
 // authority.
@@ -177,9 +186,7 @@ func (c *Change) Same(d *Change) bool {
 	return c.ID == d.ID && c.Index == d.Index && c.Zone == d.Zone &&
 		c.Committed == d.Committed && c.shown == d.shown && c.settled == d.settled &&
 		slices.EqualFunc(c.Records, d.Records, func(a, b Record) bool {
-			return a.Name == b.Name && a.Type == b.Type && a.Exists == b.Exists &&
-				a.RRset.TTL == b.RRset.TTL && a.RRset.Alias == b.RRset.Alias &&
-				slices.Equal(a.RRset.Addresses, b.RRset.Addresses) && slices.EqualFunc(a.RRset.Data, b.RRset.Data, dns.IsDuplicate)
+			return a.Name == b.Name && a.Type == b.Type && a.Exists == b.Exists && a.RRset.same(b.RRset)
 		})
 }
 

@@ -13,6 +13,10 @@
 // one version. An Edit belongs to one goroutine. The cost of the next Set
 // depends on what changed, not on the size of the zones.
 //
+// Records with a routing policy form one record set, a group, which changes as a
+// whole. A lookup chooses among its members by their health at that name server.
+// The only state that a lookup modifies is a group's atomic count of draws.
+//
 // Instants are Unix nanoseconds of the DNS clock, because each lookup compares
 // several. The package knows neither messages nor caches nor sockets. Package
 // dnsprop/propagation decides when a change becomes visible.

@@ -188,6 +188,8 @@ func (e *Edit) Set(at int64) *Set {
 		Faults:      e.from.Faults,
 		Health:      e.from.Health,
 		Checks:      e.from.Checks,
+		Targets:     e.from.Targets,
+		Seed:        e.from.Seed,
 		Serials:     e.Serials,
 		zones:       make(map[string]*Zone, len(e.zones)),
 		public:      maps.Clone(e.from.public),

@@ -1,6 +1,7 @@
 package zone
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -13,7 +14,7 @@ import (
 
 // Upcoming returns the times at which a name server's answers can change without new input, in ascending
 // order and starting after the given time. These are the times at which a change becomes visible or
-// permanent, or a fault ends.
+// permanent, a change of health arrives, or a fault ends.
 func (s *Set) Upcoming(authority int, after int64) []int64 {
 	var all []int64
 	for _, zones := range []map[string]*Zone{s.zones, s.public, s.private} {
@@ -25,6 +26,18 @@ func (s *Set) Upcoming(authority int, after int64) []int64 {
 	for _, f := range s.Faults {
 		if ends := f.GetEndsAt(); ends > after && propagation.AppliesToAuthority(f, authority) {
 			all = append(all, ends)
+		}
+	}
+	timelines := slices.Collect(maps.Values(s.Targets))
+	for _, interfaces := range s.Health {
+		timelines = slices.AppendSeq(timelines, maps.Values(interfaces))
+	}
+	for _, check := range s.Checks {
+		timelines = append(timelines, check.Timeline)
+	}
+	for _, transition := range slices.Concat(timelines...) {
+		if shown := transition.Shown[authority]; shown > after {
+			all = append(all, shown)
 		}
 	}
 	slices.Sort(all)

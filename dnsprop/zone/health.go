@@ -8,7 +8,7 @@ import (
 	"github.com/posternhq/postern/dnsprop/propagation"
 )
 
-// Transition is a change of the health of a network interface.
+// Transition is a change of the health of a network interface, an alias target or a health check.
 type Transition struct {
 	Healthy bool
 	// Detected is the instant at which the change is noticed, and Shown holds the instants at which each name server
@@ -17,10 +17,10 @@ type Transition struct {
 	Shown    [propagation.Authorities]int64
 }
 
-// Timeline holds the recent transitions of a network interface, oldest first. The interface is healthy before the first.
+// Timeline holds the recent transitions of one subject, oldest first. The subject is healthy before the first.
 type Timeline []Transition
 
-// HealthyAt reports whether a name server takes the interface to be healthy at an instant.
+// HealthyAt reports whether a name server takes the subject to be healthy at an instant.
 func (t Timeline) HealthyAt(authority int, at int64) bool {
 	for _, transition := range slices.Backward(t) {
 		if transition.Shown[authority] <= at {

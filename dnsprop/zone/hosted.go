@@ -39,7 +39,12 @@ func (z Ref) newRecord(r *statev1.RecordChange) (Record, error) {
 			return rec, fmt.Errorf("%s: %w", rec.Name, err)
 		}
 	}
-	err := rec.read(after)
+	routing, err := z.newRouting(r)
+	if err != nil {
+		return rec, err
+	}
+	rec.RRset.routing = routing
+	err = rec.read(after)
 	return rec, err
 }
 
@@ -152,43 +157,10 @@ func (s sets) answer(rtype uint16, authority int, at int64) Answer {
 	case rtype == dns.TypeANY:
 	default:
 		answer.RRset, answer.Inferred = alias.RRset, true
+		answer.isCNAME = true
 		if len(alias.RRset.Data) == 1 {
 			answer.Follow = alias.RRset.Data[0].(*dns.CNAME).Target
 		}
-	}
-	return answer
-}
-
-// maxLinks bounds how many aliases are followed, because users can create loops.
-const maxLinks = 8
-
-// Lookup looks up a name in a zone as one authority serves it, and resolves Route 53 alias records. An
-// alias can point to a name in the same zone, to one of Postern's own names, or to the apex of another
-// public zone.
-func (s *Set) Lookup(z *Zone, name string, rtype uint16, authority int, at int64) Answer {
-	answer := z.Lookup(name, rtype, authority, at)
-	answer.RRset.Addresses = s.Health.HealthyAddresses(name, answer.RRset.Addresses, authority, at)
-	for answer.RRset.Alias != "" {
-		target := answer.RRset.Alias
-		answer.Aliases = append(answer.Aliases, target)
-		answer.RRset = RRset{}
-		if len(answer.Aliases) > maxLinks {
-			break
-		}
-		if rdata.Within(target, z.apex) {
-			// CNAMEs and delegations at the target are not followed.
-			if found := z.Lookup(target, rtype, authority, at); found.Follow == "" && found.Cut == "" {
-				answer.RRset = found.RRset
-			}
-		} else if own := s.Find(target); own != nil && rtype == dns.TypeA {
-			answer.RRset = own.Lookup(target, rtype, authority, at).RRset
-			answer.RRset.TTL = min(answer.RRset.TTL, s.PositiveTTL)
-		} else if other := s.public[target]; other != nil && other.Present(authority, at) {
-			// The alias target is in another zone, as with the domain name of a distribution, so look it up
-			// there.
-			answer.RRset = other.Lookup(target, rtype, authority, at).RRset
-		}
-		answer.RRset.Addresses = s.Health.HealthyAddresses(target, answer.RRset.Addresses, authority, at)
 	}
 	return answer
 }

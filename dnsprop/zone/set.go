@@ -28,6 +28,14 @@ type Set struct {
 	// Checks holds the status of Route 53 health checks, by ID. An unknown check is healthy and settled. The map must
 	// not be modified.
 	Checks map[string]CheckStatus
+	// Targets holds the health that an alias inherits from its target, besides that of the target's interfaces. The keys
+	// are the DNS names of load balancers, and the apexes of the regions' zones for APIs.
+	Targets map[string]Timeline
+	// UnhealthyRecords lets a Set outside a DNS server use that server's view of health, for lookups of one name. The
+	// keys are records in the words of Decision.Choices.
+	UnhealthyRecords map[string]bool
+	// Seed determines the draws of weighted and multivalue records.
+	Seed uint64
 
 	zones map[string]*Zone
 	// public and private hold the users' hosted zones. Public zones are keyed by name, and private zones by

@@ -68,33 +68,37 @@ func (s sets) exist(authority int, at int64) bool {
 
 // Answer is what an authority has for a name at an instant.
 type Answer struct {
-	// Exists is false for NXDOMAIN. If it is true but there is no record set, the answer is NODATA: the
-	// name has other sets, has a name below it, or is the apex.
-	Exists bool
-	RRset  RRset
+	RRset RRset
 	// Version identifies the change that determines the answer. It is zero if no change of the record set
 	// has reached this authority.
 	Version Version
+	// Exists is false for NXDOMAIN. If it is true but there is no record set, the answer is NODATA: the
+	// name has other sets, has a name below it, or is the apex.
+	Exists bool
 
-	// The remaining fields are set only in users' zones.
+	// The remaining fields are set only in users' zones. The flags are adjacent, because every query copies an Answer.
 
-	// Aliases are the names that were followed to find RRset.
-	Aliases []string
-	// Follow is the name with which to continue: the target of the CNAME in RRset.
-	Follow string
-	// Cut is the name at which the zone is delegated, to the name servers in RRset.
-	Cut string
 	// Others is true if the name has record sets of any type.
 	Others bool
-	// Wildcard is the wildcard name that supplied the answer, such as *.example.com. It is empty if the
-	// name has its own records.
-	Wildcard string
 	// Shadowed means that the name does not exist, and that a wildcard higher up does not match it because
 	// an ancestor in between exists (RFC 4592).
 	Shadowed bool
 	// Inferred means that the answer also depends on other record sets, such as a wildcard, a CNAME or a
 	// delegation, so Version alone does not tell whether it is up to date.
 	Inferred bool
+	// isCNAME means that RRset is the name's CNAME, although another type was asked for.
+	isCNAME bool
+	// Aliases are the names that were followed to find RRset.
+	Aliases []string
+	// Follow is the name with which to continue: the target of the CNAME in RRset.
+	Follow string
+	// Cut is the name at which the zone is delegated, to the name servers in RRset.
+	Cut string
+	// Wildcard is the wildcard name that supplied the answer, such as *.example.com. It is empty if the
+	// name has its own records.
+	Wildcard string
+	// Decision says how routing policies chose RRset. It is nil if there were none.
+	Decision *Decision
 }
 
 func newZone(apex string, user Ref) *Zone { return &Zone{apex: apex, user: user, names: iradix.New()} }

@@ -9,6 +9,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/internal/outage"
 )
 
 // Path is the path of the report at an edge's admin listener.
@@ -19,6 +23,20 @@ type Report struct {
 	Edge string `json:"edge"`
 	// Unhealthy lists the targets of load balancers that have failed the edge's health checks.
 	Unhealthy []Target `json:"unhealthy_targets,omitempty"`
+	// Unsettled lists the ARNs of the target groups in which further checks may change a target's state.
+	Unsettled []string `json:"unsettled_target_groups,omitempty"`
+	// Outages is the Fingerprint of the outages that the edge knows.
+	Outages string `json:"outages,omitempty"`
+}
+
+// Fingerprint returns a string that is equal for equal sets of outages.
+func Fingerprint(outages outage.List) string {
+	var faults []string
+	for _, o := range outages {
+		faults = append(faults, o.GetFault())
+	}
+	slices.Sort(faults)
+	return strings.Join(faults, "; ")
 }
 
 // Target identifies a target of a load balancer.

@@ -132,7 +132,7 @@ func TestCLIHostedZone(t *testing.T) {
 		"change-resource-record-sets --hosted-zone-id " + id + " --change-batch " + changeBatch(t, "CREATE",
 			`{"Name":"www.petstore.example","Type":"A","TTL":300,"ResourceRecords":[{"Value":"192.0.2.1"}]}`): "(InvalidChangeBatch) when calling the ChangeResourceRecordSets operation: [Tried to create resource record set [name='www.petstore.example.', type='A'] but it already exists]",
 		"change-resource-record-sets --hosted-zone-id " + id + " --change-batch " + changeBatch(t, "CREATE",
-			`{"Name":"x.petstore.example","Type":"A","TTL":300,"SetIdentifier":"a","Weight":1,"ResourceRecords":[{"Value":"192.0.2.1"}]}`): "(NotImplemented)",
+			`{"Name":"x.petstore.example","Type":"A","TTL":300,"SetIdentifier":"a","GeoLocation":{"CountryCode":"*"},"ResourceRecords":[{"Value":"192.0.2.1"}]}`): "(NotImplemented)",
 	} {
 		if said := c.fails("aws route53 " + command); !strings.Contains(said, says) {
 			t.Errorf("%s\nsays %s\nwant %s", command, said, says)

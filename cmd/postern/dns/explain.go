@@ -64,7 +64,7 @@ func writeExplanation(w io.Writer, answer *adminv1.ExplainNameResponse) {
 			var rows [][]string
 			for _, o := range p.GetOutcomes() {
 				label := "  answer"
-				if len(p.GetOutcomes()) > 1 {
+				if len(p.GetOutcomes()) > 1 && len(o.GetAsked()) > 0 {
 					label = "  answer via " + strings.Join(o.GetAsked(), ", ")
 				}
 				rows = append(rows, []string{label, dnswords.Result(o.GetResult())})

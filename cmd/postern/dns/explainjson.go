@@ -66,6 +66,15 @@ type linkJSON struct {
 	Waiting     []waitingJSON `json:"waiting,omitempty"`
 	Faults      []inForceJSON `json:"faults,omitempty"`
 	Forwarded   string        `json:"forwarded_to,omitempty"`
+	Choices     []choiceJSON  `json:"choices,omitempty"`
+}
+
+type choiceJSON struct {
+	Record                string `json:"record"`
+	Chosen                bool   `json:"chosen"`
+	Healthy               bool   `json:"healthy"`
+	HealthCheckID         string `json:"health_check_id,omitempty"`
+	EvaluatesTargetHealth bool   `json:"evaluates_target_health,omitempty"`
 }
 
 type cachedJSON struct {
@@ -149,6 +158,11 @@ func linkOf(e *dnsv1.Explanation, link *dnsv1.Link) linkJSON {
 			c.GetName(), c.GetType(), c.GetNegative(), c.GetPlantedBy(), instantText(c.GetPlantedAt()), instantText(c.GetExpiresAt()),
 			max(time.Duration(c.GetExpiresAt()-e.GetNow()).Milliseconds(), 0), instantText(c.GetKeepUntil()),
 		}
+	}
+	for _, c := range link.GetChoices() {
+		j.Choices = append(j.Choices, choiceJSON{
+			c.GetRecord(), c.GetChosen(), c.GetHealthy(), c.GetHealthCheckId(), c.GetEvaluatesTargetHealth(),
+		})
 	}
 	for _, w := range link.GetWaiting() {
 		j.Waiting = append(j.Waiting, waitingJSON{

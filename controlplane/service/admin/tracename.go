@@ -7,6 +7,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/aws/servicehost"
+	"github.com/posternhq/postern/internal/display/dnswords"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
@@ -41,7 +42,7 @@ func (t *trace) addDoubtAboutDHCP() {
 
 // followAnswers asks the client's resolver for the target's name, and follows each answer.
 func (t *trace) followAnswers() error {
-	question := &dnsv1.Question{Name: t.target.host, Type: "A", Place: t.client.resolver(), FollowRules: true}
+	question := &dnsv1.Question{Name: t.target.host, Type: "A", Place: t.client.resolver(), FollowRules: true, AllDraws: true}
 	explained, err := t.admin.explainName(t.ctx, question)
 	if err != nil {
 		return err
@@ -68,10 +69,11 @@ func (t *trace) addDoubtAboutName(detail string) {
 }
 
 // followOutcomes follows each answer that the client's resolver can give. There are several while a DNS change is
-// propagating, because the name servers then disagree.
+// propagating, because the name servers then disagree, and if a routing policy draws its records.
 func (t *trace) followOutcomes(outcomes []*dnsv1.Outcome) error {
 	host := t.target.host
 	followed := map[string]bool{}
+	followedHost := false
 	for _, o := range outcomes {
 		if o.GetResult() == nil {
 			server := ""
@@ -83,7 +85,13 @@ func (t *trace) followOutcomes(outcomes []*dnsv1.Outcome) error {
 			continue
 		}
 		if t.client.function != nil && o.GetResult().GetRcode() == "REFUSED" && !servicehost.IsAWS(host) {
-			return t.followHost()
+			if !followedHost {
+				followedHost = true
+				if err := t.followHost(); err != nil {
+					return err
+				}
+			}
+			continue
 		}
 		addresses := addressesIn(o.GetResult().GetRecords())
 		if len(addresses) == 0 && !followed[host] {
@@ -97,7 +105,7 @@ func (t *trace) followOutcomes(outcomes []*dnsv1.Outcome) error {
 			}
 			followed[address.String()] = true
 			p := t.newPath(address.String())
-			resolved := &reach.Hop{Kind: hopkind.Name, Subject: host, Passes: true, Detail: "resolves to " + address.String()}
+			resolved := &reach.Hop{Kind: hopkind.Name, Subject: host, Passes: true, Detail: dnswords.Resolution(o, address.String())}
 			if err := t.followAddress(p, address, resolved); err != nil {
 				return err
 			}

@@ -332,7 +332,7 @@ func TestChangeResourceRecordSetsRefuses(t *testing.T) {
 			c.ResourceRecordSet = &route53v1.ResourceRecordSet{Name: new("x.example.com"), Type: new("A"), AliasTarget: &route53v1.AliasTarget{HostedZoneId: &id}}
 		}, "InvalidInput"},
 		{"no set", func(c *route53v1.Change) { c.ResourceRecordSet = nil }, "InvalidInput"},
-		{"weights", func(c *route53v1.Change) { c.ResourceRecordSet.Weight = new(int64(1)) }, ""},
+		{"weights", func(c *route53v1.Change) { c.ResourceRecordSet.Weight = new(int64(1)) }, "InvalidInput"},
 	} {
 		change := set("CREATE x.example.com 60 A 192.0.2.1")
 		c.edit(change)

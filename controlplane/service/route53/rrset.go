@@ -1,6 +1,7 @@
 package route53
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -43,9 +44,29 @@ func reversedName(name string) string {
 	return strings.Join(labels, ".") + "."
 }
 
+// setKey returns the key of a record set. If the set has an identifier, that follows its setID.
+func setKey(c service.Caller, z *statev1.HostedZone, set *statev1.ResourceRecordSet) state.Key {
+	id := setID(z, set.GetName(), set.GetType())
+	if set.GetRouting() != nil {
+		id += " " + identifierOf(set)
+	}
+	return global(c, statev1.Type_TYPE_RRSET, id)
+}
+
 func setRecord(c service.Caller, z *statev1.HostedZone, set *statev1.ResourceRecordSet) *statev1.Record {
-	key := global(c, statev1.Type_TYPE_RRSET, setID(z, set.GetName(), set.GetType()))
-	return state.NewRecord(key, set)
+	return state.NewRecord(setKey(c, z, set), set)
+}
+
+// storedGroup returns the record sets with a setID: one plain set, or the sets with a routing policy.
+func storedGroup(v *state.View, c service.Caller, id string) []*statev1.ResourceRecordSet {
+	if r := v.Get(global(c, statev1.Type_TYPE_RRSET, id)); r != nil {
+		return []*statev1.ResourceRecordSet{r.GetRrset()}
+	}
+	var group []*statev1.ResourceRecordSet
+	for r := range v.List(statev1.Type_TYPE_RRSET, c.Account, "", id+" ") {
+		group = append(group, r.GetRrset())
+	}
+	return group
 }
 
 // setsOf returns the record sets of a zone in order.
@@ -65,15 +86,35 @@ func recordChange(before, after *statev1.ResourceRecordSet) *statev1.RecordChang
 
 // plainSet converts a stored Route 53 record set to the RRset form that name servers use.
 func plainSet(set *statev1.ResourceRecordSet) *statev1.RRset {
-	switch {
-	case set == nil:
+	if set == nil {
 		return nil
-	case set.GetAlias() != nil:
-		return &statev1.RRset{Alias: aliasedName(set.GetAlias())}
-	case set.GetType() == "A":
-		return &statev1.RRset{Ttl: set.GetTtl(), Addresses: set.GetValues()}
 	}
-	return &statev1.RRset{Ttl: set.GetTtl(), Values: set.GetValues()}
+	out := &statev1.RRset{Ttl: set.GetTtl(), Routing: set.GetRouting(), HealthCheckId: set.GetHealthCheckId()}
+	switch {
+	case set.GetAlias() != nil:
+		out.Alias = aliasedName(set.GetAlias())
+		out.EvaluateTargetHealth = set.GetAlias().GetEvaluateTargetHealth()
+	case set.GetType() == "A":
+		out.Addresses = set.GetValues()
+	default:
+		out.Values = set.GetValues()
+	}
+	return out
+}
+
+// groupSet is like plainSet, for all record sets with one name and type.
+func groupSet(group []*statev1.ResourceRecordSet) *statev1.RRset {
+	if len(group) == 0 {
+		return nil
+	}
+	if group[0].GetRouting() == nil {
+		return plainSet(group[0])
+	}
+	out := &statev1.RRset{}
+	for _, set := range group {
+		out.Members = append(out.Members, plainSet(set))
+	}
+	return out
 }
 
 // ChangeResourceRecordSets applies a batch of changes to a zone atomically.
@@ -91,7 +132,13 @@ func (s *server) ChangeResourceRecordSets(
 		if err != nil {
 			return nil, err
 		}
-		b := &batch{view: v, caller: c, zone: proto.CloneOf(r.GetHostedZone()), sets: map[state.Key]*statev1.ResourceRecordSet{}}
+		b := &batch{
+			view:   v,
+			caller: c,
+			zone:   proto.CloneOf(r.GetHostedZone()),
+			sets:   map[state.Key]*statev1.ResourceRecordSet{},
+			groups: map[string][]*statev1.ResourceRecordSet{},
+		}
 		if err := b.apply(changes); err != nil {
 			return nil, err
 		}
@@ -105,7 +152,8 @@ func (s *server) ChangeResourceRecordSets(
 			return nil, err
 		}
 		txn.Puts = append(txn.Puts, zoneRecord(c, b.zone), dnschange.Record(change))
-		return service.NewDecision(txn, &route53v1.ChangeResourceRecordSetsResponse{ChangeInfo: changeInfo(s.cfg, v, change)}), nil
+		response := &route53v1.ChangeResourceRecordSetsResponse{ChangeInfo: changeInfo(s.cfg, v, change)}
+		return service.NewDecision(txn, response, failoverWarnings(changes)...), nil
 	})
 }
 
@@ -116,7 +164,8 @@ type setChange struct {
 }
 
 func (c setChange) String() string {
-	return fmt.Sprintf("[Action=%s, Name=%s, Type=%s, SetIdentifier=null]", c.action, c.set.GetName(), c.set.GetType())
+	return fmt.Sprintf("[Action=%s, Name=%s, Type=%s, SetIdentifier=%s]",
+		c.action, c.set.GetName(), c.set.GetType(), cmp.Or(identifierOf(c.set), "null"))
 }
 
 // readBatch parses a batch and makes the checks that do not depend on the zone.
@@ -171,9 +220,8 @@ func readChange(in *route53v1.Change) (setChange, error) {
 	if set == nil {
 		return c, invalidInput("Invalid request: a change needs a ResourceRecordSet")
 	}
-	if set.SetIdentifier != nil || set.Weight != nil || set.Region != nil || set.GeoLocation != nil || set.Failover != nil ||
-		set.MultiValueAnswer != nil || set.HealthCheckId != nil || set.TrafficPolicyInstanceId != nil {
-		return c, apierr.Unsupported("Postern does not implement routing policies and health checks of record sets")
+	if err := c.readRouting(set); err != nil {
+		return c, err
 	}
 	if _, ok := rdata.Type(c.set.GetType()); !ok {
 		return c, invalidInput("Invalid XML ; the record type '%s' is not one of %s", c.set.GetType(), strings.Join(rdata.Types(), ", "))
@@ -223,20 +271,50 @@ type batch struct {
 	caller service.Caller
 	zone   *statev1.HostedZone
 	// sets holds the current value of each changed set; nil if it was deleted.
-	sets     map[state.Key]*statev1.ResourceRecordSet
+	sets map[state.Key]*statev1.ResourceRecordSet
+	// groups holds the current sets of each changed name and type, by setID.
+	groups   map[string][]*statev1.ResourceRecordSet
 	problems []string
 }
 
-func (b *batch) key(name, rtype string) state.Key {
-	return global(b.caller, statev1.Type_TYPE_RRSET, setID(b.zone, name, rtype))
+// group returns the current record sets with a name and type, sorted by their identifiers.
+func (b *batch) group(name, rtype string) []*statev1.ResourceRecordSet {
+	id := setID(b.zone, name, rtype)
+	if group, ok := b.groups[id]; ok {
+		return group
+	}
+	return storedGroup(b.view, b.caller, id)
 }
 
-func (b *batch) get(name, rtype string) *statev1.ResourceRecordSet {
-	key := b.key(name, rtype)
+func (b *batch) has(name, rtype string) bool { return len(b.group(name, rtype)) > 0 }
+
+func (b *batch) get(key state.Key) *statev1.ResourceRecordSet {
 	if set, ok := b.sets[key]; ok {
 		return set
 	}
 	return b.view.Get(key).GetRrset()
+}
+
+// put applies a valid change to the record set with a key.
+func (b *batch) put(key state.Key, c setChange) {
+	isReplaced := func(set *statev1.ResourceRecordSet) bool { return identifierOf(set) == identifierOf(c.set) }
+	group := slices.DeleteFunc(b.group(c.set.GetName(), c.set.GetType()), isReplaced)
+	b.sets[key] = nil
+	if c.action != "DELETE" {
+		b.sets[key] = c.set
+		group = append(group, c.set)
+		slices.SortFunc(group, func(x, y *statev1.ResourceRecordSet) int { return strings.Compare(identifierOf(x), identifierOf(y)) })
+	}
+	b.groups[setID(b.zone, c.set.GetName(), c.set.GetType())] = group
+}
+
+// describeSet names a record set as AWS's errors do.
+func describeSet(set *statev1.ResourceRecordSet) string {
+	identifier := ""
+	if set.GetRouting() != nil {
+		identifier = fmt.Sprintf(", set-identifier='%s'", identifierOf(set))
+	}
+	return fmt.Sprintf("resource record set [name='%s', type='%s'%s]", rdata.Shown(set.GetName()), set.GetType(), identifier)
 }
 
 func (b *batch) refuse(format string, args ...any) {
@@ -247,7 +325,7 @@ func (b *batch) refuse(format string, args ...any) {
 func (b *batch) apply(changes []setChange) error {
 	touched := map[state.Key]bool{}
 	for _, c := range changes {
-		key := b.key(c.set.GetName(), c.set.GetType())
+		key := setKey(b.caller, b.zone, c.set)
 		if touched[key] && c.action != "DELETE" && b.sets[key] != nil {
 			b.refuse("The request contains an invalid set of changes for a resource record set '%s %s'",
 				c.set.GetType(), rdata.Shown(c.set.GetName()))
@@ -259,16 +337,19 @@ func (b *batch) apply(changes []setChange) error {
 	if len(b.problems) == 0 {
 		b.check(changes)
 	}
-	return invalidBatch(b.problems)
+	if len(b.problems) > 0 {
+		return invalidBatch(b.problems)
+	}
+	return b.requireHealthChecks(changes)
 }
 
 func (b *batch) change(key state.Key, c setChange) {
-	what := fmt.Sprintf("resource record set [name='%s', type='%s']", rdata.Shown(c.set.GetName()), c.set.GetType())
+	what := describeSet(c.set)
 	if !rdata.Within(c.set.GetName(), b.zone.GetName()) {
 		b.refuse("RRSet with DNS name %s is not permitted in zone %s", rdata.Shown(c.set.GetName()), b.zone.GetName())
 		return
 	}
-	now := b.get(c.set.GetName(), c.set.GetType())
+	now := b.get(key)
 	switch {
 	case c.action == "CREATE" && now != nil:
 		b.refuse("Tried to create %s but it already exists", what)
@@ -276,16 +357,17 @@ func (b *batch) change(key state.Key, c setChange) {
 		b.refuse("Tried to delete %s but it was not found", what)
 	case c.action == "DELETE" && !sameSet(now, c.set):
 		b.refuse("Tried to delete %s but the values provided do not match the current values", what)
-	case c.action == "DELETE":
-		b.sets[key] = nil
+	case now != nil && policyOf(now) != policyOf(c.set):
+		b.refuse("Tried to change the routing policy of %s: delete the record and create it again", what)
 	default:
-		b.sets[key] = c.set
+		b.put(key, c)
 	}
 }
 
 // sameSet reports whether two sets are equal, regardless of the order of their values.
 func sameSet(a, b *statev1.ResourceRecordSet) bool {
 	return a.GetTtl() == b.GetTtl() && proto.Equal(a.GetAlias(), b.GetAlias()) &&
+		proto.Equal(a.GetRouting(), b.GetRouting()) && a.GetHealthCheckId() == b.GetHealthCheckId() &&
 		slices.Equal(slices.Sorted(slices.Values(a.GetValues())), slices.Sorted(slices.Values(b.GetValues())))
 }
 
@@ -293,18 +375,19 @@ func sameSet(a, b *statev1.ResourceRecordSet) bool {
 // apex.
 func (b *batch) check(changes []setChange) {
 	apex := b.zone.GetName()
-	if b.get(apex, "SOA") == nil {
+	if !b.has(apex, "SOA") {
 		b.refuse("A HostedZone must contain exactly one SOA record.")
 	}
-	if b.get(apex, "NS") == nil {
+	if !b.has(apex, "NS") {
 		b.refuse("A HostedZone must contain at least one NS record for the zone itself.")
 	}
 	for _, c := range changes {
 		name, rtype := c.set.GetName(), c.set.GetType()
-		set := b.get(name, rtype)
+		set := b.get(setKey(b.caller, b.zone, c.set))
 		if set == nil {
 			continue
 		}
+		b.checkRouting(set, b.group(name, rtype))
 		switch {
 		case rtype == "SOA" && name != apex:
 			b.refuse("RRSet of type SOA with DNS name %s is not permitted in zone %s", rdata.Shown(name), apex)
@@ -312,7 +395,7 @@ func (b *batch) check(changes []setChange) {
 			b.refuse("RRSet of type NS with DNS name %s is not permitted as a wildcard in zone %s", rdata.Shown(name), apex)
 		case rtype == "CNAME" && name == apex:
 			b.refuse("RRSet of type CNAME with DNS name %s is not permitted at apex in zone %s", name, apex)
-		case b.get(name, "CNAME") != nil && b.others(name):
+		case b.has(name, "CNAME") && b.others(name):
 			b.refuse(
 				"RRSet of type %s with DNS name %s is not permitted as it conflicts with other records with the same DNS name in zone %s",
 				rtype, rdata.Shown(name), apex)
@@ -324,14 +407,13 @@ func (b *batch) check(changes []setChange) {
 
 // others reports whether a DNS name has record sets of any type other than CNAME.
 func (b *batch) others(name string) bool {
-	return slices.ContainsFunc(rdata.Types(), func(rtype string) bool { return rtype != "CNAME" && b.get(name, rtype) != nil })
+	return slices.ContainsFunc(rdata.Types(), func(rtype string) bool { return rtype != "CNAME" && b.has(name, rtype) })
 }
 
 // write adds the batch's changed record sets to txn, updates the zone's count of sets, and returns the
 // changes to send to the name servers. An UPSERT that repeats the current values is included, so that users
 // can resend a set whose last change was lost.
 func (b *batch) write(txn *statev1.Txn) []*statev1.RecordChange {
-	var records []*statev1.RecordChange
 	byID := func(a, b state.Key) int { return strings.Compare(a.ID, b.ID) }
 	for _, key := range slices.SortedFunc(maps.Keys(b.sets), byID) {
 		before, after := b.view.Get(key).GetRrset(), b.sets[key]
@@ -347,7 +429,16 @@ func (b *batch) write(txn *statev1.Txn) []*statev1.RecordChange {
 			}
 			txn.Puts = append(txn.Puts, setRecord(b.caller, b.zone, after))
 		}
-		records = append(records, recordChange(before, after))
+	}
+	var records []*statev1.RecordChange
+	for _, id := range slices.Sorted(maps.Keys(b.groups)) {
+		before := storedGroup(b.view, b.caller, id)
+		after := b.groups[id]
+		if all := slices.Concat(before, after); len(all) > 0 {
+			records = append(records, &statev1.RecordChange{
+				Name: all[0].GetName(), Type: all[0].GetType(), Before: groupSet(before), After: groupSet(after),
+			})
+		}
 	}
 	return records
 }

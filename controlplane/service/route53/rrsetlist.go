@@ -28,7 +28,7 @@ func maxItems(text *string, most int) (int, error) {
 	return min(n, most), nil
 }
 
-// ListResourceRecordSets lists a zone's record sets, sorted by name and then by type. Names are compared
+// ListResourceRecordSets lists a zone's record sets, sorted by name, type and identifier. Names are compared
 // with their labels reversed, as in com.example.www.
 func (s *server) ListResourceRecordSets(
 	ctx context.Context, req *route53v1.ListResourceRecordSetsRequest,
@@ -44,12 +44,17 @@ func (s *server) ListResourceRecordSets(
 	z := r.GetHostedZone()
 	start := ""
 	switch {
+	case req.GetIdentifier() != "" && req.GetType() == "":
+		return nil, invalidInput("The request contains an identifier but no type")
 	case req.GetName() != "":
 		name, err := rdata.Owner(req.GetName())
 		if err != nil {
 			return nil, invalidInput("Invalid name '%s': %v", req.GetName(), err)
 		}
 		start = setID(z, name, req.GetType())
+		if req.GetIdentifier() != "" {
+			start += " " + req.GetIdentifier()
+		}
 	case req.GetType() != "":
 		return nil, invalidInput("The request contains a type but no name")
 	}
@@ -62,6 +67,7 @@ func (s *server) ListResourceRecordSets(
 		if len(answer.ResourceRecordSets) == n {
 			answer.IsTruncated = new(true)
 			answer.NextRecordName, answer.NextRecordType = new(rdata.Shown(set.GetName())), new(set.GetType())
+			answer.NextRecordIdentifier = shownSet(set).SetIdentifier
 			break
 		}
 		answer.ResourceRecordSets = append(answer.ResourceRecordSets, shownSet(set))
@@ -71,6 +77,7 @@ func (s *server) ListResourceRecordSets(
 
 func shownSet(set *statev1.ResourceRecordSet) *route53v1.ResourceRecordSet {
 	shown := &route53v1.ResourceRecordSet{Name: new(rdata.Shown(set.GetName())), Type: new(set.GetType())}
+	showRouting(shown, set)
 	if a := set.GetAlias(); a != nil {
 		shown.AliasTarget = &route53v1.AliasTarget{
 			HostedZoneId:         new(a.GetHostedZoneId()),

@@ -1,6 +1,7 @@
 package route53
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -54,9 +55,8 @@ func (n *Names) Add(v *state.View, c service.Caller, txn *statev1.Txn, vpc, name
 		return n.addWithZone(v, c, txn, vpc, name, address)
 	}
 	z := proto.CloneOf(r.GetHostedZone())
-	key := global(c, statev1.Type_TYPE_RRSET, setID(z, name, "A"))
-	before := v.Get(key).GetRrset()
-	taken := v.Get(global(c, statev1.Type_TYPE_RRSET, setID(z, name, "CNAME"))) != nil || before.GetAlias() != nil ||
+	before := cmp.Or(storedGroup(v, c, setID(z, name, "A"))...)
+	taken := storedGroup(v, c, setID(z, name, "CNAME")) != nil || before.GetRouting() != nil || before.GetAlias() != nil ||
 		slices.ContainsFunc(before.GetValues(), func(a string) bool { return !ours(a) })
 	if taken {
 		return apierr.New(apierr.KindConflict, "InvalidChangeBatch",

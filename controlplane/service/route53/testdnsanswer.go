@@ -93,12 +93,12 @@ func firstAuthority(req *route53v1.TestDNSAnswerRequest) (int, error) {
 }
 
 // zonesFor returns the zones needed to answer queries in a user's public zone:
-// the zone itself, and the names of APIs and endpoints to which its aliases point.
+// the zone itself, and the names of APIs, endpoints and load balancers to which its aliases point.
 func zonesFor(v *state.View, c service.Caller, z *statev1.HostedZone) (*dnszone.Set, error) {
 	targets := map[string]bool{}
 	for r := range setsOf(v, c, z) {
 		if a := r.GetRrset().GetAlias(); a != nil && !rdata.Within(a.GetDnsName(), z.GetName()) {
-			targets[a.GetDnsName()] = true
+			targets[aliasedName(a)] = true
 		}
 	}
 	settings := v.Settings()
@@ -118,7 +118,7 @@ func zonesFor(v *state.View, c service.Caller, z *statev1.HostedZone) (*dnszone.
 		change := r.GetDnsChange()
 		of := change.GetZone()
 		switch {
-		case of.GetName() == z.GetName() && !of.GetPrivate():
+		case (of.GetName() == z.GetName() || targets[of.GetName()]) && !of.GetPrivate():
 		case of == nil && slices.ContainsFunc(change.GetRecords(), func(r *statev1.RecordChange) bool { return targets[r.GetName()] }):
 			regions = append(regions, change.GetRegion())
 		default:
@@ -144,7 +144,7 @@ func answerOf(set *dnszone.Set, name string, rtype uint16, authority int, at int
 	if z == nil {
 		return "REFUSED", nil
 	}
-	answer := set.Lookup(z, name, rtype, authority, at)
+	answer := set.Lookup(z, name, rtype, authority, at, dnszone.Client{})
 	switch {
 	case !answer.Exists:
 		return "NXDOMAIN", nil

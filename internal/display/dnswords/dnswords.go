@@ -4,6 +4,7 @@ package dnswords
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -91,6 +92,13 @@ func Link(e *dnsv1.Explanation, p *dnsv1.PlaceAnswer, o *dnsv1.Outcome, link *dn
 	if link.GetBy() != "" {
 		say("record set of %s", link.GetBy())
 	}
+	for _, c := range link.GetChoices() {
+		if c.GetChosen() {
+			say("chosen: %s", choice(c))
+		} else {
+			say("not chosen: %s", choice(c))
+		}
+	}
 	if link.GetChange() != "" {
 		say("change %s, version %d, visible since %s", link.GetChange(), link.GetIndex(), timestamp(time.Unix(0, link.GetShownAt())))
 	}
@@ -117,6 +125,49 @@ func Link(e *dnsv1.Explanation, p *dnsv1.PlaceAnswer, o *dnsv1.Outcome, link *dn
 		say("fault %s at %s, %s", f.GetId(), f.GetAuthority(), until)
 	}
 	return lines
+}
+
+// choice describes a record that has a routing policy, and its health.
+func choice(c *dnsv1.Choice) string {
+	var sources []string
+	if id := c.GetHealthCheckId(); id != "" {
+		sources = append(sources, "health check "+id)
+	}
+	if c.GetEvaluatesTargetHealth() {
+		sources = append(sources, "EvaluateTargetHealth")
+	}
+	if len(sources) == 0 {
+		return c.GetRecord() + " (no health check)"
+	}
+	health := "unhealthy"
+	if c.GetHealthy() {
+		health = "healthy"
+	}
+	return fmt.Sprintf("%s (%s by %s)", c.GetRecord(), health, strings.Join(sources, " and "))
+}
+
+// Resolution says that a name resolves to an address of an outcome. It adds the records that routing policies chose
+// for that address, and the unhealthy records that they passed over.
+func Resolution(o *dnsv1.Outcome, address string) string {
+	var chosen, skipped []string
+	for _, link := range o.GetLinks() {
+		for _, c := range link.GetChoices() {
+			switch {
+			case c.GetChosen() && (len(c.GetAddresses()) == 0 || slices.Contains(c.GetAddresses(), address)):
+				chosen = append(chosen, choice(c))
+			case !c.GetChosen() && !c.GetHealthy():
+				skipped = append(skipped, choice(c))
+			}
+		}
+	}
+	text := "resolves to " + address
+	if len(chosen) > 0 {
+		text += " through " + strings.Join(chosen, " and ")
+	}
+	if len(skipped) > 0 {
+		text += ", instead of " + strings.Join(skipped, " and ")
+	}
+	return text
 }
 
 // Change describes when the answer of an authority or resolver will change, and to what.

@@ -1,0 +1,27 @@
+package dnsprop
+
+import (
+	"github.com/miekg/dns"
+
+	"github.com/posternhq/postern/dnsprop/zone"
+	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
+)
+
+// routing describes all addresses to which the question can lead at a place, by trying each record at each name server.
+// unsettled holds the services whose health may be about to change.
+func (i *inquiry) routing(p *place, unsettled map[string]bool) *dnsv1.Routing {
+	survey := &zone.Survey{UnsettledServices: unsettled}
+	for first, walk := range p.ways(survey) {
+		survey.EndWalk(i.finalAnswer(p, first, walk))
+	}
+	return survey.Routing()
+}
+
+// finalAnswer returns the records from the last place to which Resolver rules lead the question.
+func (i *inquiry) finalAnswer(p *place, first int, walk *zone.Walk) []dns.RR {
+	r, _ := i.ask(p, i.at, first, walk, nil)
+	if next, _ := i.ruleTarget(r.Reply); next != nil {
+		return i.forwarded(r.Reply).finalAnswer(next, first, walk)
+	}
+	return r.Answer
+}

@@ -1,0 +1,142 @@
+package zone
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/miekg/dns"
+
+	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
+)
+
+// Survey collects all addresses to which a name can lead, and the health on which they depend. See Walks. The methods
+// that note something do nothing on a nil Survey.
+type Survey struct {
+	// UnsettledServices holds the keys in Health of the services whose health may be about to change.
+	UnsettledServices map[string]bool
+
+	unsettled  bool
+	candidates []*dnsv1.Candidate
+	detected   int64
+	shown      int64
+	ttl        time.Duration
+
+	// decisions and addresses belong to the current Walk.
+	decisions []*Decision
+	addresses []netip.Addr
+}
+
+// NoteAddresses records all addresses, healthy or not, of the name or the endpoint's ID at which a Walk has arrived.
+func (s *Survey) NoteAddresses(set *Set, name string, addresses []netip.Addr, at int64) {
+	if s == nil {
+		return
+	}
+	key := healthKey(name)
+	s.addresses = addresses
+	s.unsettled = s.unsettled || s.UnsettledServices[key]
+	for _, address := range addresses {
+		s.noteTimeline(set.Health[key][address], at)
+	}
+}
+
+// NoteTTL records how long a resolver caches a part of the answer.
+func (s *Survey) NoteTTL(ttl time.Duration) {
+	if s != nil {
+		s.ttl = max(s.ttl, ttl)
+	}
+}
+
+func (s *Survey) noteTimeline(t Timeline, at int64) {
+	if s == nil {
+		return
+	}
+	for _, transition := range t {
+		shown := slices.Max(transition.Shown[:])
+		s.unsettled = s.unsettled || shown > at
+		isLatest := transition.Detected > s.detected || transition.Detected == s.detected && shown > s.shown
+		if isLatest && transition.Detected <= at {
+			s.detected = transition.Detected
+			s.shown = shown
+		}
+	}
+}
+
+// noteChanges records whether a change of some names is still on its way to a name server. A lost change is not.
+func (s *Survey) noteChanges(z *Zone, rtype uint16, at int64, names ...string) {
+	isComing := func(instant int64) bool { return instant > at && instant != Never }
+	for _, name := range names {
+		for _, v := range slices.Concat(z.set(name, rtype), z.set(name, dns.TypeCNAME)) {
+			if slices.ContainsFunc(v.Change.shown[:], isComing) || slices.ContainsFunc(v.Change.settled[:], isComing) {
+				s.unsettled = true
+			}
+		}
+	}
+}
+
+// EndWalk adds the result of a Walk, whose question got the given answer, to its candidate. If the Walk has passed
+// several groups, the candidate names a record of each, and has the first health check on the way.
+func (s *Survey) EndWalk(answer []dns.RR) {
+	decisions := s.decisions
+	addresses := s.addresses
+	s.decisions = nil
+	s.addresses = nil
+	if len(decisions)+len(addresses) == 0 {
+		return
+	}
+	c := s.candidateOf(decisions)
+	selected := true
+	for _, d := range decisions {
+		member := d.chosen[0]
+		r := d.group.members[member].routing
+		c.Healthy = c.Healthy && d.healthy[member]
+		c.HealthCheckId = cmp.Or(c.HealthCheckId, r.healthCheck)
+		c.EvaluatesTargetHealth = c.EvaluatesTargetHealth || r.evaluatesTarget
+		selected = selected && slices.Contains(d.eligible, member)
+	}
+	for _, address := range addresses {
+		c.Addresses = appendNew(c.Addresses, address.String())
+	}
+	for _, rr := range answer {
+		if a, ok := rr.(*dns.A); ok && selected {
+			c.Selected = appendNew(c.Selected, a.A.String())
+		}
+	}
+}
+
+// candidateOf finds or adds the candidate to which a series of decisions leads.
+func (s *Survey) candidateOf(decisions []*Decision) *dnsv1.Candidate {
+	var records []string
+	for _, d := range decisions {
+		records = append(records, d.describe(d.chosen[0]))
+	}
+	record := strings.Join(records, ", then ")
+	for _, c := range s.candidates {
+		if c.GetRecord() == record {
+			return c
+		}
+	}
+	c := &dnsv1.Candidate{Record: record, Healthy: true}
+	s.candidates = append(s.candidates, c)
+	return c
+}
+
+func appendNew(list []string, s string) []string {
+	if slices.Contains(list, s) {
+		return list
+	}
+	return append(list, s)
+}
+
+// Routing returns the result of all Walks.
+func (s *Survey) Routing() *dnsv1.Routing {
+	return &dnsv1.Routing{
+		Candidates: s.candidates,
+		Settled:    !s.unsettled,
+		DetectedAt: s.detected,
+		ShownAt:    s.shown,
+		Ttl:        int64(s.ttl),
+	}
+}
