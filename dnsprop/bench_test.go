@@ -22,6 +22,7 @@ func BenchmarkHandle(b *testing.B) {
 	c := l.change(aliasName, "10.7.1.10", "10.7.2.10")
 	c.Change.Profile = "instant" // it shows at once, and is cached
 	l.put(c)
+	l.hosted("instant", public1, opening("www 60 A 192.0.2.1", "alias ALIAS A "+aliasName)...)
 	from := netip.MustParseAddr("127.0.0.1")
 	for _, c := range []struct {
 		name  string
@@ -30,6 +31,8 @@ func BenchmarkHandle(b *testing.B) {
 	}{
 		{"authority", s.authorities[0], aliasName},
 		{"authority-NXDOMAIN", s.authorities[0], "nobody." + apiZone},
+		{"authority-hosted", s.authorities[0], "www.example.com."},
+		{"authority-alias", s.authorities[0], "alias.example.com."},
 		{"resolver-cached", s.public, aliasName},
 		{"resolver-NXDOMAIN", s.public, "nobody." + apiZone},
 	} {

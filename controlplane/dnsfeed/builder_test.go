@@ -232,8 +232,8 @@ func TestResources(t *testing.T) {
 	if z := get(w, "vpc/"+vpcID, &dnsv1.Vpc{}).GetPrivateZones(); len(z) != 0 {
 		t.Errorf("private DNS off: %v", z)
 	}
-	w.put(endpoint("vpce-0c", false, "eni-1")) // an endpoint without private DNS does not affect resolvers
-	w.expect()
+	w.put(endpoint("vpce-0c", false, "eni-1")) // Aliases can evaluate the health of any endpoint.
+	w.expect("vpc/" + vpcID)
 	deleting := endpoint(vpceID, true, "eni-1")
 	deleting.GetVpcEndpoint().DeletedAt = 99
 	w.put(deleting)

@@ -173,3 +173,32 @@ func TestOutageStallsUpgradedConnection(t *testing.T) {
 	l.setOutage(nil, to)
 	poll.Until(t, "the load balancer has released the connection", func() bool { return l.connections.Load() == 0 })
 }
+
+// An outage behind a target changes nothing about the load balancer, but its health check must see the outage.
+func TestReportSettlesAfterChecksHaveSeenOutage(t *testing.T) {
+	statuses := make(chan int, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case status := <-statuses:
+			w.WriteHeader(status)
+		case <-r.Context().Done():
+		}
+	}))
+	t.Cleanup(server.Close)
+	socket := &edgev1.Socket{Address: "127.0.0.1", Port: uint32(server.Listener.Addr().(*net.TCPAddr).Port)}
+	l := newLab(t, loadbalancer.HTTP, targetAt("10.0.0.1", &edgev1.Path{To: socket}))
+	isSettled := func() bool { return len(l.TargetReport().Unsettled) == 0 }
+	statuses <- http.StatusOK
+	poll.Until(t, "the first check has settled", isSettled)
+
+	l.outages = []*outagev1.Outage{unrelated}
+	l.install()
+	if isSettled() {
+		t.Errorf("before the next check, the report is %+v, want an unsettled group", l.TargetReport())
+	}
+	statuses <- http.StatusBadGateway
+	poll.Until(t, "the second check has settled", isSettled)
+	if got := l.TargetReport(); len(got.Unhealthy) != 1 {
+		t.Errorf("the settled report is %+v, want an unhealthy target", got)
+	}
+}

@@ -37,3 +37,17 @@ func TestChange(t *testing.T) {
 		}
 	}
 }
+
+func TestResolutionNamesRecordsAndChecks(t *testing.T) {
+	outcome := &dnsv1.Outcome{Links: []*dnsv1.Link{{Choices: []*dnsv1.Choice{
+		{Record: "west", HealthCheckId: "1"},
+		{Record: "east", Chosen: true, Healthy: true, EvaluatesTargetHealth: true},
+		{Record: "one", Chosen: true, Healthy: true, Addresses: []string{"10.0.0.1"}},
+		{Record: "two", Chosen: true, Healthy: true, Addresses: []string{"10.0.0.2"}},
+	}}}}
+	const want = "resolves to 10.0.0.2 through east (healthy by EvaluateTargetHealth) and two (no health check), " +
+		"instead of west (unhealthy by health check 1)"
+	if got := Resolution(outcome, "10.0.0.2"); got != want {
+		t.Errorf("the resolution is %q, want %q", got, want)
+	}
+}
