@@ -9,6 +9,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/api/awshttp"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation"
+	"github.com/posternhq/postern/controlplane/emulator/cloudwatch"
 	"github.com/posternhq/postern/controlplane/emulator/ecr"
 	"github.com/posternhq/postern/controlplane/emulator/functionurl"
 	"github.com/posternhq/postern/controlplane/emulator/lambda"
@@ -21,6 +22,7 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 	cloudcontrolv1 "github.com/posternhq/postern/proto/postern/cloudcontrol/v1"
 	cloudformationv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
+	cloudwatchv1 "github.com/posternhq/postern/proto/postern/cloudwatch/v1"
 	ecrv1 "github.com/posternhq/postern/proto/postern/ecr/v1"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 	logsv1 "github.com/posternhq/postern/proto/postern/logs/v1"
@@ -29,8 +31,8 @@ import (
 )
 
 // This file connects the emulator to a node. The emulator consists of the AWS services that deployment tools need
-// besides API Gateway: CloudFormation, Lambda, S3, SSM, CloudWatch Logs and ECR. No other file outside the
-// directory emulator imports them.
+// besides API Gateway: CloudFormation, Lambda, S3, SSM, CloudWatch with its Logs, and ECR. No other file outside
+// the directory emulator imports them.
 
 // emulator holds the emulated services that the node calls directly, for example to run stack operations or
 // to serve S3 objects.
@@ -71,6 +73,7 @@ func (s *Server) registerEmulator() error {
 		URL:    s.URL,
 	})
 	lambdav1.RegisterLambdaServer(s.rpc, lambda.New(lambda.Config{Config: cfg, Code: s.objects, URL: s.URL}))
+	cloudwatchv1.RegisterCloudWatchServer(s.rpc, cloudwatch.New(cfg))
 	ecrv1.RegisterECRServer(s.rpc, ecr.New(cfg))
 	logsv1.RegisterLogsServer(s.rpc, logs.New(cfg))
 	s3v1.RegisterS3Server(s.rpc, s3.New(cfg))

@@ -56,6 +56,10 @@ func actionsOf(method protoreflect.MethodDescriptor, req proto.Message, w lookup
 	service := method.Parent().(protoreflect.ServiceDescriptor)
 	protocol, _ := proto.GetExtension(service.Options(), awsv1.E_Protocol).(*awsv1.Protocol)
 	signing := protocol.GetSigningName()
+	if signing == "monitoring" {
+		// CloudWatch has another name in policies than in signatures.
+		signing = "cloudwatch"
+	}
 	return termsOf(signing).actions(w, cmp.Or(signing, "postern")+":"+string(method.Name()), method, req)
 }
 

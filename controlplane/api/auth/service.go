@@ -37,6 +37,7 @@ var services = map[string]terms{
 	},
 	"cloudcontrolapi": {actions: cloudControlActions, describe: onlyTags},
 	"cloudformation":  {actions: stackActions, describe: describeStack},
+	"cloudwatch":      {actions: cloudWatchActions, describe: describeCloudWatch},
 	"ec2": {
 		actions:  ec2Actions,
 		describe: func(w lookup, r *policy.Request, req proto.Message) { w.describeEC2(r, req.ProtoReflect()) },

@@ -5,6 +5,7 @@
 //     operation by method and path.
 //   - query.go: EC2, IAM and STS, with a form in and XML out.
 //   - json.go: Route 53 Resolver, Systems Manager and CloudWatch Logs (JSON 1.1).
+//   - compatible.go: CloudWatch, with a form, JSON 1.0 or CBOR.
 //
 // Each finds the operation, reads its request, invokes the RPC and writes the answer, by
 // the descriptors and options in the .proto files: no operation has code of its own. The credential scope of the
@@ -374,6 +375,9 @@ func (g *Gateway) writeErrorForDestination(
 func (g *Gateway) serveOwnService(w http.ResponseWriter, r *http.Request, c *callInfo, query url.Values) {
 	protocol := g.errorProtocol(c, r, query)
 	r, data, bad := g.authenticateAndReadBody(w, r, c, protocol, true)
+	if bad == nil && isQueryCompatible(protocol) {
+		data, bad = decompress(r, data)
+	}
 	if bad != nil {
 		g.writeError(w, r, c, protocol, bad)
 		return
@@ -383,7 +387,8 @@ func (g *Gateway) serveOwnService(w http.ResponseWriter, r *http.Request, c *cal
 		return
 	}
 	values := query
-	if isQueryProtocol(protocol) && (c.service != "" || isFormPost(r)) {
+	isForm := isQueryProtocol(protocol) && (!isQueryCompatible(protocol) || !usesNewerProtocol(r))
+	if isForm && (c.service != "" || isFormPost(r)) {
 		if values, bad = mergeFormParameters(query, r, data); bad != nil {
 			g.writeError(w, r, c, protocol, bad)
 			return

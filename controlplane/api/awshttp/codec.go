@@ -97,6 +97,27 @@ func (g *Gateway) invoke(
 	return out, nil
 }
 
+// bodyReader fills a request from its body.
+type bodyReader func(data []byte, into protoreflect.Message) *apierr.Error
+
+// callByName calls an operation whose whole request is the body of a POST.
+func (c codec) callByName(
+	header http.Header, r *http.Request, call *callInfo, name string, data []byte, read bodyReader,
+) (protoreflect.Message, *apierr.Error) {
+	op := c.operations[name]
+	switch {
+	case op == nil && c.model.Has(name):
+		return nil, notImplementedError(name)
+	case op == nil || r.Method != http.MethodPost:
+		return nil, apierr.New(apierr.KindInvalid, "UnknownOperationException", "The requested operation is not known")
+	}
+	in := op.in.New()
+	if err := read(data, in); err != nil {
+		return nil, err
+	}
+	return c.g.invoke(header, r, call, op, in)
+}
+
 // notImplementedError returns the error for an operation that exists on AWS but that Postern does not implement.
 func notImplementedError(operation string) *apierr.Error {
 	return apierr.Unsupported("Postern does not implement %s", operation)

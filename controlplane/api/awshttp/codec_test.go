@@ -52,7 +52,7 @@ func TestLackingOperationsAreNamed(t *testing.T) {
 		{"sns", "sns", "POST", "/", "Action=ListTopics&Version=2010-03-31", map[string]string{"Content-Type": form},
 			"text/xml", "<Code>NotImplemented</Code><Message>Postern does not implement ListTopics: it does not serve Amazon Simple Notification Service; with"},
 		{"cloudwatch in CBOR", "monitoring", "POST", "/service/GraniteServiceVersion20100801/operation/ListMetrics", "\xa0", map[string]string{"Smithy-Protocol": "rpc-v2-cbor"},
-			"application/cbor", "\xa2\x79\x00\x06__type\x79\x00\x17NotImplementedException\x79\x00\x07message"},
+			"application/cbor", "\x66__type\x77NotImplementedException"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := httptest.NewRequest(c.method, "http://127.0.0.1"+c.path, strings.NewReader(c.body))

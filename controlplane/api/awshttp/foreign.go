@@ -137,7 +137,7 @@ func identifyForeignCall(r *http.Request, c *callInfo, query url.Values) *foreig
 	}
 	f.protocol = f.service.Protocol
 	switch {
-	case r.Header.Get("Smithy-Protocol") == "rpc-v2-cbor":
+	case isCBOR(r):
 		f.protocol, f.operation = "smithy-rpc-v2-cbor", r.URL.Path[strings.LastIndexByte(r.URL.Path, '/')+1:]
 	case target != "":
 		f.protocol = "json"
@@ -185,13 +185,7 @@ func (g *Gateway) writeForeignError(w http.ResponseWriter, r *http.Request, c *c
 		writeResponse(w, status, contentType, appendTypedError(nil, code, "message", e.Message))
 	case "smithy-rpc-v2-cbor":
 		status, code := e.Answer(awsv1.Protocol_KIND_REST_JSON)
-		w.Header().Set("Smithy-Protocol", "rpc-v2-cbor")
-		// In CBOR, the byte 0xa2 starts a map with two pairs (RFC 8949 §3.1).
-		body := []byte{0xa2}
-		for _, text := range []string{"__type", code, "message", e.Message} {
-			body = appendCBORText(body, text)
-		}
-		writeResponse(w, status, "application/cbor", body)
+		writeCBORError(w, status, code, e.Message)
 	default:
 		g.writeError(w, r, c, g.services[defaultService][0].wireProtocol(), e)
 	}
@@ -204,10 +198,4 @@ func appendTypedError(b []byte, code, member, message string) []byte {
 	b = appendJSONString(append(b, ','), member)
 	b = appendJSONString(append(b, ':'), message)
 	return append(b, '}')
-}
-
-// appendCBORText appends a text string of at most 64 KB.
-func appendCBORText(to []byte, text string) []byte {
-	n := len(text)
-	return append(append(to, 0x79, byte(n>>8), byte(n)), text...)
 }

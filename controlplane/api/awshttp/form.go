@@ -104,6 +104,8 @@ func (f *formTree) readMember(into protoreflect.Message, m *member, path string)
 		return f.readMap(into.Mutable(m.desc).Map(), path)
 	case m.desc.IsList():
 		return f.readList(into.Mutable(m.desc).List(), m.desc, path)
+	case m.desc.Message() != nil && isTimestamp(m.desc.Message()):
+		return f.readTimestamp(into.Mutable(m.desc).Message(), path)
 	case m.desc.Message() != nil:
 		if inner := messageShapeOf(m.desc.Message()).inner; inner != nil {
 			return f.readMember(into.Mutable(m.desc).Message(), inner, path)

@@ -75,6 +75,10 @@ func (g *Gateway) writeError(w http.ResponseWriter, r *http.Request, c *callInfo
 		writeResponse(w, status, contentAWSJSON, appendTypedError(nil, code, "Message", message))
 		return
 	}
+	if isQueryCompatible(protocol) && usesNewerProtocol(r) {
+		writeCompatibleError(w, r, status, code, message)
+		return
+	}
 	var b bytes.Buffer
 	b.WriteString(xmlHeader)
 	if protocol.GetKind() == awsv1.Protocol_KIND_EC2_QUERY {
@@ -85,12 +89,8 @@ func (g *Gateway) writeError(w http.ResponseWriter, r *http.Request, c *callInfo
 		writeXMLTextElement(&b, "RequestID", c.requestID)
 		b.WriteString("</Response>")
 	} else {
-		party := "Sender"
-		if status >= http.StatusInternalServerError {
-			party = "Receiver"
-		}
 		b.WriteString("<ErrorResponse" + xmlnsAttribute(protocol) + "><Error>")
-		writeXMLTextElement(&b, "Type", party)
+		writeXMLTextElement(&b, "Type", partyAtFault(status))
 		writeXMLTextElement(&b, "Code", code)
 		writeXMLTextElement(&b, "Message", message)
 		b.WriteString("</Error>")
@@ -98,6 +98,13 @@ func (g *Gateway) writeError(w http.ResponseWriter, r *http.Request, c *callInfo
 		b.WriteString("</ErrorResponse>")
 	}
 	writeResponse(w, status, contentXML, b.Bytes())
+}
+
+func partyAtFault(status int) string {
+	if status >= http.StatusInternalServerError {
+		return "Receiver"
+	}
+	return "Sender"
 }
 
 func xmlnsAttribute(protocol *awsv1.Protocol) string {

@@ -18,6 +18,7 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 	cloudcontrolv1 "github.com/posternhq/postern/proto/postern/cloudcontrol/v1"
 	cloudformationv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
+	cloudwatchv1 "github.com/posternhq/postern/proto/postern/cloudwatch/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	ecrv1 "github.com/posternhq/postern/proto/postern/ecr/v1"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
@@ -44,6 +45,9 @@ type serviceSpec struct {
 	// --other-services provides a server for it, by name or with a URL that has no prefix, Postern forwards
 	// its requests there instead. That server has the complete service and the user's data.
 	replaceable bool
+	// fallback marks a service that Postern serves only if no other server does, not even that of missing=URL.
+	// Applications need far more of the service than Postern has.
+	fallback bool
 	// partial marks a REST service of which Postern has only a few operations, and which shares its signing
 	// name with another service. Its other operations are treated like those of a missing service.
 	partial bool
@@ -78,6 +82,7 @@ var serviceSpecs = []serviceSpec{
 	{id: "cloudcontrol", file: cloudcontrolv1.File_postern_cloudcontrol_v1_cloudcontrol_proto, replaceable: true},
 	{id: "ec2", file: ec2v1.File_postern_ec2_v1_ec2_proto},
 	{id: "elbv2", file: elbv2v1.File_postern_elbv2_v1_elbv2_proto, replaceable: true},
+	{id: "cloudwatch", file: cloudwatchv1.File_postern_cloudwatch_v1_cloudwatch_proto, fallback: true},
 	{id: "acm", file: acmv1.File_postern_acm_v1_acm_proto, replaceable: true},
 	{
 		id: "apigatewayv2", file: apigatewayv2v1.File_postern_apigatewayv2_v1_apigatewayv2_proto, replaceable: true, partial: true,
@@ -107,7 +112,8 @@ func (g *Gateway) registerServices(rows []serviceSpec) error {
 	g.services, g.siblings = map[string][]service{}, map[string][]*awsmodel.Service{}
 	g.partial = map[string]map[string]*operation{}
 	rows = slices.DeleteFunc(slices.Clone(rows), func(r serviceSpec) bool {
-		return r.replaceable && g.forward.Replaces(protocolOfService(r.file.Services().Get(0)).GetSigningName())
+		name := protocolOfService(r.file.Services().Get(0)).GetSigningName()
+		return r.replaceable && g.forward.Replaces(name) || r.fallback && g.forward.Has(name)
 	})
 	for _, row := range rows {
 		c, err := newCodec(g, row)
@@ -123,6 +129,9 @@ func (g *Gateway) registerServices(rows []serviceSpec) error {
 			s, err = newRESTService(c, row)
 		case awsv1.Protocol_KIND_QUERY, awsv1.Protocol_KIND_EC2_QUERY:
 			s = &queryService{c}
+			if isQueryCompatible(c.protocol) {
+				s = &compatibleService{queryService{c}}
+			}
 		case awsv1.Protocol_KIND_JSON:
 			s = &jsonService{c}
 		default:

@@ -51,7 +51,11 @@ func writeXMLElement(b *bytes.Buffer, name string, desc protoreflect.FieldDescri
 	b.WriteString("<" + name + ">")
 	switch desc.Kind() {
 	case protoreflect.MessageKind:
-		writeXML(b, value.Message())
+		if isTimestamp(desc.Message()) {
+			b.WriteString(formatTimestamp(value.Message()))
+		} else {
+			writeXML(b, value.Message())
+		}
 	case protoreflect.BytesKind:
 		b.WriteString(base64.StdEncoding.EncodeToString(value.Bytes()))
 	case protoreflect.StringKind:

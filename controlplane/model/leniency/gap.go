@@ -10,6 +10,7 @@ import (
 	"github.com/posternhq/postern/controlplane/model/image"
 	"github.com/posternhq/postern/controlplane/model/validity"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/alarm"
 	"github.com/posternhq/postern/internal/pattern"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -56,6 +57,7 @@ var gapChecks = map[statev1.Type]func(*gapSearch){
 	statev1.Type_TYPE_INSTANCE:                        (*gapSearch).instance,
 	statev1.Type_TYPE_INSTANCE_CONNECT_ENDPOINT:       onlyStored("it opens no tunnels"),
 	statev1.Type_TYPE_LOAD_BALANCER:                   (*gapSearch).balancer,
+	statev1.Type_TYPE_METRIC_ALARM:                    (*gapSearch).metricAlarm,
 	statev1.Type_TYPE_MODEL:                           nil,
 	statev1.Type_TYPE_OIDC_PROVIDER:                   onlyStored("nobody can sign in through it"),
 	statev1.Type_TYPE_RESOLVER_ENDPOINT:               (*gapSearch).resolverEndpoint,
@@ -120,6 +122,8 @@ func (g *gapSearch) certificate() {
 			d.GetDomainName())
 	}
 }
+
+func (g *gapSearch) metricAlarm() { g.noEffect(alarm.Gaps(g.record.GetMetricAlarm())...) }
 
 func (g *gapSearch) instance() {
 	stored := g.record.GetInstance()

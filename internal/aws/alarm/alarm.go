@@ -60,6 +60,10 @@ func Evaluate(a *cloudwatchv1.MetricAlarm, points []*cloudwatchv1.DataPoint, now
 	}
 	interval := Interval(a)
 	end := now.Truncate(interval).Unix()
+	start := end - int64(a.GetPeriod())*int64(a.GetEvaluationPeriods())
+	if len(points) == MaxPoints && points[0].GetTime() > start {
+		return Result{InsufficientData, fmt.Sprintf("The state is unknown, because Postern stores only %d data points.", MaxPoints)}
+	}
 	result := evaluateAt(a, points, end)
 	if result.State != InsufficientData || a.GetTreatMissingData() != "ignore" {
 		return result

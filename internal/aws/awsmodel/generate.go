@@ -213,7 +213,9 @@ func write(b *strings.Builder, name string, m *model) {
 			// path for them. It includes the names only for the services below, which Postern serves.
 			// Postern uses the names to distinguish an unimplemented operation from an operation that AWS
 			// does not have.
-			served := []string{"acm", "cloudcontrol", "cloudformation", "ec2", "ecr", "elbv2", "iam", "logs", "route53resolver", "ssm", "sts"}
+			served := []string{
+				"acm", "cloudcontrol", "cloudformation", "cloudwatch", "ec2", "ecr", "elbv2", "iam", "logs", "route53resolver", "ssm", "sts",
+			}
 			if slices.Contains(served, name) {
 				b.WriteString(op + "\n")
 			}
