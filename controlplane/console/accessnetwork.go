@@ -243,6 +243,8 @@ func (n *accessNetwork) connections(vpc, account string) (connected, toOtherAcco
 		if !isGone(a.GetState()) {
 			attached = attached || a.GetResourceId() == vpc
 			shared = shared || a.GetTransitGatewayOwnerId() != account || a.GetResourceOwnerId() != account
+			// Any account may be attached to a peered gateway.
+			shared = shared || a.GetResourceType() == "peering"
 		}
 	}
 	return connected || attached, toOtherAccounts || attached && shared

@@ -12,7 +12,7 @@ import (
 
 // mapRecords lists the record types whose changes can alter the map or a path on it.
 const mapRecords = "vpc subnet vpc-endpoint security-group route-table network-acl vpc-peering-connection transit-gateway " +
-	"transit-gateway-attachment transit-gateway-route-table rrset base-path-mapping vpc-link-v2 " +
+	"transit-gateway-attachment transit-gateway-peering transit-gateway-route-table rrset base-path-mapping vpc-link-v2 " +
 	"instance function load-balancer target-group vpc-link rest-api resource stage domain-name"
 
 // mapPage is the data of the network map.

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/posternhq/postern/controlplane/console/layout"
 	"github.com/posternhq/postern/internal/pattern"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	apigatewayv2v1 "github.com/posternhq/postern/proto/postern/apigatewayv2/v1"
@@ -150,12 +151,19 @@ func (in *inventory) addConnections(g *mapGraph) {
 		}
 	}
 	for _, a := range in.attachments.GetTransitGatewayAttachments() {
-		if isGone(a.GetState()) || a.GetResourceType() != "vpc" {
+		if isGone(a.GetState()) {
 			continue
 		}
+		kind := mapVPC
+		if a.GetResourceType() == "peering" {
+			kind = mapGateway
+		}
 		g.add(mapObject{ID: a.GetTransitGatewayId(), Kind: mapGateway, Note: "Account " + a.GetTransitGatewayOwnerId(), Stub: true})
-		g.add(mapObject{ID: a.GetResourceId(), Kind: mapVPC, Note: "Account " + a.GetResourceOwnerId(), Stub: true})
-		g.link(a.GetResourceId(), a.GetTransitGatewayId())
+		g.add(mapObject{ID: a.GetResourceId(), Kind: kind, Note: "Account " + a.GetResourceOwnerId(), Stub: true})
+		// Two peered gateways of one account and region each list the peering.
+		if !g.linked[layout.Link{From: a.GetTransitGatewayId(), To: a.GetResourceId()}] {
+			g.link(a.GetResourceId(), a.GetTransitGatewayId())
+		}
 	}
 }
 

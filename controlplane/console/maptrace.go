@@ -130,6 +130,10 @@ func (p *mapPath) locate(g *mapGraph, caller *mapObject) []string {
 			via = named(hop.GetDetail())
 		case reach.KindPeering, reach.KindGateway, reach.KindGatewayBack:
 			next = via
+			if hop.GetPasses() {
+				// A route to a peering attachment names the gateway of the next hop.
+				via = cmp.Or(named(hop.GetDetail()), via)
+			}
 		case reach.KindEgress:
 			next = source
 		case reach.KindBack, reach.KindIngress, hopkind.Port:

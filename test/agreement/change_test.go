@@ -22,7 +22,7 @@ func (c *change) exposedBy() request {
 	return c.affects.aiming(goal{row: "change " + c.name, stopsAt: c.stopsAt, anyOutcome: c.stopsAt == ""})
 }
 
-var changes = slices.Concat(networkChanges, balancerChanges, apiChanges)
+var changes = slices.Concat(networkChanges, peeringChanges, balancerChanges, apiChanges)
 
 // revocations names the changes that are made during each fault. They stop a request at hops of different kinds.
 var revocations = []string{

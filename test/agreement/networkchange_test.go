@@ -347,21 +347,29 @@ func replacePeering(w *world) func() {
 
 // blackhole makes the transit gateway drop the packets for a VPC.
 func blackhole(vpc string) func(*world) func() {
-	return func(w *world) func() {
-		tables := must(w.ec2.DescribeTransitGatewayRouteTables(w.ctx, &ec2v1.DescribeTransitGatewayRouteTablesRequest{}))
-		table := tables.GetTransitGatewayRouteTables()[0].TransitGatewayRouteTableId
-		cidr := new(w.Networks[vpc] + ".0.0/17")
-		must(w.ec2.CreateTransitGatewayRoute(w.ctx, &ec2v1.CreateTransitGatewayRouteRequest{
+	return func(w *world) func() { return w.addStaticRoute("Gateway", w.Networks[vpc]+".0.0/17", nil) }
+}
+
+// gatewayTable returns the ID of a transit gateway's route table.
+func (w *world) gatewayTable(gateway string) *string {
+	found := must(w.ec2.DescribeTransitGateways(w.ctx, &ec2v1.DescribeTransitGatewaysRequest{TransitGatewayIds: []string{w.id(gateway)}}))
+	return found.GetTransitGateways()[0].GetOptions().AssociationDefaultRouteTableId
+}
+
+// addStaticRoute adds a route to a transit gateway. The route is a blackhole if attachment is nil.
+func (w *world) addStaticRoute(gateway, cidr string, attachment *string) (revert func()) {
+	table := w.gatewayTable(gateway)
+	must(w.ec2.CreateTransitGatewayRoute(w.ctx, &ec2v1.CreateTransitGatewayRouteRequest{
+		TransitGatewayRouteTableId: table,
+		DestinationCidrBlock:       &cidr,
+		TransitGatewayAttachmentId: attachment,
+		Blackhole:                  new(attachment == nil),
+	}))
+	return func() {
+		must(w.ec2.DeleteTransitGatewayRoute(w.ctx, &ec2v1.DeleteTransitGatewayRouteRequest{
 			TransitGatewayRouteTableId: table,
-			DestinationCidrBlock:       cidr,
-			Blackhole:                  new(true),
+			DestinationCidrBlock:       &cidr,
 		}))
-		return func() {
-			must(w.ec2.DeleteTransitGatewayRoute(w.ctx, &ec2v1.DeleteTransitGatewayRouteRequest{
-				TransitGatewayRouteTableId: table,
-				DestinationCidrBlock:       cidr,
-			}))
-		}
 	}
 }
 

@@ -176,7 +176,7 @@ func (w lookup) ec2Tags(name, id string) []*ec2v1.Tag {
 	if kind == nil || id == "*" {
 		return nil
 	}
-	for r := range w.View.List(kind.Record, w.Account, w.Region, "") {
+	for r := range kind.Records(w.View, w.Account, w.Region) {
 		if tags := kind.Tags(r, id); tags != nil {
 			return *tags
 		}

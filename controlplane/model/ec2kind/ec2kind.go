@@ -3,8 +3,10 @@
 package ec2kind
 
 import (
+	"iter"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/state"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -246,8 +248,13 @@ var (
 		},
 		Name:   "transit-gateway-attachment",
 		Record: statev1.Type_TYPE_TRANSIT_GATEWAY_ATTACHMENT,
-		Makers: []string{"CreateTransitGatewayVpcAttachment"},
-		tags:   func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetTransitGatewayAttachment().Tags },
+		Makers: []string{"CreateTransitGatewayVpcAttachment", "CreateTransitGatewayPeeringAttachment"},
+		tags: func(r *statev1.Record) *[]*ec2v1.Tag {
+			if p := r.GetTransitGatewayPeering(); p != nil {
+				return &p.Tags
+			}
+			return &r.GetTransitGatewayAttachment().Tags
+		},
 	})
 	TransitGatewayRouteTable = row(Kind{
 		ID: ID{
@@ -360,6 +367,27 @@ func MadeBy(operation string) *Kind {
 		}
 	}
 	return nil
+}
+
+// RecordTypes returns the types of all records that hold resources of this kind. Only attachments have more than one.
+func (k *Kind) RecordTypes() []statev1.Type {
+	if k == TransitGatewayAttachment {
+		return []statev1.Type{k.Record, statev1.Type_TYPE_TRANSIT_GATEWAY_PEERING}
+	}
+	return []statev1.Type{k.Record}
+}
+
+// Records iterates over the records that hold an account's resources of this kind in a region.
+func (k *Kind) Records(v *state.View, account, region string) iter.Seq[*statev1.Record] {
+	return func(yield func(*statev1.Record) bool) {
+		for _, t := range k.RecordTypes() {
+			for r := range v.List(t, account, region, "") {
+				if !yield(r) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // IDs returns the ids of the resources of this kind that a record of type k.Record holds.

@@ -37,7 +37,9 @@ func TestEveryTaggedRecordHasARow(t *testing.T) {
 		}
 		name := "TYPE_" + strings.ToUpper(string(member.Name()))
 		record := statev1.Type(statev1.Type_value[name])
-		kinds := slices.DeleteFunc(slices.Clone(All), func(k *Kind) bool { return k.Record != record || k == SecurityGroupRule })
+		kinds := slices.DeleteFunc(slices.Clone(All), func(k *Kind) bool {
+			return !slices.Contains(k.RecordTypes(), record) || k == SecurityGroupRule
+		})
 		if record == 0 || len(kinds) == 0 {
 			t.Errorf("%s has tags and no row", member.Name())
 			continue

@@ -193,8 +193,8 @@ func onPremisesClients(v *state.View, vpc string) []string {
 	return all
 }
 
-// Connected returns the VPCs that are peered with a VPC or attached to one of its transit gateways, beginning with the
-// peers. They may belong to other accounts. Route tables decide whether packets really get there.
+// Connected returns the VPCs that are peered with a VPC or attached to its transit gateways or their peers, beginning with
+// the former. They may belong to other accounts. Route tables decide whether packets really get there.
 func Connected(v *state.View, vpc *statev1.Key) []*statev1.Record {
 	var all []*statev1.Record
 	for _, id := range Topology(v).Neighbours(VPCFacts(v, vpc.GetId())) {

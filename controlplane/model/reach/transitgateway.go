@@ -22,6 +22,8 @@ func GatewayFacts(v *state.View, id string) *edgev1.TransitGateway {
 			Id:          id,
 			Account:     g.Record.GetKey().GetAccount(),
 			Attachments: map[string]*edgev1.TransitAttachment{},
+			Region:      g.Record.GetKey().GetRegion(),
+			Peers:       map[string]*edgev1.TransitAttachment{},
 			Tables:      map[string]*edgev1.TransitTable{},
 		}
 		associated := map[string]string{}
@@ -43,6 +45,13 @@ func GatewayFacts(v *state.View, id string) *edgev1.TransitGateway {
 				GroupReferences: references && available && a.GetOptions().GetSecurityGroupReferencingSupport() == Enable,
 			}
 		}
+		for _, p := range g.Peerings() {
+			m.Peers[PeerOf(p).GetTransitGatewayId()] = &edgev1.TransitAttachment{
+				Id:        p.GetTransitGatewayAttachmentId(),
+				Available: p.GetState() == AttachmentAvailable,
+				Table:     associated[p.GetTransitGatewayAttachmentId()],
+			}
+		}
 		return m
 	})
 }
@@ -52,7 +61,11 @@ func (g Gateway) tableFacts(t *statev1.TransitGatewayRouteTable) *edgev1.Transit
 	for _, r := range g.Routes(t) {
 		route := &edgev1.TransitRoute{Type: r.GetType()}
 		for _, a := range r.GetTransitGatewayAttachments() {
-			route.Vpc = a.GetResourceId()
+			if a.GetResourceType() == AttachedPeering {
+				route.Peer = a.GetResourceId()
+			} else {
+				route.Vpc = a.GetResourceId()
+			}
 		}
 		if p, err := netip.ParsePrefix(r.GetDestinationCidrBlock()); err == nil {
 			m.Routes[p.Masked().String()] = route

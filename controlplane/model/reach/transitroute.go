@@ -114,19 +114,19 @@ func (g Gateway) vpcOf(a *ec2v1.TransitGatewayVpcAttachment) *statev1.Record {
 func (g Gateway) Routes(t *statev1.TransitGatewayRouteTable) []*ec2v1.TransitGatewayRoute {
 	var all []*ec2v1.TransitGatewayRoute
 	seen := map[string]bool{}
-	add := func(cidr, kind string, a *ec2v1.TransitGatewayVpcAttachment) {
+	add := func(cidr, kind string, a *ec2v1.TransitGatewayRouteAttachment) {
 		if !seen[cidr] {
 			seen[cidr] = true
 			all = append(all, TransitRoute(cidr, kind, a))
 		}
 	}
 	for _, r := range t.GetRoutes() {
-		add(r.GetCidr(), "static", g.Attachment(r.GetAttachmentId()))
+		add(r.GetCidr(), "static", g.Target(r.GetAttachmentId()))
 	}
 	for _, id := range t.GetPropagations() {
 		a := g.Attachment(id)
 		for _, cidr := range Ranges(g.vpcOf(a).GetVpc().GetVpc()) {
-			add(cidr.String(), "propagated", a)
+			add(cidr.String(), "propagated", g.Target(id))
 		}
 	}
 	slices.SortFunc(all, func(a, b *ec2v1.TransitGatewayRoute) int {
@@ -137,15 +137,11 @@ func (g Gateway) Routes(t *statev1.TransitGatewayRouteTable) []*ec2v1.TransitGat
 
 // TransitRoute returns a route of a gateway as EC2 describes it. kind is "static" or "propagated". The route
 // is a blackhole if the attachment is nil.
-func TransitRoute(cidr, kind string, a *ec2v1.TransitGatewayVpcAttachment) *ec2v1.TransitGatewayRoute {
+func TransitRoute(cidr, kind string, a *ec2v1.TransitGatewayRouteAttachment) *ec2v1.TransitGatewayRoute {
 	route := &ec2v1.TransitGatewayRoute{DestinationCidrBlock: &cidr, Type: &kind, State: new(blackhole)}
 	if a != nil {
 		route.State = new(active)
-		route.TransitGatewayAttachments = []*ec2v1.TransitGatewayRouteAttachment{{
-			TransitGatewayAttachmentId: a.TransitGatewayAttachmentId,
-			ResourceId:                 a.VpcId,
-			ResourceType:               new("vpc"),
-		}}
+		route.TransitGatewayAttachments = []*ec2v1.TransitGatewayRouteAttachment{a}
 	}
 	return route
 }

@@ -215,10 +215,10 @@ func (w *Way) enterTranslator(from Interface, route *ec2v1.Route, port int32) (t
 
 // crossGateway follows a connection through a transit gateway to a NAT device in another VPC.
 func (w *Way) crossGateway(from Interface, id string, to netip.Addr, port int32) (translator, bool) {
-	g := FindGateway(w.view, from.VPC().GetRegion(), id)
-	table := g.TableOf(g.AttachmentOf(from.VPC().GetId()).GetTransitGatewayAttachmentId())
-	exits := LongestMatch(g.Routes(table), netip.PrefixFrom(to, to.BitLen())).GetTransitGatewayAttachments()
-	if len(exits) == 0 {
+	last, vpc := Topology(w.view).GatewayExit(id, from.VPC().GetId(), to)
+	id = last.GetId()
+	g := FindGateway(w.view, "", id)
+	if vpc == "" {
 		return translator{}, w.add(Hop{
 			Kind:         KindGateway,
 			Subject:      id,
@@ -226,9 +226,9 @@ func (w *Way) crossGateway(from Interface, id string, to netip.Addr, port int32)
 			Detail:       "has no route from " + from.VPC().GetId() + " to the internet: route 0.0.0.0/0 to a VPC with a NAT gateway",
 		})
 	}
-	exit := g.Attachment(exits[0].GetTransitGatewayAttachmentId())
+	exit := g.AttachmentOf(vpc)
 	// The gateway keeps a connection in its availability zone if it can.
-	inZone := topology.AttachmentSubnet(GatewayFacts(w.view, id), VPCFacts(w.view, exit.GetVpcId()), from.zone)
+	inZone := topology.AttachmentSubnet(last, VPCFacts(w.view, vpc), from.zone)
 	landing := Interface{vpc: g.vpcOf(exit), subnet: cmp.Or(inZone, cmp.Or(exit.GetSubnetIds()...))}
 	landing.table = tableOf(RouteTables(w.view, landing.vpc), landing.subnet)
 	route, ok := w.route(landing, to)

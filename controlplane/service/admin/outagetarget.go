@@ -48,7 +48,8 @@ func resolveOutageTarget(v *state.View, f fault.Fault, o *outagev1.Outage) error
 	case fault.Attachment:
 		o.Link = name
 		isNamed := func(r *statev1.Record) bool { return strings.HasSuffix(r.GetKey().GetId(), "/"+name) }
-		if len(v.Where(statev1.Type_TYPE_TRANSIT_GATEWAY_ATTACHMENT, isNamed)) == 0 {
+		if len(v.Where(statev1.Type_TYPE_TRANSIT_GATEWAY_ATTACHMENT, isNamed)) == 0 &&
+			len(v.Where(statev1.Type_TYPE_TRANSIT_GATEWAY_PEERING, isNamed)) == 0 {
 			return apierr.NotFound("no attachment of a transit gateway has the id %q", name)
 		}
 	}

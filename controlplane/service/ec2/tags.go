@@ -246,7 +246,7 @@ func recordsOf(cfg service.Config, v *state.View, c service.Caller, k *ec2kind.K
 			}
 		}
 	default:
-		for r := range v.List(k.Record, c.Account, c.Region, "") {
+		for r := range k.Records(v, c.Account, c.Region) {
 			gone := r.GetVpcEndpoint() != nil && endpointGone(cfg, v, r.GetVpcEndpoint()) || instanceGone(cfg, r.GetInstance())
 			if foreign := r.GetNetworkInterface() != nil && !inVPC(r); !gone && !foreign {
 				all = append(all, r)

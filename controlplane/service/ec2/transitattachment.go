@@ -35,7 +35,7 @@ func findInGateway(v *state.View, c service.Caller, k *ec2kind.Kind, id string) 
 	if err := k.Check(id); err != nil {
 		return nil, err
 	}
-	for r := range v.List(k.Record, c.Account, c.Region, "") {
+	for r := range k.Records(v, c.Account, c.Region) {
 		if strings.HasSuffix(r.GetKey().GetId(), "/"+id) {
 			return r, nil
 		}
@@ -50,7 +50,7 @@ func openAttachment(cfg service.Config, v *state.View, c service.Caller, id stri
 		return nil, err
 	}
 	a := proto.CloneOf(r.GetTransitGatewayAttachment())
-	if a.GetState() == reach.AttachmentDeleted {
+	if a == nil || a.GetState() == reach.AttachmentDeleted {
 		return nil, ec2kind.TransitGatewayAttachment.Missing(id)
 	}
 	w := &attachmentWrite{
@@ -157,11 +157,8 @@ func (w *attachmentWrite) setOptions(given *ec2v1.TransitGatewayVpcAttachmentOpt
 // activate makes the attachment available, and adds it to the gateway's default route tables.
 func (w *attachmentWrite) activate() {
 	w.attachment.State = new(reach.AttachmentAvailable)
-	options := w.gateway.GetOptions()
-	if t := w.table(options.GetAssociationDefaultRouteTableId()); t != nil {
-		t.Associations = append(t.Associations, w.id())
-	}
-	if t := w.table(options.GetPropagationDefaultRouteTableId()); t != nil {
+	w.associateByDefault(w.id())
+	if t := w.table(w.gateway.GetOptions().GetPropagationDefaultRouteTableId()); t != nil {
 		t.Propagations = append(t.Propagations, w.id())
 	}
 }
@@ -318,11 +315,7 @@ func (s *server) DeleteTransitGatewayVpcAttachment(
 				return nil, err
 			}
 		}
-		for _, stored := range w.Tables() {
-			t := w.table(stored.GetTable().GetTransitGatewayRouteTableId())
-			t.Associations = edited(t.Associations, nil, []string{w.id()})
-			t.Propagations = edited(t.Propagations, nil, []string{w.id()})
-		}
+		w.removeFromTables(w.id())
 		w.attachment.State = new(reach.AttachmentDeleted)
 		return service.NewDecision(w.save(), &response{TransitGatewayVpcAttachment: deleted}), nil
 	})
@@ -356,25 +349,38 @@ var attachmentListing = listing[*ec2v1.TransitGatewayAttachment]{
 	all: func(s *server, v *state.View, c service.Caller) []*ec2v1.TransitGatewayAttachment {
 		var all []*ec2v1.TransitGatewayAttachment
 		for _, a := range vpcAttachmentListing.all(s, v, c) {
-			g := reach.FindGateway(v, c.Region, a.GetTransitGatewayId())
-			shown := &ec2v1.TransitGatewayAttachment{
+			all = append(all, &ec2v1.TransitGatewayAttachment{
 				TransitGatewayAttachmentId: a.TransitGatewayAttachmentId,
 				TransitGatewayId:           a.TransitGatewayId,
-				TransitGatewayOwnerId:      new(g.Record.GetKey().GetAccount()),
 				ResourceId:                 a.VpcId,
 				ResourceOwnerId:            a.VpcOwnerId,
-				ResourceType:               new("vpc"),
+				ResourceType:               new(reach.AttachedVPC),
 				State:                      a.State,
 				CreationTime:               a.CreationTime,
 				Tags:                       a.Tags,
-			}
+			})
+		}
+		for _, p := range peeringAttachmentListing.all(s, v, c) {
+			all = append(all, &ec2v1.TransitGatewayAttachment{
+				TransitGatewayAttachmentId: p.TransitGatewayAttachmentId,
+				TransitGatewayId:           p.TransitGatewayId,
+				ResourceId:                 reach.PeerOf(p).TransitGatewayId,
+				ResourceOwnerId:            reach.PeerOf(p).OwnerId,
+				ResourceType:               new(reach.AttachedPeering),
+				State:                      p.State,
+				CreationTime:               p.CreationTime,
+				Tags:                       p.Tags,
+			})
+		}
+		for _, a := range all {
+			g := reach.FindGateway(v, c.Region, a.GetTransitGatewayId())
+			a.TransitGatewayOwnerId = new(g.Record.GetKey().GetAccount())
 			if t := g.TableOf(a.GetTransitGatewayAttachmentId()); t != nil {
-				shown.Association = &ec2v1.TransitGatewayAssociation{
+				a.Association = &ec2v1.TransitGatewayAssociation{
 					TransitGatewayRouteTableId: t.GetTable().TransitGatewayRouteTableId,
 					State:                      new("associated"),
 				}
 			}
-			all = append(all, shown)
 		}
 		return all
 	},

@@ -93,6 +93,22 @@ func (w *gatewayWrite) newTable(tags []*ec2v1.Tag) *ec2v1.TransitGatewayRouteTab
 	return table
 }
 
+// associateByDefault associates an attachment with the gateway's default route table, if there is one.
+func (w *gatewayWrite) associateByDefault(attachment string) {
+	if t := w.table(w.gateway.GetOptions().GetAssociationDefaultRouteTableId()); t != nil {
+		t.Associations = append(t.Associations, attachment)
+	}
+}
+
+// removeFromTables ends the association and the propagations of an attachment.
+func (w *gatewayWrite) removeFromTables(attachment string) {
+	for _, stored := range w.Tables() {
+		t := w.table(stored.GetTable().GetTransitGatewayRouteTableId())
+		t.Associations = edited(t.Associations, nil, []string{attachment})
+		t.Propagations = edited(t.Propagations, nil, []string{attachment})
+	}
+}
+
 // done adds the gateway and its opened route tables to the transaction, and returns the transaction.
 func (w *gatewayWrite) done() *statev1.Txn {
 	w.txn.Puts = append(w.txn.Puts, state.NewRecord(state.KeyOf(w.Record.GetKey()), w.gateway))
@@ -279,6 +295,9 @@ func (s *server) DeleteTransitGateway(
 		if attachments := w.Attachments(); len(attachments) > 0 {
 			return nil, incorrectState("%s has non-deleted VPC Attachments: %s.", id, attachments[0].GetTransitGatewayAttachmentId())
 		}
+		if peerings := w.Peerings(); len(peerings) > 0 {
+			return nil, incorrectState("%s has non-deleted Peering Attachments: %s.", id, peerings[0].GetTransitGatewayAttachmentId())
+		}
 		txn := service.DeleteTxn(w.Record)
 		for _, t := range w.Tables() {
 			table := shownTable(w.gateway, t)
@@ -289,8 +308,10 @@ func (s *server) DeleteTransitGateway(
 			key := w.ChildKey(statev1.Type_TYPE_TRANSIT_GATEWAY_ROUTE_TABLE, table.GetTransitGatewayRouteTableId())
 			txn.Deletes = append(txn.Deletes, key.Proto())
 		}
-		for ended := range v.FindPrefix(statev1.Type_TYPE_TRANSIT_GATEWAY_ATTACHMENT, "", id+"/") {
-			txn.Deletes = append(txn.Deletes, ended.GetKey())
+		for _, t := range ec2kind.TransitGatewayAttachment.RecordTypes() {
+			for ended := range v.FindPrefix(t, "", id+"/") {
+				txn.Deletes = append(txn.Deletes, ended.GetKey())
+			}
 		}
 		w.gateway.State = new("deleting")
 		return service.NewDecision(txn, &ec2v1.DeleteTransitGatewayResponse{TransitGateway: w.gateway}), nil

@@ -49,7 +49,7 @@ func (w *gatewayWrite) staticRoute(req staticRouteRequest) (*statev1.StaticTrans
 }
 
 func (w *gatewayWrite) shownRoute(r *statev1.StaticTransitRoute) *ec2v1.TransitGatewayRoute {
-	return reach.TransitRoute(r.GetCidr(), "static", w.Attachment(r.GetAttachmentId()))
+	return reach.TransitRoute(r.GetCidr(), "static", w.Target(r.GetAttachmentId()))
 }
 
 func (s *server) CreateTransitGatewayRoute(

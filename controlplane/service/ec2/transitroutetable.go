@@ -1,6 +1,7 @@
 package ec2
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -59,19 +60,19 @@ func editTransitTable[A proto.Message](
 }
 
 // available returns an attachment of the gateway that route tables can refer to.
-func (w *gatewayWrite) available(id string) (*ec2v1.TransitGatewayVpcAttachment, error) {
+func (w *gatewayWrite) available(id string) (*ec2v1.TransitGatewayRouteAttachment, error) {
 	if id == "" {
 		return nil, missingParameter("transitGatewayAttachmentId")
 	}
 	if err := ec2kind.TransitGatewayAttachment.Check(id); err != nil {
 		return nil, err
 	}
-	a := w.Attachment(id)
+	a := w.Target(id)
 	if a == nil {
 		return nil, ec2kind.TransitGatewayAttachment.Missing(id)
 	}
-	if a.GetState() != reach.AttachmentAvailable {
-		return nil, incorrectState("%s is in invalid state: it is %s", id, a.GetState())
+	if current := cmp.Or(w.Attachment(id).GetState(), w.Peering(id).GetState()); current != reach.AttachmentAvailable {
+		return nil, incorrectState("%s is in invalid state: it is %s", id, current)
 	}
 	return a, nil
 }
@@ -140,13 +141,13 @@ func (s *server) DescribeTransitGatewayRouteTables(
 }
 
 func transitAssociation(
-	t *statev1.TransitGatewayRouteTable, a *ec2v1.TransitGatewayVpcAttachment, state string,
+	t *statev1.TransitGatewayRouteTable, a *ec2v1.TransitGatewayRouteAttachment, state string,
 ) *ec2v1.TransitGatewayAssociation {
 	return &ec2v1.TransitGatewayAssociation{
 		TransitGatewayRouteTableId: t.GetTable().TransitGatewayRouteTableId,
 		TransitGatewayAttachmentId: a.TransitGatewayAttachmentId,
-		ResourceId:                 a.VpcId,
-		ResourceType:               new("vpc"),
+		ResourceId:                 a.ResourceId,
+		ResourceType:               a.ResourceType,
 		State:                      &state,
 	}
 }
@@ -189,13 +190,13 @@ func (s *server) DisassociateTransitGatewayRouteTable(
 }
 
 func transitPropagation(
-	t *statev1.TransitGatewayRouteTable, a *ec2v1.TransitGatewayVpcAttachment, state string,
+	t *statev1.TransitGatewayRouteTable, a *ec2v1.TransitGatewayRouteAttachment, state string,
 ) *ec2v1.TransitGatewayPropagation {
 	return &ec2v1.TransitGatewayPropagation{
 		TransitGatewayRouteTableId: t.GetTable().TransitGatewayRouteTableId,
 		TransitGatewayAttachmentId: a.TransitGatewayAttachmentId,
-		ResourceId:                 a.VpcId,
-		ResourceType:               new("vpc"),
+		ResourceId:                 a.ResourceId,
+		ResourceType:               a.ResourceType,
 		State:                      &state,
 	}
 }
@@ -209,6 +210,9 @@ func (s *server) EnableTransitGatewayRouteTablePropagation(
 		a, err := w.available(id)
 		if err != nil {
 			return nil, err
+		}
+		if a.GetResourceType() == reach.AttachedPeering {
+			return nil, invalidValue("The peering attachment %s cannot propagate routes. Create static routes to it instead.", id)
 		}
 		if slices.Contains(t.GetPropagations(), id) {
 			return nil, apierr.New(apierr.KindExists, "TransitGatewayRouteTablePropagation.Duplicate",
@@ -262,7 +266,7 @@ func (s *server) GetTransitGatewayRouteTableAssociations(
 	}
 	var all []*ec2v1.TransitGatewayAssociation
 	for _, id := range t.GetAssociations() {
-		all = append(all, transitAssociation(t, g.Attachment(id), "associated"))
+		all = append(all, transitAssociation(t, g.Target(id), "associated"))
 	}
 	found, next, err := filteredPage(req, all, transitAssociationFilters, (*ec2v1.TransitGatewayAssociation).GetTransitGatewayAttachmentId)
 	return &ec2v1.GetTransitGatewayRouteTableAssociationsResponse{Associations: found, NextToken: next}, err
@@ -281,7 +285,7 @@ func (s *server) GetTransitGatewayRouteTablePropagations(
 	}
 	var all []*ec2v1.TransitGatewayPropagation
 	for _, id := range t.GetPropagations() {
-		all = append(all, transitPropagation(t, g.Attachment(id), "enabled"))
+		all = append(all, transitPropagation(t, g.Target(id), "enabled"))
 	}
 	found, next, err := filteredPage(req, all, transitPropagationFilters, (*ec2v1.TransitGatewayPropagation).GetTransitGatewayAttachmentId)
 	return &ec2v1.GetTransitGatewayRouteTablePropagationsResponse{TransitGatewayRouteTablePropagations: found, NextToken: next}, err
@@ -299,11 +303,12 @@ func (s *server) GetTransitGatewayAttachmentPropagations(
 		return nil, err
 	}
 	a := r.GetTransitGatewayAttachment()
+	target := reach.FindGateway(v, c.Region, a.GetTransitGatewayId()).Target(req.GetTransitGatewayAttachmentId())
 	var all []*ec2v1.TransitGatewayPropagation
 	// Only the gateway's owner has records of its route tables, so other accounts get an empty list.
 	for table := range v.List(statev1.Type_TYPE_TRANSIT_GATEWAY_ROUTE_TABLE, c.Account, c.Region, a.GetTransitGatewayId()+"/") {
 		if t := table.GetTransitGatewayRouteTable(); slices.Contains(t.GetPropagations(), a.GetTransitGatewayAttachmentId()) {
-			all = append(all, transitPropagation(t, a, "enabled"))
+			all = append(all, transitPropagation(t, target, "enabled"))
 		}
 	}
 	found, next, err := filteredPage(req, all, transitPropagationFilters, (*ec2v1.TransitGatewayPropagation).GetTransitGatewayRouteTableId)

@@ -114,8 +114,9 @@ func (n *Network) attachmentChecks(from, to End) []aclCheck {
 	g := n.Gateway(r.GetTransitGatewayId())
 	entry := AttachmentSubnet(g, from.VPC, from.zone())
 	checks := []aclCheck{{aclOf(from.VPC, entry), false, from, "enter the attachment's subnet " + entry}}
-	exits := g.GetAttachments()[to.VPC.GetId()].GetSubnets()
-	if subnet := AttachmentSubnet(g, to.VPC, from.zone()); subnet != "" {
+	last, _ := n.GatewayExit(g.GetId(), from.VPC.GetId(), to.Address)
+	exits := last.GetAttachments()[to.VPC.GetId()].GetSubnets()
+	if subnet := AttachmentSubnet(last, to.VPC, from.zone()); subnet != "" {
 		exits = []string{subnet}
 	}
 	for _, exit := range exits {

@@ -29,7 +29,8 @@ func interfaces(vpc *edgev1.VpcNetwork) []End {
 	return all
 }
 
-// Neighbours returns the IDs of the VPCs that are peered with a VPC, followed by those on its transit gateways.
+// Neighbours returns the IDs of the VPCs that are peered with a VPC, followed by those on its transit gateways
+// and on the peers of those gateways.
 func (n *Network) Neighbours(vpc *edgev1.VpcNetwork) []string {
 	peers, attached := map[string]bool{}, map[string]bool{}
 	for _, p := range vpc.GetPeerings() {
@@ -37,7 +38,7 @@ func (n *Network) Neighbours(vpc *edgev1.VpcNetwork) []string {
 			peers[p.GetVpc()] = true
 		}
 	}
-	for _, gateway := range vpc.GetGateways() {
+	for _, gateway := range n.withPeers(vpc.GetGateways()) {
 		for id, a := range n.Gateway(gateway).GetAttachments() {
 			if a.GetAvailable() && id != vpc.GetId() && !peers[id] {
 				attached[id] = true

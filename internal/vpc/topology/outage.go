@@ -26,6 +26,9 @@ func (n *Network) OutagesBetween(from, to End) outage.List {
 	}
 	// A degraded host responds badly, but its own requests are not affected.
 	all := slices.Concat(n.OutagesAt(from).Where(outage.IsTotal), n.OutagesAt(to))
+	if from.VPC != nil && to.VPC != nil {
+		all = slices.Concat(all, n.outagesInTransit(from, to.Address), n.outagesInTransit(to, from.Address))
+	}
 	return append(all, n.Outages.OnLinks(n.LinksBetween(from, to)...)...)
 }
 
@@ -42,10 +45,38 @@ func (n *Network) LinksBetween(from, to End) []string {
 func (n *Network) links(from, to End) []string {
 	r, _ := from.RouteTo(to.Address)
 	if id := r.GetTransitGatewayId(); id != "" {
-		attachments := n.Gateway(id).GetAttachments()
-		return []string{attachments[from.VPC.GetId()].GetId(), attachments[to.VPC.GetId()].GetId()}
+		var ids []string
+		for _, c := range n.crossings(id, from.VPC.GetId(), to.Address) {
+			ids = append(ids, c.entry.GetId(), c.exit().GetId())
+		}
+		// The two ends of a peering attachment usually have the same ID.
+		return slices.Compact(ids)
 	}
 	return []string{r.GetVpcPeeringConnectionId()}
+}
+
+// outagesInTransit returns the outages of the regions of the peered gateways that a host's packets cross.
+func (n *Network) outagesInTransit(from End, to netip.Addr) outage.List {
+	var all outage.List
+	for _, region := range n.TransitRegions(from, to) {
+		all = append(all, n.Outages.InRegion(region)...)
+	}
+	return all
+}
+
+// TransitRegions returns the regions of the peered gateways that a host's packets cross in one direction. An invalid
+// address stands for a public API.
+func (n *Network) TransitRegions(from End, to netip.Addr) []string {
+	to = cmp.Or(to, anyPublicAddress)
+	r, _ := from.RouteTo(to)
+	if r.GetTransitGatewayId() == "" {
+		return nil
+	}
+	var regions []string
+	for _, c := range n.crossings(r.GetTransitGatewayId(), from.VPC.GetId(), to)[1:] {
+		regions = append(regions, c.gateway.GetRegion())
+	}
+	return regions
 }
 
 // outageHops returns the hops for the outages that affect a connection.
@@ -81,7 +112,8 @@ func (n *Network) OutagesOnWayOut(from End, to netip.Addr) outage.List {
 		return nil
 	}
 	links, translator := n.WayOut(from, to)
-	return slices.Concat(n.OutagesAt(from), n.Outages.OnLinks(links...), n.OutagesAt(translator)).Where(outage.IsTotal)
+	all := slices.Concat(n.OutagesAt(from), n.Outages.OnLinks(links...), n.outagesInTransit(from, to), n.OutagesAt(translator))
+	return all.Where(outage.IsTotal)
 }
 
 // WayOut returns the IDs of the attachments between a host and a public address, and the host's NAT device. The VPC of
@@ -90,11 +122,10 @@ func (n *Network) WayOut(from End, to netip.Addr) (links []string, translator En
 	to = cmp.Or(to, anyPublicAddress)
 	r, _ := from.RouteTo(to)
 	if id := r.GetTransitGatewayId(); id != "" {
-		g := n.Gateway(id)
-		exit := End{VPC: n.VPC(n.nextVPC(from, to))}
-		entrance := g.GetAttachments()[from.VPC.GetId()]
-		attachment := g.GetAttachments()[exit.VPC.GetId()]
-		links = []string{entrance.GetId(), attachment.GetId()}
+		g, vpc := n.GatewayExit(id, from.VPC.GetId(), to)
+		exit := End{VPC: n.VPC(vpc)}
+		attachment := g.GetAttachments()[vpc]
+		links = n.links(from, End{Address: to})
 		// The gateway keeps a connection in its availability zone if it can.
 		exit.Subnet = cmp.Or(AttachmentSubnet(g, exit.VPC, from.zone()), cmp.Or(attachment.GetSubnets()...))
 		from = exit

@@ -30,7 +30,7 @@ func (n *Network) Route(from, to End) []Hop {
 }
 
 // oneWay checks the routes for the packets in one direction: the route table of the sender's subnet and, if
-// that table leads to a transit gateway, the gateway's route table.
+// that table leads to a transit gateway, the route table of each gateway on the way.
 func (n *Network) oneWay(routeKind, gatewayKind string, from, to End) []Hop {
 	hop := Hop{Kind: routeKind, Subject: from.table().GetRouteTableId()}
 	r, prefix := from.RouteTo(to.Address)
@@ -44,7 +44,7 @@ func (n *Network) oneWay(routeKind, gatewayKind string, from, to End) []Hop {
 		hop.Detail += " is a blackhole" + n.whyBlackhole(from.VPC, r)
 	case r.GetTransitGatewayId() != "":
 		hop.Passes = true
-		return []Hop{hop, gatewayHop(n.Gateway(r.GetTransitGatewayId()), gatewayKind, from, to)}
+		return append([]Hop{hop}, n.gatewayHops(r.GetTransitGatewayId(), gatewayKind, from, to)...)
 	case r.GetGatewayId() == local && from.VPC.GetId() == to.VPC.GetId():
 		hop.Passes = true
 	case r.GetGatewayId() == local:
@@ -75,9 +75,8 @@ func (n *Network) whyBlackhole(vpc *edgev1.VpcNetwork, r *ec2v1.Route) string {
 func (n *Network) nextVPC(from End, to netip.Addr) string {
 	r, _ := from.RouteTo(to)
 	if id := r.GetTransitGatewayId(); id != "" {
-		g := n.Gateway(id)
-		route, _ := gatewayRoute(g.GetTables()[g.GetAttachments()[from.VPC.GetId()].GetTable()], to)
-		return route.GetVpc()
+		_, vpc := n.GatewayExit(id, from.VPC.GetId(), to)
+		return vpc
 	}
 	return from.VPC.GetPeerings()[r.GetVpcPeeringConnectionId()].GetVpc()
 }

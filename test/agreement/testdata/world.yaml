@@ -57,6 +57,12 @@ Resources:
     Type: AWS::EC2::Route
     Properties: {RouteTableId: !Ref HubTable, DestinationCidrBlock: {{.Networks.Peer}}.0.0/16, VpcPeeringConnectionId: !Ref Peering}
 
+  # Only a change peers FarGateway with Gateway.
+  FarGateway:
+    Type: AWS::EC2::TransitGateway
+  FarAttachment:
+    Type: AWS::EC2::TransitGatewayAttachment
+    Properties: {TransitGatewayId: !Ref FarGateway, VpcId: !Ref Spoke, SubnetIds: [!Ref SpokeSubnet0, !Ref SpokeSubnet1]}
   Gateway:
     Type: AWS::EC2::TransitGateway
 {{- range $vpc, $other := pairs "Hub" "Spoke" "Spoke" "Hub"}}
