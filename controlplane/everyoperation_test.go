@@ -94,6 +94,10 @@ Resources:
   Vpc: {Type: AWS::EC2::VPC, Properties: {CidrBlock: 10.1.0.0/16, Tags: [{Key: a, Value: confidential}]}}
   Zone: {Type: AWS::Route53::HostedZone, Properties: {Name: owned.test, HostedZoneConfig: {Comment: confidential}}}
   Group: {Type: AWS::Logs::LogGroup, Properties: {LogGroupName: owned, Tags: [{Key: a, Value: confidential}]}}
+  Alarm:
+    Type: AWS::CloudWatch::Alarm
+    Properties: {AlarmName: owned, Namespace: confidential, MetricName: m, Statistic: Sum, Period: 60, EvaluationPeriods: 1,
+      Threshold: 1, ComparisonOperator: LessThanThreshold}
   Role:
     Type: AWS::IAM::Role
     Properties:

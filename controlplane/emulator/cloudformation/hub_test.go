@@ -78,6 +78,15 @@ Resources:
   Address: {Type: AWS::EC2::EIP, DependsOn: Online, Properties: {InstanceId: !Ref Host}}
   Extra: {Type: AWS::EC2::NetworkInterface, Properties: {SubnetId: !Ref A, GroupSet: [!Ref Group], Description: !Ref Second}}
   Plug: {Type: AWS::EC2::NetworkInterfaceAttachment, Properties: {InstanceId: !Ref Host, NetworkInterfaceId: !Ref Extra, DeviceIndex: 1}}
+  Far: {Type: AWS::EC2::TransitGateway}
+  Peering:
+    Type: AWS::EC2::TransitGatewayPeeringAttachment
+    Properties:
+      TransitGatewayId: !Ref Gateway
+      PeerTransitGatewayId: !Ref Far
+      PeerAccountId: !Ref AWS::AccountId
+      PeerRegion: !Ref AWS::Region
+      Tags: [{Key: second, Value: !Ref Second}]
   Spare: {Type: AWS::EC2::EIP}
   Mapped:
     Type: AWS::EC2::EIPAssociation
@@ -87,6 +96,7 @@ Resources:
 Outputs:
   All:
     Value: !Sub "${Template.LatestVersionNumber} ${Host.AvailabilityZone} ${Host.PrivateIp} ${Share.Arn} ${Extra.PrimaryPrivateIpAddress}"
+  Peering: {Value: !Sub "${Peering.TransitGatewayAttachmentId} ${Peering.State}"}
 `
 
 func TestHubAndInstanceTypes(t *testing.T) {
@@ -109,6 +119,7 @@ func TestHubAndInstanceTypes(t *testing.T) {
 	if subnets := attachment.GetTransitGatewayAttachment().GetSubnetIds(); len(subnets) != 2 {
 		t.Errorf("after the update, the attachment has the subnets %v", subnets)
 	}
+	s.contains(s.output("hub", "Peering"), s.physical("hub", "Peering")+" pendingAcceptance")
 	s.delete("hub", "DELETE_COMPLETE")
 }
 

@@ -1,5 +1,5 @@
 # A transit gateway with a route table of its own, which is shared with another account, and a
-# spoke VPC with an instance.
+# spoke VPC with an instance. The gateway is peered with a second one.
 
 terraform {
   required_providers {
@@ -28,6 +28,50 @@ resource "aws_ec2_transit_gateway_route" "drop" {
   transit_gateway_route_table_id = aws_ec2_transit_gateway_route_table.spokes.id
   destination_cidr_block         = "10.99.0.0/16"
   blackhole                      = true
+}
+
+resource "aws_ec2_transit_gateway" "standby" {}
+
+resource "aws_ec2_transit_gateway_peering_attachment" "standby" {
+  transit_gateway_id      = aws_ec2_transit_gateway.hub.id
+  peer_transit_gateway_id = aws_ec2_transit_gateway.standby.id
+  peer_region             = "us-west-2"
+  tags                    = { Team = var.team }
+}
+
+# Within one account and region, the accepter's end has its own ID.
+data "aws_ec2_transit_gateway_peering_attachment" "standby" {
+  filter {
+    name   = "transit-gateway-id"
+    values = [aws_ec2_transit_gateway_peering_attachment.standby.peer_transit_gateway_id]
+  }
+}
+
+resource "aws_ec2_transit_gateway_peering_attachment_accepter" "standby" {
+  transit_gateway_attachment_id = data.aws_ec2_transit_gateway_peering_attachment.standby.id
+
+  lifecycle {
+    ignore_changes = [transit_gateway_attachment_id]
+  }
+}
+
+resource "aws_ec2_transit_gateway_route" "from_standby" {
+  transit_gateway_route_table_id = aws_ec2_transit_gateway.standby.association_default_route_table_id
+  destination_cidr_block         = aws_vpc.spoke.cidr_block
+  transit_gateway_attachment_id  = aws_ec2_transit_gateway_peering_attachment_accepter.standby.id
+}
+
+resource "aws_cloudwatch_metric_alarm" "errors" {
+  alarm_name          = "errors"
+  namespace           = "App"
+  metric_name         = "Errors"
+  dimensions          = { Team = var.team }
+  statistic           = "Sum"
+  period              = 60
+  evaluation_periods  = 2
+  comparison_operator = "GreaterThanThreshold"
+  threshold           = 0
+  tags                = { Team = var.team }
 }
 
 resource "aws_ram_resource_share" "gateway" {

@@ -108,6 +108,7 @@ var serviceNames = map[string]string{
 	"apigatewayv2":           "ApiGatewayV2",
 	"certificatemanager":     "ACM",
 	"cloudformation":         "CloudFormation",
+	"cloudwatch":             "CloudWatch",
 	"ec2":                    "EC2",
 	"ecr":                    "ECR",
 	"elasticloadbalancingv2": "LoadBalancing",

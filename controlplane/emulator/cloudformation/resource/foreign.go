@@ -108,7 +108,14 @@ func (s *Step) remoteResource(stack string) remote.Resource {
 	}
 }
 
-func createForeign(s *Step) {
+// isRemote reports whether the resource was created on another server. It stays there even if Postern has its type.
+func (s *Step) isRemote() bool { return s.attributes[remoteStackKey] != nil && !IsCustom(s.kind) }
+
+func createForeign(s *Step) { createForeignOr(s, nil) }
+
+// createForeignOr creates a resource on the other server. If that server ignores the type, it calls instead, unless
+// instead is nil.
+func createForeignOr(s *Step, instead func(*Step)) {
 	if s.operation.SkipsUnknown && !s.client.HasServerFor(s.kind) {
 		leaveOut(s, "Postern has no "+s.kind)
 		return
@@ -135,6 +142,8 @@ func createForeign(s *Step) {
 	case err == nil:
 		s.learnForeign(stack, result)
 		s.tell("Created on the server of other services")
+	case instead != nil && errors.Is(err, remote.ErrIgnored):
+		instead(s)
 	case !remote.ExceedsServer(err):
 		s.err = apierr.BadRequest("%s", why)
 	case s.operation.SkipsUnknown:
@@ -154,7 +163,7 @@ func updateForeign(s *Step) {
 	previous.values = s.old
 	before := previous.remoteProperties()
 	r := s.remoteResource(stack)
-	if s.err != nil {
+	if s.err != nil || tree.Same(before, r.Properties) {
 		return
 	}
 	result, err := server.Update(s.ctx, r, before)
@@ -215,6 +224,9 @@ func (s *Step) learnIdentifier() {
 // remoteProperties returns the properties to send to the other server. A state machine's definition is
 // given as a string, because that server cannot read Postern's buckets and moto knows no other form.
 func (s *Step) remoteProperties() values {
+	if SchemaOf(s.kind).Tags.Property != "" {
+		return withoutStackTags(s.values)
+	}
 	if s.kind != "AWS::StepFunctions::StateMachine" {
 		return s.values
 	}

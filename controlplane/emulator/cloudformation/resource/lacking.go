@@ -13,7 +13,7 @@ import (
 // lackingMember returns the request member for a property if AWS has the member and Postern lacks it. Otherwise it
 // returns nil.
 func (s *Step) lackingMember(property string) protoreflect.FieldDescriptor {
-	if serviceNames[s.service()] == "" {
+	if serviceNames[s.service()] == "" || s.row.elsewhere && s.client.HasServerFor(s.kind) {
 		return nil
 	}
 	for _, verb := range []string{".Create", ".Put"} {

@@ -39,6 +39,8 @@ type row struct {
 	// partial is true if Postern refuses some resources of this type, which a stack that skips unknown types
 	// skips too.
 	partial bool
+	// elsewhere is true if another server that provides the service gets the resource, and judges its properties.
+	elsewhere bool
 	// idle lists the properties that Postern accepts but that have no effect. The stack's events tell the
 	// user about them.
 	idle []string

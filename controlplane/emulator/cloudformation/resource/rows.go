@@ -117,6 +117,18 @@ var rows = map[string]row{
 	"AWS::CloudFormation::WaitCondition":       {create: awaitSignals, update: awaitSignals, remove: nothing},
 	"AWS::CloudFormation::WaitConditionHandle": {create: createHandle, remove: nothing},
 
+	"AWS::CloudWatch::Alarm": {
+		noun:      "MetricAlarm",
+		name:      "AlarmName",
+		longest:   255,
+		read:      "DescribeAlarms metric_alarms",
+		partial:   true,
+		elsewhere: true,
+		create:    createAlarm,
+		update:    calling("PutMetricAlarm"),
+		remove:    calling("DeleteAlarms"),
+	},
+
 	"AWS::EC2::EIP": {
 		id:     "AllocationId",
 		ref:    "{public_ip}",
@@ -248,6 +260,13 @@ var rows = map[string]row{
 		idle:   []string{"EncryptionSupport"},
 	},
 	"AWS::EC2::TransitGatewayAttachment": attachmentRow,
+	"AWS::EC2::TransitGatewayPeeringAttachment": {
+		id:      "TransitGatewayAttachmentId",
+		tag:     "transit-gateway-attachment",
+		partial: true,
+		create:  createPeeringAttachment,
+		idle:    []string{"Options"},
+	},
 	"AWS::EC2::TransitGatewayRoute": {
 		ref:    "{TransitGatewayRouteTableId}|{DestinationCidrBlock}",
 		sole:   true,

@@ -75,6 +75,9 @@ func (s *Step) loadState(left *State) {
 	if s.attributes[leftOutMark] != nil && !IsCustom(s.kind) {
 		s.row = leftOutRow
 	}
+	if s.isRemote() {
+		s.row = foreignRow(s.kind)
+	}
 }
 
 // loadUpdate loads the stored state of a resource, and the properties that the step is to give it.
@@ -226,6 +229,9 @@ func (s *Step) changed() []string {
 // changes returns the changed properties that the update operation must apply. It omits tags, properties
 // that are set separately, and properties without effect.
 func (s *Step) changes() []string {
+	if s.isRemote() {
+		return s.changed()
+	}
 	tags := SchemaOf(s.kind).Tags.Property
 	return slices.DeleteFunc(s.changed(), func(name string) bool { return s.row.isApart(name) || s.isIdle(name) || name == tags })
 }

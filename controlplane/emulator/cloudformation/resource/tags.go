@@ -25,12 +25,25 @@ func Tagged(kind string, now, tags values) values {
 	return out
 }
 
+// withoutStackTags removes the reserved tags that identify a resource's stack, which another server would refuse.
+func withoutStackTags(properties values) values {
+	tags := maps.Clone(tree.Map(properties["Tags"]))
+	maps.DeleteFunc(tags, func(key string, _ any) bool { return strings.HasPrefix(key, "aws:cloudformation:") })
+	properties = maps.Clone(properties)
+	delete(properties, "Tags")
+	if len(tags) > 0 {
+		properties["Tags"] = tree.TagList(tags)
+	}
+	return properties
+}
+
 // retag updates a resource's tags with the tagging operations of its service.
 func (s *Step) retag() {
 	property := SchemaOf(s.kind).Tags.Property
 	before, now := tree.Map(s.old[property]), tree.Map(s.values[property])
 	of, noun := s.service(), s.noun()
-	if tree.Same(before, now) {
+	// The tags of a resource on another server are updated with its other properties.
+	if tree.Same(before, now) || s.isRemote() || s.attributes[leftOutMark] != nil {
 		return
 	}
 	var gone []string
@@ -66,7 +79,7 @@ func (s *Step) retag() {
 		add, remove = "CreateTags", "DeleteTags"
 		in["ResourceIds"] = tree.Or(s.attributes[s.row.id], s.physical)
 		removed = values{"Tags": tree.TagList(tree.Only(before, gone...))}
-	case "ecr":
+	case "cloudwatch", "ecr":
 		in["ResourceArn"] = s.attributes["Arn"]
 	case "iam":
 		add, remove, in[noun+"Name"] = "Tag"+noun, "Untag"+noun, s.physical

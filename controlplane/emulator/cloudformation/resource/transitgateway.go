@@ -73,3 +73,14 @@ func updateAttachment(s *Step) {
 		"Options":                    tree.Merged(defaults, s.values["Options"]),
 	})
 }
+
+// createPeeringAttachment requests a peering. As on AWS, a stack never accepts it, not even within one account.
+func createPeeringAttachment(s *Step) {
+	s.make("CreateTransitGatewayPeeringAttachment", nil)
+	for _, a := range s.do("DescribeTransitGatewayPeeringAttachments", nil).List("transit_gateway_peering_attachments") {
+		s.attributes["State"] = a.Get("state")
+		s.attributes["Status.Code"] = a.Get("status.code")
+		s.attributes["Status.Message"] = a.Get("status.message")
+		s.tell("The account " + s.text("PeerAccountId") + " has to accept it in " + s.text("PeerRegion"))
+	}
+}
