@@ -20,7 +20,7 @@ func (s *Server) pollEdges(ctx context.Context) {
 	for sched.Sleep(ctx, edgePollInterval) {
 		s.mu.Lock()
 		edges := s.settings.edges
-		needed := s.health.HasServices()
+		needed := s.health.HasServices() || s.checks.HasChecks()
 		s.mu.Unlock()
 		if !needed || len(edges) == 0 {
 			continue
@@ -38,6 +38,7 @@ func (s *Server) pollEdges(ctx context.Context) {
 		asking.Wait()
 		s.mu.Lock()
 		s.health.RecordResponses(responses)
+		s.checks.RecordResponses(responses)
 		s.updateHealth(false)
 		s.mu.Unlock()
 	}
@@ -47,15 +48,7 @@ func (s *Server) pollEdges(ctx context.Context) {
 // because a server that has just started must not bring lost addresses back. s.mu is held.
 func (s *Server) updateHealth(atOnce bool) {
 	current := s.zones.Load()
-	conditions := health.Conditions{
-		Regions: s.settings.regions,
-		Edges:   s.settings.edges,
-		Outages: s.settings.outages,
-		Profile: s.settings.profile,
-		Seed:    s.settings.seed,
-		Now:     current.At(s.cfg.Now()),
-		AtOnce:  atOnce,
-	}
+	conditions := s.healthConditions(atOnce)
 	interfaces, interfacesChanged := s.health.Update(conditions)
 	targets, targetsChanged := s.health.UpdateTargets(conditions)
 	if interfacesChanged || targetsChanged {
@@ -72,4 +65,17 @@ func (s *Server) unsettledServices() map[string]bool {
 		return nil
 	}
 	return s.health.Unsettled(health.Conditions{Edges: s.settings.edges, Outages: s.settings.outages})
+}
+
+// healthConditions returns what the snapshot and the clock contribute to health. s.mu is held.
+func (s *Server) healthConditions(atOnce bool) health.Conditions {
+	return health.Conditions{
+		Regions: s.settings.regions,
+		Edges:   s.settings.edges,
+		Outages: s.settings.outages,
+		Profile: s.settings.profile,
+		Seed:    s.settings.seed,
+		Now:     s.zones.Load().At(s.cfg.Now()),
+		AtOnce:  atOnce,
+	}
 }

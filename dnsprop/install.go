@@ -158,6 +158,7 @@ func (s *Server) Install(ctx context.Context, u delivery.Update) []delivery.Reje
 	if reset {
 		// Flush the caches, because their answers date from before the cluster was reset.
 		s.public.Flush()
+		s.checkResolver.Flush()
 		for _, n := range s.named {
 			n.resolver.Flush()
 		}
@@ -165,6 +166,7 @@ func (s *Server) Install(ctx context.Context, u delivery.Update) []delivery.Reje
 			v.resolver.Flush()
 		}
 	}
+	s.installChecks(in, reject)
 	s.updateTimetable(u.Index)
 	s.tracker.index = max(s.tracker.index, u.Index)
 	s.metrics.index.Set(float64(s.tracker.index))
@@ -257,7 +259,7 @@ type sortedUpdate struct {
 
 func sorted(u delivery.Update) sortedUpdate {
 	in := sortedUpdate{
-		changed: map[string]map[string]*delivery.Resource{"change": {}, "vpc": {}},
+		changed: map[string]map[string]*delivery.Resource{"change": {}, "vpc": {}, checkKind: {}},
 		removed: map[string][]string{},
 	}
 	for i := range u.Changed {
@@ -280,9 +282,14 @@ func sorted(u delivery.Update) sortedUpdate {
 	return in
 }
 
-// removeOthers adds to in.removed every change and VPC that the Server has but the update lacks. It is for
+// removeOthers adds to in.removed every change, VPC and check that the Server has but the update lacks. It is for
 // full updates, which replace everything.
 func (in sortedUpdate) removeOthers(s *Server) {
+	for _, id := range s.checks.IDs() {
+		if in.changed[checkKind][id] == nil {
+			in.removed[checkKind] = append(in.removed[checkKind], id)
+		}
+	}
 	for _, id := range slices.Sorted(maps.Keys(s.changes)) {
 		if in.changed["change"][id] == nil {
 			in.removed["change"] = append(in.removed["change"], id)

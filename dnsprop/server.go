@@ -13,6 +13,7 @@ import (
 
 	"github.com/posternhq/postern/dnsprop/authority"
 	"github.com/posternhq/postern/dnsprop/health"
+	"github.com/posternhq/postern/dnsprop/healthcheck"
 	"github.com/posternhq/postern/dnsprop/message"
 	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/dnsprop/resolver"
@@ -37,6 +38,8 @@ type Server struct {
 	installed   atomic.Bool
 	authorities [propagation.Authorities]*authority.Authority
 	public      *resolver.Resolver
+	// checkResolver resolves the targets of public health checks, which must not fill the cache of users' queries.
+	checkResolver *resolver.Resolver
 	// sources answers at the public resolver's address. It passes queries from VPC clients to their VPC's
 	// resolver.
 	sources bySource
@@ -48,6 +51,8 @@ type Server struct {
 	notify chan struct{}
 	// wake signals that the time of the next scheduled version update has changed. Its capacity is 1.
 	wake chan struct{}
+	// checksInstalled wakes runChecks. Its capacity is 1.
+	checksInstalled chan struct{}
 
 	mu    sync.Mutex
 	phase phase
@@ -68,6 +73,9 @@ type Server struct {
 	vpcs     map[string]*vpc
 	health   health.Monitor
 	tracker  tracker
+	checks   healthcheck.Monitor
+	// dueProbes holds the probes that runChecks has yet to start.
+	dueProbes []*healthcheck.Probe
 	// timetable holds the zones and rules that do not apply yet. It can be read without mu.
 	timetable delivery.Timetable
 	// next is the DNS time at which evaluate must run again, because a change then reaches an authority or
@@ -105,6 +113,8 @@ func New(cfg Config) (*Server, error) {
 		forgotten: make(map[string]*zone.Change),
 		rejected:  make(map[string]*rejected),
 		next:      zone.Never,
+
+		checksInstalled: make(chan struct{}, 1),
 	}
 	if s.metrics, err = newMetrics(cfg.Registerer); err != nil {
 		return nil, err
@@ -118,6 +128,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	s.public = resolver.Public(s.resolverConfig(s.cacheOf(cfg.public)))
 	s.sources.public = s.public
+	s.checkResolver = resolver.Public(s.resolverConfig(resolver.Options{}))
 	for _, r := range cfg.named {
 		s.named = append(s.named, s.newNamed(r))
 	}
@@ -221,6 +232,7 @@ func (s *Server) Run(ctx context.Context) error {
 	for _, n := range s.secondaries {
 		notifying.Go(func() { n.run(ctx) })
 	}
+	notifying.Go(func() { s.runChecks(ctx) })
 	if s.cfg.AskEdge != nil {
 		notifying.Go(func() { s.pollEdges(ctx) })
 	}

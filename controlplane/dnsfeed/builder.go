@@ -65,7 +65,7 @@ func (b *Builder) all(v *state.View) {
 		b.change(state.KeyOf(r.GetKey()), r)
 	}
 	b.edges = monitoredEdges(v)
-	b.vpcs(v, nil)
+	b.derive(v, nil)
 	b.settings(v)
 }
 
@@ -85,7 +85,7 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 	if slices.ContainsFunc(changes, func(c state.Change) bool { return c.Key.Type == statev1.Type_TYPE_PLACE }) {
 		b.edges = monitoredEdges(v)
 	}
-	b.vpcs(v, changes)
+	b.derive(v, changes)
 	b.settings(v)
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/model/checktarget"
 	"github.com/posternhq/postern/controlplane/snapshot"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/partition"
@@ -27,12 +28,17 @@ func (b *Builder) change(k state.Key, r *statev1.Record) {
 	b.SetResource(name, "", &dnsv1.Change{Change: c, Index: r.GetCreateIndex(), ModifyIndex: r.GetModifyIndex()})
 }
 
-// vpcs publishes, for each VPC that the changes affect, the resource that configures its resolvers.
-func (b *Builder) vpcs(v *state.View, changes []state.Change) {
-	b.UpdateDerived(v, changes, snapshot.Derivations{statev1.Type_TYPE_VPC: func(v *state.View, r *statev1.Record) {
-		id := r.GetKey().GetId()
-		b.SetResource(vpcPrefix+id, id, b.vpc(v, r))
-	}})
+// derive publishes the resources of the VPCs and the health checks that the changes affect.
+func (b *Builder) derive(v *state.View, changes []state.Change) {
+	b.UpdateDerived(v, changes, snapshot.Derivations{
+		statev1.Type_TYPE_VPC: func(v *state.View, r *statev1.Record) {
+			id := r.GetKey().GetId()
+			b.SetResource(vpcPrefix+id, id, b.vpc(v, r))
+		},
+		statev1.Type_TYPE_HEALTH_CHECK: func(v *state.View, r *statev1.Record) {
+			b.SetResource(snapshot.KindCheck+"/"+r.GetKey().GetId(), "", checktarget.Describe(v, r))
+		},
+	})
 }
 
 // hostedZones returns the private hosted zones that are associated with a VPC.

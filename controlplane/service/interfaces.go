@@ -25,6 +25,8 @@ type NewInterface struct {
 	// Public gives the interface a public address: that of the Elastic IP address AllocationID, or else a free one.
 	Public       bool
 	AllocationID string
+	// Groups, if not empty, replaces the plan's security groups for this interface.
+	Groups []string
 }
 
 // Interfaces carries out a plan. It returns the new interfaces in the order of plan.Add, and the Txn that

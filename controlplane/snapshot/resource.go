@@ -41,7 +41,10 @@ type Resource struct {
 // LaterKinds lists the resource kinds that were added after the first releases. They are sent only to edges
 // that declare support. An older edge would reject them, and every wait for a version would then fail to
 // complete.
-var LaterKinds = []string{kindUsagePlan, kindVPCLink, kindDomain, kindBalancer, KindGateway}
+var LaterKinds = []string{kindUsagePlan, kindVPCLink, kindDomain, kindBalancer, KindGateway, KindCheck}
+
+// KindCheck is the kind of the resources that describe Route 53's health checks to DNS servers.
+const KindCheck = "check"
 
 // NewResource encodes a message as a resource. It panics if the message can't
 // be encoded. Only invalid UTF-8 causes that, and the state holds none.

@@ -181,8 +181,12 @@ func (s *Server) TargetReport() edgehealth.Report {
 			report.Unsettled = append(report.Unsettled, arn)
 		}
 		for _, m := range g.members {
-			if m.health.state().GetState() == loadbalancer.Unhealthy {
-				report.Unhealthy = append(report.Unhealthy, edgehealth.Target{Group: arn, Address: m.GetAddress(), Port: m.GetPort()})
+			id := edgehealth.Target{Group: arn, Address: m.GetAddress(), Port: m.GetPort()}
+			switch m.health.state().GetState() {
+			case loadbalancer.Healthy:
+				report.Healthy = append(report.Healthy, id)
+			case loadbalancer.Unhealthy:
+				report.Unhealthy = append(report.Unhealthy, id)
 			}
 		}
 	}

@@ -70,6 +70,7 @@ func New(cfg Config) (*Receiver, error) {
 	r.client, err = syncclient.New(syncclient.Config{
 		Domain:  syncv1.Domain_DOMAIN_DNS,
 		Carrier: cfg.ID,
+		Kinds:   []string{"check"},
 		Dir:     cfg.Dir,
 		Files:   cfg.Files,
 		Seal:    cfg.Seal,
@@ -168,6 +169,8 @@ func (r *Receiver) answer(q *syncv1.Query) *syncv1.Answer {
 	switch {
 	case q.GetName() != nil:
 		return &syncv1.Answer{Message: &syncv1.Answer_Explanation{Explanation: r.cfg.Server.Explain(q.GetName())}}
+	case q.GetCheck() != nil:
+		return &syncv1.Answer{Message: &syncv1.Answer_Check{Check: r.cfg.Server.CheckReport(q.GetCheck())}}
 	case q.GetProgress() != nil:
 		return &syncv1.Answer{Message: &syncv1.Answer_Progress{Progress: r.cfg.Server.Progress(q.GetProgress())}}
 	}

@@ -23,6 +23,8 @@ type Report struct {
 	Edge string `json:"edge"`
 	// Unhealthy lists the targets of load balancers that have failed the edge's health checks.
 	Unhealthy []Target `json:"unhealthy_targets,omitempty"`
+	// Healthy lists the targets that have passed them. A new target is in neither list.
+	Healthy []Target `json:"healthy_targets,omitempty"`
 	// Unsettled lists the ARNs of the target groups in which further checks may change a target's state.
 	Unsettled []string `json:"unsettled_target_groups,omitempty"`
 	// Outages is the Fingerprint of the outages that the edge knows.

@@ -508,15 +508,37 @@ func (c supervised) member(t *testing.T, name string) processes.MemberStatus {
 func TestClusterFromBackup(t *testing.T) {
 	old := up(t, filepath.Join(t.TempDir(), "old"), "--edges", "2")
 	w := old.tenant(t)
+	dir, restored := old.moveByBackup(t)
+	c := up(t, dir, "--edges", "1")
+	c.wait(t, restored)
+	if status := c.status(t); status.Version < restored || len(c.members(t, isReady)) != 5 {
+		t.Errorf("%+v, want version %d or later", status, restored)
+	}
+	client := w.Client(c.edges())
+	defer client.CloseIdleConnections()
+	if version, err := w.Call(t.Context(), client); err != nil || version < restored {
+		t.Errorf("the edge answers by version %d, %v", version, err)
+	}
+	// All nodes are members, so the cluster works without the first node.
+	c.run(t, "kill", "n1")
+	eventually(t, "a write without the restored node", func() error {
+		_, err := w.Touch(within(t, patience), c.Nodes[0], "after")
+		return err
+	})
+}
+
+// moveByBackup stops the cluster, and restores its backup in a new directory.
+func (c supervised) moveByBackup(t *testing.T) (dir string, version uint64) {
+	t.Helper()
 	file := filepath.Join(t.TempDir(), "backup")
 	var saved savedJSON
-	snapshot(t, &saved, "save", file, "--api", "http://"+old.addresses.API)
-	old.run(t, "down")
+	snapshot(t, &saved, "save", file, "--api", "http://"+c.addresses.API)
+	c.run(t, "down")
 
-	dir := filepath.Join(t.TempDir(), "new")
+	dir = filepath.Join(t.TempDir(), "new")
 	data := filepath.Join(dir, "data")
 	for _, key := range []string{"ca.pem", "pki/ca.key", "pki/sealing.key"} {
-		text, err := os.ReadFile(filepath.Join(old.Dir, key))
+		text, err := os.ReadFile(filepath.Join(c.Dir, key))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -529,20 +551,5 @@ func TestClusterFromBackup(t *testing.T) {
 	}
 	var restored struct{ Version uint64 }
 	snapshot(t, &restored, "restore", file, "--data", data)
-	c := up(t, dir, "--edges", "1")
-	c.wait(t, restored.Version)
-	if status := c.status(t); status.Version < restored.Version || len(c.members(t, isReady)) != 5 {
-		t.Errorf("%+v, want version %d or later", status, restored.Version)
-	}
-	client := w.Client(c.edges())
-	defer client.CloseIdleConnections()
-	if version, err := w.Call(t.Context(), client); err != nil || version < restored.Version {
-		t.Errorf("the edge answers by version %d, %v", version, err)
-	}
-	// All nodes are members, so the cluster works without the first node.
-	c.run(t, "kill", "n1")
-	eventually(t, "a write without the restored node", func() error {
-		_, err := w.Touch(within(t, patience), c.Nodes[0], "after")
-		return err
-	})
+	return dir, restored.Version
 }

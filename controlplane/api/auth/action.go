@@ -140,6 +140,10 @@ func route53Resources(req proto.Message) []string {
 	switch r := req.(type) {
 	case *route53v1.ListHostedZonesByNameRequest:
 		return []string{"*"}
+	case interface{ GetHealthCheckId() string }:
+		return []string{route53ARN("healthcheck", r.GetHealthCheckId())}
+	case interface{ GetHealthCheckSourceId() string }:
+		return []string{route53ARN("healthchecksource", r.GetHealthCheckSourceId())}
 	case *route53v1.ChangeTagsForResourceRequest:
 		return []string{route53ARN(r.GetResourceType(), r.GetResourceId())}
 	case *route53v1.ListTagsForResourceRequest:

@@ -56,9 +56,7 @@ var services = map[string]terms{
 	"lambda": {actions: lambdaActions, describe: describeFunction, synonyms: functionSynonyms},
 	"ram":    {actions: ramActions, describe: describeShare},
 	"route53": {
-		actions: func(_ lookup, name string, _ protoreflect.MethodDescriptor, req proto.Message) []action {
-			return []action{{name, route53Resources(req)}}
-		},
+		actions: route53Actions,
 		// Policies cannot refer to this service's tags.
 		describe: func(lookup, *policy.Request, proto.Message) {},
 		synonyms: inOtherPartitions,

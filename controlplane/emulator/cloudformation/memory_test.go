@@ -62,7 +62,7 @@ func startInMemory(t *testing.T) memoryNode {
 	iamv1.RegisterIAMServer(server, iam.New(cfg))
 	lambdav1.RegisterLambdaServer(server, lambda.New(lambda.Config{Config: cfg, Code: objects, URL: url}))
 	logsv1.RegisterLogsServer(server, logs.New(cfg))
-	route53v1.RegisterRoute53Server(server, route53.New(cfg))
+	route53v1.RegisterRoute53Server(server, route53.New(cfg, route53.WithInterfaces(ec2.ManagedInterfaces)))
 	s3v1.RegisterS3Server(server, s3.New(cfg))
 	ssmv1.RegisterSSMServer(server, ssm.New(cfg))
 

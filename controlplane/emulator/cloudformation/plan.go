@@ -129,8 +129,13 @@ func modification(
 		Action: new("Modify"), Replacement: new("False"), PhysicalResourceId: new(r.GetState().GetPhysicalId()),
 		BeforeContext: contextOf(before), AfterContext: contextOf(declared),
 	}
-	for _, name := range resource.Compare(d.Type, r.GetState(), now).Properties {
+	change := resource.Compare(d.Type, r.GetState(), now)
+	for _, name := range change.Properties {
 		p := s.Properties[name]
+		if name == "HealthCheckConfig" && change.Replaces {
+			// Only some members of this property replace a health check, so the schema does not mark it.
+			p.Replaces = "yes"
+		}
 		open := tree.HasUnknown(now[name])
 		recreation := "Never"
 		switch {

@@ -50,6 +50,9 @@ var sources = []source{
 	}},
 	{statev1.Type_TYPE_VPC_ENDPOINT, atEdges, "a fault delays the endpoint's interfaces", lastInterface},
 	{statev1.Type_TYPE_HOSTED_ZONE, inDNS, "the zone is being associated with a VPC", lastAssociation},
+	{statev1.Type_TYPE_HEALTH_CHECK_SOURCE, inAPI, "the health check source is being created", func(r *statev1.Record) int64 {
+		return r.GetHealthCheckSource().GetReadyAt()
+	}},
 	{statev1.Type_TYPE_RESOLVER_ENDPOINT, inAPI, "the Resolver endpoint is being created", func(r *statev1.Record) int64 {
 		return r.GetResolverEndpoint().GetReadyAt()
 	}},

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/model/checktarget"
 	"github.com/posternhq/postern/controlplane/model/image"
 	"github.com/posternhq/postern/controlplane/model/validity"
 	"github.com/posternhq/postern/controlplane/state"
@@ -23,6 +24,7 @@ const (
 	CertificateValidation Kind = "certificate-validation"
 	DeprecatedRuntime     Kind = "deprecated-runtime"
 	FunctionSandbox       Kind = "function-sandbox"
+	HealthCheckTarget     Kind = "health-check-target"
 	LeftOut               Kind = "left-out"
 	NoEffect              Kind = "no-effect"
 	OwnFunction           Kind = "own-function"
@@ -53,6 +55,7 @@ var gapChecks = map[statev1.Type]func(*gapSearch){
 	statev1.Type_TYPE_FLOW_LOG:                        nil,
 	statev1.Type_TYPE_FUNCTION:                        (*gapSearch).function,
 	statev1.Type_TYPE_GATEWAY_RESPONSE:                nil,
+	statev1.Type_TYPE_HEALTH_CHECK:                    (*gapSearch).healthCheck,
 	statev1.Type_TYPE_IMAGE_REPOSITORY:                onlyStored("it holds no images, and its policies are not evaluated"),
 	statev1.Type_TYPE_INSTANCE:                        (*gapSearch).instance,
 	statev1.Type_TYPE_INSTANCE_CONNECT_ENDPOINT:       onlyStored("it opens no tunnels"),
@@ -124,6 +127,12 @@ func (g *gapSearch) certificate() {
 }
 
 func (g *gapSearch) metricAlarm() { g.noEffect(alarm.Gaps(g.record.GetMetricAlarm())...) }
+
+func (g *gapSearch) healthCheck() {
+	for _, warning := range checktarget.Warnings(g.view, g.record) {
+		g.add(HealthCheckTarget, "%s", warning)
+	}
+}
 
 func (g *gapSearch) instance() {
 	stored := g.record.GetInstance()

@@ -53,7 +53,7 @@ func (b *Balancer) Forward(client netip.Addr, node Interface, g *statev1.TargetG
 func (b *Balancer) toTarget(node Interface, address string, port int32, network func(to Interface) []Hop) Leg {
 	leg := Leg{Source: node.address, From: node.Bind()}
 	hop := Hop{Kind: KindTarget, Subject: address + ":" + strconv.Itoa(int(port))}
-	to, found := b.findTarget(node, address)
+	to, found := findTarget(b.view, node, address)
 	switch other := BalancerAt(b.view, to); {
 	case !found && isAsIs(b.view):
 		hop.Detail = realHost
@@ -65,36 +65,46 @@ func (b *Balancer) toTarget(node Interface, address string, port int32, network 
 	default:
 		leg.To = to
 		leg.Hops = network(to)
-		if !leg.Passes() {
-			return leg
-		}
-		if other != nil {
-			return other.listen(leg, address, port)
-		}
-		leg.Socket, hop.Detail = Listening(b.view, to, port)
-		// Only a running host refuses the connections to its other ports.
-		leg.Refused = leg.Socket == nil && apiEndpointOf(b.view, to.id) == "" && !IsStopped(b.view, to.instance)
+		return arrive(b.view, leg, port)
 	}
 	hop.Passes = leg.Socket != nil
 	leg.Hops = append(leg.Hops, hop)
 	return leg
 }
 
+// arrive ends a leg at whatever listens on a port of its destination, unless an earlier hop has stopped the leg.
+func arrive(v *state.View, leg Leg, port int32) Leg {
+	if !leg.Passes() {
+		return leg
+	}
+	address := leg.To.address.String()
+	if b := BalancerAt(v, leg.To); b != nil {
+		return b.listen(leg, address, port)
+	}
+	hop := Hop{Kind: KindTarget, Subject: address + ":" + strconv.Itoa(int(port))}
+	leg.Socket, hop.Detail = Listening(v, leg.To, port)
+	hop.Passes = leg.Socket != nil
+	// Only a running host refuses the connections to its other ports.
+	leg.Refused = leg.Socket == nil && apiEndpointOf(v, leg.To.id) == "" && !IsStopped(v, leg.To.instance)
+	leg.Hops = append(leg.Hops, hop)
+	return leg
+}
+
 // findTarget returns the network interface to which the node's routes lead for an address. Failing that, it returns an
 // interface with the address in a connected VPC, so that the trace can name the missing route.
-func (b *Balancer) findTarget(node Interface, address string) (Interface, bool) {
+func findTarget(v *state.View, node Interface, address string) (Interface, bool) {
 	parsed, err := netip.ParseAddr(address)
 	if err != nil {
 		return Interface{}, false
 	}
-	n, from := Topology(b.view), node.End(b.view)
+	n, from := Topology(v), node.End(v)
 	if vpc := n.Locate(from, parsed).VPC; vpc != nil {
-		owner := b.view.Find(statev1.Type_TYPE_VPC, "", vpc.GetId()).GetKey()
-		return interfaceByID(b.view, owner, vpc.GetId(), vpc.GetInterfaces()[address].GetId())
+		owner := v.Find(statev1.Type_TYPE_VPC, "", vpc.GetId()).GetKey()
+		return interfaceByID(v, owner, vpc.GetId(), vpc.GetInterfaces()[address].GetId())
 	}
-	for _, r := range interfacesWith(b.view, address) {
+	for _, r := range interfacesWith(v, address) {
 		if slices.Contains(n.Neighbours(from.VPC), r.GetNetworkInterface().GetVpcId()) {
-			return At(b.view, r.GetKey(), r.GetNetworkInterface())
+			return At(v, r.GetKey(), r.GetNetworkInterface())
 		}
 	}
 	return Interface{}, false

@@ -35,7 +35,13 @@ func ManagedInterfaces(
 		if err := w.bound(subnet); err != nil {
 			return nil, nil, err
 		}
-		eni, err := w.newInterface(subnet, at.Address, groups, taken)
+		own := groups
+		if len(at.Groups) > 0 {
+			if own, err = w.groupsNamed(at.Groups); err != nil {
+				return nil, nil, err
+			}
+		}
+		eni, err := w.newInterface(subnet, at.Address, own, taken)
 		if err != nil {
 			return nil, nil, err
 		}

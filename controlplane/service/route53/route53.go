@@ -1,5 +1,5 @@
 // Package route53 implements Amazon Route 53: public and private hosted zones, their record sets and tags,
-// and the status of changes.
+// health checks, and the status of changes.
 //
 // Each write inside a zone requires the zone's record to be unchanged and rewrites it, so concurrent writes
 // to one zone conflict. The server is safe for concurrent use. It answers no DNS queries: it writes changes
@@ -28,12 +28,35 @@ type server struct {
 	route53v1.UnimplementedRoute53Server
 	cfg     service.Config
 	changes *dnschange.Ledger
+	// interfaces and observe may be nil.
+	interfaces service.Interfaces
+	observe    Observer
+}
+
+// Observer returns the latest observations of the health check with an ID.
+type Observer func(ctx context.Context, id string) ([]*route53v1.HealthCheckObservation, error)
+
+// Option connects the service to another part of the cluster.
+type Option func(*server)
+
+// WithInterfaces lets the service create the network interfaces of health check sources.
+func WithInterfaces(interfaces service.Interfaces) Option {
+	return func(s *server) { s.interfaces = interfaces }
+}
+
+// WithObserver lets the service report the status of health checks.
+func WithObserver(observe Observer) Option {
+	return func(s *server) { s.observe = observe }
 }
 
 // New returns the Route 53 service.
-func New(cfg service.Config) route53v1.Route53Server {
+func New(cfg service.Config, options ...Option) route53v1.Route53Server {
 	cfg = cfg.WithDefaults()
-	return &server{cfg: cfg, changes: dnschange.NewLedger(cfg)}
+	s := &server{cfg: cfg, changes: dnschange.NewLedger(cfg)}
+	for _, apply := range options {
+		apply(s)
+	}
+	return s
 }
 
 // global returns the state key for a record in the caller's account. The key has no region, because Route

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	route53v1 "github.com/posternhq/postern/proto/postern/route53/v1"
@@ -15,7 +14,7 @@ import (
 
 // These are AWS's limits on tags and tag requests.
 const (
-	// maxTags is the limit per zone.
+	// maxTags is the limit per resource.
 	maxTags     = 50
 	maxTagKey   = 128
 	maxTagValue = 256
@@ -25,15 +24,16 @@ const (
 )
 
 // tagged returns a Finder for the resource in a tag operation, given the request's resource type. Unlike
-// other operations, tag operations do not accept the prefix "/hostedzone/" in a zone ID. Postern has no
-// health checks, so any health check is reported as missing.
+// other operations, tag operations do not accept the prefix "/hostedzone/" in a zone ID.
 func tagged(kind string) service.Finder {
 	return func(v *state.View, c service.Caller, id string) (*statev1.Record, error) {
 		switch {
-		case kind != "healthcheck" && kind != "hostedzone":
-			return nil, invalidMember(kind, "resourceType", "satisfy enum value set: [healthcheck, hostedzone]")
 		case kind == "healthcheck":
-			return nil, apierr.New(apierr.KindNotFound, "NoSuchHealthCheck", "A health check with id %s does not exist.", id)
+			return findCheck(v, c, id)
+		case kind == "healthchecksource":
+			return findSource(v, c, id)
+		case kind != "hostedzone":
+			return nil, invalidMember(kind, "resourceType", "satisfy enum value set: [healthcheck, hostedzone]")
 		case len(id) > maxTaggedID:
 			return nil, invalidMember(id, "resourceId", "have length less than or equal to 32")
 		}
@@ -64,16 +64,27 @@ func checkTags(tags []*route53v1.Tag) error {
 	return nil
 }
 
-func shownTags(r *statev1.Record) *route53v1.ResourceTagSet {
-	z := r.GetHostedZone()
-	set := &route53v1.ResourceTagSet{ResourceType: new("hostedzone"), ResourceId: new(z.GetId())}
-	for _, key := range slices.Sorted(maps.Keys(z.GetTags())) {
-		set.Tags = append(set.Tags, &route53v1.Tag{Key: new(key), Value: new(z.GetTags()[key])})
+// tagsOf returns a pointer to the tags of a zone, a health check or a health check source.
+func tagsOf(r *statev1.Record) *map[string]string {
+	switch {
+	case r.GetHealthCheck() != nil:
+		return &r.GetHealthCheck().Tags
+	case r.GetHealthCheckSource() != nil:
+		return &r.GetHealthCheckSource().Tags
+	}
+	return &r.GetHostedZone().Tags
+}
+
+func shownTags(kind string, r *statev1.Record) *route53v1.ResourceTagSet {
+	tags := *tagsOf(r)
+	set := &route53v1.ResourceTagSet{ResourceType: &kind, ResourceId: new(r.GetKey().GetId())}
+	for _, key := range slices.Sorted(maps.Keys(tags)) {
+		set.Tags = append(set.Tags, &route53v1.Tag{Key: new(key), Value: new(tags[key])})
 	}
 	return set
 }
 
-// ChangeTagsForResource removes tags from a zone, and then adds or replaces others.
+// ChangeTagsForResource removes tags from a resource, and then adds or replaces others.
 func (s *server) ChangeTagsForResource(
 	ctx context.Context, req *route53v1.ChangeTagsForResourceRequest,
 ) (*route53v1.ChangeTagsForResourceResponse, error) {
@@ -86,9 +97,8 @@ func (s *server) ChangeTagsForResource(
 	return service.EditRecord(ctx, s.cfg, req, tagged(req.GetResourceType()), req.GetResourceId(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*route53v1.ChangeTagsForResourceResponse, error) {
-		z := r.GetHostedZone()
 		tags := map[string]string{}
-		maps.Copy(tags, z.GetTags())
+		maps.Copy(tags, *tagsOf(r))
 		for _, key := range req.GetRemoveTagKeys() {
 			delete(tags, key)
 		}
@@ -96,22 +106,25 @@ func (s *server) ChangeTagsForResource(
 			tags[t.GetKey()] = t.GetValue()
 		}
 		if len(tags) > maxTags {
-			return nil, invalidInput("A hosted zone can have at most %d tags", maxTags)
+			return nil, invalidInput("A resource can have at most %d tags", maxTags)
 		}
-		z.Tags = tags
+		*tagsOf(r) = tags
 		return &route53v1.ChangeTagsForResourceResponse{}, nil
 	})
 }
 
-// ListTagsForResource returns the tags of a zone, ordered by key.
+// ListTagsForResource returns the tags of a resource, ordered by key.
 func (s *server) ListTagsForResource(
 	ctx context.Context, req *route53v1.ListTagsForResourceRequest,
 ) (*route53v1.ListTagsForResourceResponse, error) {
 	_, _, r, err := service.ReadRecord(ctx, s.cfg, tagged(req.GetResourceType()), req.GetResourceId())
-	return &route53v1.ListTagsForResourceResponse{ResourceTagSet: shownTags(r)}, err
+	if err != nil {
+		return nil, err
+	}
+	return &route53v1.ListTagsForResourceResponse{ResourceTagSet: shownTags(req.GetResourceType(), r)}, nil
 }
 
-// ListTagsForResources returns the tags of up to 10 zones. It fails if one of them
+// ListTagsForResources returns the tags of up to 10 resources. It fails if one of them
 // does not exist.
 func (s *server) ListTagsForResources(
 	ctx context.Context, req *route53v1.ListTagsForResourcesRequest,
@@ -134,7 +147,7 @@ func (s *server) ListTagsForResources(
 		if err != nil {
 			return nil, err
 		}
-		answer.ResourceTagSets = append(answer.ResourceTagSets, shownTags(r))
+		answer.ResourceTagSets = append(answer.ResourceTagSets, shownTags(req.GetResourceType(), r))
 	}
 	return answer, nil
 }

@@ -265,6 +265,7 @@ func Compare(kind string, from *State, properties values) Change {
 	now := withName(kind, from, properties)
 	c := Change{Properties: differing(old, now), Sole: row.sole}
 	c.Replaces = slices.ContainsFunc(c.Properties, func(name string) bool { return schema.Properties[name].Replaces == "yes" })
+	c.Replaces = c.Replaces || kind == healthCheck && replacesHealthCheck(old, now)
 	c.KeepsName = slices.Equal(schema.Identifier, []string{row.name}) && tree.Same(old[row.name], properties[row.name]) && !row.scoped
 	if isLeftOut(from) && !IsCustom(kind) {
 		// A skipped resource consists only of its name, so no other change replaces it.

@@ -479,6 +479,12 @@ var rows = map[string]row{
 		update: updateShare,
 	},
 
+	healthCheck: {id: "HealthCheckId", create: createHealthCheck, update: updateHealthCheck},
+	"AWS::Route53::HealthCheckSource": {
+		ref:    "arn:aws:route53:::healthchecksource/{health_check_source_id}",
+		create: createHealthCheckSource,
+		remove: removeHealthCheckSource,
+	},
 	"AWS::Route53::HostedZone": {
 		id:     "Id",
 		create: createZone,

@@ -93,7 +93,7 @@ func (s *Step) retag() {
 		in["ResourceArn"] = s.attributes["Arn"]
 	case "route53":
 		add, remove = "ChangeTagsForResource", "ChangeTagsForResource"
-		in["ResourceType"], in["ResourceId"] = "hostedzone", s.physical
+		in["ResourceType"], in["ResourceId"] = strings.ToLower(noun), s.route53ID()
 		added, removed = values{"AddTags": now}, values{"RemoveTagKeys": gone}
 	case "s3":
 		s.run("s3.PutBucketSetting", values{"Bucket": s.physical, "Setting": "BucketTagging", "Document": tagging(now)})

@@ -1,0 +1,90 @@
+package checktarget
+
+import (
+	"slices"
+	"time"
+
+	"github.com/posternhq/postern/controlplane/model/balancing"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/alarm"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/internal/aws/partition"
+	cloudwatchv1 "github.com/posternhq/postern/proto/postern/cloudwatch/v1"
+	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
+	route53v1 "github.com/posternhq/postern/proto/postern/route53/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// balancerNamespaces maps the types of load balancers to the namespaces of their metrics.
+var balancerNamespaces = map[string]string{balancing.Application: "AWS/ApplicationELB", balancing.Network: "AWS/NetworkELB"}
+
+// addMetric adds the published data of an alarm check's metric, or the targets that the metric counts.
+func addMetric(v *state.View, r *statev1.Record, m *dnsv1.HealthCheck) {
+	account := r.GetKey().GetAccount()
+	region := m.GetCheck().GetHealthCheckConfig().GetAlarmIdentifier().GetRegion()
+	metric := m.GetCheck().GetCloudWatchAlarmConfiguration()
+	unit := r.GetHealthCheck().GetAlarmUnit()
+	if (unit == "" || unit == "Count") && !usesRealAddresses(v) {
+		m.Counted = countedTargets(v, account, region, metric)
+	}
+	var dimensions []*cloudwatchv1.Dimension
+	for _, d := range metric.GetDimensions() {
+		dimensions = append(dimensions, &cloudwatchv1.Dimension{Name: d.Name, Value: d.Value})
+	}
+	id := alarm.SeriesID(metric.GetNamespace(), metric.GetMetricName(), dimensions)
+	series := v.Get(state.Key{Type: statev1.Type_TYPE_METRIC_SERIES, Account: account, Region: region, ID: id})
+	for _, p := range series.GetMetricSeries().GetPoints() {
+		if unit != "" && unit != p.GetUnit() {
+			continue
+		}
+		m.Data = append(m.Data, &dnsv1.CheckDatum{
+			At:      time.Unix(p.GetTime(), 0).UnixNano(),
+			Count:   p.GetCount(),
+			Sum:     p.GetSum(),
+			Minimum: p.GetMinimum(),
+			Maximum: p.GetMaximum(),
+		})
+	}
+}
+
+// countedTargets returns the targets that a metric counts. It returns nil if no load balancer reports the metric with
+// exactly these dimensions.
+func countedTargets(v *state.View, account, region string, metric *route53v1.CloudWatchAlarmConfiguration) *dnsv1.CountedTargets {
+	if name := metric.GetMetricName(); name != "HealthyHostCount" && name != "UnHealthyHostCount" {
+		return nil
+	}
+	var groupARN, balancerARN, onlyZone string
+	for _, d := range metric.GetDimensions() {
+		switch d.GetName() {
+		case "TargetGroup":
+			groupARN = partition.ARN("elasticloadbalancing", region, account, d.GetValue())
+		case "LoadBalancer":
+			balancerARN = partition.ARN("elasticloadbalancing", region, account, "loadbalancer/"+d.GetValue())
+		case "AvailabilityZone":
+			onlyZone = d.GetValue()
+		default:
+			return nil
+		}
+	}
+	b := balancing.Find(v, account, region, balancerARN).GetLoadBalancer()
+	if balancerNamespaces[b.GetBalancer().GetType()] != metric.GetNamespace() || !slices.Contains(balancing.Groups(b), groupARN) {
+		return nil
+	}
+	group := balancing.Find(v, account, region, groupARN)
+	counted := &dnsv1.CountedTargets{
+		TargetGroupArn: groupARN,
+		CrossZone:      loadbalancer.CrossesZones(balancing.BalancerAttributes(b), balancing.GroupAttributes(group.GetTargetGroup())),
+	}
+	for _, i := range b.GetInterfaces() {
+		if onlyZone == "" || i.GetZone() == onlyZone {
+			counted.Zones = append(counted.Zones, i.GetZone())
+		}
+	}
+	for _, member := range balancing.Members(v, b, group) {
+		if member.Zone == "" || slices.Contains(counted.Zones, member.Zone) {
+			target := &dnsv1.CountedTarget{Address: member.Address, Port: uint32(member.Target.GetPort()), Zone: member.Zone}
+			counted.Targets = append(counted.Targets, target)
+		}
+	}
+	return counted
+}
