@@ -34,6 +34,8 @@ type trace struct {
 	// response collects the paths. The traces behind load balancers and VPC links share it.
 	response *adminv1.ExplainConnectionResponse
 	edges    *edgeSurvey
+	// survey is nil unless the request asks for one.
+	survey *survey
 	// balancers counts the load balancers that the trace has passed.
 	balancers int
 	// verifier checks certificates if an integration sends the request. Otherwise it is nil.
@@ -63,6 +65,10 @@ func (a *server) ExplainConnection(ctx context.Context, req *adminv1.ExplainConn
 		return nil, apierr.BadRequest("A method, headers and a signer apply only to a request: give a URL as the target")
 	}
 	t.response = &adminv1.ExplainConnectionResponse{}
+	if req.GetSurvey() {
+		t.survey = t.newSurvey()
+		t.response.Survey = t.survey.result
+	}
 	t.edges = &edgeSurvey{results: map[string][]*edgev1.ProbeResult{}}
 	var paths []*adminv1.ConnectionPath
 	for _, t.client = range clients {
@@ -130,6 +136,7 @@ func (t *trace) branch(p *adminv1.ConnectionPath, choices []string, follow func(
 		}
 		p.Choices = append(p.Choices, choice)
 		if len(t.response.GetPaths()) > maxPaths {
+			t.survey.addGap("Some paths of the request, because there are more than %d.", maxPaths)
 			addUnchecked(p, hopkind.OtherPaths, "", "the request has too many possible paths, so the remaining paths were not followed")
 			return nil
 		}

@@ -69,6 +69,7 @@ func (f forwarding) followGroup(p *adminv1.ConnectionPath, group *statev1.Record
 	if err != nil {
 		return err
 	}
+	f.survey.addTargets(b, group, reports)
 	node := loadbalancer.Node{
 		Zone:      f.node.Zone(),
 		Protocol:  g.GetGroup().GetProtocol(),
@@ -174,6 +175,7 @@ func (f forwarding) healthHop(
 // followTarget adds to p the hops from a node to a member of a target group, and those behind the member.
 func (f forwarding) followTarget(p *adminv1.ConnectionPath, from reach.Interface, g *statev1.TargetGroup, m balancing.Member) error {
 	leg := f.balancer.Forward(f.source, from, g, m.Address, m.Target.GetPort())
+	f.survey.addConnection(from, leg.To)
 	addHops(p, f.withheld(leg.To, leg.Hops)...)
 	if !leg.Refused {
 		f.reportFailure(p, statusTimeout)

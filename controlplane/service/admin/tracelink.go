@@ -46,6 +46,7 @@ func (t *trace) followLink(p *adminv1.ConnectionPath, api *statev1.Record, run *
 	}
 	return t.branch(p, choices, func(i int, p *adminv1.ConnectionPath) error {
 		known := len(t.response.GetPaths())
+		t.survey.addConnection(reach.Interface{}, legs[i].To)
 		addHops(p, legs[i].Hops...)
 		if err := next.followListener(p, b, legs[i].To, legs[i].Source); err != nil {
 			return err

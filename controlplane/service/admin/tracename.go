@@ -43,9 +43,15 @@ func (t *trace) addDoubtAboutDHCP() {
 // followAnswers asks the client's resolver for the target's name, and follows each answer.
 func (t *trace) followAnswers() error {
 	question := &dnsv1.Question{Name: t.target.host, Type: "A", Place: t.client.resolver(), FollowRules: true, AllDraws: true}
+	question.Routing = t.survey != nil
 	explained, err := t.admin.explainName(t.ctx, question)
 	if err != nil {
 		return err
+	}
+	if t.survey != nil {
+		if found, err := t.followCandidates(explained); found || err != nil {
+			return err
+		}
 	}
 	var outcomes []*dnsv1.Outcome
 	for _, server := range explained.GetServers() {

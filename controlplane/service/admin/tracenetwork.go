@@ -33,6 +33,8 @@ func (t *trace) followAddress(p *adminv1.ConnectionPath, address netip.Addr, res
 		addHops(p, *resolved)
 	}
 	if public != nil {
+		t.survey.addWayOut(t.client, address)
+		t.survey.addConnection(reach.Interface{}, node)
 		return t.leaveVPC(p, address.String(), func(p *adminv1.ConnectionPath) error { return t.enterBalancer(p, public, node, true) })
 	}
 	if !inVPC {
@@ -71,6 +73,7 @@ func (t *trace) subnetContaining(address netip.Addr) string {
 
 // followInterface adds to p the hops from the client to a network interface, and those of the request that follows.
 func (t *trace) followInterface(p *adminv1.ConnectionPath, to reach.Interface) error {
+	t.survey.addConnection(t.client.at, to)
 	if b := reach.BalancerAt(t.view, to); b != nil {
 		return t.enterBalancer(p, b, to, false)
 	}
@@ -92,6 +95,7 @@ func (t *trace) followInterface(p *adminv1.ConnectionPath, to reach.Interface) e
 		return nil
 	}
 	if endpoint == nil {
+		t.survey.addServer(to)
 		t.followServer(p, to)
 		return nil
 	}

@@ -25,6 +25,7 @@ func (t *trace) followOutside(p *adminv1.ConnectionPath, address netip.Addr) err
 }
 
 func (t *trace) arriveOutside(p *adminv1.ConnectionPath, address netip.Addr) error {
+	t.survey.addWayOut(t.client, netip.Addr{})
 	if t.client.inVPC && t.client.function == nil {
 		addHops(p, reach.ToInternet(t.view, t.client.at, netip.Addr{}, httpsPort)...)
 	}

@@ -76,6 +76,7 @@ func (t *trace) followDryRun(p *adminv1.ConnectionPath, run *dryRun) error {
 		t.addStepsOfOlderEdge(p, run)
 		return nil
 	}
+	t.survey.addDryRun(run.result)
 	p.Status = run.result.GetStatus()
 	addTransportDoubts(p, run.probe.GetHeaders())
 	t.addDoubtAboutSource(p, run)

@@ -1,0 +1,227 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/model/balancing"
+	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/lambda"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// survey collects the resources that a trace passes. Its methods do nothing on a nil survey, which is what an ordinary
+// trace has.
+type survey struct {
+	view   *state.View
+	result *adminv1.Survey
+	// hidden reports whether the caller must not see the resources of a key's account.
+	hidden func(*statev1.Key) bool
+}
+
+func (t *trace) newSurvey() *survey {
+	return &survey{
+		view: t.view,
+		result: &adminv1.Survey{
+			ClientRegion: t.client.at.VPC().GetRegion(),
+			ClientZone:   t.client.at.Zone(),
+			Routing:      &dnsv1.Routing{Settled: true},
+		},
+		hidden: func(k *statev1.Key) bool { return !t.admin.mayUse(t.caller, &statev1.Record{Key: k}) },
+	}
+}
+
+// followCandidates follows every address to which the target's name can lead. It reports whether there is any.
+func (t *trace) followCandidates(explained *adminv1.ExplainNameResponse) (bool, error) {
+	var addresses []string
+	settled := len(explained.GetUnreached()) == 0
+	for _, server := range explained.GetServers() {
+		routing := server.GetExplanation().GetPlaces()[0].GetRouting()
+		settled = settled && routing.GetSettled()
+		if routing != nil && routing.GetShownAt() >= t.survey.result.GetRouting().GetShownAt() {
+			t.survey.result.Routing = routing
+		}
+		for _, candidate := range routing.GetCandidates() {
+			addresses = append(addresses, candidate.GetAddresses()...)
+		}
+	}
+	t.survey.result.Routing.Settled = settled
+	slices.Sort(addresses)
+	for _, text := range slices.Compact(addresses) {
+		if address, ok := parseAddress(text); ok {
+			if err := t.followAddress(t.newPath(text), address, nil); err != nil {
+				return false, err
+			}
+		}
+	}
+	return len(addresses) > 0, nil
+}
+
+// add records a dependency, or returns the existing one. The zone may be empty.
+func (s *survey) add(kind adminv1.DependencyKind, name, region, zone string) *adminv1.Dependency {
+	i := slices.IndexFunc(s.result.GetDependencies(), func(d *adminv1.Dependency) bool {
+		return d.GetKind() == kind && d.GetName() == name && d.GetRegion() == region
+	})
+	if i < 0 {
+		i = len(s.result.GetDependencies())
+		s.result.Dependencies = append(s.result.Dependencies, &adminv1.Dependency{Kind: kind, Name: name, Region: region})
+	}
+	d := s.result.GetDependencies()[i]
+	if zone != "" {
+		d.Zones = appendNew(d.Zones, zone)
+	}
+	return d
+}
+
+func (s *survey) addGap(format string, args ...any) {
+	if s != nil {
+		s.result.Gaps = appendNew(s.result.Gaps, fmt.Sprintf(format, args...))
+	}
+}
+
+// addConnection records the links between two interfaces, and the endpoint or load balancer that owns the second one.
+func (s *survey) addConnection(from, to reach.Interface) {
+	if s == nil || to.VPC() == nil {
+		return
+	}
+	if from.VPC() != nil {
+		s.addLinks(reach.Topology(s.view).LinksBetween(from.End(s.view), to.End(s.view)))
+		s.addTransitRegions(from, to.Address())
+		s.addTransitRegions(to, from.Address())
+	}
+	region := to.VPC().GetRegion()
+	if b := reach.BalancerAt(s.view, to); b != nil {
+		name := b.Name()
+		if s.hidden(to.VPC()) {
+			name = "of account " + to.VPC().GetAccount()
+			s.addGap("The targets of the load balancer %s.", name)
+		}
+		s.add(adminv1.DependencyKind_DEPENDENCY_KIND_LOAD_BALANCER, name, region, to.Zone())
+	} else if id := endpointOf(s.view, to).GetVpcEndpointId(); id != "" {
+		s.add(adminv1.DependencyKind_DEPENDENCY_KIND_ENDPOINT, id, region, to.Zone()).FaultTarget = id
+	} else {
+		s.addGap("Whatever your servers call, such as a database.")
+	}
+}
+
+func (s *survey) addServer(at reach.Interface) {
+	if s != nil {
+		s.add(adminv1.DependencyKind_DEPENDENCY_KIND_SERVER, at.Address().String(), at.VPC().GetRegion(), at.Zone())
+	}
+}
+
+func (s *survey) addLinks(ids []string) {
+	for _, id := range ids {
+		kind := adminv1.DependencyKind_DEPENDENCY_KIND_ATTACHMENT
+		if strings.HasPrefix(id, "pcx-") {
+			kind = adminv1.DependencyKind_DEPENDENCY_KIND_PEERING
+		}
+		if id != "" {
+			s.add(kind, id, "", "").FaultTarget = id
+		}
+	}
+}
+
+// addTransitRegions records the regions whose transit gateways a connection only passes through.
+func (s *survey) addTransitRegions(from reach.Interface, to netip.Addr) {
+	for _, region := range reach.Topology(s.view).TransitRegions(from.End(s.view), to) {
+		s.add(adminv1.DependencyKind_DEPENDENCY_KIND_ATTACHMENT, "in "+region, region, "")
+	}
+}
+
+// addWayOut records the attachments and the NAT device through which a client reaches a public address.
+func (s *survey) addWayOut(c client, to netip.Addr) {
+	if s == nil || !c.inVPC {
+		return
+	}
+	links, translator := reach.Topology(s.view).WayOut(c.at.End(s.view), to)
+	s.addLinks(links)
+	s.addTransitRegions(c.at, to)
+	if vpc := translator.VPC; vpc != nil {
+		s.add(adminv1.DependencyKind_DEPENDENCY_KIND_NAT, "in "+translator.Subnet, vpc.GetRegion(), vpc.GetSubnets()[translator.Subnet].GetZone())
+	}
+}
+
+// addTargets records a target group with all its targets, including those that get no traffic now.
+func (s *survey) addTargets(b *reach.Balancer, group *statev1.Record, reports []*edgev1.HealthReport) {
+	if s == nil {
+		return
+	}
+	for _, m := range balancing.Members(s.view, b.LoadBalancer, group) {
+		to := b.Unfiltered(b.Nodes[0], m.Address, m.Target.GetPort()).To
+		if to.ID() == "" {
+			s.addGap("The target %s, which is outside the simulation.", m.Address)
+			continue
+		}
+		region := to.VPC().GetRegion()
+		s.add(adminv1.DependencyKind_DEPENDENCY_KIND_TARGET_GROUP, group.GetKey().GetId(), region, to.Zone())
+		target := s.add(adminv1.DependencyKind_DEPENDENCY_KIND_TARGET, m.Target.GetId(), region, to.Zone())
+		target.FaultTarget = m.Target.GetId()
+		if _, err := interfacesOfTarget(s.view, target.GetFaultTarget()); err != nil {
+			// Several VPCs have the address.
+			target.FaultTarget = to.ID()
+		}
+		health := balancing.Health(s.view, b.LoadBalancer, group, m.Target, reports).GetTargetHealth()
+		target.Unhealthy = target.GetUnhealthy() || health.GetState() != loadbalancer.Healthy
+	}
+}
+
+// addDryRun records the API that an edge has chosen, and what the API calls.
+func (s *survey) addDryRun(result *edgev1.ProbeResult) {
+	if s == nil {
+		return
+	}
+	api := s.view.Find(statev1.Type_TYPE_REST_API, "", result.GetDecision().GetApiId()).GetKey()
+	if api == nil {
+		return
+	}
+	s.add(adminv1.DependencyKind_DEPENDENCY_KIND_API, api.GetId(), api.GetRegion(), "")
+	if s.hidden(api) {
+		s.addGap("The backend of the API %s, which belongs to another account.", api.GetId())
+		return
+	}
+	if arn := result.GetAuthorizerFunctionArn(); arn != "" {
+		s.addFunction(arn)
+	}
+	switch backend := result.GetBackend(); {
+	case backend == nil:
+	case backend.GetFunctionArn() != "":
+		s.addFunction(backend.GetFunctionArn())
+	case backend.GetBalancerArn() != "":
+		link := reach.FindLink(s.view, api.GetAccount(), api.GetRegion(), backend.GetLinkId()).GetVpcLinkV2()
+		for _, id := range link.GetNetworkInterfaceIds() {
+			eni := s.view.Find(statev1.Type_TYPE_NETWORK_INTERFACE, api.GetRegion(), link.GetVpcId()+"/"+id).GetNetworkInterface()
+			s.add(adminv1.DependencyKind_DEPENDENCY_KIND_VPC_LINK, backend.GetLinkId(), api.GetRegion(), eni.GetAvailabilityZone())
+		}
+	default:
+		s.addGap("The backend %s, whose location is unknown.", cmp.Or(backend.GetService(), backend.GetHeaders()["Host"]))
+	}
+}
+
+func (s *survey) addFunction(arn string) {
+	const regionPart, accountPart, namePart = 3, 4, 6
+	parts := strings.Split(arn, ":")
+	if len(parts) <= namePart {
+		return
+	}
+	name, _ := lambda.Split(arn)
+	key := state.Key{Type: statev1.Type_TYPE_FUNCTION, Account: parts[accountPart], Region: parts[regionPart], ID: name}
+	d := s.add(adminv1.DependencyKind_DEPENDENCY_KIND_FUNCTION, name, key.Region, "")
+	d.FaultTarget = strings.Join(parts[:namePart+1], ":")
+	s.addGap("Whatever the function %s calls.", name)
+	if s.hidden(key.Proto()) {
+		return
+	}
+	vpc := s.view.Get(key).GetFunction().GetConfiguration().GetVpcConfig()
+	for _, subnet := range vpc.GetSubnetIds() {
+		d.Zones = appendNew(d.Zones, reach.VPCFacts(s.view, vpc.GetVpcId()).GetSubnets()[subnet].GetZone())
+	}
+}
