@@ -20,6 +20,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/posternhq/postern/chaos/application"
 	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/experiment"
@@ -68,13 +69,24 @@ type Config struct {
 	Now func(Now)
 }
 
+func (cfg Config) createResultsDirectory() error {
+	if err := os.Mkdir(cfg.Out, 0o700); err != nil {
+		return fmt.Errorf("directory of the results: %w", err)
+	}
+	if cfg.Begun == nil {
+		return nil
+	}
+	return cfg.Begun()
+}
+
 // These are the names of the files in a run's results directory.
 const (
-	historyFile   = "history.jsonl"
-	journalFile   = "journal.json"
-	verdictsFile  = "verdicts.json"
-	stalenessFile = "staleness.json"
-	ReportFile    = "report.html"
+	historyFile    = "history.jsonl"
+	journalFile    = "journal.json"
+	verdictsFile   = "verdicts.json"
+	stalenessFile  = "staleness.json"
+	ExperimentFile = "experiment.yaml"
+	ReportFile     = "report.html"
 )
 
 // Bounds are the time limits that the checkers apply (docs/reference/chaos.md).
@@ -91,13 +103,20 @@ type Result struct {
 	Outcome  verdict.Outcome
 	// Staleness does not affect Outcome, except through the experiment's probes.
 	Staleness staleness.Summary
+	// Recovery is the last measurement of the experiment's client, or nil.
+	Recovery *application.Recovery
 }
 
 // JudgeRun computes the result of a finished run from its journal and the verdicts of the checkers.
 func JudgeRun(e *experiment.Experiment, journal *runner.Journal, judges *check.Checkers, cfg verdict.Config) *Result {
-	r := &Result{Journal: journal, Verdicts: judges.Verdicts()}
+	verdicts := judges.Verdicts()
 	cfg.Warnings = judges.Warnings()
 	cfg.StaleEdges = judges.StaleEdges()
+	return newResult(e, journal, verdicts, cfg)
+}
+
+func newResult(e *experiment.Experiment, journal *runner.Journal, verdicts []check.Verdict, cfg verdict.Config) *Result {
+	r := &Result{Journal: journal, Verdicts: verdicts}
 	r.Outcome = verdict.ComputeOutcome(e, journal, r.Verdicts, cfg)
 	// Chaos Toolkit's tools ignore Outcome. They treat a run as successful if it completed and did not
 	// deviate, so the journal must reflect the failure.
@@ -166,13 +185,8 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		}
 		cfg.Binary = self
 	}
-	if err := os.Mkdir(cfg.Out, 0o700); err != nil {
-		return nil, fmt.Errorf("directory of the results: %w", err)
-	}
-	if cfg.Begun != nil {
-		if err := cfg.Begun(); err != nil {
-			return nil, err
-		}
+	if err := cfg.createResultsDirectory(); err != nil {
+		return nil, err
 	}
 	judges := check.New(Bounds)
 	shown := &progressReporter{cfg: cfg}
@@ -326,6 +340,11 @@ func recordFinalState(
 	}
 }
 
+// HistoryIn returns a function that reads the history in a run's results directory.
+func HistoryIn(out string) func() iter.Seq2[history.Line, error] {
+	return func() iter.Seq2[history.Line, error] { return history.ReadFile(filepath.Join(out, historyFile)) }
+}
+
 // CreateHistory creates the history file in a run's results directory.
 func CreateHistory(out string) (*os.File, error) {
 	return os.OpenFile(filepath.Join(out, historyFile), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
@@ -355,7 +374,7 @@ func (r *Result) Write(out string, page report.Input) error {
 	page.Verdicts = r.Verdicts
 	page.Outcome = r.Outcome
 	page.Staleness = r.Staleness
-	page.Lines = func() iter.Seq2[history.Line, error] { return history.ReadFile(filepath.Join(out, historyFile)) }
+	page.Lines = HistoryIn(out)
 	return errors.Join(report.Write(file, page), file.Close())
 }
 
@@ -416,5 +435,5 @@ func StartTemporaryCluster(
 // SaveExperiment writes the text of an experiment to its results directory, so that the run can be repeated from that
 // directory.
 func SaveExperiment(out string, text []byte) error {
-	return os.WriteFile(filepath.Join(out, "experiment.yaml"), text, 0o600)
+	return os.WriteFile(filepath.Join(out, ExperimentFile), text, 0o600)
 }

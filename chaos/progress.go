@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"iter"
 	"net/http"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -156,7 +154,7 @@ func (l *progressReporter) renderRunningReport(j *runner.Journal, so verdict.Out
 func (l *progressReporter) reportInput() report.Input {
 	return report.Input{
 		Title: l.cfg.Experiment.Title, Description: l.cfg.Experiment.Description, Start: l.recorder.Epoch(), Command: l.cfg.Command,
-		Lines: func() iter.Seq2[history.Line, error] { return history.ReadFile(filepath.Join(l.cfg.Out, historyFile)) },
+		Lines: HistoryIn(l.cfg.Out),
 	}
 }
 

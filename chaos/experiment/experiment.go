@@ -35,6 +35,8 @@ type Experiment struct {
 	Runtime           Runtime
 	Programs          []*Program
 	Safeguards        []*Safeguard
+	// Client is nil unless the experiment tests a deployed application.
+	Client *Client
 	// Notes point out the parts of the file that are ignored, or whose meaning may be surprising.
 	Notes []*document.Error
 	// Document is the whole file, for the journal.
@@ -151,8 +153,8 @@ type HTTP struct {
 	VPC any
 }
 
-// Postern acts on a Postern cluster, or queries it. One of Fault, Operation, Guarantee, Calls and
-// Staleness is set.
+// Postern acts on a Postern cluster, or queries it. One of Fault, Operation, Guarantee, Calls,
+// Staleness and Recovery is set.
 type Postern struct {
 	Fault fault.Fault
 	// For is the fault's duration. If it is 0, the fault lasts until the rollbacks have finished.
@@ -170,6 +172,8 @@ type Postern struct {
 	Calls     string
 	Quantile  float64
 	Staleness *Staleness
+	// Recovery makes this activity a probe that measures how long the experiment's Client needs to recover.
+	Recovery bool
 }
 
 // Operations lists the operations that an action can apply to cluster processes and to programs.

@@ -34,7 +34,8 @@ func (p *parser) parseExtensions(v *document.Value, e *Experiment) {
 			p.reportMissingKey(v, "name", "the extension has no name")
 		case name.Text == "postern":
 			p.parseStrictMap(v, "the extension postern", keyParsers{
-				"name": nil,
+				"name":   nil,
+				"client": func(v *document.Value) { e.Client = p.parseClient(v) },
 				"programs": func(v *document.Value) {
 					p.forEachItem(v, "programs", func(v *document.Value) { e.Programs = append(e.Programs, p.parseProgram(v, e.Programs)) })
 				},

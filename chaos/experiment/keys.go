@@ -67,7 +67,7 @@ var misplacedKeys = []struct {
 	{"a provider of type postern", "beside the provider", besideProvider},
 	{"the hypothesis", "in runtime, under hypothesis", underRuntime},
 	{"an experiment", "in runtime, under hypothesis", underRuntime},
-	{"an experiment", "in the extension postern", []string{"programs"}},
+	{"an experiment", "in the extension postern", []string{"programs", "client"}},
 }
 
 var (

@@ -145,6 +145,9 @@ func (p *parser) parseExperiment(v *document.Value) *Experiment {
 		}
 	}
 	p.checkSettingRefs(e)
+	if len(p.errs) == 0 {
+		p.checkClientSteps(e)
+	}
 	return e
 }
 

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/file/document"
@@ -150,13 +149,13 @@ func (p *parser) parsePosternProvider(v *document.Value, a *Activity) *Postern {
 	}
 	p.parseStrictMap(v, "a provider of type postern", keyParsers{
 		"type": nil, "secrets": nil, "configuration": nil,
-		"for": func(v *document.Value) {
-			d, err := time.ParseDuration(v.Text)
-			if err != nil || d <= 0 {
-				p.errorf(v, "for must be a time, such as 20s")
+		"for": p.durationParser(&out.For, "for"),
+		"recovery": one("recovery", func(v *document.Value) {
+			if v.Text != "client" {
+				p.errorf(v, "recovery %q: must be client", v.Text)
 			}
-			out.For = d
-		},
+			out.Recovery = true
+		}),
 		"fault": one("fault", func(v *document.Value) {
 			var err error
 			if out.Fault, err = fault.Parse(v.Text); err != nil {
@@ -214,7 +213,7 @@ func (p *parser) parsePosternProvider(v *document.Value, a *Activity) *Postern {
 	asks := out.Guarantee > 0 || out.IsMeasurement()
 	switch {
 	case len(fields) != 1:
-		p.errorf(v, "a provider of type postern must have one of fault, cluster, program, guarantee, latency, errors and staleness")
+		p.errorf(v, "a provider of type postern must have one of fault, cluster, program, guarantee, latency, errors, staleness and recovery")
 	case out.For != 0 && fields[0] != "fault":
 		p.errorf(v, "only a fault can have for")
 	case asks && textOf(a.At.Get("type")) == "action":

@@ -20,7 +20,7 @@ type Staleness struct {
 const Revoked = "revoked"
 
 // IsMeasurement reports whether the activity is a probe that returns a number.
-func (p *Postern) IsMeasurement() bool { return p.Calls != "" || p.Staleness != nil }
+func (p *Postern) IsMeasurement() bool { return p.Calls != "" || p.Staleness != nil || p.Recovery }
 
 // parseStalenessProbe parses the value of a staleness probe, such as "edges p99".
 func (p *parser) parseStalenessProbe(v *document.Value) *Staleness {

@@ -85,19 +85,25 @@ func (l *Lab) VPCAccess(binary string) runner.VPCAccess {
 // cluster. It includes a dummy access key for clients that require one; the cluster accepts any key.
 // POSTERN is the path of the postern binary, which finds the same cluster.
 func (l *Lab) Environment(binary string) []string {
-	url := "http://" + l.client.State.Addresses.API
+	return slices.Concat(
+		[]string{"AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test"},
+		EnvironmentFor("http://"+l.client.State.Addresses.API, binary),
+		[]string{processes.DirVariable + "=" + l.client.Dir},
+	)
+}
+
+// EnvironmentFor is like Lab.Environment for any cluster, whose API has the given URL. It adds no access key.
+func EnvironmentFor(url, binary string) []string {
 	region := cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), "us-west-2")
 	// Remove the variables that would override AWS_ENDPOINT_URL.
 	own := slices.DeleteFunc(os.Environ(), func(variable string) bool {
 		return strings.HasPrefix(variable, "AWS_ENDPOINT_URL_") || strings.HasPrefix(variable, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=")
 	})
-	env := append([]string{"AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test"}, own...)
-	return append(env,
+	return append(own,
 		"AWS_REGION="+region,
 		"AWS_DEFAULT_REGION="+region,
 		"AWS_ENDPOINT_URL="+url,
 		"POSTERN_API="+url,
-		processes.DirVariable+"="+l.client.Dir,
 		"POSTERN="+binary,
 	)
 }

@@ -15,6 +15,9 @@ import (
 // cellCount is the number of intervals on the time axis. For a run of an hour, each is 12 seconds long.
 const cellCount = 300
 
+// userRequests is the role under which the user's own requests are counted.
+const userRequests = "your requests"
+
 // span is a part of the time axis, in microseconds.
 type span struct {
 	from, to  int64
@@ -149,7 +152,7 @@ func (c *historySummary) addRequest(l history.Line) {
 	roleName := calls.RoleOf(l.Target)
 	if l.Kind == history.UserRequest {
 		name = "your requests at " + l.Target
-		roleName = "your requests"
+		roleName = userRequests
 	}
 	e := c.endpoints[name]
 	if e == nil {

@@ -9,7 +9,7 @@ package report
 import (
 	"bufio"
 	"cmp"
-	_ "embed"
+	"embed"
 	"fmt"
 	"html/template"
 	"io"
@@ -21,6 +21,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/posternhq/postern/chaos/application"
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/runner"
@@ -45,12 +46,15 @@ type Input struct {
 	Journal   *runner.Journal
 	Outcome   verdict.Outcome
 	Staleness staleness.Summary
+	// Recovery and DNSSpeed are set only if the experiment has a client.
+	Recovery *application.Recovery
+	DNSSpeed float64
 	// Logs contains the path of each process's log file, by process name.
 	Logs map[string]string
 }
 
-//go:embed page.html
-var pageTemplateText string
+//go:embed *.html
+var templateFiles embed.FS
 
 var pageTemplates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
@@ -61,7 +65,7 @@ var pageTemplates = sync.OnceValue(func() *template.Template {
 			}
 			return d.Round(time.Millisecond).String()
 		},
-	}).Parse(pageTemplateText))
+	}).ParseFS(templateFiles, "*.html"))
 })
 
 // finding is a finding of the outcome, with the evidence if it concerns a guarantee.
@@ -87,6 +91,7 @@ type page struct {
 	// Held and Untested contain the guarantees that held, and those that were not exercised.
 	Held, Untested []finding
 	Hypothesis     []*probe
+	Availability   *availabilityChart
 	Timeline       *timeline
 	Visibility     *visibilityChart
 	Faults         []faultRow
@@ -141,6 +146,7 @@ func renderTemplate(w io.Writer, part string, in Input) error {
 	p.Timeline = &timeline{length: c.length, link: p.logLinkAt}
 	drawTimeline(c, activityRows(p.Timeline, all), p.Timeline)
 	p.Activities, p.MoreActivities = selectShownActivities(all)
+	p.Availability = newAvailabilityChart(c, in.Recovery, in.DNSSpeed)
 	p.groupFindings(c)
 	p.Visibility = newVisibilityChart(in.Staleness)
 	for _, f := range c.faults[:min(len(c.faults), maxBars)] {

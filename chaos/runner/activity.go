@@ -146,6 +146,8 @@ func (r *execution) callProvider(ctx context.Context, a *experiment.Activity, ou
 		return r.runProcessProvider(ctx, p.Process)
 	case p.HTTP != nil:
 		return r.runHTTPProvider(ctx, p.HTTP)
+	case p.Postern.Recovery:
+		return r.measureRecovery(ctx, out)
 	case p.Postern.Staleness != nil:
 		return r.measureStaleness(ctx, *p.Postern.Staleness, a.Tolerance)
 	default:

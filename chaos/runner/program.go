@@ -97,6 +97,14 @@ func (p *program) start(ctx context.Context) error {
 	return nil
 }
 
+// StartChild starts a command that ends with this process. When the command is canceled, its children are killed too.
+func StartChild(cmd *exec.Cmd) error {
+	cmd.WaitDelay = time.Second
+	useOwnProcessGroup(cmd)
+	terminateWithParent(cmd)
+	return childprocess.Start(cmd)
+}
+
 func (p *program) hasExited() bool {
 	select {
 	case <-p.done:

@@ -51,6 +51,8 @@ type Config struct {
 	// WatchTraffic, if set, records the user's requests until stop is called. The runner calls it once the configuration
 	// is complete, so that requests which only prepare the experiment do not count.
 	WatchTraffic func(ctx context.Context) (stop func())
+	// MeasureRecovery answers the recovery probes. It is nil if the experiment has no client.
+	MeasureRecovery func(ctx context.Context, bound time.Duration) (time.Duration, error)
 	// AwaitRecovery, if set, waits until restarted processes are ready. It does not wait while a fault is in force.
 	AwaitRecovery func(ctx context.Context) error
 	// Environment is the environment of programs. If it is nil, they inherit this process's environment.

@@ -66,6 +66,9 @@ func CheckSupported(e *experiment.Experiment) error {
 	if len(e.Programs) > 0 {
 		return fmt.Errorf("the program %s cannot run in a simulation", e.Programs[0].Name)
 	}
+	if e.Client != nil {
+		return fmt.Errorf("the client in %s cannot run in a simulation", e.Client.From)
+	}
 	activities := e.Activities()
 	for _, name := range slices.Sorted(maps.Keys(e.Configuration)) {
 		if p := e.Configuration[name].Probe; p != nil {

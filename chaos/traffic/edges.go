@@ -145,7 +145,7 @@ func (c *Client) send(ctx context.Context, conn *connection, id string) history.
 		}
 		conn = &connection{opened, address}
 	}
-	if err := c.cfg.Request.roundTrip(ctx, conn, &line); err != nil {
+	if err := c.cfg.Request.RoundTrip(ctx, conn, &line); err != nil {
 		_ = conn.Close()
 		line.Error = err.Error()
 		return line

@@ -45,8 +45,8 @@ func (r Request) scheme() string {
 	return "https"
 }
 
-// roundTrip sends the request over a connection, and describes the response in line.
-func (r Request) roundTrip(ctx context.Context, conn http.RoundTripper, line *history.Line) error {
+// RoundTrip sends the request over a connection, and describes the response in line.
+func (r Request) RoundTrip(ctx context.Context, conn http.RoundTripper, line *history.Line) error {
 	request, err := http.NewRequestWithContext(ctx, r.Method, r.scheme()+"://"+r.Host+r.Path, bytes.NewReader(r.Body))
 	if err != nil {
 		return err

@@ -65,7 +65,9 @@ func evidenceOf(e *experiment.Experiment, j *runner.Journal, findings []Finding,
 	for _, limit := range judged.limits {
 		result.Exclude("%s", limit)
 	}
-	noteTrafficCoverageLimits(&result, j, cfg.Traffic)
+	if e.Client == nil {
+		noteTrafficCoverageLimits(&result, j, cfg.Traffic)
+	}
 	return result
 }
 

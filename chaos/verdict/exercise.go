@@ -213,7 +213,7 @@ func earlyMeasurementFindings(j *runner.Journal) []Finding {
 // measuresLoad reports whether a probe returns a number about the requests of the load, such as a latency.
 func measuresLoad(probe *runner.Run) bool {
 	p := probe.PosternProvider()
-	return p != nil && p.Guarantee == 0 && p.Operation == "" && p.Fault.Kind == ""
+	return p != nil && p.Guarantee == 0 && p.Operation == "" && p.Fault.Kind == "" && !p.Recovery
 }
 
 // judgeFaultExposure judges whether the method has put a hypothesis to the test, given that all its checks succeeded.

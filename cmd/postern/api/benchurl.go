@@ -55,7 +55,7 @@ func (f *callerFlags) urlRequest(ctx context.Context) (traffic.Request, uint16, 
 		if err != nil {
 			return request, 0, err
 		}
-		request.Sign = signer(config, request.Body)
+		request.Sign = traffic.Signer(config, request.Body)
 	}
 	return request, uint16(port), nil
 }

@@ -3,18 +3,13 @@ package api
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
-	"net/http"
 	"net/url"
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/aws/aws-sdk-go-v2/service/apigateway"
 	"github.com/aws/aws-sdk-go-v2/service/apigateway/types"
 	"golang.org/x/net/http/httpguts"
@@ -102,7 +97,7 @@ func (f *callerFlags) findAPI(ctx context.Context) (*calledAPI, error) {
 	request.Host = id + "." + partition.APIDomain(config.Region)
 	request.Path = "/" + name.Stage + path
 	if f.Sign || needsSignature && request.Header.Get("Authorization") == "" {
-		request.Sign = signer(config, request.Body)
+		request.Sign = traffic.Signer(config, request.Body)
 	}
 	api := &calledAPI{id: id, region: config.Region, request: request, stageSettings: settingsOf(stage)}
 	if c := described.EndpointConfiguration; c != nil {
@@ -114,26 +109,18 @@ func (f *callerFlags) findAPI(ctx context.Context) (*calledAPI, error) {
 
 // request checks the flags that describe the request, and returns the request without its host and path.
 func (f *callerFlags) request() (traffic.Request, error) {
-	request := traffic.Request{Method: strings.ToUpper(f.Method), Header: http.Header{}, Body: []byte(f.Body)}
+	request := traffic.Request{Method: strings.ToUpper(f.Method), Body: []byte(f.Body)}
 	if !httpguts.ValidHeaderFieldName(request.Method) {
 		return request, cli.Usagef("--method %q: must be an HTTP method, such as GET", f.Method)
 	}
 	if _, err := url.ParseRequestURI(f.Path); f.Path != "" && (err != nil || !strings.HasPrefix(f.Path, "/")) {
 		return request, cli.Usagef("--path %q: must be a URL path that begins with a slash, such as /pets?type=cat", f.Path)
 	}
-	for _, header := range f.Header {
-		name, value, found := strings.Cut(header, ":")
-		value = strings.TrimSpace(value)
-		if !found || !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) {
-			return request, cli.Usagef("--header %q: must be NAME: VALUE", header)
-		}
-		if strings.EqualFold(name, "Host") {
-			return request, cli.Usagef("--header Host: the target determines the host name; `postern api bench` accepts a URL")
-		}
-		request.Header.Add(name, value)
+	var err error
+	if request.Header, err = traffic.ParseHeaders(f.Header); err != nil {
+		return request, cli.Usagef("--%w", err)
 	}
 	if file, isFile := strings.CutPrefix(f.Body, "@"); isFile {
-		var err error
 		if request.Body, err = os.ReadFile(file); err != nil {
 			return request, fmt.Errorf("--body: %w", err)
 		}
@@ -247,19 +234,4 @@ func matchRank(resource, path string) (rank string, matches bool) {
 		}
 	}
 	return rank, len(patterns) == len(segments)
-}
-
-// signer returns a function that signs requests with the given body, using Signature Version 4.
-func signer(config aws.Config, body []byte) func(*http.Request) error {
-	sum := sha256.Sum256(body)
-	hash := hex.EncodeToString(sum[:])
-	signer := v4.NewSigner()
-	keys := aws.NewCredentialsCache(config.Credentials)
-	return func(r *http.Request) error {
-		key, err := keys.Retrieve(r.Context())
-		if err != nil {
-			return fmt.Errorf("sign the request: %w", err)
-		}
-		return signer.SignHTTP(r.Context(), key, r, hash, "execute-api", config.Region, time.Now())
-	}
 }

@@ -17,6 +17,7 @@ import (
 // Commands are the commands `postern chaos …`.
 type Commands struct {
 	Run    runCmd    `cmd:"" help:"Run an experiment, and check every guarantee."`
+	Sweep  sweepCmd  `cmd:"" help:"Find the single failures that your deployed application does not survive."`
 	List   listCmd   `cmd:"" help:"List the built-in experiments."`
 	Random randomCmd `cmd:"" help:"Inject random faults, chosen by a seed."`
 	Pairs  pairsCmd  `cmd:"" help:"Run all pairs of faults."`
@@ -38,6 +39,7 @@ Examples:
   postern chaos list
   postern chaos run leader-killed
   postern chaos run shop.yaml
+  postern chaos sweep --from clients https://api.shop.example/orders
   postern chaos random --for 2m --seed 7`
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos"
+	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/cmd/postern/cli"
 )
@@ -21,6 +22,8 @@ type live struct {
 	mu     sync.Mutex
 	screen cli.Screen
 	last   []string
+	// said is the time of the last line that stays on the screen.
+	said time.Time
 }
 
 func newLive(g *cli.Globals) *live {
@@ -39,6 +42,7 @@ func (l *live) say(format string, args ...any) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.said = time.Now()
 	l.screen.Clear()
 	cli.Fprintf(l.screen.W, "%7.1fs  "+format+"\n", append([]any{time.Since(l.began).Seconds()}, args...)...)
 	if len(l.last) > 0 {
@@ -46,15 +50,45 @@ func (l *live) say(format string, args ...any) {
 	}
 }
 
-// show updates the status line.
-func (l *live) show(now chaos.Now) {
-	if !l.renew {
+// step reports the beginning or the end of a step.
+func (l *live) step(phase runner.Phase, r *runner.Run, ended bool) {
+	if phase == runner.PhaseDuring || phase == runner.PhaseReady || !ended && phase != runner.PhaseMethod {
 		return
 	}
+	state := "…"
+	if ended {
+		state = strings.Join(append([]string{r.Status}, r.Exception...), ": ")
+	}
+	if ended && r.IsDry() || r.ToleranceMet != nil && !*r.ToleranceMet {
+		state = verdict.DescribeObserved(r)
+	}
+	l.say("%-9s  %s: %s", phase, r.Name(), state)
+}
+
+// show updates the status line.
+func (l *live) show(now chaos.Now) { l.draw(describe(now)) }
+
+// statusInterval is how often status prints a line if the output is no terminal.
+const statusInterval = 15 * time.Second
+
+// status says what a long wait is for.
+func (l *live) status(text string) {
+	l.mu.Lock()
+	due := !l.renew && time.Since(l.said) > statusInterval
+	l.mu.Unlock()
+	if due {
+		l.say("%s", text)
+	}
+	l.draw(text)
+}
+
+func (l *live) draw(text string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.last = []string{fmt.Sprintf("%7.1fs  %s", time.Since(l.began).Seconds(), describe(now))}
-	l.screen.Draw(l.last)
+	if l.renew {
+		l.last = []string{fmt.Sprintf("%7.1fs  %s", time.Since(l.began).Seconds(), text)}
+		l.screen.Draw(l.last)
+	}
 }
 
 // end removes the status line.

@@ -15,7 +15,6 @@ import (
 	"github.com/posternhq/postern/chaos"
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/experiment"
-	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/sim"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/cmd/postern/cli"
@@ -28,8 +27,8 @@ import (
 type onCluster struct {
 	cli.Gate
 	layout
-	Dir  string   `env:"POSTERN_CLUSTER_DIR" help:"Directory of a running cluster (see postern cluster up). By default the experiment runs on a new, temporary cluster." placeholder:"DIR" type:"path"`
-	Out  string   `help:"New directory for the results: the report, the journal, the history and the verdicts. By default chaos-NAME-N in the current directory." placeholder:"DIR" type:"path"`
+	Dir string `env:"POSTERN_CLUSTER_DIR" help:"Directory of a running cluster (see postern cluster up). By default the experiment runs on a new, temporary cluster." placeholder:"DIR" type:"path"`
+	resultFiles
 	Rate *float64 `help:"Operations per second that each load client starts. There are about ten clients per process. 0 disables the load and the verdicts. The default is 20, or 2 with --sim." placeholder:"N"`
 	Seed uint64   `default:"1" help:"Seed of all random choices." placeholder:"N"`
 	// again contains the flags that repeat this run, except --seed and --rate.
@@ -37,7 +36,6 @@ type onCluster struct {
 	// drawn is true if the faults were chosen at random. The target of such a fault may already have been
 	// killed or paused by another fault.
 	drawn bool
-	JUnit string `name:"junit" help:"Also write the verdicts to this file as JUnit XML, for CI systems." placeholder:"FILE" type:"path"`
 }
 
 // Validate is called by kong.
@@ -48,31 +46,7 @@ func (c *onCluster) Validate() error {
 	if err := c.checkLayout(); err != nil {
 		return err
 	}
-	// Check the output paths now, rather than after a run that takes minutes.
-	if c.Out != "" {
-		if _, err := os.Lstat(c.Out); err == nil {
-			return fmt.Errorf("--out %s: exists already; name a new directory", c.Out)
-		}
-	}
-	if c.JUnit != "" {
-		if _, err := os.Stat(filepath.Dir(c.JUnit)); err != nil {
-			return fmt.Errorf("--junit %s: %w", c.JUnit, err)
-		}
-	}
-	return nil
-}
-
-// Refused is called by cli.Run if the arguments are invalid. It overwrites the JUnit file, so that no
-// earlier result remains.
-func (c *onCluster) Refused() error { return c.begin() }
-
-// begin overwrites the JUnit file, so that the result of an earlier run can never be mistaken for this
-// run's.
-func (c *onCluster) begin() error {
-	if c.JUnit == "" {
-		return nil
-	}
-	return writeSuite(c.JUnit, unfinished)
+	return c.checkPaths()
 }
 
 // usualRate is the default of --rate for a cluster of real processes.
@@ -124,6 +98,7 @@ type runCmd struct {
 	simulated
 	reading
 	strategies
+	cli.Client
 	File      string            `arg:"" help:"Experiment file in Chaos Toolkit's format (YAML or JSON), or the name of a built-in experiment (see postern chaos list)."`
 	Variables map[string]string `name:"var" help:"Value of a setting of the experiment. NAME:TYPE=VALUE sets its type: int, float, bool or json." placeholder:"NAME=VALUE"`
 }
@@ -135,6 +110,7 @@ readers, API callers and DNS clients put the cluster under load. The responses t
 the guarantees (docs/internals/guarantees.md).
 
 The edges report the requests of your own clients, so the probes "errors" and "latency" count them too.
+An experiment with a client, such as one that postern chaos sweep has saved, runs on the cluster of --api or --dir.
 
 Exit codes: 0 if the run observed everything that it lists as required; 1 if the system failed (a deviation from the
 hypothesis, a violated guarantee, or a process that exited unexpectedly); 2 if evidence is missing, or if the experiment
@@ -201,6 +177,9 @@ func (c *runCmd) Run(ctx context.Context, g *cli.Globals) error {
 			},
 		})
 	}
+	if e.Client != nil {
+		return c.runOnApplication(ctx, g, name, text, chaos.Config{Experiment: e, Variables: variables, Command: command})
+	}
 	dir, end, err := c.cluster(ctx, g)
 	if err != nil {
 		return err
@@ -241,19 +220,6 @@ func (c *onCluster) one(
 	if _, state, err := processes.Load(dir); err == nil {
 		shown.say("watch it, or stop it: http://%s/console/experiment", state.Addresses.API)
 	}
-	watch := func(phase runner.Phase, r *runner.Run, ended bool) {
-		if phase == runner.PhaseDuring || phase == runner.PhaseReady || !ended && phase != runner.PhaseMethod {
-			return
-		}
-		state := "…"
-		if ended {
-			state = strings.Join(append([]string{r.Status}, r.Exception...), ": ")
-		}
-		if ended && r.IsDry() || r.ToleranceMet != nil && !*r.ToleranceMet {
-			state = verdict.DescribeObserved(r)
-		}
-		shown.say("%-9s  %s: %s", phase, r.Name(), state)
-	}
 	judging := func() { shown.say("checking the clients' responses against the guarantees") }
 	// Save the flags at the start, so that even a killed run can be repeated.
 	begun := func() error {
@@ -268,7 +234,7 @@ func (c *onCluster) one(
 		Rate:       c.rate(usualRate),
 		Seed:       c.Seed,
 		Judged:     verdict.Config{Drawn: c.drawn},
-		Replay:     c.Dir == "", Command: again, Watch: watch, Begun: begun, Judging: judging, Now: shown.show,
+		Replay:     c.Dir == "", Command: again, Watch: shown.step, Begun: begun, Judging: judging, Now: shown.show,
 	})
 	shown.end()
 	if err != nil {
@@ -293,6 +259,7 @@ func (c *onCluster) tell(g *cli.Globals, e *experiment.Experiment, result *chaos
 			"evidence":  result.Outcome.Evidence,
 			"verdicts":  result.Verdicts,
 			"staleness": result.Staleness,
+			"recovery":  result.Recovery,
 			"ignored":   notes("", e.Notes),
 			"report":    page,
 		})
@@ -302,7 +269,12 @@ func (c *onCluster) tell(g *cli.Globals, e *experiment.Experiment, result *chaos
 	for _, v := range result.Verdicts {
 		rows = append(rows, []string{fmt.Sprint(v.Guarantee), string(v.Result), fmt.Sprint(v.Checked), v.Title})
 	}
-	cli.Table(g.Stdout, rows)
+	if len(result.Verdicts) > 0 {
+		cli.Table(g.Stdout, rows)
+	}
+	if r := result.Recovery; r != nil && r.Time != nil {
+		cli.Fprintf(g.Stdout, "%d of %d requests failed, and recovery took %v on the DNS clock\n", r.Failed, r.Requests, r.Time)
+	}
 	for _, v := range result.Verdicts {
 		if v.Result == check.Violated {
 			cli.Fprintf(g.Stdout, "\nguarantee %d is violated: %s\n", v.Guarantee, v.Why)

@@ -41,3 +41,8 @@ func (p *Placement) IsBalancer(address netip.AddrPort) bool {
 	_, ok := p.listener(address)
 	return ok
 }
+
+// Lookup resolves a host name to IPv4 addresses, as the proxy does for a client at a place.
+func (p *Proxy) Lookup(ctx context.Context, place Placement, host string) ([]netip.Addr, error) {
+	return p.lookup(ctx, place, host)
+}

@@ -1,0 +1,48 @@
+package chaos
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+
+	"github.com/posternhq/postern/chaos/application"
+	"github.com/posternhq/postern/chaos/check"
+	"github.com/posternhq/postern/chaos/report"
+	"github.com/posternhq/postern/chaos/runner"
+)
+
+// RunOnApplication is like Run for an experiment that has a client. It tests the user's application and not the cluster,
+// so it sends no load of its own, and checks no guarantee.
+func RunOnApplication(ctx context.Context, app *application.Application, cfg Config) (*Result, error) {
+	if err := cfg.createResultsDirectory(); err != nil {
+		return nil, err
+	}
+	trial, err := app.BeginTrial(ctx, filepath.Join(cfg.Out, historyFile))
+	if err != nil {
+		return nil, err
+	}
+	inside, environment := app.ProgramSettings()
+	journal, err := runner.Execute(ctx, runner.Config{
+		Experiment:      cfg.Experiment,
+		Variables:       cfg.Variables,
+		Cluster:         trial,
+		MeasureRecovery: trial.MeasureRecovery,
+		Watch:           cfg.Watch,
+		Inside:          inside,
+		Environment:     environment,
+	})
+	if err := errors.Join(err, trial.Close()); err != nil {
+		return nil, err
+	}
+	result := newResult(cfg.Experiment, journal, []check.Verdict{}, cfg.Judged)
+	result.Recovery = trial.Recovery
+	result.Outcome.Evidence.NotCovered = append(result.Outcome.Evidence.NotCovered, app.NotCovered()...)
+	return result, result.Write(cfg.Out, report.Input{
+		Title:       cfg.Experiment.Title,
+		Description: cfg.Experiment.Description,
+		Start:       trial.Start(),
+		Command:     cfg.Command,
+		Recovery:    trial.Recovery,
+		DNSSpeed:    app.DNSSpeed(),
+	})
+}

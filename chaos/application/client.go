@@ -1,0 +1,131 @@
+package application
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/pace"
+	"github.com/posternhq/postern/chaos/traffic"
+	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/vpc/vpcclient"
+)
+
+// maxInFlight limits the client's unfinished requests. Further requests are skipped.
+const maxInFlight = 64
+
+// startClient starts to send requests until ctx ends.
+func (a *Application) startClient(ctx context.Context) error {
+	c := a.Client()
+	if c.Persistent {
+		return a.startPersistentCommand(ctx, c)
+	}
+	send := func(ctx context.Context) error { return a.runCommand(ctx, c) }
+	if !a.hasCommand() {
+		var err error
+		if send, err = a.newHTTPClient(); err != nil {
+			return err
+		}
+	}
+	call := func(int, time.Time) {
+		finish := a.requests.begin()
+		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+		defer cancel()
+		err := send(ctx)
+		if err != nil && ctx.Err() != nil {
+			err = fmt.Errorf("no response within %v", c.Timeout)
+		}
+		finish(err)
+	}
+	a.running.Go(func() {
+		// The first request runs alone, because a command may prepare something for its later runs.
+		call(0, time.Now())
+		pace.Schedule{Every: c.Interval, InFlight: maxInFlight}.Run(ctx, call)
+	})
+	return nil
+}
+
+func (a *Application) newResolver(cache *vpcclient.Cache) (*vpcclient.Proxy, error) {
+	return vpcclient.New(vpcclient.Config{
+		Network: netx.Host(),
+		Resolve: func(context.Context, vpcclient.Where) (vpcclient.Placement, error) { return a.place, nil },
+		Cache:   cache,
+		Logger:  slog.New(slog.DiscardHandler),
+	})
+}
+
+// newHTTPClient returns the built-in client. It opens a connection for each request, and never retries.
+func (a *Application) newHTTPClient() (send func(context.Context) error, err error) {
+	c := a.Client()
+	u, err := url.Parse(c.URL)
+	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return nil, fmt.Errorf("the URL %q must begin with https:// or http://, followed by a host name", c.URL)
+	}
+	r := traffic.Request{Method: c.Method, Host: u.Host, Plain: u.Scheme == "http", Path: u.RequestURI(), Body: []byte(c.Body)}
+	if r.Header, err = traffic.ParseHeaders(c.Headers); err != nil {
+		return nil, err
+	}
+	if c.Sign {
+		r.Sign = traffic.Signer(a.cfg.AWS, r.Body)
+	}
+	dial, err := a.newDialer()
+	if err != nil {
+		return nil, err
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(a.cfg.CA)
+	transport := &http.Transport{
+		DialContext:         dial,
+		TLSClientConfig:     &tls.Config{RootCAs: roots},
+		TLSHandshakeTimeout: c.Timeout + time.Second,
+		DisableKeepAlives:   true,
+	}
+	return func(ctx context.Context) error {
+		var response history.Line
+		if err := r.RoundTrip(ctx, transport, &response); err != nil {
+			return err
+		}
+		// A gateway response can give a refusal the status 200.
+		refused := response.Value != history.Allowed && response.Value != traffic.NoEdge
+		if refused || response.Status >= http.StatusMultipleChoices {
+			return fmt.Errorf("the response had the status %d", response.Status)
+		}
+		return nil
+	}, nil
+}
+
+// newDialer returns a dialer that uses the addresses of a name in turn, so that a short run of requests meets them all.
+func (a *Application) newDialer() (traffic.Dialer, error) {
+	resolver, err := a.newResolver(&vpcclient.Cache{
+		Keep: a.cache.Keep,
+		Now:  func(context.Context) (time.Time, float64) { return a.clock.at(time.Now()), a.clock.speed },
+	})
+	var connections atomic.Uint32
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		host, port, err := net.SplitHostPort(address)
+		if err != nil {
+			return nil, err
+		}
+		addresses, err := resolver.Lookup(ctx, a.place, host)
+		if err != nil {
+			return nil, err
+		}
+		slices.SortFunc(addresses, netip.Addr.Compare)
+		next := addresses[connections.Add(1)%uint32(len(addresses))].Unmap()
+		to, err := netip.ParseAddrPort(net.JoinHostPort(next.String(), port))
+		if err != nil || !a.place.Simulates(to) {
+			return nil, fmt.Errorf("nothing that Postern simulates listens on port %s of %s", port, next)
+		}
+		return a.place.Dial(ctx, network, to.String())
+	}, err
+}

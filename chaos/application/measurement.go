@@ -1,0 +1,162 @@
+package application
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/posternhq/postern/chaos/staleness"
+	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/fault"
+)
+
+const (
+	// minFaultDuration is the real time for which a fault lasts at least, so that its lease is checked once.
+	minFaultDuration = 2 * renewInterval
+	// fallbackTime is the real time that the user's own client gets to show that it copes with a broken path by itself.
+	fallbackTime = 15 * time.Second
+	// countTolerance allows for the requests that are in flight when the client and the edges begin or stop counting.
+	countTolerance = 3
+)
+
+// measurement holds the evidence about one fault, and judges it. It does no I/O and reads no clock.
+type measurement struct {
+	fault fault.Fault
+	began time.Time
+	bound time.Duration
+	clock clock
+	// healthy is the survey from before the fault.
+	healthy *survey
+	// ownClient is true if the user's command sends the requests. It may retry, or call something else instead.
+	ownClient bool
+	// persistent is true if that command keeps running, and so can keep its connections.
+	persistent  bool
+	clientCache time.Duration
+
+	requests tally
+	// sent also counts the requests in flight.
+	sent   int
+	served servedCounts
+	// current is the survey at the time now.
+	current *survey
+	now     time.Time
+	// Each of these is the time since which a condition has held, or zero if the condition does not hold: the survey
+	// finds that everything works; the resolver gives no broken address; it gives one, and will keep doing so.
+	worksSince, resolvedSince, exposedSince time.Time
+}
+
+func (m *measurement) addSurvey(s *survey, now time.Time) {
+	m.current = s
+	m.now = now
+	follow := func(since *time.Time, holds bool) {
+		if !holds {
+			*since = time.Time{}
+		} else if since.IsZero() {
+			*since = now
+		}
+	}
+	broken := s.stopAmong(s.resolved) != nil
+	follow(&m.worksSince, s.works())
+	follow(&m.resolvedSince, !broken)
+	follow(&m.exposedSince, broken && s.settled && s.resolverIsCurrent())
+}
+
+// sinceFault returns the time on the DNS clock from the fault until a real time.
+func (m *measurement) sinceFault(at time.Time) time.Duration { return m.clock.scale(at.Sub(m.began)) }
+
+// judge returns the result, or nil if more evidence is needed. If timedOut is true, it waits no longer than the bound.
+func (m *measurement) judge(timedOut bool) *Recovery {
+	elapsed := m.now.Sub(m.began)
+	pastBound := m.sinceFault(m.now) > m.bound
+	hadFallbackTime := pastBound || elapsed > fallbackTime
+	switch t := m.requests; {
+	case elapsed < minFaultDuration:
+		return nil
+	case t.failed > 0 && m.sinceFault(t.lastFailure.sent) > m.bound:
+		return m.result(evidence.Failed, m.cause())
+	case !m.current.reachable && t.failureRun >= minRun && (!m.ownClient || hadFallbackTime):
+		return m.result(evidence.Failed, m.cause())
+	case t.stableSince(m.worksSince):
+		return m.judgeRecovered()
+	case m.ownClient && hadFallbackTime && t.stableSince(m.exposedSince):
+		if m.persistent && t.failed == 0 {
+			return m.result(evidence.Missing, "the client may only have kept a connection, because its name leads to a broken path: "+m.cause())
+		}
+		return m.judgeRecovered()
+	case timedOut && pastBound:
+		return m.result(evidence.Missing, "the client's requests succeed, but they may fail later: "+m.cause())
+	}
+	return nil
+}
+
+// judgeRecovered judges a client whose requests succeed again.
+func (m *measurement) judgeRecovered() *Recovery {
+	successes := m.requests.total - m.requests.failed
+	switch {
+	case !m.healthy.passesEdges():
+	case m.served.incomplete:
+		return m.result(evidence.Missing, "an edge did not report its requests")
+	case m.served.successes+countTolerance < successes:
+		const format = "the client reported %d successes, but only %d requests succeeded at an API or a load balancer; %s"
+		return m.result(evidence.Missing, fmt.Sprintf(format, successes, m.served.successes, ignoredErrorsAdvice))
+	}
+	var took time.Duration
+	if m.requests.failed > 0 {
+		took = max(m.sinceFault(m.requests.run[0].sent), 0)
+	}
+	r := m.result(evidence.Observed, "")
+	r.Time = new(staleness.Duration(took))
+	r.Phases = m.phasesOf(took)
+	if longest := m.longestRecovery(took); longest > m.bound {
+		r.Status = evidence.Missing
+		r.Cause = fmt.Sprintf("the client recovered after %v, but with a newer answer in its caches, it can take %v, and the limit is %v",
+			r.Time, staleness.Duration(longest), m.bound)
+	}
+	if took > m.bound {
+		r.Status = evidence.Failed
+		r.Cause = fmt.Sprintf("the client recovered only after %v", r.Time)
+	}
+	return r
+}
+
+func (m *measurement) result(status evidence.Status, cause string) *Recovery {
+	r := &Recovery{Status: status, Cause: cause, Began: m.began.UTC(), Requests: m.requests.total, Failed: m.requests.failed}
+	if m.healthy.passesEdges() && !m.served.incomplete {
+		r.Attempts = new(float64(m.served.attempts) / float64(max(m.sent, 1)))
+	}
+	return r
+}
+
+// sinceFaultAt returns the time from the fault until an instant of the DNS clock, or 0 for an earlier instant.
+func (m *measurement) sinceFaultAt(instant int64) time.Duration {
+	return max(time.Unix(0, instant).Sub(m.clock.at(m.began)), 0)
+}
+
+// phasesOf divides a recovery time. Without a change in DNS, a load balancer or the client has noticed the fault.
+func (m *measurement) phasesOf(took time.Duration) *Phases {
+	if !m.current.movedAwayFrom(m.healthy) || m.resolvedSince.IsZero() {
+		return &Phases{Detection: staleness.Duration(took)}
+	}
+	var passed time.Duration
+	until := func(end time.Duration) staleness.Duration {
+		length := max(min(end, took)-passed, 0)
+		passed += length
+		return staleness.Duration(length)
+	}
+	return &Phases{
+		Detection:     until(m.sinceFaultAt(m.current.GetRouting().GetDetectedAt())),
+		NameServers:   until(m.sinceFaultAt(m.current.GetRouting().GetShownAt())),
+		ResolverCache: until(m.sinceFault(m.resolvedSince)),
+		ClientCache:   until(took),
+	}
+}
+
+// longestRecovery returns the recovery time if every cache had fetched the old answer at the last moment. The measured
+// time is shorter by chance, so it alone does not prove the bound.
+func (m *measurement) longestRecovery(took time.Duration) time.Duration {
+	const forever = 365 * 24 * time.Hour
+	if !m.current.movedAwayFrom(m.healthy) || m.ownClient && m.requests.failed == 0 {
+		return took
+	}
+	routing := m.current.GetRouting()
+	return max(took, m.sinceFaultAt(routing.GetShownAt())+time.Duration(routing.GetTtl())+min(m.clientCache, forever))
+}

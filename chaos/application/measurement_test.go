@@ -1,0 +1,145 @@
+package application
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/posternhq/postern/chaos/staleness"
+	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/fault"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
+)
+
+const (
+	primary = "10.1.0.4"
+	standby = "10.2.0.4"
+	never   = 1 << 20
+)
+
+func second(n int) time.Time { return time.Unix(1_000_000+int64(n), 0) }
+
+// scenario describes the loss of a primary region. Its numbers are seconds since the fault. The TTL is 20 seconds.
+type scenario struct {
+	// The name servers, the resolver and the client move to the standby at these times.
+	shown, resolved, recovered int
+	// settles is when the health checks have settled.
+	settles       int
+	brokenStandby bool
+	ownClient     bool
+	persistent    bool
+	// ignoresErrors is true if the client's successes are none at the edges.
+	ignoresErrors bool
+}
+
+// surveyAt returns the survey at a time, which is negative before the fault.
+func (c scenario) surveyAt(now int) *survey {
+	west := &dnsv1.Candidate{Record: "the primary", Addresses: []string{primary}, Healthy: now < c.shown}
+	east := &dnsv1.Candidate{Record: "the secondary", Addresses: []string{standby}, Healthy: true}
+	routing := &dnsv1.Routing{Candidates: []*dnsv1.Candidate{west, east}, Settled: now >= c.settles, Ttl: int64(20 * time.Second)}
+	if now < c.shown {
+		west.Selected = west.GetAddresses()
+	} else {
+		east.Selected = east.GetAddresses()
+		routing.DetectedAt = second(c.shown - 2).UnixNano()
+		routing.ShownAt = second(c.shown).UnixNano()
+	}
+	path := func(address, kind string, passes bool) *adminv1.ConnectionPath {
+		return &adminv1.ConnectionPath{Address: address, Reached: passes, Hops: []*adminv1.Hop{{Kind: kind, Passes: passes}}}
+	}
+	s := surveyOf(&adminv1.ExplainConnectionResponse{
+		Survey: &adminv1.Survey{Routing: routing, Dependencies: []*adminv1.Dependency{{Kind: adminv1.DependencyKind_DEPENDENCY_KIND_API}}},
+		Paths:  []*adminv1.ConnectionPath{path(primary, "outage", now < 0), path(standby, "policies", !c.brokenStandby)},
+	})
+	s.resolved = []string{standby}
+	if now < c.resolved {
+		s.resolved = []string{primary}
+	}
+	return s
+}
+
+// play sends one request per second until there is a result. The bound is one minute.
+func (c scenario) play() *Recovery {
+	m := &measurement{
+		fault:      fault.Fault{Kind: fault.Region, On: fault.Targets{"us-west-2"}},
+		began:      second(0),
+		bound:      time.Minute,
+		clock:      clock{dns: second(0), wall: second(0), speed: 1},
+		healthy:    c.surveyAt(-1),
+		ownClient:  c.ownClient,
+		persistent: c.persistent,
+	}
+	var requests []request
+	for now := 0; ; now++ {
+		r := request{sent: second(now)}
+		if now < c.recovered {
+			r.err = errors.New("timeout")
+		} else if !c.ignoresErrors {
+			m.served.successes++
+		}
+		requests = append(requests, r)
+		m.requests = tallyOf(requests)
+		m.addSurvey(c.surveyAt(now), second(now))
+		if result := m.judge(now > 200); result != nil {
+			return result
+		}
+	}
+}
+
+func TestJudge(t *testing.T) {
+	for _, test := range []struct {
+		name     string
+		scenario scenario
+		want     evidence.Status
+		cause    string
+	}{
+		{"a failover", scenario{shown: 10, resolved: 25, recovered: 30}, evidence.Observed, ""},
+		{"a cache that expires early by luck", scenario{shown: 50, resolved: 51, recovered: 51}, evidence.Missing, "it can take 1m10s"},
+		{"a slow resolver", scenario{shown: 50, resolved: 70, recovered: 70}, evidence.Failed, "the resolver still gives"},
+		{"a client that keeps its address", scenario{shown: 10, resolved: 20, recovered: never}, evidence.Failed, "does not resolve"},
+		{"no health check", scenario{shown: never, resolved: never, recovered: never}, evidence.Failed, "the primary stays healthy"},
+		{"a slow check", scenario{shown: 90, resolved: 90, recovered: 90, settles: 90}, evidence.Failed, "in time"},
+		{"a broken standby", scenario{shown: 10, resolved: 20, recovered: never, brokenStandby: true}, evidence.Failed, "at policies"},
+		{"a cache that hides a dead record", scenario{shown: never}, evidence.Missing, "may fail later"},
+		{"checks that never settle", scenario{settles: never}, evidence.Missing, "have not settled"},
+		{"a client with a fallback", scenario{shown: never, resolved: never, ownClient: true}, evidence.Observed, ""},
+		{"a kept connection", scenario{shown: never, resolved: never, ownClient: true, persistent: true}, evidence.Missing, "kept a"},
+		{"curl without -f", scenario{shown: 10, resolved: 20, ownClient: true, ignoresErrors: true}, evidence.Missing, "curl -f"},
+	} {
+		if got := test.scenario.play(); got.Status != test.want || !strings.Contains(got.Cause, test.cause) {
+			t.Errorf("%s: the status is %v with the cause %q, want %v with %q", test.name, got.Status, got.Cause, test.want, test.cause)
+		}
+	}
+}
+
+func TestPhases(t *testing.T) {
+	const s = staleness.Duration(time.Second)
+	got := scenario{shown: 10, resolved: 25, recovered: 30}.play()
+	want := Phases{Detection: 8 * s, NameServers: 2 * s, ResolverCache: 15 * s, ClientCache: 5 * s}
+	if *got.Time != 30*s || *got.Phases != want {
+		t.Errorf("recovery took %v in the phases %+v, want 30s in %+v", got.Time, *got.Phases, want)
+	}
+}
+
+func TestSuccessesBehindAHangingRequestDoNotCount(t *testing.T) {
+	var log requestLog
+	finish := log.begin()
+	log.begin()(nil)
+	if got := len(log.since(time.Time{})); got != 0 {
+		t.Errorf("%d requests count while the first hangs, want 0", got)
+	}
+	finish(errors.New("timeout"))
+	if got := tallyOf(log.since(time.Time{})); got.failed != 1 || len(got.run) != 1 {
+		t.Errorf("the tally is %+v, want a failure and then a success", got)
+	}
+}
+
+func TestResultOfLine(t *testing.T) {
+	for line, want := range map[string]bool{"ok": true, "OK 3ms\r": true, "204": true, "503": false, "2026-01-01 error": false, "": false} {
+		if err := resultOfLine(line); (err == nil) != want {
+			t.Errorf("the line %q gives %v, want success: %t", line, err, want)
+		}
+	}
+}

@@ -1,0 +1,118 @@
+package application
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/chaos/staleness"
+	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/sched"
+)
+
+// Recovery describes how the application behaved under one fault. Its durations are on the DNS clock.
+type Recovery struct {
+	// Status is Observed if the application survived.
+	Status evidence.Status `json:"status"`
+	// Cause is a clause that says why the application did not survive, or why that is unknown.
+	Cause string `json:"cause,omitempty"`
+	// Began is the real time at which the fault began.
+	Began    time.Time `json:"began"`
+	Requests int       `json:"requests"`
+	Failed   int       `json:"failed"`
+	// Attempts is the number of attempts that reached a backend for each request. It is nil if no edge could count them.
+	Attempts *float64 `json:"attempts_per_request"`
+	// Time lasts from the fault until the first request of the final run of successes. It is 0 if no request failed.
+	// Time and Phases are nil if the application did not recover.
+	Time   *staleness.Duration `json:"recovery_ms"`
+	Phases *Phases             `json:"phases,omitempty"`
+}
+
+// Phases divides a recovery time.
+type Phases struct {
+	// Detection lasts until a health check notices the fault.
+	Detection staleness.Duration `json:"detection_ms"`
+	// NameServers lasts until every name server gives the new answer.
+	NameServers staleness.Duration `json:"name_servers_ms"`
+	// ResolverCache lasts until the client's resolver gives the new answer.
+	ResolverCache staleness.Duration `json:"resolver_cache_ms"`
+	// ClientCache is the rest, in which the client uses a cached address or an old connection.
+	ClientCache staleness.Duration `json:"client_cache_ms"`
+}
+
+// FailedPercent returns the share of the requests under the fault that failed.
+func (r *Recovery) FailedPercent() float64 {
+	return 100 * float64(r.Failed) / float64(max(r.Requests, 1))
+}
+
+// MeasureRecovery implements runner.Config.MeasureRecovery. It waits until the application has recovered from the
+// latest fault, or cannot do so within the bound.
+func (t *Trial) MeasureRecovery(ctx context.Context, bound time.Duration) (time.Duration, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.leases) == 0 {
+		return 0, runner.Inconclusive(errors.New("no fault is in force"))
+	}
+	r, err := t.app.measure(ctx, t.leases[len(t.leases)-1], bound)
+	if err != nil {
+		return 0, runner.Inconclusive(err)
+	}
+	t.Recovery = r
+	switch r.Status {
+	case evidence.Observed:
+		return time.Duration(*r.Time), nil
+	case evidence.Failed:
+		return 0, fmt.Errorf("%s, so the recovery takes too long", r.Cause)
+	}
+	return 0, runner.Inconclusive(errors.New(r.Cause))
+}
+
+func (a *Application) measure(ctx context.Context, l *lease, bound time.Duration) (*Recovery, error) {
+	m := &measurement{
+		fault:       l.injection.Fault,
+		began:       l.injection.Began,
+		bound:       bound,
+		clock:       a.clock,
+		healthy:     a.healthy,
+		ownClient:   a.hasCommand(),
+		persistent:  a.cfg.Client.Persistent,
+		clientCache: a.clientCacheTime(a.healthy),
+	}
+	for sched.Sleep(ctx, surveyInterval) {
+		// The edges' counts come second, so that they include every request that the client has finished.
+		m.requests = tallyOf(a.requests.since(m.began))
+		if err := a.served.update(ctx); err != nil {
+			return nil, err
+		}
+		m.served = a.served.servedCounts
+		m.sent = a.requests.sentSince(m.began)
+		s, err := a.takeSurvey(ctx)
+		if err != nil {
+			return nil, err
+		}
+		m.addSurvey(s, time.Now())
+		a.failedOver = a.failedOver || s.movedAwayFrom(a.healthy)
+		if r := m.judge(a.timedOut(m.began)); r != nil {
+			return r, a.checkUndisturbed(ctx, l)
+		}
+		elapsed := m.sinceFault(m.now).Round(time.Second)
+		a.cfg.Progress(fmt.Sprintf("after %v, %d of %d requests have failed", elapsed, m.requests.failed, m.requests.total))
+	}
+	return nil, context.Cause(ctx)
+}
+
+// checkUndisturbed returns an error if somebody else has invalidated a measurement.
+func (a *Application) checkUndisturbed(ctx context.Context, l *lease) error {
+	select {
+	case <-l.done:
+		return errors.New("the fault was cleared, or expired, during the measurement")
+	default:
+	}
+	now, err := readClock(ctx, a.cfg.Admin)
+	if err == nil && !a.clock.agreesWith(now) {
+		return errors.New("somebody changed the DNS clock during the measurement")
+	}
+	return err
+}

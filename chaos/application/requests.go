@@ -1,0 +1,161 @@
+package application
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+// request is one request of the client.
+type request struct {
+	sent time.Time
+	// ended is zero while the request is in flight.
+	ended time.Time
+	err   error
+}
+
+// requestLog holds the client's requests in the order in which they were sent. It is safe for concurrent use.
+type requestLog struct {
+	mu  sync.Mutex
+	all []*request
+}
+
+// begin records the start of a request, and returns the function that records its result.
+func (l *requestLog) begin() (finish func(error)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	r := &request{sent: time.Now()}
+	l.all = append(l.all, r)
+	return func(err error) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		r.ended = time.Now()
+		r.err = err
+	}
+}
+
+// since returns the requests that ended after a time, up to the first request that is still in flight. The successes
+// behind a hanging request therefore cannot look like an unbroken run.
+func (l *requestLog) since(at time.Time) (finished []request) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, r := range l.all {
+		if r.ended.IsZero() {
+			break
+		}
+		if r.ended.After(at) {
+			finished = append(finished, *r)
+		}
+	}
+	return finished
+}
+
+// sentSince counts the requests that were sent after a time, including those in flight.
+func (l *requestLog) sentSince(at time.Time) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	first, _ := slices.BinarySearchFunc(l.all, at, func(r *request, at time.Time) int { return r.sent.Compare(at) })
+	return len(l.all) - first
+}
+
+// forgetFinished drops the requests that have ended.
+func (l *requestLog) forgetFinished() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.all = slices.DeleteFunc(l.all, func(r *request) bool { return !r.ended.IsZero() })
+}
+
+const (
+	// minRun is the number of successes in a row that show a recovery, and of failures in a row that show an outage.
+	minRun = 20
+	// runFactor is how many times as long as the longest interrupted run of successes the final run must be.
+	runFactor = 5
+)
+
+// tally summarizes a list of requests.
+type tally struct {
+	total, failed int
+	// lastFailure is the zero request if none has failed.
+	lastFailure request
+	// run holds the successes after the last failure, and failureRun counts the failures after the last success.
+	run        []request
+	failureRun int
+	// longestInterrupted is the length of the longest run of successes between two failures.
+	longestInterrupted int
+}
+
+func tallyOf(requests []request) tally {
+	t := tally{total: len(requests)}
+	for _, r := range requests {
+		if r.err == nil {
+			t.run = append(t.run, r)
+			t.failureRun = 0
+			continue
+		}
+		if t.failed > 0 {
+			t.longestInterrupted = max(t.longestInterrupted, len(t.run))
+		}
+		t.failed++
+		t.failureRun++
+		t.lastFailure = r
+		t.run = nil
+	}
+	return t
+}
+
+// stableSince reports whether the final run of successes is long enough, and has minRun requests from after a time.
+func (t tally) stableSince(at time.Time) bool {
+	return !at.IsZero() && len(t.run) >= max(minRun, runFactor*t.longestInterrupted) && t.run[len(t.run)-minRun].sent.After(at)
+}
+
+// servedCounts counts requests as the APIs and load balancers saw them. They cannot tell the clients apart.
+type servedCounts struct {
+	attempts, successes int
+	incomplete          bool
+}
+
+// servedCounter reads the requests that the edges have served.
+type servedCounter struct {
+	servedCounts
+	admin  adminv1.AdminClient
+	cursor []byte
+	// routes holds the first few distinct requests that have succeeded.
+	routes []route
+}
+
+type route struct{ method, url string }
+
+func (c *servedCounter) update(ctx context.Context) error {
+	const maxRoutes = 5
+	response, err := c.admin.ReadRequests(ctx, &adminv1.ReadRequestsRequest{Cursor: c.cursor})
+	if err != nil {
+		return fmt.Errorf("read the edges' requests: %w", err)
+	}
+	c.cursor = response.GetCursor()
+	c.incomplete = c.incomplete || response.GetIncomplete()
+	for _, r := range response.GetRequests() {
+		if r.GetReachedBackend() {
+			c.attempts++
+		}
+		if !r.GetSucceeded() {
+			continue
+		}
+		c.successes++
+		seen := route{method: r.GetMethod(), url: r.GetUrl()}
+		if seen.url != "" && len(c.routes) < maxRoutes && !slices.Contains(c.routes, seen) {
+			c.routes = append(c.routes, seen)
+		}
+	}
+	return nil
+}
+
+// reset makes the counts begin now.
+func (c *servedCounter) reset(ctx context.Context) error {
+	err := c.update(ctx)
+	c.servedCounts = servedCounts{}
+	return err
+}

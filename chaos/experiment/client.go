@@ -1,0 +1,146 @@
+package experiment
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/posternhq/postern/internal/file/document"
+)
+
+// Client calls the user's deployed application throughout an experiment. The probe "recovery" judges its requests. The
+// tags give the keys in an experiment's file.
+type Client struct {
+	// From is a VPC, an instance, onprem or internet.
+	From           string   `yaml:"from"`
+	Subnet         string   `yaml:"subnet,omitempty"`
+	SecurityGroups []string `yaml:"security_groups,omitempty"`
+	Routes         []string `yaml:"routes,omitempty"`
+
+	// URL, Method, Headers and As describe the request, even if Command sends it.
+	URL    string `yaml:"url,omitempty"`
+	Method string `yaml:"method,omitempty"`
+	// Headers have the form "NAME: VALUE".
+	Headers []string `yaml:"headers,omitempty"`
+	// As names the role or user that signs the request.
+	As   string `yaml:"as,omitempty"`
+	Body string `yaml:"body,omitempty"`
+	Sign bool   `yaml:"sign,omitempty"`
+	// Cache names the client's DNS cache. The default depends on the DNS profile.
+	Cache string `yaml:"cache,omitempty"`
+
+	// Command replaces the built-in client. Each run is one request, unless Persistent is true. Then the command runs
+	// once, and prints one line for each request.
+	Command    []string `yaml:"command,omitempty"`
+	Persistent bool     `yaml:"persistent,omitempty"`
+
+	Interval time.Duration `yaml:"interval,omitempty"`
+	Timeout  time.Duration `yaml:"timeout,omitempty"`
+}
+
+// WithDefaults returns the client with its default method, interval and timeout filled in.
+func (c Client) WithDefaults() Client {
+	c.Method = cmp.Or(c.Method, "GET")
+	if len(c.Command) > 0 {
+		// A program takes time to start, and may retry.
+		c.Interval = cmp.Or(c.Interval, 250*time.Millisecond)
+		c.Timeout = cmp.Or(c.Timeout, 10*time.Second)
+	}
+	c.Interval = cmp.Or(c.Interval, 100*time.Millisecond)
+	c.Timeout = cmp.Or(c.Timeout, 2*time.Second)
+	return c
+}
+
+// Problem says why the client's settings contradict each other, or returns an empty string.
+func (c Client) Problem() string {
+	switch own := len(c.Command) > 0; {
+	case c.From == "":
+		return "the client needs a place to call from: a VPC, an instance, onprem or internet"
+	case c.URL == "" && !own:
+		return "the client needs a URL or a command"
+	case c.Persistent && !own:
+		return "only a command can be persistent"
+	case own && (c.Sign || c.Body != ""):
+		return "a command signs its own request, and sends its own body"
+	case own && c.Cache != "" && !c.Persistent:
+		return "a DNS cache ends with its program, so it needs a persistent command"
+	case c.Interval != 0 && (c.Interval < 10*time.Millisecond || c.Interval > time.Minute):
+		return "the interval must be 10ms to 1m"
+	case c.Timeout < 0 || c.Timeout > 10*time.Minute:
+		return "the timeout must be above 0 and at most 10m"
+	}
+	return ""
+}
+
+func (p *parser) parseClient(v *document.Value) *Client {
+	c := &Client{}
+	p.parseStrictMap(v, "the client", keyParsers{
+		"from":            p.stringParser(&c.From, "from"),
+		"subnet":          p.stringParser(&c.Subnet, "the subnet"),
+		"security_groups": p.stringsParser(&c.SecurityGroups, "security_groups"),
+		"routes":          p.stringsParser(&c.Routes, "routes"),
+		"url":             p.stringParser(&c.URL, "the URL"),
+		"method":          p.stringParser(&c.Method, "the method"),
+		"headers":         p.stringsParser(&c.Headers, "headers"),
+		"as":              p.stringParser(&c.As, "as"),
+		"body":            p.stringParser(&c.Body, "the body"),
+		"sign":            p.boolParser(&c.Sign, "sign"),
+		"cache":           p.stringParser(&c.Cache, "the cache"),
+		"command":         p.stringsParser(&c.Command, "the command"),
+		"persistent":      p.boolParser(&c.Persistent, "persistent"),
+		"interval":        p.durationParser(&c.Interval, "interval"),
+		"timeout":         p.durationParser(&c.Timeout, "timeout"),
+	})
+	if problem := c.Problem(); problem != "" {
+		p.errorf(v, "%s", problem)
+	}
+	return c
+}
+
+func (p *parser) stringsParser(into *[]string, what string) func(*document.Value) {
+	return func(v *document.Value) {
+		p.forEachItem(v, what, func(v *document.Value) {
+			var item string
+			p.stringParser(&item, "an item of "+what)(v)
+			*into = append(*into, item)
+		})
+	}
+}
+
+func (p *parser) durationParser(into *time.Duration, what string) func(*document.Value) {
+	return func(v *document.Value) {
+		d, err := time.ParseDuration(v.Text)
+		if err != nil || d <= 0 {
+			p.errorf(v, "%s must be a time, such as 20s", what)
+		}
+		*into = d
+	}
+}
+
+// checkClientSteps reports the steps that need a client, and those that an experiment with a client cannot have. Such an
+// experiment runs on any cluster, so it has neither the built-in load nor control over the cluster's processes.
+func (p *parser) checkClientSteps(e *Experiment) {
+	for _, a := range e.Activities() {
+		switch step := a.Provider.Postern; {
+		case step == nil, step.Program != "":
+		case step.Recovery && e.Client == nil:
+			p.errorf(a.At, "the probe recovery needs a client in the extension postern")
+		case e.Client != nil && !step.Recovery && (!step.Fault.IsTotalOutage() || step.For != 0):
+			p.errorf(a.At, "with a client, a step of type postern must be the probe recovery, "+
+				"or an outage such as `zone us-west-2a down`, without for or a percentage")
+		}
+	}
+	if e.Client == nil {
+		return
+	}
+	measured := false
+	for _, a := range e.Method {
+		if step := a.Provider.Postern; step != nil && step.Recovery && a.Tolerance != nil && !a.Dry {
+			measured = true
+		} else if a.MayDisrupt() {
+			measured = false
+		}
+	}
+	if !measured {
+		p.errorf(e.Document, "nothing judges the client: end the method with the probe `recovery: client` and its tolerance")
+	}
+}

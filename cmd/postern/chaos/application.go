@@ -1,0 +1,113 @@
+package chaos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/sts"
+
+	"github.com/posternhq/postern/chaos"
+	"github.com/posternhq/postern/chaos/application"
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/lab"
+	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/deploy/processes"
+)
+
+// openApplication starts a client in a running cluster. If dir is not empty, it names the cluster instead of api.
+func openApplication(
+	ctx context.Context, api cli.Client, dir string, client experiment.Client, progress func(string),
+) (app *application.Application, end func(), err error) {
+	if dir != "" {
+		cluster, err := processes.Find(dir)
+		if err != nil {
+			return nil, nil, err
+		}
+		api.API = []string{"http://" + cluster.State.Addresses.API}
+	}
+	if len(client.Command) > 0 {
+		if _, err := exec.LookPath(client.Command[0]); err != nil {
+			return nil, nil, fmt.Errorf("run %s: %w", client.Command[0], err)
+		}
+	}
+	binary, err := os.Executable()
+	if err != nil {
+		return nil, nil, fmt.Errorf("find the postern binary: %w", err)
+	}
+	cfg := application.Config{Client: client, Connect: api.Connect, Progress: progress}
+	if cfg.CA, err = api.FetchCA(ctx); err != nil {
+		return nil, nil, err
+	}
+	cfg.Environment = lab.EnvironmentFor(api.API[0], binary)
+	cfg.Exec = []string{binary, "vpc", "exec", "--api", strings.Join(api.API, ","), "--api-ca=" + api.CAFile}
+	if cfg.AWS, err = api.AWS(ctx); err != nil {
+		return nil, nil, err
+	}
+	if client.Sign && client.As == "" {
+		if cfg.Client.As, err = signerOf(ctx, cfg.AWS); err != nil {
+			return nil, nil, err
+		}
+	}
+	var closeConn func()
+	if cfg.Admin, closeConn, err = api.Admin(); err != nil {
+		return nil, nil, err
+	}
+	if app, err = application.Open(ctx, cfg); err != nil {
+		closeConn()
+		return nil, nil, err
+	}
+	return app, func() {
+		app.Close()
+		closeConn()
+	}, nil
+}
+
+// signerOf returns the user or the role to which the AWS CLI's access key belongs.
+func signerOf(ctx context.Context, config aws.Config) (string, error) {
+	identity, err := sts.NewFromConfig(config).GetCallerIdentity(ctx, &sts.GetCallerIdentityInput{})
+	if err != nil {
+		return "", err
+	}
+	arn := aws.ToString(identity.Arn)
+	if _, session, found := strings.Cut(arn, ":assumed-role/"); found {
+		role, _, _ := strings.Cut(session, "/")
+		return role, nil
+	}
+	if !strings.Contains(arn, ":user/") {
+		return "", fmt.Errorf("signing needs the access key of a user or a role, but this key belongs to %s", arn)
+	}
+	return arn, nil
+}
+
+// runOnApplication runs an experiment that has a client, on the cluster in which the application is deployed.
+func (c *runCmd) runOnApplication(ctx context.Context, g *cli.Globals, name string, text []byte, cfg chaos.Config) error {
+	if given := c.layoutFlags(); len(given) > 0 || c.rate(0) != 0 {
+		return errors.New("an experiment with a client uses a running cluster and sends no load; remove --rate and the cluster's settings")
+	}
+	shown := newLive(g)
+	defer shown.end()
+	app, end, err := openApplication(ctx, c.Client, c.Dir, *cfg.Experiment.Client, shown.status)
+	if err != nil {
+		return err
+	}
+	defer end()
+	if cfg.Out, err = folder(c.Out, name); err != nil {
+		return err
+	}
+	cfg.Watch = shown.step
+	cfg.Begun = func() error { return c.again.keep(cfg.Out, text) }
+	result, err := chaos.RunOnApplication(ctx, app, cfg)
+	shown.end()
+	if err == nil {
+		err = c.tell(g, cfg.Experiment, result, cfg.Out)
+	}
+	if err != nil {
+		return err
+	}
+	return cli.ExitCodeOf(result.Outcome.Evidence)
+}

@@ -1,0 +1,190 @@
+package chaos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/sweep"
+	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/fault"
+)
+
+type sweepCmd struct {
+	cli.Gate
+	cli.Client
+	resultFiles
+	Words []string `arg:"" name:"url" help:"The URL to call. After --, a program and its arguments may follow it or replace it."`
+
+	From          string   `required:"" once:"" help:"Where the client runs: a VPC or an EC2 instance (its id or its Name tag), onprem or internet." placeholder:"CALLER"`
+	Subnet        string   `once:"" help:"Subnet of the client; the VPC's first one by default." placeholder:"ID"`
+	SecurityGroup []string `help:"Security groups of the client; the VPC's default group by default." placeholder:"ID"`
+	Route         []string `help:"VPCs that an onprem client has a route to." placeholder:"VPC"`
+
+	Method      string   `once:"" short:"X" help:"HTTP method of the request; GET by default."`
+	Header      []string `short:"H" sep:"none" help:"Header of the request. Repeatable." placeholder:"'NAME: VALUE'"`
+	Body        string   `help:"Body of the request." placeholder:"TEXT"`
+	Sign        bool     `help:"Sign the request with the AWS CLI's access key and region."`
+	As          string   `help:"Name or ARN of the role or user with which your program signs the request." placeholder:"IDENTITY"`
+	ClientCache string   `help:"DNS cache of the client, as for postern vpc exec, such as jvm." placeholder:"CACHE"`
+	Persistent  bool     `help:"Start the program once. It must print a line for each request, which begins with ok or a 2xx status on success."`
+
+	Only        []fault.Kind  `help:"Kinds of failure to try: zone, region, endpoint, target, function, peering or attachment. The default is all." placeholder:"KIND"`
+	MaxRecovery time.Duration `once:"" default:"5m" help:"Longest acceptable recovery time, on the DNS clock."`
+	Interval    time.Duration `help:"Time between two requests. The default is 100ms, or 250ms for a program." placeholder:"DURATION"`
+	Timeout     time.Duration `help:"Time after which a request has failed. The default is 2s, or 10s for a program." placeholder:"DURATION"`
+	Dir         string        `env:"POSTERN_CLUSTER_DIR" help:"Directory of a cluster of postern cluster up, in place of --api." placeholder:"DIR" type:"path"`
+}
+
+// Help is shown by `postern chaos sweep --help`.
+func (sweepCmd) Help() string {
+	return `Finds the zones, regions and resources that a request depends on, including its standby paths. It takes each down in turn
+while a client sends the request, and waits for health in between. Each failure is saved as an experiment.
+
+With a program, each run is one request, and exit code 0 is a success. Runs can overlap. If the request needs headers or
+a signature, also describe them with -H and --as, so that the sweep can follow its path.
+
+Health checks and DNS caches take minutes. To shorten the wait, first run postern dns clock --speed 10.
+
+Exit codes: 0 if the application survived every failure that was tried; 1 if it did not recover from one within
+--max-recovery; 2 if evidence is missing. A failure that removes the caller itself is listed as not covered.
+
+Examples:
+  postern chaos sweep --from clients https://api.shop.example/orders
+  postern chaos sweep --from clients --only zone,region --max-recovery 2m --junit sweep.xml https://api.shop.example/orders
+  postern chaos sweep --from clients -- curl -fsS -m 2 --retry 2 https://api.shop.example/orders
+  postern chaos sweep --from clients --persistent https://api.shop.example/orders -- java -jar client.jar`
+}
+
+// Validate is called by kong.
+func (c *sweepCmd) Validate() error {
+	for _, kind := range c.Only {
+		if !slices.Contains(sweep.Kinds, kind) {
+			return fmt.Errorf("--only %q: must be zone, region, endpoint, target, function, peering or attachment", kind)
+		}
+	}
+	if c.MaxRecovery < 0 || c.MaxRecovery > 24*time.Hour {
+		return errors.New("--max-recovery must be 0 to 24h")
+	}
+	return c.checkPaths()
+}
+
+func (c *sweepCmd) client() experiment.Client {
+	client := experiment.Client{
+		From:           c.From,
+		Subnet:         c.Subnet,
+		SecurityGroups: c.SecurityGroup,
+		Routes:         c.Route,
+		Method:         strings.ToUpper(c.Method),
+		Headers:        c.Header,
+		As:             c.As,
+		Body:           c.Body,
+		Sign:           c.Sign,
+		Cache:          c.ClientCache,
+		Command:        c.Words,
+		Persistent:     c.Persistent,
+		Interval:       c.Interval,
+		Timeout:        c.Timeout,
+	}
+	if strings.Contains(c.Words[0], "://") {
+		client.URL = c.Words[0]
+		client.Command = c.Words[1:]
+	}
+	return client
+}
+
+func (c *sweepCmd) Run(ctx context.Context, g *cli.Globals) error {
+	if err := c.begin(); err != nil {
+		return err
+	}
+	if problem := c.client().Problem(); problem != "" {
+		return cli.Usagef("%s", problem)
+	}
+	out, err := folder(c.Out, "sweep")
+	if err != nil {
+		return err
+	}
+	shown := newLive(g)
+	defer shown.end()
+	step := ""
+	app, end, err := openApplication(ctx, c.Client, c.Dir, c.client(), func(text string) { shown.status(step + text) })
+	if err != nil {
+		return err
+	}
+	defer end()
+	if app.DNSSpeed() == 1 {
+		shown.say("health checks and DNS caches run in real time; `postern dns clock --speed 10` shortens the next sweep")
+	}
+	result, err := sweep.Run(ctx, sweep.Config{
+		Application: app,
+		Only:        c.Only,
+		MaxRecovery: c.MaxRecovery,
+		Out:         out,
+		Begin:       func(f fault.Fault, n, total int) { step = fmt.Sprintf("%d/%d %s: ", n, total, f) },
+		End:         func(row sweep.Row) { shown.say("%s%s", step, row.Verdict) },
+	})
+	shown.end()
+	if err == nil && c.JUnit != "" {
+		err = writeSuite(c.JUnit, suiteOfSweep(result, time.Since(shown.began)))
+	}
+	if err != nil {
+		return err
+	}
+	if g.Output == "json" {
+		cli.JSON(g.Stdout, result)
+	} else {
+		printSweep(g, result)
+	}
+	return cli.ExitCodeOf(result.Evidence)
+}
+
+func printSweep(g *cli.Globals, r *sweep.Result) {
+	cli.Fprintf(g.Stdout, "%s from %s\n", r.Request, r.From)
+	if r.DNSSpeed != 1 {
+		cli.Fprintf(g.Stdout, "times are on the DNS clock, which runs at %g times real time\n", r.DNSSpeed)
+	}
+	rows := [][]string{{"FAILURE", "RESULT", "FAILED", "RECOVERY", "ATTEMPTS"}}
+	for _, row := range r.Rows {
+		rows = append(rows, append([]string{row.Fault, string(row.Verdict)}, row.Figures()...))
+	}
+	cli.Fprintln(g.Stdout)
+	cli.Table(g.Stdout, rows)
+	for _, row := range r.Rows {
+		if row.Verdict == sweep.NotSurvived || row.Verdict == sweep.Inconclusive {
+			cli.Fprintf(g.Stdout, "\n%s: %s.\n", row.Fault, row.Cause)
+		}
+	}
+	cli.Fprintf(g.Stdout, "\nreport: %s\n\n", r.Report)
+	cli.PrintEvidence(g.Stdout, r.Evidence)
+}
+
+// suiteOfSweep returns a JUnit suite with one test case for each failure.
+func suiteOfSweep(r *sweep.Result, took time.Duration) testSuite {
+	suite := testSuite{Name: r.Request, Time: took.Seconds(), Warnings: "Not covered:\n" + strings.Join(r.Evidence.NotCovered, "\n")}
+	for _, row := range r.Rows {
+		one := testCase{Name: row.Fault, Class: string(row.Kind)}
+		switch cause := (&message{Message: row.Cause}); row.Verdict {
+		case sweep.NotSurvived:
+			one.Failure = cause
+			suite.Failures++
+		case sweep.Inconclusive:
+			one.Error = cause
+			suite.Errors++
+		case sweep.RemovesCaller:
+			one.Skipped = cause
+			suite.Skipped++
+		}
+		suite.Cases = append(suite.Cases, one)
+	}
+	if r.Evidence.Status() == evidence.Missing && suite.Errors == 0 {
+		suite.Cases = append(suite.Cases, testCase{Name: "the sweep has a result", Class: "run", Error: &message{Message: r.Evidence.Summary()}})
+		suite.Errors++
+	}
+	suite.Tests = len(suite.Cases)
+	return suite
+}
