@@ -129,7 +129,7 @@ func startAuthenticated(t *testing.T) (first, second *account) {
 			log, err := os.ReadFile(node.Log)
 			if key := printed.FindStringSubmatch(string(log)); err == nil && key != nil {
 				root := setup.Account{AccessKeyID: key[1], SecretAccessKey: key[2]}
-				first = &account{t, root, binary, "http://" + c.Nodes[(i+1)%len(c.Nodes)].API}
+				first = &account{T: t, Account: root, binary: binary, api: "http://" + c.Nodes[(i+1)%len(c.Nodes)].API}
 				return true
 			}
 		}

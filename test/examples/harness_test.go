@@ -3,6 +3,7 @@
 package examples
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -68,6 +69,15 @@ type account struct {
 	binary string
 	// api is the URL of the cluster's API.
 	api string
+	// otherRegion replaces the default region, unless it is empty.
+	otherRegion string
+}
+
+// in returns the same user in another region.
+func (a *account) in(region string) *account {
+	moved := *a
+	moved.otherRegion = region
+	return &moved
 }
 
 // start runs `postern dev --strict` with further flags until the test ends, and returns its two accounts.
@@ -80,7 +90,9 @@ func start(t *testing.T, flags ...string) (first, second *account) {
 		t.Fatal(err)
 	}
 	api := "http://" + addresses.API
-	return &account{t, addresses.Accounts[0], binary, api}, &account{t, addresses.Accounts[1], binary, api}
+	first = &account{T: t, Account: addresses.Accounts[0], binary: binary, api: api}
+	second = &account{T: t, Account: addresses.Accounts[1], binary: binary, api: api}
+	return first, second
 }
 
 // background runs a command that has the flag --ready-file until the test ends. It waits for that file, and
@@ -112,7 +124,7 @@ func background(t *testing.T, env []string, binary string, args ...string) (read
 // config returns the configuration for clients of the AWS SDK.
 func (a *account) config() aws.Config {
 	return aws.Config{
-		Region:       region,
+		Region:       cmp.Or(a.otherRegion, region),
 		BaseEndpoint: &a.api,
 		Credentials:  credentials.NewStaticCredentialsProvider(a.AccessKeyID, a.SecretAccessKey, ""),
 	}
@@ -123,7 +135,7 @@ func (a *account) environment() []string {
 	return append(os.Environ(),
 		"POSTERN_API="+a.api,
 		"AWS_ENDPOINT_URL="+a.api,
-		"AWS_REGION="+region,
+		"AWS_REGION="+a.config().Region,
 		"AWS_ACCESS_KEY_ID="+a.AccessKeyID,
 		"AWS_SECRET_ACCESS_KEY="+a.SecretAccessKey,
 		"AWS_SESSION_TOKEN=",
@@ -156,8 +168,9 @@ func (a *account) postern(args ...string) string {
 }
 
 // deploy creates a stack from a template, whose path is relative to the directory examples. It waits until
-// edges and DNS show the stack's resources, and returns the stack's outputs.
-func (a *account) deploy(stack, template string, parameters map[string]string) map[string]string {
+// edges and DNS show the stack's resources, and returns the stack's outputs. The edits are pairs of old and new strings
+// for the template.
+func (a *account) deploy(stack, template string, parameters map[string]string, edits ...string) map[string]string {
 	a.Helper()
 	body, err := os.ReadFile(filepath.Join("..", "..", "examples", filepath.FromSlash(template)))
 	if err != nil {
@@ -165,7 +178,7 @@ func (a *account) deploy(stack, template string, parameters map[string]string) m
 	}
 	input := &cloudformation.CreateStackInput{
 		StackName:    &stack,
-		TemplateBody: new(string(body)),
+		TemplateBody: new(strings.NewReplacer(edits...).Replace(string(body))),
 		Capabilities: []types.Capability{types.CapabilityCapabilityNamedIam, types.CapabilityCapabilityAutoExpand},
 	}
 	for name, value := range parameters {

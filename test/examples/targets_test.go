@@ -99,13 +99,15 @@ func (a *account) serveAt(instance string) (stop func()) {
 	}))
 	a.Cleanup(backend.Close)
 	ports := "80:" + strings.TrimPrefix(backend.URL, "http://127.0.0.1:")
-	cmd := exec.CommandContext(a.Context(), a.binary, "vpc", "exec", instance, "--port", ports, "--", optional.Tool(a.T, "cat"))
+	cmd := exec.Command(a.binary, "vpc", "exec", instance, "--port", ports, "--", optional.Tool(a.T, "cat"))
 	cmd.Env = a.environment()
+	servers := func() int { return strings.Count(a.postern("vpc", "list"), " 80\n") }
+	before := servers()
 	input, err := cmd.StdinPipe()
 	if err := errors.Join(err, cmd.Start()); err != nil {
 		a.Fatal(err)
 	}
-	poll.Until(a, "the instance serves port 80", func() bool { return strings.HasSuffix(strings.TrimSpace(a.postern("vpc", "list")), " 80") })
+	poll.Until(a, "the instance serves port 80", func() bool { return servers() > before })
 	a.postern("wait", "--latest")
 	return func() {
 		if err := errors.Join(input.Close(), cmd.Wait()); err != nil {
