@@ -54,7 +54,7 @@ func TestFailover(t *testing.T) {
 		c.run(t, "kill", member)
 	}
 	c.awaitFailedOver(t, "without nodes and edges", checkKinds...)
-	c.run(t, "start", "edge1")
+	c.run(t, "restart", "edge1")
 	c.awaitFailedOver(t, "with an edge, but still without nodes")
 }
 
