@@ -13,24 +13,10 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// maxMonitoredEdges limits the edges that every DNS server asks for their health, several times a second.
-const maxMonitoredEdges = 32
-
-// monitoredEdges returns the edges whose health the DNS servers follow. Edges report only on their own machine, so
-// there are none in a cluster with real addresses.
+// monitoredEdges describes the edges whose health the DNS servers follow.
 func monitoredEdges(v *state.View) []*dnsv1.Edge {
-	if v.Settings().GetAddresses() == "as-is" {
-		return nil
-	}
 	var edges []*dnsv1.Edge
-	for r := range v.All(statev1.Type_TYPE_PLACE) {
-		p := r.GetPlace()
-		if p.GetKind() != "edge" {
-			continue
-		}
-		if len(edges) == maxMonitoredEdges {
-			return nil
-		}
+	for _, p := range balancing.MonitoredEdges(v) {
 		zones := strings.FieldsFunc(p.GetAz(), func(r rune) bool { return r == ',' })
 		edges = append(edges, &dnsv1.Edge{Id: p.GetId(), Zones: zones, AdminAddress: p.GetAdminAddress()})
 	}

@@ -23,6 +23,7 @@ func (b *Builder) updateBalancerResource(v *state.View, r *statev1.Record) {
 	arn := lb.GetBalancer().GetLoadBalancerArn()
 	m := &edgev1.Balancer{Id: balancing.ResourceOf(arn)[3], Arn: arn, Attributes: balancing.BalancerAttributes(lb.LoadBalancer)}
 	m.VpcId = lb.GetBalancer().GetVpcId()
+	m.DnsFollowsHealth = balancing.DNSFollowsHealth(v, lb.LoadBalancer)
 	zonal := balancing.ZonalNodes(v, r)
 	for i, node := range lb.Nodes {
 		m.Interfaces = append(m.Interfaces, &edgev1.BalancerInterface{

@@ -126,17 +126,17 @@ func (s *Server) admit(ctx context.Context, socket string, peer netip.AddrPort) 
 	}
 }
 
-var errNoTargets = errors.New("the target group has no targets")
+var errNoTargets = errors.New("the target group has no usable target in this zone")
 
 // serveTCP passes the bytes of a connection to a target, and back.
 func (s *Server) serveTCP(ctx context.Context, f flow, c client) error {
 	e := f.entrance
 	g := e.balancer.chooseGroup(e.defaultAction())
-	t := g.chooseTarget(e.node)
+	current := s.current.Load()
+	t := g.chooseTarget(e.node, !current.table.IsVPCLink(e.Entrance, c.source.Addr()))
 	if t == nil {
 		return errNoTargets
 	}
-	current := s.current.Load()
 	path, preserved := current.pathTo(e, t, c.source.Addr())
 	f.target = t
 	f.path = path

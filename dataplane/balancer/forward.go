@@ -40,7 +40,7 @@ func (s *Server) newTransport(idle time.Duration) *transport {
 
 // forward sends a request to a target of a group, and the target's response to the client.
 func (s *Server) forward(w http.ResponseWriter, r *request, g *group) {
-	t := g.chooseTarget(r.node)
+	t := g.chooseTarget(r.node, true)
 	if t == nil {
 		r.respondWithPage(w, http.StatusServiceUnavailable)
 		return

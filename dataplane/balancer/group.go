@@ -57,24 +57,40 @@ func (b *balancer) chooseGroup(action *elbv2v1.Action) *group {
 }
 
 // chooseTarget returns the next target for a client that has arrived at a network interface. It returns nil if the
-// group is nil or has no target for that interface.
-func (g *group) chooseTarget(arrival *edgev1.BalancerInterface) *member {
+// group is nil or has no target for that interface. usesDNS is false for a VPC link.
+func (g *group) chooseTarget(arrival *edgev1.BalancerInterface, usesDNS bool) *member {
 	if g == nil {
 		return nil
 	}
-	candidates := loadbalancer.Select(g.at(arrival), g.members, func(m *member) (string, bool) {
-		return m.GetZone(), m.health.state().GetState() == loadbalancer.Healthy
+	node := g.at(arrival)
+	node.FollowsHealth = usesDNS && g.balancer.GetDnsFollowsHealth()
+	candidates := loadbalancer.Select(node, g.members, func(m *member) (string, string) {
+		return m.GetZone(), m.health.state().GetState()
 	})
 	if len(candidates) == 0 {
-		return nil
+		return g.downTargetAt(arrival)
 	}
 	return candidates[g.turns[arrival.GetId()].Add(1)%uint64(len(candidates))]
 }
 
+// downTargetAt returns a target in an interface's zone that an outage has taken down, or nil. A connection that must fail
+// goes there, so that it gets no response. A refusal would let a client without a timeout pass.
+func (g *group) downTargetAt(arrival *edgev1.BalancerInterface) *member {
+	for _, m := range g.members {
+		if m.GetZone() == arrival.GetZone() && m.GetTraffic()[arrival.GetId()].GetDown() {
+			return m
+		}
+	}
+	return nil
+}
+
 // mayChoose reports whether chooseTarget can return a member, given suitable results of the health checks.
 func (g *group) mayChoose(arrival *edgev1.BalancerInterface, m *member) bool {
-	return slices.Contains(loadbalancer.Select(g.at(arrival), g.members, func(other *member) (string, bool) {
-		return other.GetZone(), other == m
+	return slices.Contains(loadbalancer.Select(g.at(arrival), g.members, func(other *member) (string, string) {
+		if other == m {
+			return other.GetZone(), loadbalancer.Healthy
+		}
+		return other.GetZone(), loadbalancer.Unhealthy
 	}), m)
 }
 

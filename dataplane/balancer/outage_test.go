@@ -202,3 +202,22 @@ func TestReportSettlesAfterChecksHaveSeenOutage(t *testing.T) {
 		t.Errorf("the settled report is %+v, want an unhealthy target", got)
 	}
 }
+
+func TestZoneWithoutHealthyTargetsFails(t *testing.T) {
+	local := backend(t, "10.0.0.1", 500)
+	remote := backend(t, "10.0.1.1", 200)
+	local.Zone = "a"
+	remote.Zone = "b"
+	l := newLab(t, loadbalancer.TCP, local, remote)
+	l.balancer.Interfaces[0].Zone = "a"
+	l.balancer.Attributes[loadbalancer.CrossZone] = "false"
+	l.install()
+	l.awaitHealth("unhealthyTarget.FailedHealthChecks healthy")
+	l.want("200 10.0.1.1")
+
+	l.balancer.DnsFollowsHealth = true
+	l.install()
+	if got := l.get(t.Context()); strings.HasPrefix(got, "200") {
+		t.Errorf("a request in the unhealthy zone got %q, want a failed connection", got)
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/internal/vpc/topology"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
@@ -76,6 +77,7 @@ func (f forwarding) followGroup(p *adminv1.ConnectionPath, group *statev1.Record
 		CrossZone: loadbalancer.CrossesZones(balancing.BalancerAttributes(b.LoadBalancer), balancing.GroupAttributes(g)),
 		Zonal:     balancing.ZonalNodes(f.view, b.Record)[f.nodeIn(f.node.Zone())],
 	}
+	node.FollowsHealth = balancing.DNSFollowsHealth(f.view, b.LoadBalancer) && !topology.IsVPCLink(f.node.End(f.view), f.source)
 	selected := f.selectable(node, group, reports)
 	addHops(p, f.healthHop(node, group, selected, reports))
 	f.reportFailure(p, statusUnavailable)
@@ -124,12 +126,12 @@ func (f forwarding) selectable(node loadbalancer.Node, group *statev1.Record, re
 	}
 	selected := map[balancing.Member]bool{}
 	for _, report := range reports {
-		for _, lucky := range []bool{true, false} {
-			for _, m := range loadbalancer.Select(node, members, func(m balancing.Member) (string, bool) {
+		for _, drawn := range []string{loadbalancer.Healthy, loadbalancer.Unhealthy} {
+			for _, m := range loadbalancer.Select(node, members, func(m balancing.Member) (string, string) {
 				if flapping[m] {
-					return m.Zone, lucky
+					return m.Zone, drawn
 				}
-				return m.Zone, m.HealthIn(report).GetState() == loadbalancer.Healthy
+				return m.Zone, m.HealthIn(report).GetState()
 			}) {
 				selected[m] = true
 			}
@@ -153,9 +155,13 @@ func (f forwarding) healthHop(
 			reason = fmt.Sprintf("%s is %s (%s)", target.GetId(), health.GetState(), health.GetDescription())
 		}
 	}
+	isLocal := func(m balancing.Member) bool { return m.Zone == "" || m.Zone == node.Zone }
 	switch {
 	case states[loadbalancer.Unused] == len(targets):
 		hop.Detail = "the group has no usable target: " + reason
+	case !hop.Passes && slices.ContainsFunc(balancing.Members(f.view, f.balancer.LoadBalancer, group), isLocal):
+		hop.Detail = "the group has no healthy target in the zone " + node.Zone +
+			", and cross-zone load balancing is off, so this address fails and leaves the DNS name: " + reason
 	case !hop.Passes:
 		hop.Detail = "the group has no target in the zone " + node.Zone +
 			", and cross-zone load balancing is off: register a target there, or set " + loadbalancer.CrossZone + " to true"

@@ -16,23 +16,29 @@ type Node struct {
 	CrossZone bool
 	// Zonal is set if the connections fail while the node's zone has no targets.
 	Zonal bool
+	// FollowsHealth is set if the client can learn from DNS that the node's zone has no healthy target.
+	FollowsHealth bool
 }
 
 // Select returns the targets among which a node distributes its traffic. describe returns the zone of a target, which is
-// empty if the target serves all zones, and whether the target is healthy.
+// empty if the target serves all zones, and the state of its health.
 //
 // Without cross-zone load balancing, a node uses only the targets in its own zone. As on AWS, they all take turns if none
-// is healthy. Such a node of a network load balancer also leaves the DNS name. VPC links do not use the simulated DNS,
-// so the node passes its connections to the zones that the name lists.
-func Select[T any](node Node, targets []T, describe func(T) (zone string, healthy bool)) []T {
+// is healthy. But if another zone has a healthy target, the node of a network load balancer leaves the DNS name, and its
+// connections fail. A client that cannot learn this from the simulated DNS, such as a VPC link, is passed to the zones
+// that the name would list on AWS.
+func Select[T any](node Node, targets []T, describe func(T) (zone, state string)) []T {
 	var local, localHealthy, remoteHealthy []T
+	allFailed := true
 	for _, t := range targets {
-		zone, healthy := describe(t)
+		zone, state := describe(t)
+		healthy := state == Healthy
 		switch isLocal := node.CrossZone || zone == "" || zone == node.Zone; {
 		case isLocal && healthy:
 			localHealthy = append(localHealthy, t)
 		case isLocal:
 			local = append(local, t)
+			allFailed = allFailed && state == Unhealthy
 		case healthy:
 			remoteHealthy = append(remoteHealthy, t)
 		}
@@ -42,6 +48,8 @@ func Select[T any](node Node, targets []T, describe func(T) (zone string, health
 		return localHealthy
 	case IsHTTP(node.Protocol), len(local) == 0 && node.Zonal:
 		return local
+	case len(remoteHealthy) > 0 && len(local) > 0 && allFailed && node.FollowsHealth:
+		return nil
 	case len(remoteHealthy) > 0:
 		return remoteHealthy
 	case len(local) > 0:
