@@ -3,6 +3,7 @@ package edge
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -56,6 +57,9 @@ func previewAuthorizer(e *Edge, q *request, r *http.Request) verdict {
 			}
 			q.probe.unchecked = "the authorizer's cached result decides until it expires, and then the request fails: " + failure
 		}
+		if _, some := q.snapshot.Outages().OfFunction(plan.Function).Failing(authorizer.Timeout); some != nil {
+			q.probe.partial = describePartial(some) + " that need a call of the authorizer"
+		}
 		q.probe.authorizerFunction = plan.Function
 		q.policies.Identity = policy.Verdict{Attached: true, Decision: policy.Decision{Effect: policy.Allow, Statement: -1}}
 	}
@@ -69,6 +73,9 @@ func (q *request) predictAuthorizerFailure(r *http.Request) string {
 	function := q.authorizerCallInput(r)
 	if _, err := function.Locate(arn); err != nil {
 		return err.Error()
+	}
+	if all, _ := function.Outages.OfFunction(arn).Failing(authorizer.Timeout); all != nil {
+		return fmt.Sprintf("the fault %q is in force", all.GetFault())
 	}
 	return q.probe.failingAuthorizers[arn]
 }

@@ -95,12 +95,12 @@ func (q *request) injectResponse(effect outage.Effect) verdict {
 	return injectedByOutage
 }
 
-// previewOutages decides as sufferOutages does. It cannot decide for an outage that fails only some requests.
+// previewOutages decides as sufferOutages does. If an outage fails only some requests, it follows the others.
 func (q *request) previewOutages(find outageFinder) verdict {
 	failing := find(q, q.snapshot.Table).Where(func(o *outagev1.Outage) bool { return o.GetDelayNanos() == 0 })
 	for _, o := range failing {
 		if o.GetShare() < 1 {
-			q.probe.unchecked = fmt.Sprintf("the fault %q fails some of the requests", o.GetFault())
+			q.probe.partial = describePartial(o)
 		}
 	}
 	return q.injectResponse(failing.Where(func(o *outagev1.Outage) bool { return o.GetShare() >= 1 }).Draw(nil))
@@ -109,16 +109,16 @@ func (q *request) previewOutages(find outageFinder) verdict {
 // previewFunctionOutages decides for the outages of the function that a dry run would call.
 func (q *request) previewFunctionOutages() verdict {
 	outages := q.snapshot.Outages().OfFunction(q.probe.backend.GetFunctionArn())
+	switch all, some := outages.Failing(q.method.Integration.Timeout); {
+	case all.GetDelayNanos() > 0:
+		q.reason = describeDelay(all) + " beyond the integration's timeout"
+		return backendTimeout
+	case some != nil:
+		q.probe.partial = describePartial(some)
+	}
 	for _, o := range outages {
-		switch delay := time.Duration(o.GetDelayNanos()); {
-		case delay == 0:
-		case delay+time.Duration(o.GetJitterNanos()) < q.method.Integration.Timeout:
+		if o.GetDelayNanos() > 0 {
 			q.probe.unchecked = describeDelay(o)
-		case o.GetShare() < 1 || delay-time.Duration(o.GetJitterNanos()) < q.method.Integration.Timeout:
-			q.probe.unchecked = describeDelay(o) + ", some of them beyond the integration's timeout"
-		default:
-			q.reason = describeDelay(o) + " beyond the integration's timeout"
-			return backendTimeout
 		}
 		if o.GetStatus() != 0 && q.method.Integration.Type != mapping.AWSProxy {
 			q.probe.unchecked = fmt.Sprintf("the fault %q makes the function fail, so an integration response decides", o.GetFault())
@@ -145,4 +145,8 @@ func describeDelays(q *request) (subject, detail string) {
 
 func describeDelay(o *outagev1.Outage) string {
 	return fmt.Sprintf("the fault %q delays requests", o.GetFault())
+}
+
+func describePartial(o *outagev1.Outage) string {
+	return fmt.Sprintf("the fault %q fails some of the requests", o.GetFault())
 }

@@ -38,6 +38,8 @@ type probe struct {
 
 	// unchecked is set by a step that cannot decide, and says why.
 	unchecked string
+	// partial is set by a step at which an outage fails some of the requests, and names the outage.
+	partial string
 	// authorizerSkipped is set if the outcome depends on an authorizer.
 	authorizerSkipped bool
 	// authorizerCallInput is the ARN of the skipped authorizer's function, or "".
@@ -98,6 +100,7 @@ func (e *Edge) dryRun(q *request, r *http.Request, result *edgev1.ProbeResult) v
 	for i, s := range steps {
 		v := allowed
 		q.probe.unchecked = ""
+		q.probe.partial = ""
 		if s.dryRun == nil {
 			q.probe.unchecked = "is decided only for real requests"
 		} else {
@@ -117,6 +120,11 @@ func (e *Edge) dryRun(q *request, r *http.Request, result *edgev1.ProbeResult) v
 			result.Steps = append(result.Steps, reported)
 			result.RefusedAt = legacyProbeStep(i)
 			return v
+		case q.probe.partial != "":
+			// Nodes of earlier releases read only the outcome.
+			reported.Outcome = edgev1.StepOutcome_STEP_OUTCOME_UNCHECKED
+			reported.Partial = true
+			reported.Detail = validUTF8(q.probe.partial)
 		case q.probe.unchecked != "":
 			reported.Outcome = edgev1.StepOutcome_STEP_OUTCOME_UNCHECKED
 			reported.Detail = validUTF8(q.probe.unchecked)

@@ -78,6 +78,23 @@ func (l List) OfFunction(arn string) List {
 	})
 }
 
+// Failing returns an outage that fails every request of a caller with a timeout, and an outage that fails only some.
+// Either can be nil.
+func (l List) Failing(timeout time.Duration) (all, some *outagev1.Outage) {
+	for _, o := range l {
+		delay := time.Duration(o.GetDelayNanos())
+		jitter := time.Duration(o.GetJitterNanos())
+		switch {
+		case delay > 0 && delay+jitter < timeout:
+		case o.GetShare() < 1 || delay > 0 && delay-jitter < timeout:
+			some = o
+		default:
+			all = o
+		}
+	}
+	return all, some
+}
+
 // Effect is what outages do to one request. The zero Effect does nothing.
 type Effect struct {
 	// Delay precedes everything else.

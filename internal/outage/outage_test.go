@@ -47,3 +47,23 @@ func TestDraw(t *testing.T) {
 		t.Errorf("%d of %d responses were replaced, with the hits %v, want a quarter", replaced, draws, hits)
 	}
 }
+
+func TestFailing(t *testing.T) {
+	const timeout = 10
+	for _, row := range []struct {
+		outages   List
+		all, some bool
+	}{
+		{List{{Share: 1}}, true, false},
+		{List{{Share: 0.5}}, false, true},
+		{List{{Share: 1, Status: 503}}, true, false},
+		{List{{Share: 1, DelayNanos: 9}}, false, false},
+		{List{{Share: 1, DelayNanos: 9, JitterNanos: 2}}, false, true},
+		{List{{Share: 1, DelayNanos: 11}}, true, false},
+		{List{{Share: 0.5, DelayNanos: 11}}, false, true},
+	} {
+		if all, some := row.outages.Failing(timeout); (all != nil) != row.all || (some != nil) != row.some {
+			t.Errorf("%v fails all requests: %t, and some: %t, want %t and %t", row.outages, all != nil, some != nil, row.all, row.some)
+		}
+	}
+}

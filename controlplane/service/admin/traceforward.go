@@ -182,7 +182,7 @@ func (f forwarding) healthHop(
 func (f forwarding) followTarget(p *adminv1.ConnectionPath, from reach.Interface, g *statev1.TargetGroup, m balancing.Member) error {
 	leg := f.balancer.Forward(f.source, from, g, m.Address, m.Target.GetPort())
 	f.survey.addConnection(from, leg.To)
-	addHops(p, f.withheld(leg.To, leg.Hops)...)
+	addHops(p, f.withheld(leg.To, f.judgeDegradations(p, leg))...)
 	if !leg.Refused {
 		f.reportFailure(p, statusTimeout)
 	}

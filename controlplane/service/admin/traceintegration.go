@@ -38,6 +38,9 @@ func (t *trace) followBackend(p *adminv1.ConnectionPath, run *dryRun) error {
 		return nil
 	case backend.GetFunctionArn() != "":
 		t.addFunction(p, api.GetKey(), backend.GetFunctionArn())
+		if t.stopAtFailingFunction(p, backend.GetFunctionArn()) {
+			return nil
+		}
 	case backend.GetService() != "":
 		t.addServiceCall(p, api.GetKey(), backend)
 	case backend.GetLinkId() != "":

@@ -85,6 +85,12 @@ func (t *trace) followDryRun(p *adminv1.ConnectionPath, run *dryRun) error {
 		if hop.Kind == hopkind.Integration && !t.maySeeBackend(run) {
 			hop = reach.Hop{Kind: hop.Kind, Detail: "the API's account can see the details"}
 		}
+		if step.GetPartial() {
+			hop.Passes = true
+			hop.Partial = true
+			addHops(p, hop)
+			continue
+		}
 		switch step.GetOutcome() {
 		case edgev1.StepOutcome_STEP_OUTCOME_PASSES:
 			hop.Passes = true
