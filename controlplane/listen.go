@@ -22,9 +22,11 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/console"
 	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/debughttp"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/outage"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
@@ -123,6 +125,8 @@ func (s *Server) buildHTTPServer() error {
 		AnonymousDenial: s.relay.AnonymousDenial,
 		Connect:         s.cfg.Connect,
 		Lab:             &labhttp.Routes{Wait: s.callAdminWait},
+		Outages:         func() outage.List { return reach.Outages(s.node.StaleView()) },
+		Stopping:        s.shutdown.hasBegun,
 		Extra: map[string]http.Handler{
 			"/readyz/": debughttp.Readiness(s.Ready),
 		},

@@ -21,6 +21,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/api/forward"
 	"github.com/posternhq/postern/controlplane/model/identity"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/model/serviceaccess"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane/integration"
@@ -134,6 +135,9 @@ func (r *Relay) Authorize(in *syncv1.CallServiceRequest, complete bool) (*syncv1
 func (r *Relay) assumeCredentials(v *state.View, in *syncv1.CallServiceRequest) (*identity.Holder, error) {
 	if err := r.Check(in.GetService()); err != nil {
 		return nil, misconfigured("%v", err)
+	}
+	if o := reach.Outages(v).OfService(in.GetService(), in.GetRegion()).Total(); o != nil {
+		return nil, misconfigured("%s does not respond, because the fault %q is in force", in.GetService(), o.GetFault())
 	}
 	return r.identityOf(v, in)
 }

@@ -50,6 +50,20 @@ func (l List) InRegion(region string) List {
 	return l.Where(func(o *outagev1.Outage) bool { return region != "" && o.GetRegion() == region })
 }
 
+// globalServices lists the signing names of the AWS services that no region's outage affects.
+var globalServices = []string{"account", "cloudfront", "globalaccelerator", "iam", "organizations", "route53", "route53domains"}
+
+// OfService returns the outages of an AWS service's API in a region.
+func (l List) OfService(signingName, region string) List {
+	if slices.Contains(globalServices, signingName) {
+		return nil
+	}
+	return l.InRegion(region)
+}
+
+// ExemptApp is the application ID in the User-Agent of Postern's own commands, which a lost region's APIs still serve.
+const ExemptApp = "postern-cli"
+
 // AtInterface returns the outages of a network interface, its zone and its region. id may be empty.
 func (l List) AtInterface(region, zone, id string) List {
 	return l.Where(func(o *outagev1.Outage) bool {
@@ -138,6 +152,22 @@ func (e Effect) Wait(ctx context.Context) bool {
 		return false
 	}
 	return e.Delay == 0 || sched.Sleep(ctx, e.Delay)
+}
+
+// WaitDuring is like Wait, but also gives up on a dropped request after Silence, or once current no longer lists its outage.
+func (e Effect) WaitDuring(ctx context.Context, current func() List) bool {
+	const pollInterval = 100 * time.Millisecond
+	if !e.Dropped {
+		return e.Wait(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, Silence)
+	defer cancel()
+	for slices.ContainsFunc(current(), func(o *outagev1.Outage) bool { return o.GetFault() == e.Fault }) {
+		if !sched.Sleep(ctx, pollInterval) {
+			break
+		}
+	}
+	return false
 }
 
 // Body is the body of a response whose status an outage has chosen.

@@ -23,6 +23,7 @@ import (
 
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/file/textfile"
+	"github.com/posternhq/postern/internal/outage"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -241,6 +242,7 @@ func (f *Client) awsConfig(region string, keys aws.CredentialsProvider) (aws.Con
 		return aws.Config{}, Usagef("--api: must not be empty")
 	}
 	out := aws.Config{BaseEndpoint: aws.String(strings.TrimSuffix(f.API[0], "/")), Region: region, Credentials: keys}
+	out.AppID = outage.ExemptApp
 	if strings.HasPrefix(f.API[0], "https:") {
 		config, err := f.tls()
 		if err != nil {

@@ -42,6 +42,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/bodies"
 	"github.com/posternhq/postern/internal/httpguard"
+	"github.com/posternhq/postern/internal/outage"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
@@ -123,6 +124,9 @@ type Config struct {
 	Console http.Handler
 	// Lab serves the routes for waiting, faults and the DNS clock. If it is nil, these routes do not exist.
 	Lab *labhttp.Routes
+	// Outages returns the outages that are in force. If it is set, Stopping must report whether the node is shutting down.
+	Outages  func() outage.List
+	Stopping func() bool
 }
 
 // Gateway is the HTTP handler of the control plane. Config describes its optional handlers.
@@ -143,6 +147,8 @@ type Gateway struct {
 	keyOwner        func(accessKeyID string) string
 	admit           func(w http.ResponseWriter, r *http.Request, service, account, region, accessKeyID string) bool
 	anonymousDenial func(r *http.Request, account, region string) (string, error)
+	outages         func() outage.List
+	stopping        func() bool
 	// bodies limits the memory for request bodies whose signatures are not verified yet.
 	bodies bodies.Memory
 
@@ -183,6 +189,8 @@ func New(cfg Config) (*Gateway, error) {
 		keyOwner:        cfg.KeyOwner,
 		admit:           cfg.Admit,
 		anonymousDenial: cfg.AnonymousDenial,
+		outages:         cfg.Outages,
+		stopping:        cfg.Stopping,
 	}
 	g.bodies.Limit = maxUnverifiedBodyBytes
 	g.bodies.Largest = maxLambdaBodyBytes
@@ -339,6 +347,7 @@ func (g *Gateway) serveAWS(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
+	g.dropIfRegionIsLost(r, c, to)
 	switch to.kind {
 	case toOwnService:
 		g.serveOwnService(w, r, c, query)

@@ -20,9 +20,11 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/outage"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -90,6 +92,13 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	event, err := json.Marshal(h.event(r, body, caller, account, signed, id))
 	if err != nil {
 		say(w, http.StatusInternalServerError, err.Error())
+		return
+	}
+	switch effect := reach.FunctionOutages(v, s.GetUrl().GetFunctionArn()).Draw(nil); {
+	case !effect.WaitDuring(r.Context(), func() outage.List { return reach.Outages(h.cfg.Cluster.StaleView()) }):
+		panic(http.ErrAbortHandler)
+	case effect.Status != 0:
+		say(w, effect.Status, "Postern injected this response")
 		return
 	}
 	var payload []byte

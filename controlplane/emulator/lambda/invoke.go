@@ -52,6 +52,9 @@ func (s *server) Invoke(ctx context.Context, req *lambdav1.InvokeRequest) (*lamb
 			call.Header[header] = []string{*value}
 		}
 	}
+	if injected, err := s.sufferOutages(ctx, v, call.ARN, req.GetInvocationType()); injected != nil || err != nil {
+		return injected, err
+	}
 	answer, err := s.cfg.TestInvoker.Function(ctx, v.Settings(), call)
 	if err != nil {
 		if _, _, missing := findVersion(v, c, name, qualifier); missing != nil {

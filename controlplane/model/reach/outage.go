@@ -46,6 +46,11 @@ func StrandedFunctions(v *state.View) outage.List {
 	return stranded
 }
 
+// FunctionOutages returns the outages of the function with an ARN, including those of its region and its zones.
+func FunctionOutages(v *state.View, arn string) outage.List {
+	return slices.Concat(Outages(v), StrandedFunctions(v)).OfFunction(arn)
+}
+
 // isDown reports whether a total outage affects a network interface.
 func (i Interface) isDown(v *state.View) bool {
 	return Outages(v).AtInterface(i.VPC().GetRegion(), i.zone, i.id).Total() != nil
