@@ -46,6 +46,12 @@ func setAttributes[P pair](w *write, stored *map[string]string, known balancing.
 		if key == "stickiness.enabled" && value == "true" {
 			w.warnings = append(w.warnings, noStickiness)
 		}
+		if key == "zonal_shift.config.enabled" && value == "true" {
+			w.warnings = append(w.warnings, noZonalShift)
+		}
+		if key == "dns_record.client_routing_policy" && value != "any_availability_zone" {
+			w.warnings = append(w.warnings, noZonalAffinity)
+		}
 		if *stored == nil {
 			*stored = map[string]string{}
 		}
@@ -54,7 +60,11 @@ func setAttributes[P pair](w *write, stored *map[string]string, known balancing.
 	return nil
 }
 
-const noStickiness = "Postern does not implement stickiness: requests are distributed among all healthy targets"
+const (
+	noStickiness    = "Postern does not implement stickiness: requests are distributed among all healthy targets"
+	noZonalShift    = "Postern does not implement zonal shifts: to test the loss of a zone, run postern fault add zone ZONE down"
+	noZonalAffinity = "Postern does not implement zonal affinity: the DNS name lists the addresses of all healthy zones"
+)
 
 func checkAttribute(key, value, current string) error {
 	oneOf := func(values ...string) error {
