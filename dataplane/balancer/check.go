@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"strconv"
-	"time"
 
 	"github.com/pires/go-proxyproto"
 
@@ -47,9 +46,9 @@ func (s *Server) check(ctx context.Context, m *member) *elbv2v1.TargetHealth {
 	if simpath.Drops(path) {
 		return unhealthy(reasonTimeout, "Request timed out: "+path.GetFailure())
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(g.GetHealthCheckTimeoutSeconds())*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, m.group.checkTimeout())
 	defer cancel()
-	if effect.Dropped || !effect.Wait(ctx) {
+	if effect.Dropped || effect.Delay >= m.group.checkTimeout() || !effect.Wait(ctx) {
 		return unhealthy(reasonTimeout, fmt.Sprintf("Request timed out: the fault %q is in force", effect.Fault))
 	}
 	status := 0

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/internal/requestfeed"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
@@ -47,6 +48,10 @@ func (s *Server) forward(w http.ResponseWriter, r *request, g *group) {
 	}
 	node := r.node.GetId()
 	path := t.GetTraffic()[node]
+	if path.GetDown() && requestfeed.IsHealthCheck(r.UserAgent()) {
+		// The check is certain to time out. Failing it now keeps its detection time on the DNS clock.
+		panic(http.ErrAbortHandler)
+	}
 	r.outcome.target = t
 	if !s.sufferDegradations(w, r, path.GetDegradations()) {
 		r.outcome.degraded = true

@@ -26,7 +26,7 @@ func (m *member) key() targetKey {
 	return targetKey{m.group.GetGroup().GetTargetGroupArn(), m.GetAddress(), m.GetPort()}
 }
 
-// target tracks the health of a target. One goroutine runs its checks.
+// target tracks the health of a target. One goroutine starts its checks.
 type target struct {
 	// wake requests a check at once. stop is closed when the target is no longer registered.
 	wake, stop chan struct{}
@@ -40,10 +40,14 @@ type target struct {
 	// next is closed when a check that has not begun yet has ended.
 	next chan struct{}
 	// unchecked is the oldest version that may have changed the target since the last check began, or 0.
-	// checking holds that value while the next check runs.
+	// checking holds that value until the check with the number awaited, or a later one, has ended.
 	unchecked, checking uint64
 	// outages is the fingerprint of the outages under which the last finished check began.
 	outages string
+	// begun and ended are the numbers of the newest checks that have begun and ended.
+	begun, ended, awaited uint64
+	// latency is the duration of the slowest of the recent successful checks.
+	latency time.Duration
 }
 
 // watch starts the health checks of a new target, or gives the checks of a known target its new description.
@@ -64,6 +68,11 @@ func (s *Server) watch(m *member) {
 	defer t.mu.Unlock()
 	before := t.member
 	t.member = m
+	// Only the periodic checks may notice an outage, because an extra check would detect it sooner than AWS does.
+	keepsPace := m.group.isPeriodic() && m.group.GetCheckInterval() == before.group.GetCheckInterval()
+	if keepsPace && s.current.Load().outages() != edgehealth.Fingerprint(s.table.Outages()) {
+		return
+	}
 	if !proto.Equal(before.group.TargetGroup, m.group.TargetGroup) {
 		t.unchecked = cmp.Or(t.unchecked, since)
 		sched.Signal(t.wake)
@@ -86,42 +95,9 @@ func (s *Server) dropTargets(c *configuration) {
 	}
 }
 
-func (s *Server) runChecks(ctx context.Context, t *target) {
-	for {
-		t.mu.Lock()
-		m, done := t.member, t.next
-		t.next = make(chan struct{})
-		t.checking = t.unchecked
-		t.unchecked = 0
-		t.mu.Unlock()
-		outages := s.current.Load().outages()
-		t.record(m.group, s.check(ctx, m))
-		t.mu.Lock()
-		t.outages = outages
-		t.mu.Unlock()
-		close(done)
-
-		var due <-chan time.Time
-		if interval := time.Duration(m.group.GetCheckInterval()); interval > 0 {
-			due = time.After(interval)
-		}
-		select {
-		case <-due:
-		case <-t.wake:
-		case <-t.stop:
-			return
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
 // record applies the result of a check. The state changes after as many consecutive results as the group's
-// threshold demands. As on AWS, a new target is healthy after its first successful check.
+// threshold demands. As on AWS, a new target is healthy after its first successful check. The caller holds t.mu.
 func (t *target) record(g *group, result *elbv2v1.TargetHealth) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.checking = 0
 	healthy := result.GetState() == loadbalancer.Healthy
 	threshold := g.GetGroup().GetUnhealthyThresholdCount()
 	if healthy {
@@ -145,11 +121,15 @@ func (t *target) state() *elbv2v1.TargetHealth {
 func (t *target) isSettled(outages string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	// An outage on the way to the target changes its group. An HTTP check can also fail because of an outage behind it.
+	// Periodic checks meet an outage when they are next due. Otherwise, an outage on the way to the target triggers a check
+	// by changing the group, but an HTTP check can also fail because of an outage behind the target.
 	g := t.member.group
-	missesOutages := t.outages != outages && g.checksHTTP() && (g.GetInstant() || g.GetCheckInterval() > 0)
+	missesOutages := t.outages != outages && (g.isPeriodic() || g.GetInstant() && g.checksHTTP())
 	return t.health != nil && t.streak == 0 && t.unchecked == 0 && t.checking == 0 && !missesOutages
 }
+
+// isPeriodic reports whether the group's thresholds apply, and the DNS clock runs.
+func (g *group) isPeriodic() bool { return !g.GetInstant() && g.GetCheckInterval() > 0 }
 
 func (g *group) checksHTTP() bool { return loadbalancer.IsHTTP(g.GetGroup().GetHealthCheckProtocol()) }
 
