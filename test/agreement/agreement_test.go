@@ -190,8 +190,16 @@ func (r *run) runDirected(w *world) {
 	}
 }
 
-// runFaultScenario revokes access in a different way in each world, which an edge that is cut off does not notice.
+// runFaultScenario revokes access in a different way in each world, which an edge that is cut off does not notice. Under an
+// outage, it takes several ways through the unchanged world instead.
 func (r *run) runFaultScenario(w *world) {
+	if r.fault.isOutage {
+		q := plainRequest()
+		r.compareAll(w, []request{
+			q, q.from("private subnet"), q.to("NLB"), q.to("ALB to server"), q.from("internet").to("public name").calling("link-proxy"),
+		})
+		return
+	}
 	c := named(changes, revocations[w.index%len(revocations)])
 	w.apply(c)
 	r.compareAll(w, []request{c.exposedBy(), plainRequest().from("internet").to("public name")})

@@ -11,6 +11,41 @@ import (
 
 var apiChanges = []*change{
 	{
+		name:    "function is down",
+		subject: "function's outage",
+		apply:   degradeBackend("down"),
+		affects: plainRequest().calling("lambda-proxy"),
+		stopsAt: hopkind.Integration,
+	},
+	{
+		name:    "function is down for some",
+		subject: "function's outage",
+		apply:   degradeBackend("down 50%%"),
+		affects: plainRequest().calling("lambda-proxy"),
+		stopsAt: hopkind.Integration,
+	},
+	{
+		name:    "function responds with 503",
+		subject: "function's outage",
+		apply:   degradeBackend("status 503"),
+		affects: plainRequest().calling("lambda-proxy"),
+		stopsAt: hopkind.Integration,
+	},
+	{
+		name:    "function of a non-proxy integration fails",
+		subject: "function's outage",
+		apply:   degradeBackend("status 503"),
+		affects: plainRequest().calling("lambda"),
+		stopsAt: hopkind.Outage,
+	},
+	{
+		name:    "authorizer fails",
+		subject: "function's outage",
+		apply:   degradeBackend("status 503"),
+		affects: plainRequest().passing("token"),
+		stopsAt: hopkind.Authorizer,
+	},
+	{
 		name:    "resource policy denies",
 		subject: "private API's policy",
 		apply:   func(w *world) func() { return w.setPolicy(privateAPI, policy(allowAll, denyAll)) },

@@ -24,6 +24,7 @@ import (
 
 	"github.com/posternhq/postern/deploy/setup"
 	"github.com/posternhq/postern/internal/channel"
+	"github.com/posternhq/postern/internal/outage"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	"github.com/posternhq/postern/test/clusters"
 	"github.com/posternhq/postern/test/poll"
@@ -141,6 +142,7 @@ func (c *cluster) callREST(account, service, method, path string, input any) []b
 	req := must(http.NewRequestWithContext(c.ctx, method, "http://"+c.API+path, bytes.NewReader(body)))
 	req.Header.Set("Authorization", fmt.Sprintf(
 		"AWS4-HMAC-SHA256 Credential=%s/20260101/%s/%s/aws4_request, SignedHeaders=host, Signature=0", account, region, service))
+	req.Header.Set("User-Agent", "app/"+outage.ExemptApp)
 	return readSuccess(req)
 }
 

@@ -2,6 +2,7 @@ package agreement
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -24,6 +25,10 @@ type comparison struct {
 
 // compare explains a request, sends it, and reports any disagreement.
 func (r *run) compare(w *world, q request, withCommand bool) {
+	if q.caller.isFunction && r.fault.isOutage {
+		// A function that is down cannot be asked to send a request.
+		return
+	}
 	m := w.compose(q)
 	c := &comparison{request: q}
 	var err error
@@ -48,10 +53,29 @@ func (r *run) compare(w *world, q request, withCommand bool) {
 	}
 	r.tally.record(c, r.fault)
 	if problems := c.disagreements(); len(problems) > 0 {
+		// The barrier does not wait until a change of health has passed through DNS.
+		if later, err := r.explain(w, m); err == nil && haveOtherAddresses(c.explanation, later) {
+			r.compare(w, q, withCommand)
+			return
+		}
 		r.report(w, m, c, problems)
 	} else if *logEach || q.goal.row != "" && !c.meetsGoal() && r.fault == healthy {
 		r.Log(r.describe(w, m, c))
 	}
+}
+
+// haveOtherAddresses reports whether a name has resolved in two explanations, but to different addresses.
+func haveOtherAddresses(a, b *explanation) bool {
+	addresses := func(e *explanation) map[string]bool {
+		set := map[string]bool{}
+		for _, p := range e.GetPaths() {
+			set[p.GetAddress()] = true
+		}
+		return set
+	}
+	before := addresses(a)
+	after := addresses(b)
+	return !before[""] && !after[""] && !maps.Equal(before, after)
 }
 
 // explain returns an explanation for which all reachable edges were asked, if that is possible. An unasked edge excuses

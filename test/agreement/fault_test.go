@@ -15,6 +15,8 @@ type fault struct {
 	unreachable []string
 	// rounds is the number of random rounds for which the fault lasts.
 	rounds int
+	// isOutage is set if the fault takes down a part of every world.
+	isOutage bool
 }
 
 var healthy = &fault{name: "none", impose: func(*cluster) func() { return func() {} }, rounds: 6}
@@ -28,6 +30,8 @@ var faults = []*fault{
 	{name: "a name server lags", impose: record(&adminv1.SetDnsFaultRequest{Kind: "dns-lag", Place: "ns3", LagMs: 500}), rounds: 2},
 	{name: "all name servers fail", impose: failNameServers, rounds: 1},
 	{name: "new interfaces are late", impose: record(&adminv1.SetDnsFaultRequest{Kind: "eni-late", LagMs: 500}), rounds: 2},
+	{name: "a zone is down", impose: record(&adminv1.SetDnsFaultRequest{Outage: "zone " + region + "b down"}), rounds: 2, isOutage: true},
+	{name: "the region is down", impose: record(&adminv1.SetDnsFaultRequest{Outage: "region " + region + " down"}), rounds: 1, isOutage: true},
 }
 
 func relax(c *cluster) func() {
@@ -67,6 +71,13 @@ func record(f *adminv1.SetDnsFaultRequest) func(*cluster) func() {
 func injectOutage(format, logicalID string) func(*world) func() {
 	return func(w *world) func() {
 		return record(&adminv1.SetDnsFaultRequest{Outage: fmt.Sprintf(format, w.ids[logicalID])})(w.cluster)
+	}
+}
+
+// degradeBackend returns a change that injects an outage of the function Backend.
+func degradeBackend(effect string) func(*world) func() {
+	return func(w *world) func() {
+		return injectOutage("function arn:aws:lambda:"+region+":"+w.account+":function:%s "+effect, "Backend")(w)
 	}
 }
 

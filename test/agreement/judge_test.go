@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -67,9 +68,25 @@ func predicts(e *explanation, q request, o outcome) bool {
 			if hop.GetPartial() && isDrop(p.GetHops()[:i], o) || hop.GetUnchecked() && excuses(hop, q, o) {
 				return true
 			}
+			if stops(hop) && isEffectOfOutage(hop, q, o) {
+				return true
+			}
 		}
 		return endsIn(p, o)
 	})
+}
+
+// isEffectOfOutage reports whether the outage that a hop names causes an outcome that the path's status does not give.
+func isEffectOfOutage(hop *adminv1.Hop, q request, o outcome) bool {
+	says := func(words string) bool { return strings.Contains(hop.GetDetail(), words) }
+	switch {
+	case says(`the fault "function `) && says(" down"):
+		// The client gives up long before the API's timeout. An authorizer decides on the calls that it gets.
+		return o.failure == noResponse || hop.GetPartial() && excuses(hop, q, o)
+	case says("fails every call of the function"):
+		return strings.HasPrefix(o.detail, functionError)
+	}
+	return hop.GetPartial() && says("status 503") && o.detail == outage.Body
 }
 
 // endsIn reports whether a request that follows a path to its end has an outcome.

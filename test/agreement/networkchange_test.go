@@ -47,6 +47,20 @@ var networkChanges = []*change{
 		stopsAt: hopkind.Outage,
 	},
 	{
+		name:    "endpoint responds with 503 to some",
+		subject: "endpoint's outage",
+		apply:   injectOutage("endpoint %s status 503 50%%", "Endpoint"),
+		affects: plainRequest(),
+		stopsAt: hopkind.Outage,
+	},
+	{
+		name:    "target responds with 503",
+		subject: "server",
+		apply:   injectOutage("target %s status 503", "Server"),
+		affects: plainRequest().to("ALB to server"),
+		stopsAt: hopkind.Outage,
+	},
+	{
 		name:    "endpoint admits nobody",
 		subject: "endpoint's ingress",
 		apply:   restrictIngress("EndpointGroup", nil),

@@ -45,10 +45,14 @@ func (o outcome) succeeded() bool {
 	return o.failure == "" && o.status < http.StatusBadRequest && o.errorType == "" && !o.carriesRefusal()
 }
 
-// carriesRefusal reports whether the body is the error of an API or of S3. The status does not show that, because an
+// functionError begins the result of a function that has failed.
+const functionError = `{"errorMessage"`
+
+// carriesRefusal reports whether the body is the error of an API, of a function or of S3. The status does not show that, because an
 // integration can map its backend's refusal to 200.
 func (o outcome) carriesRefusal() bool {
-	return strings.HasPrefix(strings.ToLower(o.detail), `{"message"`) || strings.Contains(o.detail, "<Error>")
+	return strings.HasPrefix(strings.ToLower(o.detail), `{"message"`) || strings.Contains(o.detail, "<Error>") ||
+		strings.HasPrefix(o.detail, functionError)
 }
 
 func (o outcome) String() string {
