@@ -150,7 +150,7 @@ func (v *visit) cluster() error {
 	if err != nil {
 		return err
 	}
-	return v.show("cluster", frame{Title: "Cluster", Live: "place settings dns-fault", Every: often, Data: page})
+	return v.show("cluster", frame{Title: "Cluster", Live: "place settings dns-fault outage", Every: often, Data: page})
 }
 
 // clusterState returns the state of the nodes, edges and DNS servers, and the active faults.
@@ -171,6 +171,8 @@ func (v *visit) clusterState() (*overview, error) {
 		left := "until it is cleared"
 		if ends := f.GetEndsAtUnixNano(); ends != 0 {
 			left = "for " + progress.For(time.Duration(ends-status.GetDns().GetNowUnixNano())) + " of the DNS clock"
+		} else if ms := f.GetOutageLeftMs(); ms != 0 {
+			left = "for " + progress.For(time.Duration(ms)*time.Millisecond)
 		}
 		page.Faults = append(page.Faults, inForce{f.GetId(), fault.Words(f), left})
 	}

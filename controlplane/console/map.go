@@ -13,7 +13,7 @@ import (
 // mapRecords lists the record types whose changes can alter the map or a path on it.
 const mapRecords = "vpc subnet vpc-endpoint security-group route-table network-acl vpc-peering-connection transit-gateway " +
 	"transit-gateway-attachment transit-gateway-peering transit-gateway-route-table rrset base-path-mapping vpc-link-v2 " +
-	"instance function load-balancer target-group vpc-link rest-api resource stage domain-name"
+	"instance function load-balancer target-group vpc-link rest-api resource stage domain-name outage"
 
 // mapPage is the data of the network map.
 type mapPage struct {
@@ -34,6 +34,8 @@ type mapPage struct {
 	Drawing            mapDrawing
 	// Omitted counts the objects that are not drawn.
 	Omitted int
+	// Outages lists the outages that are in force.
+	Outages []string
 }
 
 // Command returns the command that explains the traced request.
@@ -73,6 +75,9 @@ func (v *visit) networkMap() error {
 		Signer: strings.TrimSpace(v.r.FormValue("as")),
 		Subnet: v.r.FormValue("subnet"),
 		Groups: v.r.URL.Query()["group"],
+	}
+	if page.Outages, err = v.markOutages(g); err != nil {
+		return err
 	}
 	var seeds []string
 	choose := func(parameter, what string, kinds ...mapKind) *mapObject {

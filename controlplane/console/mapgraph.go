@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/posternhq/postern/controlplane/console/layout"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 // mapKind is the type of an object on the network map. Its value names the object's icon.
@@ -61,6 +62,8 @@ type mapObject struct {
 	Parent string
 	// Stub is set if the user cannot read the object, and knows of it only because another object names it.
 	Stub bool
+	// Impact is nil unless an outage affects the object.
+	Impact *adminv1.Impact
 }
 
 // Label returns the object's name, or its ID if it has no name.

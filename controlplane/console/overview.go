@@ -84,7 +84,8 @@ func (v *visit) overviewPage() error {
 }
 
 func (v *visit) latestRefusals() (*adminv1.ListDecisionsResponse, error) {
-	return v.admin.ListDecisions(v.ctx, &adminv1.ListDecisionsRequest{Query: &edgev1.DecisionQuery{Limit: overviewRows}})
+	query := &edgev1.DecisionQuery{Limit: overviewRows, WithoutHealthChecks: true}
+	return v.admin.ListDecisions(v.ctx, &adminv1.ListDecisionsRequest{Query: query})
 }
 
 func (v *visit) namesOfAPIs() (map[string]string, error) {

@@ -34,6 +34,7 @@ type trafficChart struct {
 	// Top and Middle label the vertical axis, in requests per second.
 	Top, Middle string
 	Bars        []trafficBar
+	Faults      []faultBand
 	// Unreached names the edges whose requests are missing.
 	Unreached string
 }
@@ -54,7 +55,9 @@ func (v *visit) trafficChart() (trafficChart, error) {
 	if err != nil {
 		return trafficChart{}, err
 	}
-	chart := newTrafficChart(answer.GetTraffic().GetIntervals(), time.Now())
+	now := time.Now()
+	chart := newTrafficChart(answer.GetTraffic().GetIntervals(), now)
+	chart.Faults = newFaultBands(answer.GetTraffic().GetOutages(), now)
 	if unreached := answer.GetUnreached(); len(unreached) > 0 {
 		chart.Unreached = progress.Names(slices.Sorted(maps.Keys(unreached)), 4)
 	}

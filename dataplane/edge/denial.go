@@ -11,6 +11,7 @@ import (
 
 	"github.com/posternhq/postern/dataplane/compile"
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/internal/requestfeed"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
@@ -36,6 +37,8 @@ type denial struct {
 	time    time.Time
 	version uint64
 	verdict verdict
+	// isHealthCheck is set if a load balancer or Route 53 has sent the request.
+	isHealthCheck bool
 
 	requestID, host, method, path string
 	// account is the account that owns the API.
@@ -80,6 +83,7 @@ func newDenial(id string, q *request, r *http.Request, v verdict) *denial {
 		}
 		return strings.Clone(value)
 	}
+	d.isHealthCheck = requestfeed.IsHealthCheck(r.UserAgent())
 	d.host = keep("host", r.Host, maxStoredHost)
 	d.method = keep("method", r.Method, maxStoredMethod)
 	d.path = keep("path", r.URL.EscapedPath(), maxStoredPath)
@@ -231,6 +235,9 @@ func (d *denialRing) latest(q *edgev1.DecisionQuery) []*denial {
 }
 
 func (d *denial) matchesQuery(q *edgev1.DecisionQuery) bool {
+	if d.isHealthCheck && q.GetWithoutHealthChecks() {
+		return false
+	}
 	at := d.time.UnixNano()
 	return (q.GetAccount() == "" || q.GetAccount() == d.account) &&
 		(q.GetApiId() == "" || q.GetApiId() == d.apiID) && (q.GetStage() == "" || q.GetStage() == d.stage) &&

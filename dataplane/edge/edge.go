@@ -104,6 +104,7 @@ type Edge struct {
 	recent         recentRequests
 	canaries       canaryStats
 	traffic        trafficCounter
+	outageHistory  outageHistory
 	feed           requestfeed.Feed
 	usage          usage.Meter
 	authorizers    *authorizer.Answers
@@ -222,6 +223,7 @@ func (e *Edge) Install(t *compile.Table) {
 		return nil
 	})
 	e.recent.retainStages(func(api, stage string) bool { return t.API(api) != nil && t.API(api).Stage(stage) != nil })
+	e.outageHistory.update(t.Outages(), e.cfg.Now())
 	e.canaries.dropStaleSplits(t)
 	e.listen.Follow()
 	e.versionWaiters.notifyAll()

@@ -31,7 +31,10 @@ func (e *Edge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer func() {
 		took := time.Since(began)
 		e.metrics.observeRequest(q.out.status, took)
-		e.traffic.count(q.api, q.time.Add(took), q.trafficClass())
+		// An endpoint refuses health checks by design, which must not look like trouble.
+		if class := q.trafficClass(); class != trafficDenied || !requestfeed.IsHealthCheck(r.UserAgent()) {
+			e.traffic.count(q.api, q.time.Add(took), class)
+		}
 		if ticket != nil {
 			e.feed.Finish(ticket, q.feedEntry())
 		}

@@ -147,5 +147,10 @@ func (t *trafficCounter) report(query *edgev1.TrafficQuery, now time.Time) *edge
 
 // TrafficCounts returns how many requests the edge has answered in the last minutes.
 func (e *Edge) TrafficCounts(query *edgev1.TrafficQuery) *edgev1.Traffic {
-	return e.traffic.report(query, e.cfg.Now())
+	now := e.cfg.Now()
+	report := e.traffic.report(query, now)
+	if query.GetAccount() == "" {
+		report.Outages = e.outageHistory.since(now.Add(-trafficIntervals * trafficSeconds * time.Second))
+	}
+	return report
 }

@@ -115,11 +115,17 @@ func (l *lab) settle() {
 // call calls an API as a client in a VPC.
 func (l *lab) call(vpc, target string) *http.Response {
 	l.Helper()
+	return l.send(vpc, must(http.NewRequestWithContext(l.Context(), http.MethodGet, target, nil))(l.T))
+}
+
+// send is like call for any request.
+func (l *lab) send(vpc string, request *http.Request) *http.Response {
+	l.Helper()
 	client := http.Client{Transport: &http.Transport{
 		Proxy:           http.ProxyURL(&url.URL{Scheme: "http", Host: l.Addresses().Proxy, User: url.UserPassword(vpc, "x")}),
 		TLSClientConfig: &tls.Config{RootCAs: l.roots, MinVersion: tls.VersionTLS12}, DisableKeepAlives: true,
 	}}
-	res := must(client.Get(target))(l.T)
+	res := must(client.Do(request))(l.T)
 	_ = res.Body.Close()
 	return res
 }

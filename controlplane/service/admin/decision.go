@@ -145,6 +145,8 @@ func (a *server) ListDecisions(ctx context.Context, req *adminv1.ListDecisionsRe
 		BeforeUnixNano: q.GetBeforeUnixNano(),
 		BeforeId:       q.GetBeforeId(),
 		Limit:          cmp.Or(q.GetLimit(), defaultDecisions),
+
+		WithoutHealthChecks: q.GetWithoutHealthChecks(),
 	}
 	if q.GetApiId() != "" {
 		api, err := a.findAPI(v, service.CallerOf(ctx), q.GetApiId())

@@ -77,12 +77,16 @@ func (a *server) SetDnsFault(ctx context.Context, req *adminv1.SetDnsFaultReques
 }
 
 // ListDnsFaults lists the DNS faults and the outages that are currently active.
-func (a *server) ListDnsFaults(ctx context.Context, _ *adminv1.ListDnsFaultsRequest) (*adminv1.ListDnsFaultsResponse, error) {
+func (a *server) ListDnsFaults(ctx context.Context, req *adminv1.ListDnsFaultsRequest) (*adminv1.ListDnsFaultsResponse, error) {
 	v, err := service.ReadView(ctx, a.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
-	return &adminv1.ListDnsFaultsResponse{Faults: a.faultsInForce(v)}, nil
+	response := &adminv1.ListDnsFaultsResponse{Faults: a.faultsInForce(v)}
+	if req.GetWithImpacts() {
+		response.Impacts = findImpacts(v)
+	}
+	return response, nil
 }
 
 // ClearDnsFaults ends DNS faults and outages. If one of the IDs is not an active fault, it returns an error

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/posternhq/postern/controlplane/service"
@@ -26,6 +27,7 @@ func (a *server) GetTraffic(ctx context.Context, _ *adminv1.GetTrafficRequest) (
 	}
 	heard := map[string]bool{}
 	sums := map[int64]*edgev1.TrafficInterval{}
+	var outages []*edgev1.OutagePeriod
 	for _, r := range asked.Replies {
 		traffic := r.GetAnswer().GetTraffic()
 		// An edge that is moving to another node can answer through both nodes.
@@ -33,6 +35,7 @@ func (a *server) GetTraffic(ctx context.Context, _ *adminv1.GetTrafficRequest) (
 			continue
 		}
 		heard[r.GetCarrier()] = true
+		outages = append(outages, traffic.GetOutages()...)
 		for _, in := range traffic.GetIntervals() {
 			sum := sums[in.GetStartUnix()]
 			if sum == nil {
@@ -48,7 +51,27 @@ func (a *server) GetTraffic(ctx context.Context, _ *adminv1.GetTrafficRequest) (
 		return cmp.Compare(x.GetStartUnix(), y.GetStartUnix())
 	})
 	return &adminv1.GetTrafficResponse{
-		Traffic:   &edgev1.Traffic{Intervals: intervals},
+		Traffic:   &edgev1.Traffic{Intervals: intervals, Outages: mergePeriods(outages)},
 		Unreached: a.unreached(asked, "edge", func(edge string) bool { return heard[edge] }),
 	}, nil
+}
+
+// mergePeriods joins the overlapping periods that several edges report for one outage, and sorts them by their start.
+func mergePeriods(periods []*edgev1.OutagePeriod) []*edgev1.OutagePeriod {
+	slices.SortFunc(periods, func(x, y *edgev1.OutagePeriod) int {
+		return cmp.Or(cmp.Compare(x.GetStartUnixNano(), y.GetStartUnixNano()), cmp.Compare(x.GetFault(), y.GetFault()))
+	})
+	end := func(p *edgev1.OutagePeriod) int64 { return cmp.Or(p.GetEndUnixNano(), math.MaxInt64) }
+	var merged []*edgev1.OutagePeriod
+	latest := map[string]*edgev1.OutagePeriod{}
+	for _, p := range periods {
+		switch before := latest[p.GetFault()]; {
+		case before == nil || end(before) < p.GetStartUnixNano():
+			latest[p.GetFault()] = p
+			merged = append(merged, p)
+		case end(p) > end(before):
+			before.EndUnixNano = p.GetEndUnixNano()
+		}
+	}
+	return merged
 }
