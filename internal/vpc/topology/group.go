@@ -46,7 +46,7 @@ func (n *Network) allowingRule(at, other End, port int32, egress bool) *ec2v1.Se
 				continue
 			}
 			member := slices.Contains(other.Groups, rule.GetReferencedGroupInfo().GetGroupId())
-			if slices.ContainsFunc(ruleRanges(group, rule), other.within) || member && n.seesGroups(at.VPC, other.VPC, egress) {
+			if slices.ContainsFunc(ruleRanges(group, rule), other.within) || member && n.seesGroups(at, other, egress) {
 				return rule
 			}
 		}
@@ -73,7 +73,8 @@ func coversPort(r *ec2v1.SecurityGroupRule, port int32) bool {
 
 // seesGroups reports whether the rules in a VPC recognize the members of another VPC's security groups. That requires
 // a peering connection within one region or, for ingress rules only, a transit gateway that supports references.
-func (n *Network) seesGroups(vpc, far *edgev1.VpcNetwork, egress bool) bool {
+func (n *Network) seesGroups(at, other End, egress bool) bool {
+	vpc, far := at.VPC, other.VPC
 	if vpc.GetId() == far.GetId() {
 		return true
 	}
@@ -82,7 +83,11 @@ func (n *Network) seesGroups(vpc, far *edgev1.VpcNetwork, egress bool) bool {
 			return true
 		}
 	}
-	return !egress && slices.ContainsFunc(vpc.GetGateways(), func(id string) bool {
+	// References do not cross a peering attachment, even if the two VPCs also share a gateway.
+	if egress || len(n.TransitRegions(other, at.Address)) > 0 {
+		return false
+	}
+	return slices.ContainsFunc(vpc.GetGateways(), func(id string) bool {
 		attachments := n.Gateway(id).GetAttachments()
 		return attachments[vpc.GetId()].GetGroupReferences() && attachments[far.GetId()].GetGroupReferences()
 	})
