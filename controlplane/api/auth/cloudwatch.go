@@ -35,7 +35,9 @@ func cloudWatchActions(w lookup, name string, _ protoreflect.MethodDescriptor, r
 		resources = []string{"*"}
 	}
 	all := []action{{name, resources}}
-	if put, ok := req.(*cloudwatchv1.PutMetricAlarmRequest); ok && len(put.GetTags()) > 0 {
+	// The tags that every stack adds need no permission.
+	isUserTag := func(t *cloudwatchv1.Tag) bool { return !strings.HasPrefix(t.GetKey(), "aws:cloudformation:") }
+	if put, ok := req.(*cloudwatchv1.PutMetricAlarmRequest); ok && slices.ContainsFunc(put.GetTags(), isUserTag) {
 		all = append(all, action{"cloudwatch:TagResource", resources})
 	}
 	return all

@@ -29,6 +29,19 @@ func (s stacks) storedAlarm() *cloudwatchv1.MetricAlarm {
 	return v.Find(statev1.Type_TYPE_METRIC_ALARM, "", "errors").GetMetricAlarm()
 }
 
+func (s stacks) eventsOf(name string) string {
+	s.Helper()
+	events, err := s.DescribeStackEvents(s.Context(), &cloudformationv1.DescribeStackEventsRequest{StackName: &name})
+	s.must(nil, err)
+	return events.String()
+}
+
+// testForwardedCloudWatch calls an operation that only the other server has.
+func testForwardedCloudWatch(s stacks) {
+	_, body := s.send("GET", "/?Action=ListMetrics&Version=2010-08-01", "monitoring", "")
+	s.contains(body, "ListMetricsResult")
+}
+
 func testLifeOfAlarm(s stacks) {
 	s.deploy("alarm", alarmWith(plainMetric+`, OKActions: ["arn:aws:sns:us-west-2:123456789012:ops"]`), "CREATE_COMPLETE")
 	s.contains(s.output("alarm", "Alarm"), "errors arn:aws:cloudwatch:us-west-2:123456789012:alarm:errors")
@@ -36,7 +49,7 @@ func testLifeOfAlarm(s stacks) {
 	s.contains(s.reasons("same-name"), "already exists")
 	s.deploy("alarm", alarmWith(`Tags: [{Key: team, Value: orders}], Metrics: [{Id: e, Expression: m*2},
       {Id: m, ReturnData: false, MetricStat: {Period: 60, Stat: Sum, Metric: {Namespace: App, MetricName: Errors}}}]`), "UPDATE_COMPLETE")
-	s.contains(s.reasons("alarm"), "does not evaluate metric math")
+	s.contains(s.eventsOf("alarm"), "does not evaluate metric math")
 	s.contains(fmt.Sprint(s.storedAlarm().GetTags()), "orders")
 	s.delete("alarm", "DELETE_COMPLETE")
 	if a := s.storedAlarm(); a != nil {
@@ -54,7 +67,7 @@ func TestAlarm(t *testing.T) {
 			Tags:         &cloudformationv1.Tags{Items: []*cloudformationv1.Tag{{Key: new("postern:skip-unknown"), Value: new("true")}}},
 		}))
 		s.ends(name, "CREATE_COMPLETE")
-		s.contains(s.reasons(name), "Left out")
+		s.contains(s.eventsOf(name), "Left out")
 		s.deploy(name, alarmWith(plainMetric+", Tags: [{Key: a, Value: b}]"), "UPDATE_COMPLETE")
 	}
 }

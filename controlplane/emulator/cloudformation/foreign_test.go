@@ -56,6 +56,7 @@ func TestOtherServer(t *testing.T) {
 		{"references", testForeignReferences},
 		{"life of a table", testLifeOfTable},
 		{"life of an alarm that the server ignores", testLifeOfAlarm},
+		{"CloudWatch is forwarded", testForwardedCloudWatch},
 		{"updates", testForeignUpdates},
 		{"failures", testForeignFailures},
 		{"service integrations", testServiceIntegrations},
