@@ -6,7 +6,6 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/posternhq/postern/controlplane/state"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -377,8 +376,13 @@ func (k *Kind) RecordTypes() []statev1.Type {
 	return []statev1.Type{k.Record}
 }
 
+// Lister lists the records whose IDs have a prefix, as a state.View does.
+type Lister interface {
+	List(t statev1.Type, account, region, prefix string) iter.Seq[*statev1.Record]
+}
+
 // Records iterates over the records that hold an account's resources of this kind in a region.
-func (k *Kind) Records(v *state.View, account, region string) iter.Seq[*statev1.Record] {
+func (k *Kind) Records(v Lister, account, region string) iter.Seq[*statev1.Record] {
 	return func(yield func(*statev1.Record) bool) {
 		for _, t := range k.RecordTypes() {
 			for r := range v.List(t, account, region, "") {
