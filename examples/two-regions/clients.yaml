@@ -52,9 +52,15 @@ Resources:
       HealthCheckSourceConfig:
         VpcId: !Ref Vpc
         SubnetConfigurationList:
-          - {SubnetId: !Ref SubnetA, SecurityGroupIdList: [!GetAtt Vpc.DefaultSecurityGroup]}
-          - {SubnetId: !Ref SubnetB, SecurityGroupIdList: [!GetAtt Vpc.DefaultSecurityGroup]}
-          - {SubnetId: !Ref SubnetC, SecurityGroupIdList: [!GetAtt Vpc.DefaultSecurityGroup]}
+          - SubnetId: !Ref SubnetA
+            AvailabilityZoneId: !GetAtt SubnetA.AvailabilityZoneId
+            SecurityGroupIdList: [!GetAtt Vpc.DefaultSecurityGroup]
+          - SubnetId: !Ref SubnetB
+            AvailabilityZoneId: !GetAtt SubnetB.AvailabilityZoneId
+            SecurityGroupIdList: [!GetAtt Vpc.DefaultSecurityGroup]
+          - SubnetId: !Ref SubnetC
+            AvailabilityZoneId: !GetAtt SubnetC.AvailabilityZoneId
+            SecurityGroupIdList: [!GetAtt Vpc.DefaultSecurityGroup]
 
 Outputs:
   ClientVpcId:
