@@ -47,11 +47,15 @@ func (a *Application) startClient(ctx context.Context) error {
 		}
 		finish(err)
 	}
-	a.running.Go(func() {
-		// The first request runs alone, because a command may prepare something for its later runs.
-		call(0, time.Now())
-		pace.Schedule{Every: c.Interval, InFlight: maxInFlight}.Run(ctx, call)
-	})
+	// The first request runs alone, because a command may prepare something for its later runs.
+	began := time.Now()
+	call(0, began)
+	if a.hasCommand() && a.cfg.Client.Interval == 0 {
+		// A program that starts more often than it can finish would overload the machine, and fail for that reason.
+		a.cfg.Client.Interval = min(max(c.Interval, 2*time.Since(began).Round(50*time.Millisecond)), c.Timeout)
+	}
+	schedule := pace.Schedule{Every: a.Client().Interval, InFlight: maxInFlight}
+	a.running.Go(func() { schedule.Run(ctx, call) })
 	return nil
 }
 

@@ -2,11 +2,17 @@ package application
 
 import (
 	"context"
+	"errors"
 	"net/url"
 	"slices"
 	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/chaos/traffic"
+	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 )
@@ -44,7 +50,7 @@ func (a *Application) takeSurvey(ctx context.Context) (*survey, error) {
 	for name, values := range header {
 		question.Headers[name] = strings.Join(values, ",")
 	}
-	response, err := a.cfg.Admin.ExplainConnection(ctx, question)
+	response, err := a.explain(ctx, question)
 	if err != nil {
 		return nil, err
 	}
@@ -59,6 +65,21 @@ func (a *Application) takeSurvey(ctx context.Context) (*survey, error) {
 		s.resolved = append(s.resolved, address.Unmap().String())
 	}
 	return s, nil
+}
+
+// explain repeats a question while the cluster is briefly unavailable, for example during an election.
+func (a *Application) explain(ctx context.Context, q *adminv1.ExplainConnectionRequest) (*adminv1.ExplainConnectionResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	for {
+		response, err := a.cfg.Admin.ExplainConnection(ctx, q)
+		if err == nil {
+			return response, nil
+		}
+		if status.Code(err) != codes.Unavailable || !sched.Sleep(ctx, surveyInterval) {
+			return nil, errors.New(status.Convert(err).Message())
+		}
+	}
 }
 
 func surveyOf(response *adminv1.ExplainConnectionResponse) *survey {

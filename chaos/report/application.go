@@ -119,7 +119,7 @@ func WriteSweep(w io.Writer, s Sweep) error {
 	var rows []chartedRow
 	for _, r := range s.Rows {
 		row := chartedRow{SweepRow: r, Class: cssClassOf(r.Status)}
-		if r.Lines != nil {
+		if r.Recovery != nil && r.Recovery.Failed > 0 {
 			c, err := summarizeHistory(r.Lines, 0)
 			if err != nil {
 				return err
