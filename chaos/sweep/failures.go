@@ -71,6 +71,6 @@ func experimentFor(f fault.Fault, client experiment.Client, bound time.Duration)
 	fmt.Fprintf(&text, experimentFormat, title, f.String(), bound, bound.Milliseconds())
 	encoder := yaml.NewEncoder(&text)
 	encoder.SetIndent(2)
-	err := encoder.Encode(map[string][]extension{"extensions": {{Name: "postern", Client: client}}})
+	err := encoder.Encode(map[string][]extension{"extensions": {{"postern", client}}})
 	return text.Bytes(), err
 }
