@@ -3,6 +3,7 @@ package controlplane
 import (
 	"context"
 
+	"github.com/posternhq/postern/controlplane/apierr"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 	route53v1 "github.com/posternhq/postern/proto/postern/route53/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
@@ -20,4 +21,18 @@ func (s *Server) observeHealthCheck(ctx context.Context, id string) ([]*route53v
 		all = append(all, r.GetAnswer().GetCheck().GetObservations()...)
 	}
 	return all, nil
+}
+
+// explainAtPlace returns the answer of the question's place at one of the DNS servers.
+func (s *Server) explainAtPlace(ctx context.Context, q *dnsv1.Question) (*dnsv1.PlaceAnswer, error) {
+	asked, err := s.newClusterQuerier().Ask(ctx, syncv1.Domain_DOMAIN_DNS, &syncv1.Query{Question: &syncv1.Query_Name{Name: q}})
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range asked.Replies {
+		if places := r.GetAnswer().GetExplanation().GetPlaces(); len(places) > 0 {
+			return places[0], nil
+		}
+	}
+	return nil, apierr.New(apierr.KindUnavailable, "", "No DNS server reports the health of the records. Check them with postern status")
 }

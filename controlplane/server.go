@@ -198,7 +198,7 @@ func (s *Server) registerServices() {
 	iamv1.RegisterIAMServer(s.rpc, iam.New(cfg))
 	stsv1.RegisterSTSServer(s.rpc, iam.NewSTS(cfg))
 	route53v1.RegisterRoute53Server(s.rpc, route53.New(cfg,
-		route53.WithInterfaces(ec2.ManagedInterfaces), route53.WithObserver(s.observeHealthCheck)))
+		route53.WithInterfaces(ec2.ManagedInterfaces), route53.WithObserver(s.observeHealthCheck), route53.WithExplainer(s.explainAtPlace)))
 	ramv1.RegisterRAMServer(s.rpc, ram.New(cfg))
 	route53resolverv1.RegisterRoute53ResolverServer(s.rpc, resolver.New(resolver.Config{Config: cfg, Interfaces: ec2.ResolverInterfaces}))
 	s.registerLoadBalancingServices()

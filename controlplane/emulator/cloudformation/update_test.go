@@ -160,6 +160,7 @@ var updates = []struct {
 	{"Route53::RecordSet", `
   Zone: {Type: AWS::Route53::HostedZone, Properties: {Name: example.com}}`, "HostedZoneId: !Ref Zone, Name: www.example.com", []string{
 		`Type: A, TTL: 60, ResourceRecords: [10.0.0.1]`, `Type: TXT, TTL: 30, ResourceRecords: ['"text"']`,
+		`Type: A, TTL: 60, ResourceRecords: [10.0.0.1], SetIdentifier: one, Weight: 0`,
 	}, `Type: AAAA, TTL: 60, ResourceRecords: [nonsense]`},
 }
 

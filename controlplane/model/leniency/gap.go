@@ -32,6 +32,7 @@ const (
 	ResolverFiltering     Kind = "resolver-filtering"
 	ResourcePolicy        Kind = "resource-policy"
 	StageLimit            Kind = "stage-limit"
+	UncheckedPrimary      Kind = "unchecked-primary"
 	UnknownEndpoint       Kind = "unknown-endpoint"
 	UnknownImage          Kind = "unknown-image"
 )
@@ -67,6 +68,7 @@ var gapChecks = map[statev1.Type]func(*gapSearch){
 	statev1.Type_TYPE_RESOURCE:                        nil,
 	statev1.Type_TYPE_REST_API:                        (*gapSearch).api,
 	statev1.Type_TYPE_ROLE:                            (*gapSearch).role,
+	statev1.Type_TYPE_RRSET:                           (*gapSearch).recordSet,
 	statev1.Type_TYPE_SAML_PROVIDER:                   onlyStored("nobody can sign in through it"),
 	statev1.Type_TYPE_STACK:                           (*gapSearch).stack,
 	statev1.Type_TYPE_STACK_RESOURCE:                  (*gapSearch).stackResource,
@@ -159,6 +161,12 @@ func (g *gapSearch) function() {
 	}
 	g.functionSettings(f)
 	g.functionRoutes()
+}
+
+func (g *gapSearch) recordSet() {
+	for _, warning := range checktarget.PrimaryWarnings(g.record.GetRrset()) {
+		g.add(UncheckedPrimary, "%s", warning)
+	}
 }
 
 func (g *gapSearch) resolverEndpoint() {

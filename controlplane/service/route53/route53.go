@@ -9,6 +9,7 @@ package route53
 import (
 	"context"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/posternhq/postern/controlplane/apierr"
@@ -28,9 +29,12 @@ type server struct {
 	route53v1.UnimplementedRoute53Server
 	cfg     service.Config
 	changes *dnschange.Ledger
-	// interfaces and observe may be nil.
+	// interfaces, observe and explain may be nil.
 	interfaces service.Interfaces
 	observe    Observer
+	explain    Explainer
+	// tests counts the calls of TestDNSAnswer, so that each draws anew.
+	tests atomic.Uint64
 }
 
 // Observer returns the latest observations of the health check with an ID.

@@ -7,9 +7,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/dnsprop/rdata"
+	"github.com/posternhq/postern/controlplane/model/checktarget"
 	"github.com/posternhq/postern/dnsprop/zone"
-	"github.com/posternhq/postern/internal/aws/servicehost"
 	route53v1 "github.com/posternhq/postern/proto/postern/route53/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -184,17 +183,8 @@ func (b *batch) requireHealthChecks(changes []setChange) error {
 func failoverWarnings(changes []setChange) []string {
 	var warnings []string
 	for _, c := range changes {
-		if c.action == "DELETE" || c.set.GetRouting().GetFailover() != zone.Primary || c.set.GetHealthCheckId() != "" {
-			continue
-		}
-		subject := fmt.Sprintf("The primary record %q of %s", identifierOf(c.set), strings.TrimSuffix(rdata.Shown(c.set.GetName()), "."))
-		target := strings.TrimSuffix(c.set.GetAlias().GetDnsName(), ".")
-		switch {
-		case !c.set.GetAlias().GetEvaluateTargetHealth():
-			warnings = append(warnings, subject+" never fails over. Give it a HealthCheckId, or set EvaluateTargetHealth.")
-		case servicehost.IsAWS(target) && (strings.Contains(target, ".execute-api.") || strings.Contains(target, ".vpce.")):
-			warnings = append(warnings, subject+" relies only on EvaluateTargetHealth. For a VPC endpoint or an API, that detects "+
-				"an outage of AWS's service, but not a failing backend or a wrong policy. Give the record a HealthCheckId.")
+		if c.action != "DELETE" {
+			warnings = append(warnings, checktarget.PrimaryWarnings(c.set)...)
 		}
 	}
 	return warnings

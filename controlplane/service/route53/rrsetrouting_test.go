@@ -1,6 +1,7 @@
 package route53
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
+	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 	route53v1 "github.com/posternhq/postern/proto/postern/route53/v1"
 	"github.com/posternhq/postern/test/servicetest"
 )
@@ -132,5 +134,25 @@ func TestFailoverWarnings(t *testing.T) {
 		if got := fmt.Sprint(failoverWarnings(changes)); err != nil || !strings.Contains(got, want) {
 			t.Errorf("%s: got the warnings %s and the error %v, want %s", line, got, err, want)
 		}
+	}
+}
+
+func TestDNSAnswerDrawsAmongHealthyRecords(t *testing.T) {
+	l := newZoneLab(t)
+	l.Profile("instant")
+	l.Route53Server = New(l.Config, WithExplainer(func(context.Context, *dnsv1.Question) (*dnsv1.PlaceAnswer, error) {
+		link := &dnsv1.Link{Choices: []*dnsv1.Choice{{Record: `the weighted record "a"`, Healthy: false}}}
+		return &dnsv1.PlaceAnswer{Outcomes: []*dnsv1.Outcome{{Links: []*dnsv1.Link{link}}}}, nil
+	}))
+	zone := l.makeZone("example.com", "")
+	l.mustRoute(zone, "CREATE a weight: 9", "CREATE b weight: 1", "CREATE c weight: 1")
+	request := &route53v1.TestDNSAnswerRequest{Hostedzoneid: &zone, Recordname: new("www.example.com"), Recordtype: new("A")}
+	got := map[string]bool{}
+	for range 40 {
+		answer, err := l.TestDNSAnswer(l.Ctx(), request)
+		got[strings.Join(servicetest.Must(t, answer, err).GetRecordData(), " ")] = true
+	}
+	if len(got) != 2 || !got["192.0.2.98"] || !got["192.0.2.99"] {
+		t.Errorf("the answers are %v, want those of b and of c", got)
 	}
 }

@@ -1,6 +1,7 @@
 package route53
 
 import (
+	"cmp"
 	"context"
 	"hash/fnv"
 	"net/netip"
@@ -18,8 +19,16 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
+// Explainer returns what one place of a DNS server answers to a question.
+type Explainer func(context.Context, *dnsv1.Question) (*dnsv1.PlaceAnswer, error)
+
+// WithExplainer lets TestDNSAnswer follow the health of records, which only DNS servers know.
+func WithExplainer(explain Explainer) Option {
+	return func(s *server) { s.explain = explain }
+}
+
 // TestDNSAnswer returns the answer that an authoritative name server would give now. It computes the answer
-// from the same changes, times and faults as the name server, without querying a server or a cache. The
+// from the same changes, times and faults as the name server, and asks that server only about health. The
 // resolver's address determines which name server answers. If that server is down, the next one answers.
 func (s *server) TestDNSAnswer(ctx context.Context, req *route53v1.TestDNSAnswerRequest) (*route53v1.TestDNSAnswerResponse, error) {
 	first, err := firstAuthority(req)
@@ -49,6 +58,7 @@ func (s *server) TestDNSAnswer(ctx context.Context, req *route53v1.TestDNSAnswer
 	if err != nil {
 		return nil, err
 	}
+	set.Seed = v.Settings().GetDnsSeed() + s.tests.Add(1)
 	at := set.At(s.cfg.Now())
 	for i := range propagation.Authorities {
 		authority := (first + i) % propagation.Authorities
@@ -64,12 +74,37 @@ func (s *server) TestDNSAnswer(ctx context.Context, req *route53v1.TestDNSAnswer
 		}
 		code := "SERVFAIL"
 		if condition == dnszone.Answering {
+			if s.explain != nil && isRouted(set, name, rtype, authority, at) {
+				question := &dnsv1.Question{Name: req.GetRecordname(), Type: req.GetRecordtype(), Place: propagation.AuthorityName(authority)}
+				explained, err := s.explain(ctx, question)
+				if err != nil {
+					return nil, err
+				}
+				set.UnhealthyRecords = unhealthyRecords(explained)
+			}
 			code, answer.RecordData = answerOf(set, name, rtype, authority, at)
 		}
 		answer.ResponseCode = new(code)
 		return answer, nil
 	}
 	panic("no authority")
+}
+
+// isRouted reports whether a routing policy takes part in an answer.
+func isRouted(set *dnszone.Set, name string, rtype uint16, authority int, at int64) bool {
+	z := set.Serving(name, authority, at)
+	return z != nil && set.Lookup(z, name, rtype, authority, at, dnszone.Client{}).Decision != nil
+}
+
+// unhealthyRecords returns the unhealthy records that a name server meets before it follows a CNAME.
+func unhealthyRecords(explained *dnsv1.PlaceAnswer) map[string]bool {
+	unhealthy := map[string]bool{}
+	for _, outcome := range explained.GetOutcomes() {
+		for _, choice := range cmp.Or(outcome.GetLinks()...).GetChoices() {
+			unhealthy[choice.GetRecord()] = !choice.GetHealthy()
+		}
+	}
+	return unhealthy
 }
 
 // firstAuthority returns the index of the name server that the request's resolver asks first. The index is
