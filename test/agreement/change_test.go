@@ -13,16 +13,18 @@ type change struct {
 	affects request
 	// stopsAt is the kind of the hop at which that request is then stopped. If it is "", any outcome is possible.
 	stopsAt string
+	// survives is set if that request must still succeed.
+	survives bool
 }
 
 func (c *change) String() string { return c.name }
 
 // exposedBy returns the directed request of the change.
 func (c *change) exposedBy() request {
-	return c.affects.aiming(goal{row: "change " + c.name, stopsAt: c.stopsAt, anyOutcome: c.stopsAt == ""})
+	return c.affects.aiming(goal{row: "change " + c.name, stopsAt: c.stopsAt, anyOutcome: c.stopsAt == "" && !c.survives})
 }
 
-var changes = slices.Concat(networkChanges, peeringChanges, balancerChanges, apiChanges)
+var changes = slices.Concat(networkChanges, peeringChanges, balancerChanges, apiChanges, routingChanges)
 
 // revocations names the changes that are made during each fault. They stop a request at hops of different kinds.
 var revocations = []string{

@@ -31,6 +31,7 @@ func (r *run) compare(w *world, q request, withCommand bool) {
 	}
 	m := w.compose(q)
 	c := &comparison{request: q}
+	selected := w.selection(q, m)
 	var err error
 	r.concurrently(3, func(i int) {
 		switch {
@@ -49,6 +50,11 @@ func (r *run) compare(w *world, q request, withCommand bool) {
 	}
 	if err != nil {
 		r.report(w, m, c, []string{"explanation: " + err.Error()})
+		return
+	}
+	if w.selection(q, m) != selected {
+		// A periodic health check has changed the answer between the explanation and the requests.
+		r.compare(w, q, withCommand)
 		return
 	}
 	r.tally.record(c, r.fault)

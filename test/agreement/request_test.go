@@ -21,6 +21,8 @@ type name struct {
 	needsHeader bool
 	// onMap is set if the console's map offers the name.
 	onMap bool
+	// followsHealth is set if health decides which record answers.
+	followsHealth bool
 	// stopsAt is the kind of the hop at which every request from the hub fails, or "".
 	stopsAt string
 }
@@ -57,6 +59,10 @@ var names = []*name{
 	{name: "server", base: urlWith("http://%s", "ServerAddress")},
 	{name: "NLB to server", base: urlWith("http://nlb.PRIVATE")},
 	{name: "ALB to server", base: urlWith("http://alb.PRIVATE")},
+	{name: "failover records", base: urlWith("http://failover.PRIVATE"), followsHealth: true},
+	{name: "weighted records", base: urlWith("http://weighted.PRIVATE")},
+	{name: "latency records", base: urlWith("http://latency.PRIVATE")},
+	{name: "multivalue records", base: urlWith("http://multivalue.PRIVATE"), followsHealth: true},
 	{name: "unknown name", base: urlWith("https://unknown.PRIVATE"), stopsAt: hopkind.Name},
 	{name: "closed port", base: urlWith("http://%s:81", "ServerAddress"), stopsAt: hopkind.Port},
 	{name: "port without a listener", base: urlWith("http://alb.PRIVATE:81"), stopsAt: reach.KindListener},

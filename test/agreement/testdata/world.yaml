@@ -334,6 +334,57 @@ Resources:
         - Name: alb.{{.PrivateZone}}
           Type: A
           AliasTarget: {HostedZoneId: !GetAtt Alb.CanonicalHostedZoneID, DNSName: !GetAtt Alb.DNSName}
+        - Name: failover.{{.PrivateZone}}
+          Type: A
+          SetIdentifier: alb
+          Failover: PRIMARY
+          AliasTarget: {HostedZoneId: !GetAtt Alb.CanonicalHostedZoneID, DNSName: !GetAtt Alb.DNSName, EvaluateTargetHealth: true}
+        - Name: failover.{{.PrivateZone}}
+          Type: A
+          SetIdentifier: server
+          Failover: SECONDARY
+          TTL: 60
+          ResourceRecords: [!GetAtt Server.PrivateIp]
+        - Name: weighted.{{.PrivateZone}}
+          Type: A
+          SetIdentifier: alb
+          Weight: 1
+          AliasTarget: {HostedZoneId: !GetAtt Alb.CanonicalHostedZoneID, DNSName: !GetAtt Alb.DNSName}
+        - Name: weighted.{{.PrivateZone}}
+          Type: A
+          SetIdentifier: server
+          Weight: 1
+          TTL: 60
+          ResourceRecords: [!GetAtt Server.PrivateIp]
+        - Name: latency.{{.PrivateZone}}
+          Type: A
+          SetIdentifier: near
+          Region: us-west-1
+          TTL: 60
+          ResourceRecords: [!GetAtt Server.PrivateIp]
+        - Name: latency.{{.PrivateZone}}
+          Type: A
+          SetIdentifier: far
+          Region: eu-west-1
+          TTL: 60
+          ResourceRecords: [{{.Networks.Hub}}.255.9]
+        - Name: multivalue.{{.PrivateZone}}
+          Type: A
+          SetIdentifier: server
+          MultiValueAnswer: true
+          TTL: 60
+          ResourceRecords: [!GetAtt Server.PrivateIp]
+        - Name: multivalue.{{.PrivateZone}}
+          Type: A
+          SetIdentifier: gone
+          MultiValueAnswer: true
+          HealthCheckId: !Ref FailingCheck
+          TTL: 60
+          ResourceRecords: [{{.Networks.Hub}}.255.9]
+  FailingCheck:
+    Type: AWS::Route53::HealthCheck
+    Properties:
+      HealthCheckConfig: {Type: CALCULATED, HealthThreshold: 0, Inverted: true}
   PublicZone:
     Type: AWS::Route53::HostedZone
     Properties: {Name: {{.PublicZone}}}
