@@ -99,7 +99,9 @@ var knownActions = []serviceActions{
 		AssociateVPCWithHostedZone ChangeResourceRecordSets ChangeTagsForResource CreateHostedZone CreateVPCAssociationAuthorization
 		DeleteHostedZone DeleteVPCAssociationAuthorization DisassociateVPCFromHostedZone GetChange GetDNSSEC GetHostedZone
 		GetHostedZoneCount ListHostedZones ListHostedZonesByName ListHostedZonesByVPC ListResourceRecordSets ListTagsForResource
-		ListTagsForResources ListVPCAssociationAuthorizations TestDNSAnswer UpdateHostedZoneComment`)},
+		ListTagsForResources ListVPCAssociationAuthorizations TestDNSAnswer UpdateHostedZoneComment
+		CreateHealthCheck CreateHealthCheckSource DeleteHealthCheck DeleteHealthCheckSource GetHealthCheck GetHealthCheckSource
+		GetHealthCheckStatus ListHealthCheckSources ListHealthChecks ListHealthChecksBySource UpdateHealthCheck`)},
 	{"sts", false, strings.Fields(`
 		AssumeRole AssumeRoot GetCallerIdentity GetSessionToken SetSourceIdentity TagSession`)},
 }

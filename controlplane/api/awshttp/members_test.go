@@ -34,7 +34,9 @@ func TestRequestMembersAreKnown(t *testing.T) {
 			m := methods.Get(i)
 			operation := row.id + " " + string(m.Name())
 			members, found := requests[operation]
-			if !found {
+			// Health check sources are newer than the botocore release from which requests.txt comes.
+			isNewer := row.id == "route53" && strings.Contains(operation, "Source")
+			if !found && !isNewer {
 				t.Errorf("requests.txt lacks %s", operation)
 			}
 			for _, path := range members {
