@@ -119,13 +119,22 @@ func (c *cluster) wait(unreachable []string) {
 	reachable := func(p *adminv1.Place) bool { return !slices.Contains(unreachable, p.GetId()) }
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
-	stream := must(c.admin.Wait(ctx, &adminv1.WaitRequest{TimeoutMs: timeout.Milliseconds()}))
+	began := time.Now()
+	request := &adminv1.WaitRequest{TimeoutMs: timeout.Milliseconds()}
+	if len(unreachable) > 0 {
+		// While an edge blocks the barrier, only the last response of a call reports that pending effects have ended.
+		request.TimeoutMs = time.Second.Milliseconds()
+	}
+	stream := must(c.admin.Wait(ctx, request))
 	for {
 		progress := must(stream.Recv())
 		othersHaveIt := len(progress.GetPending()) == 0 && !slices.ContainsFunc(progress.GetBlocking(), reachable)
 		switch {
-		case progress.GetReached(), len(unreachable) > 0 && othersHaveIt:
+		case progress.GetReached(), len(progress.GetBlocking()) > 0 && othersHaveIt:
 			return
+		case progress.GetDone() && len(unreachable) > 0 && time.Since(began) < timeout:
+			request.Index = progress.GetIndex()
+			stream = must(c.admin.Wait(ctx, request))
 		case progress.GetDone():
 			panic(fmt.Sprintf("the barrier was not reached: %v", progress))
 		}
