@@ -6,12 +6,14 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/fault"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 type listCmd struct{ cluster }
@@ -33,6 +35,8 @@ func (c *listCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err := client.Call(ctx, http.MethodGet, "/faults", nil, &answer); err != nil {
 		return err
 	}
+	c.API = []string{"http://" + client.State.Addresses.API}
+	answer.Faults = append(answer.Faults, c.otherOutages(ctx, answer.Faults)...)
 	switch {
 	case g.Output == "json":
 		cli.JSON(g.Stdout, answer)
@@ -42,6 +46,27 @@ func (c *listCmd) Run(ctx context.Context, g *cli.Globals) error {
 		cli.PrintFaults(g, answer.Faults)
 	}
 	return nil
+}
+
+// otherOutages returns the outages that were added without the supervisor, as those of a sweep are. It returns none if no
+// node answers in time, because the supervisor's faults must be listed even then.
+func (c *listCmd) otherOutages(ctx context.Context, known []processes.Held) (others []processes.Held) {
+	client, closeConn, err := c.control()
+	if err != nil {
+		return nil
+	}
+	defer closeConn()
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	stored, _ := client.ListDnsFaults(ctx, &adminv1.ListDnsFaultsRequest{})
+	for _, r := range stored.GetFaults() {
+		f, ok := fault.Recorded(r)
+		isSame := func(h processes.Held) bool { return h.Fault.IsOutage() && h.Fault.OutageID() == r.GetId() }
+		if ok && f.IsOutage() && !slices.ContainsFunc(known, isSame) {
+			others = append(others, processes.Held{ID: r.GetId(), Fault: f, Left: time.Duration(r.GetOutageLeftMs()) * time.Millisecond})
+		}
+	}
+	return others
 }
 
 type clearCmd struct {
