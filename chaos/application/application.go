@@ -70,6 +70,7 @@ func Open(ctx context.Context, cfg Config) (*Application, error) {
 	if err := a.prepare(ctx); err != nil {
 		return nil, err
 	}
+	a.awaitSettledDNS(ctx)
 	calling, stop := context.WithCancel(ctx)
 	a.stop = stop
 	err := a.startClient(calling)

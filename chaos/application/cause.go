@@ -19,8 +19,11 @@ func (m *measurement) cause() string {
 		if causes := slices.Concat(m.singlePointsOfFailure(), m.routingProblems()); len(causes) > 0 {
 			return strings.Join(causes, ", and ")
 		}
-		if s.reachable {
+		if s.reachable && !s.settled {
 			return "no health check has taken the broken path out of service in time"
+		}
+		if s.reachable {
+			return "some requests still take the broken path: its health check is missing or slow, or its target group has no other target"
 		}
 		return "every path is stopped at " + describeHop(stop)
 	case s.stopAmong(s.resolved) != nil:
@@ -58,14 +61,23 @@ func (m *measurement) singlePointsOfFailure() (clauses []string) {
 		return []string{"every path leads through " + target}
 	}
 	for _, d := range m.healthy.GetDependencies() {
-		switch words := wordsByKind[d.GetKind()]; {
-		case m.fault.Kind == fault.Zone && words.predicate != "" && slices.Equal(d.GetZones(), []string{target}):
-			clauses = append(clauses, fmt.Sprintf("the %s %s %s only in %s", words.noun, d.GetName(), words.predicate, target))
-		case d.GetFaultTarget() == target && onlyPath:
-			clauses = append(clauses, fmt.Sprintf("every path leads through the %s %s", words.noun, d.GetName()))
+		if clause := OnlyInZone(d, target); clause != "" {
+			clauses = append(clauses, clause)
+		} else if d.GetFaultTarget() == target && onlyPath {
+			clauses = append(clauses, fmt.Sprintf("every path leads through the %s %s", wordsByKind[d.GetKind()].noun, d.GetName()))
 		}
 	}
 	return clauses
+}
+
+// OnlyInZone says that a resource exists only in a zone, or returns an empty string. It ignores single targets, because
+// their group counts.
+func OnlyInZone(d *adminv1.Dependency, zone string) string {
+	words := wordsByKind[d.GetKind()]
+	if words.predicate == "" || !slices.Equal(d.GetZones(), []string{zone}) {
+		return ""
+	}
+	return fmt.Sprintf("the %s %s %s only in %s", words.noun, d.GetName(), words.predicate, zone)
 }
 
 // routingProblems says why the records of the name do not lead away from the fault.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/vpc/hopkind"
 )
 
 const (
@@ -21,6 +22,18 @@ const (
 	// startTimeout is how long the client may take to get its first successes.
 	startTimeout = 5 * time.Second
 )
+
+// awaitSettledDNS waits until an earlier failover is over, so that the client does not begin by caching its answer. Any
+// problem is left to awaitFirstHealth.
+func (a *Application) awaitSettledDNS(ctx context.Context) {
+	for began := time.Now(); a.cfg.Client.URL != "" && !a.timedOut(began); sched.Sleep(ctx, surveyInterval) {
+		s, err := a.takeSurvey(ctx)
+		if err != nil || !s.reachable || len(s.resolved) == 0 || s.differenceFrom(nil) == "" {
+			return
+		}
+		a.cfg.Progress("waiting for health, because " + s.differenceFrom(nil))
+	}
+}
 
 // awaitFirstHealth checks that the client's requests succeed, and records the state that later experiments start from.
 func (a *Application) awaitFirstHealth(ctx context.Context) error {
@@ -54,6 +67,9 @@ func (a *Application) awaitFirstHealth(ctx context.Context) error {
 			"if a command sends the request, also give its method, headers and signer", a.cfg.Client.URL, describeHop(s.stopAmong(s.selected)))
 	case s.passesEdges() && a.served.successes == 0:
 		return errors.New("the client reports successes, but no request has succeeded at an API or a load balancer; " + ignoredErrorsAdvice)
+	case s.passesEdges() && 2*a.served.attempts <= a.served.successes+1:
+		return errors.New("many responses come from a stage's cache or from a load balancer itself, which would hide the backend's failures; " +
+			"turn the cache off, or call the URL to which the load balancer redirects")
 	}
 	a.healthy = s
 	return nil
@@ -64,8 +80,15 @@ const ignoredErrorsAdvice = "a command must fail on an error status, as curl -f 
 // explainFirstFailure returns the hop that stops the request, in parentheses, or an empty string.
 func (a *Application) explainFirstFailure(ctx context.Context) string {
 	s, err := a.takeSurvey(ctx)
-	if err != nil || s.stopAmong(s.selected) == nil {
+	switch c := a.cfg.Client; {
+	case err != nil:
 		return ""
+	case s.stopAmong(s.selected) == nil && c.Sign:
+		return " (a signature needs an access key that IAM or STS has issued, and the API's region)"
+	case s.stopAmong(s.selected) == nil:
+		return ""
+	case s.stopAmong(s.selected).GetKind() == hopkind.Caller && !a.hasCommand():
+		return " (the method requires a signature, which --sign adds)"
 	}
 	return " (" + describeHop(s.stopAmong(s.selected)) + ")"
 }

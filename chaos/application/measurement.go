@@ -5,8 +5,10 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos/staleness"
+	dnsclient "github.com/posternhq/postern/dnsprop/client"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/vpc/hopkind"
 )
 
 const (
@@ -68,6 +70,7 @@ func (m *measurement) judge(timedOut bool) *Recovery {
 	elapsed := m.now.Sub(m.began)
 	pastBound := m.sinceFault(m.now) > m.bound
 	hadFallbackTime := pastBound || elapsed > fallbackTime
+	stop := m.current.stopAmong(m.current.selected)
 	switch t := m.requests; {
 	case elapsed < minFaultDuration:
 		return nil
@@ -75,17 +78,32 @@ func (m *measurement) judge(timedOut bool) *Recovery {
 		return m.result(evidence.Failed, m.cause())
 	case !m.current.reachable && t.failureRun >= minRun && (!m.ownClient || hadFallbackTime):
 		return m.result(evidence.Failed, m.cause())
+	case stop.GetKind() == hopkind.Authorizer && (!m.current.reachable || pastBound):
+		return m.result(evidence.Failed, m.cause()+"; the authorizer's cached results only postpone the failure")
 	case t.stableSince(m.worksSince):
 		return m.judgeRecovered()
-	case m.ownClient && hadFallbackTime && t.stableSince(m.exposedSince):
-		if m.persistent && t.failed == 0 {
-			return m.result(evidence.Missing, "the client may only have kept a connection, because its name leads to a broken path: "+m.cause())
-		}
+	case hadFallbackTime && stop.GetKind() != hopkind.Authorizer && t.stableSince(m.exposedSince) && m.clientAvoidsBrokenPath():
 		return m.judgeRecovered()
-	case timedOut && pastBound:
-		return m.result(evidence.Missing, "the client's requests succeed, but they may fail later: "+m.cause())
+	case stop != nil && pastBound && !m.ownClient && m.current.settled:
+		// The built-in client cannot cope with a broken path, so only luck or a cache has spared its requests.
+		return m.result(evidence.Failed, m.cause())
+	case pastBound && (timedOut || stop != nil && m.current.settled && t.stableSince(m.boundEnd())):
+		return m.result(evidence.Missing, "the client reports successes, but they may be due to luck or a cache: "+m.cause())
 	}
 	return nil
+}
+
+// boundEnd returns the real time at which the bound ends.
+func (m *measurement) boundEnd() time.Time {
+	return m.began.Add(time.Duration(float64(m.bound) / m.clock.speed))
+}
+
+// clientAvoidsBrokenPath reports whether there is evidence that the user's client meets the broken path, and gets around it.
+// Successes alone are none, because the path may be used rarely, or the client may have kept an earlier connection.
+func (m *measurement) clientAvoidsBrokenPath() bool {
+	retries := m.served.failures > m.requests.failed+2*countTolerance
+	fallsBack := !m.current.anyWorks(m.current.resolved) && (!m.persistent || m.requests.failed > 0)
+	return m.ownClient && (retries || fallsBack)
 }
 
 // judgeRecovered judges a client whose requests succeed again.
@@ -110,6 +128,10 @@ func (m *measurement) judgeRecovered() *Recovery {
 		r.Status = evidence.Missing
 		r.Cause = fmt.Sprintf("the client recovered after %v, but with a newer answer in its caches, it can take %v, and the limit is %v",
 			r.Time, staleness.Duration(longest), m.bound)
+		if m.clientCache == dnsclient.Forever {
+			r.Status = evidence.Failed
+			r.Cause = "the client does not resolve the name again, and succeeds only because it had cached another address"
+		}
 	}
 	if took > m.bound {
 		r.Status = evidence.Failed

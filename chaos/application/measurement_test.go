@@ -28,8 +28,11 @@ type scenario struct {
 	// settles is when the health checks have settled.
 	settles       int
 	brokenStandby bool
-	ownClient     bool
-	persistent    bool
+	// stop is the kind of hop that stops the primary. If partly is true, another path to the primary works.
+	stop       string
+	partly     bool
+	ownClient  bool
+	persistent bool
 	// ignoresErrors is true if the client's successes are none at the edges.
 	ignoresErrors bool
 }
@@ -51,7 +54,11 @@ func (c scenario) surveyAt(now int) *survey {
 	}
 	s := surveyOf(&adminv1.ExplainConnectionResponse{
 		Survey: &adminv1.Survey{Routing: routing, Dependencies: []*adminv1.Dependency{{Kind: adminv1.DependencyKind_DEPENDENCY_KIND_API}}},
-		Paths:  []*adminv1.ConnectionPath{path(primary, "outage", now < 0), path(standby, "policies", !c.brokenStandby)},
+		Paths: []*adminv1.ConnectionPath{
+			path(primary, c.stop, now < 0),
+			path(primary, c.stop, now < 0 || c.partly),
+			path(standby, "policies", !c.brokenStandby),
+		},
 	})
 	s.resolved = []string{standby}
 	if now < c.resolved {
@@ -102,10 +109,13 @@ func TestJudge(t *testing.T) {
 		{"no health check", scenario{shown: never, resolved: never, recovered: never}, evidence.Failed, "the primary stays healthy"},
 		{"a slow check", scenario{shown: 90, resolved: 90, recovered: 90, settles: 90}, evidence.Failed, "in time"},
 		{"a broken standby", scenario{shown: 10, resolved: 20, recovered: never, brokenStandby: true}, evidence.Failed, "at policies"},
-		{"a cache that hides a dead record", scenario{shown: never}, evidence.Missing, "may fail later"},
+		{"a cache that hides a dead record", scenario{shown: never}, evidence.Failed, "the primary stays healthy"},
+		{"a program that misses a dead record", scenario{shown: never, ownClient: true}, evidence.Missing, "luck"},
+		{"a rare broken path", scenario{shown: never, resolved: never, ownClient: true, partly: true}, evidence.Missing, "luck"},
+		{"a cached authorizer", scenario{shown: never, resolved: never, ownClient: true, stop: "authorizer"}, evidence.Failed, "postpone"},
 		{"checks that never settle", scenario{settles: never}, evidence.Missing, "have not settled"},
 		{"a client with a fallback", scenario{shown: never, resolved: never, ownClient: true}, evidence.Observed, ""},
-		{"a kept connection", scenario{shown: never, resolved: never, ownClient: true, persistent: true}, evidence.Missing, "kept a"},
+		{"a kept connection", scenario{shown: never, resolved: never, ownClient: true, persistent: true}, evidence.Missing, "luck"},
 		{"curl without -f", scenario{shown: 10, resolved: 20, ownClient: true, ignoresErrors: true}, evidence.Missing, "curl -f"},
 	} {
 		if got := test.scenario.play(); got.Status != test.want || !strings.Contains(got.Cause, test.cause) {

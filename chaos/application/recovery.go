@@ -8,6 +8,7 @@ import (
 
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/staleness"
+	dnsclient "github.com/posternhq/postern/dnsprop/client"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/sched"
 )
@@ -93,7 +94,7 @@ func (a *Application) measure(ctx context.Context, l *lease, bound time.Duration
 			return nil, err
 		}
 		m.addSurvey(s, time.Now())
-		a.failedOver = a.failedOver || s.movedAwayFrom(a.healthy)
+		a.failedOver = a.failedOver || s.movedAwayFrom(a.healthy) && a.cache.Positive.Min != dnsclient.Forever
 		if r := m.judge(a.timedOut(m.began)); r != nil {
 			return r, a.checkUndisturbed(ctx, l)
 		}

@@ -114,8 +114,8 @@ func (t tally) stableSince(at time.Time) bool {
 
 // servedCounts counts requests as the APIs and load balancers saw them. They cannot tell the clients apart.
 type servedCounts struct {
-	attempts, successes int
-	incomplete          bool
+	attempts, successes, failures int
+	incomplete                    bool
 }
 
 // servedCounter reads the requests that the edges have served.
@@ -142,6 +142,7 @@ func (c *servedCounter) update(ctx context.Context) error {
 			c.attempts++
 		}
 		if !r.GetSucceeded() {
+			c.failures++
 			continue
 		}
 		c.successes++

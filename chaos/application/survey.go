@@ -24,6 +24,8 @@ type survey struct {
 	stops map[string]*adminv1.Hop
 	// reachable is true if any path works, whether or not DNS selects it.
 	reachable bool
+	// working holds the addresses at which some requests succeed.
+	working []string
 	// selected holds the addresses that the name servers give, and resolved those that the client's resolver gives.
 	selected, resolved []string
 	// settled is true if every edge has answered, and DNS has no change of health ahead.
@@ -89,7 +91,10 @@ func surveyOf(response *adminv1.ExplainConnectionResponse) *survey {
 		s.selected = append(s.selected, c.GetSelected()...)
 	}
 	for _, p := range response.GetPaths() {
-		s.reachable = s.reachable || p.GetReached()
+		if p.GetReached() {
+			s.reachable = true
+			s.working = append(s.working, p.GetAddress())
+		}
 		if len(s.candidates()) == 0 {
 			// The URL has an address, or a name that does not resolve.
 			s.selected = append(s.selected, p.GetAddress())
@@ -115,6 +120,11 @@ func (s *survey) stopAmong(addresses []string) *adminv1.Hop {
 		}
 	}
 	return nil
+}
+
+// anyWorks reports whether some requests to one of the addresses succeed.
+func (s *survey) anyWorks(addresses []string) bool {
+	return slices.ContainsFunc(addresses, func(address string) bool { return slices.Contains(s.working, address) })
 }
 
 // resolverIsCurrent reports whether the name servers could give the resolver's answer now.
@@ -151,9 +161,11 @@ func (s *survey) unhealthyTargets() (names []string) {
 
 // passesEdges reports whether an API or a load balancer serves the request.
 func (s *survey) passesEdges() bool {
-	return slices.ContainsFunc(s.GetDependencies(), func(d *adminv1.Dependency) bool {
-		return d.GetKind() == adminv1.DependencyKind_DEPENDENCY_KIND_API || d.GetKind() == adminv1.DependencyKind_DEPENDENCY_KIND_LOAD_BALANCER
-	})
+	return s.dependsOn(adminv1.DependencyKind_DEPENDENCY_KIND_API) || s.dependsOn(adminv1.DependencyKind_DEPENDENCY_KIND_LOAD_BALANCER)
+}
+
+func (s *survey) dependsOn(kind adminv1.DependencyKind) bool {
+	return slices.ContainsFunc(s.GetDependencies(), func(d *adminv1.Dependency) bool { return d.GetKind() == kind })
 }
 
 func containsAll(list, wanted []string) bool {

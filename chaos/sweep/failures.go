@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/posternhq/postern/chaos/application"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/internal/fault"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -46,6 +47,17 @@ func failuresOf(s *adminv1.Survey) []fault.Fault {
 		return cmp.Or(cmp.Compare(slices.Index(Kinds, a.Kind), slices.Index(Kinds, b.Kind)), cmp.Compare(a.On[0], b.On[0]))
 	})
 	return slices.CompactFunc(all, func(a, b fault.Fault) bool { return a.OutageID() == b.OutageID() })
+}
+
+// onlyBesideCaller describes a resource that exists only in the caller's zone, or returns an empty string. A sweep cannot
+// try that zone, and must not pass over such a likely weakness. A NAT device is meant to be in its clients' zone.
+func onlyBesideCaller(s *adminv1.Survey) string {
+	for _, d := range s.GetDependencies() {
+		if clause := application.OnlyInZone(d, s.GetClientZone()); clause != "" && d.GetKind() != adminv1.DependencyKind_DEPENDENCY_KIND_NAT {
+			return clause
+		}
+	}
+	return ""
 }
 
 const experimentFormat = `title: %q

@@ -61,6 +61,10 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		case application.RemovesClient(app.Survey(), f):
 			row.Verdict = RemovesCaller
 			row.Cause = "the failure removes the caller itself, so it proves nothing"
+			if weakness := onlyBesideCaller(app.Survey()); weakness != "" && f.Kind == fault.Zone {
+				row.Verdict = Inconclusive
+				row.Cause += ", but " + weakness + "; call from another zone with --subnet"
+			}
 		case stopped != nil || ctx.Err() != nil:
 			row.Cause = "the sweep stopped before this failure"
 		default:
@@ -108,6 +112,9 @@ func (cfg Config) try(ctx context.Context, f fault.Fault, n int, row *Row) error
 		row.Verdict = NotSurvived
 	}
 	row.Cause = strings.TrimSuffix(run.Outcome.Sentence, ".")
+	if ctx.Err() != nil {
+		row.Cause = "the sweep was interrupted"
+	}
 	if run.Recovery != nil && run.Recovery.Cause != "" {
 		row.Cause = run.Recovery.Cause
 	}

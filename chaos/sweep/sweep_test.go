@@ -57,3 +57,16 @@ func TestExitCode(t *testing.T) {
 		}
 	}
 }
+
+func TestWeaknessInTheCallersZone(t *testing.T) {
+	for kind, want := range map[adminv1.DependencyKind]string{
+		adminv1.DependencyKind_DEPENDENCY_KIND_TARGET_GROUP: "the target group x has targets only in a",
+		adminv1.DependencyKind_DEPENDENCY_KIND_TARGET:       "",
+		adminv1.DependencyKind_DEPENDENCY_KIND_NAT:          "",
+	} {
+		s := &adminv1.Survey{ClientZone: "a", Dependencies: []*adminv1.Dependency{{Kind: kind, Name: "x", Zones: []string{"a"}}}}
+		if got := onlyBesideCaller(s); got != want {
+			t.Errorf("%v: the weakness is %q, want %q", kind, got, want)
+		}
+	}
+}

@@ -224,7 +224,8 @@ func TestSweepWithOwnClient(t *testing.T) {
 		t.Errorf("the saved experiment ended with %v, want exit code 1 and the cause %q", err, cause)
 	}
 
-	killed := exec.CommandContext(t.Context(), a.binary, "chaos", "sweep", "--from", "clients", "--only", "peering", shopURL)
+	killed := exec.CommandContext(t.Context(), a.binary, "chaos", "sweep", "--from", "clients", "--only", "peering",
+		shopURL, "--", curl, "-fs", shopURL)
 	killed.Env = a.environment()
 	killed.Dir = t.TempDir()
 	if err := killed.Start(); err != nil {

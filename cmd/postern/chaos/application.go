@@ -32,7 +32,7 @@ func openApplication(
 	}
 	if len(client.Command) > 0 {
 		if _, err := exec.LookPath(client.Command[0]); err != nil {
-			return nil, nil, fmt.Errorf("run %s: %w", client.Command[0], err)
+			return nil, nil, fmt.Errorf("%s is neither a URL that begins with https:// or http://, nor a program: %w", client.Command[0], err)
 		}
 	}
 	binary, err := os.Executable()

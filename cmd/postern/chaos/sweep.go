@@ -19,7 +19,8 @@ type sweepCmd struct {
 	cli.Gate
 	cli.Client
 	resultFiles
-	Words []string `arg:"" name:"url" help:"The URL to call. After --, a program and its arguments may follow it or replace it."`
+	URL     string   `arg:"" help:"The URL to call. It may be omitted before a program."`
+	Command []string `arg:"" optional:"" help:"Your own client and its arguments, after --."`
 
 	From          string   `required:"" once:"" help:"Where the client runs: a VPC or an EC2 instance (its id or its Name tag), onprem or internet." placeholder:"CALLER"`
 	Subnet        string   `once:"" help:"Subnet of the client; the VPC's first one by default." placeholder:"ID"`
@@ -86,14 +87,15 @@ func (c *sweepCmd) client() experiment.Client {
 		Body:           c.Body,
 		Sign:           c.Sign,
 		Cache:          c.ClientCache,
-		Command:        c.Words,
+		URL:            c.URL,
+		Command:        c.Command,
 		Persistent:     c.Persistent,
 		Interval:       c.Interval,
 		Timeout:        c.Timeout,
 	}
-	if strings.Contains(c.Words[0], "://") {
-		client.URL = c.Words[0]
-		client.Command = c.Words[1:]
+	if !strings.Contains(c.URL, "://") {
+		client.URL = ""
+		client.Command = append([]string{c.URL}, c.Command...)
 	}
 	return client
 }

@@ -77,6 +77,10 @@ func (t *trace) followDryRun(p *adminv1.ConnectionPath, run *dryRun) error {
 		return nil
 	}
 	t.survey.addDryRun(run.result)
+	if hop, stops := t.survey.lostAuthorizer(run.result); stops {
+		addHops(p, hop)
+		return nil
+	}
 	p.Status = run.result.GetStatus()
 	addTransportDoubts(p, run.probe.GetHeaders())
 	t.addDoubtAboutSource(p, run)

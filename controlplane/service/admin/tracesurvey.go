@@ -12,6 +12,7 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
@@ -204,6 +205,16 @@ func (s *survey) addDryRun(result *edgev1.ProbeResult) {
 	default:
 		s.addGap("The backend %s, whose location is unknown.", cmp.Or(backend.GetService(), backend.GetHeaders()["Host"]))
 	}
+}
+
+// lostAuthorizer returns a hop that stops the request if the function of its authorizer is down. A survey describes where
+// a failure leads, so it disregards the results that the edges have cached.
+func (s *survey) lostAuthorizer(result *edgev1.ProbeResult) (hop reach.Hop, stops bool) {
+	arn := result.GetAuthorizerFunctionArn()
+	if s == nil || arn == "" || reach.FunctionOutages(s.view, arn).Total() == nil {
+		return reach.Hop{}, false
+	}
+	return reach.Hop{Kind: hopkind.Authorizer, Detail: "its function is down, so requests fail once its cached results expire"}, true
 }
 
 func (s *survey) addFunction(arn string) {
