@@ -147,7 +147,8 @@ func choice(c *dnsv1.Choice) string {
 }
 
 // Resolution says that a name resolves to an address of an outcome. It adds the records that routing policies chose
-// for that address, and the unhealthy records that they passed over.
+// for that address, and the unhealthy records that they passed over. The address comes last, so that callers can
+// describe it further.
 func Resolution(o *dnsv1.Outcome, address string) string {
 	var chosen, skipped []string
 	for _, link := range o.GetLinks() {
@@ -160,14 +161,14 @@ func Resolution(o *dnsv1.Outcome, address string) string {
 			}
 		}
 	}
-	text := "resolves to " + address
-	if len(chosen) > 0 {
-		text += " through " + strings.Join(chosen, " and ")
+	if len(chosen) == 0 {
+		return "resolves to " + address
 	}
+	text := "uses " + strings.Join(chosen, " and ")
 	if len(skipped) > 0 {
-		text += ", instead of " + strings.Join(skipped, " and ")
+		text += " instead of " + strings.Join(skipped, " and ")
 	}
-	return text
+	return text + ", and resolves to " + address
 }
 
 // Change describes when the answer of an authority or resolver will change, and to what.

@@ -45,8 +45,8 @@ func TestResolutionNamesRecordsAndChecks(t *testing.T) {
 		{Record: "one", Chosen: true, Healthy: true, Addresses: []string{"10.0.0.1"}},
 		{Record: "two", Chosen: true, Healthy: true, Addresses: []string{"10.0.0.2"}},
 	}}}}
-	const want = "resolves to 10.0.0.2 through east (healthy by EvaluateTargetHealth) and two (no health check), " +
-		"instead of west (unhealthy by health check 1)"
+	const want = "uses east (healthy by EvaluateTargetHealth) and two (no health check) " +
+		"instead of west (unhealthy by health check 1), and resolves to 10.0.0.2"
 	if got := Resolution(outcome, "10.0.0.2"); got != want {
 		t.Errorf("the resolution is %q, want %q", got, want)
 	}
