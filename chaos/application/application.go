@@ -55,6 +55,10 @@ type Application struct {
 	resolver *vpcclient.Proxy
 	requests requestLog
 	served   servedCounter
+	// countingSince is when the counts of served were reset.
+	countingSince time.Time
+	// sending is read-locked during each request. Locking it pauses the client, unless the client is persistent.
+	sending sync.RWMutex
 	// healthy is the survey from before the first fault.
 	healthy *survey
 	// failedOver is true if the client may have cached an answer from the time of a fault.

@@ -24,6 +24,9 @@ import (
 // maxInFlight limits the client's unfinished requests. Further requests are skipped.
 const maxInFlight = 64
 
+// maxProgramInterval limits the default interval of a program whose first run is slow.
+const maxProgramInterval = 2 * time.Second
+
 // startClient starts to send requests until ctx ends.
 func (a *Application) startClient(ctx context.Context) error {
 	c := a.Client()
@@ -38,6 +41,8 @@ func (a *Application) startClient(ctx context.Context) error {
 		}
 	}
 	call := func(int, time.Time) {
+		a.sending.RLock()
+		defer a.sending.RUnlock()
 		finish := a.requests.begin()
 		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 		defer cancel()
@@ -52,7 +57,7 @@ func (a *Application) startClient(ctx context.Context) error {
 	call(0, began)
 	if a.hasCommand() && a.cfg.Client.Interval == 0 {
 		// A program that starts more often than it can finish would overload the machine, and fail for that reason.
-		a.cfg.Client.Interval = min(max(c.Interval, 2*time.Since(began).Round(50*time.Millisecond)), c.Timeout)
+		a.cfg.Client.Interval = min(max(c.Interval, 2*time.Since(began).Round(50*time.Millisecond)), maxProgramInterval)
 	}
 	schedule := pace.Schedule{Every: a.Client().Interval, InFlight: maxInFlight}
 	a.running.Go(func() { schedule.Run(ctx, call) })

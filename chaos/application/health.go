@@ -75,7 +75,7 @@ func (a *Application) awaitFirstHealth(ctx context.Context) error {
 	return nil
 }
 
-const ignoredErrorsAdvice = "a command must fail on an error status, as curl -f does, and an integration response must not hide one"
+const ignoredErrorsAdvice = "a command must fail on a timeout and on an error status, as curl -f does, and an integration response must not hide one"
 
 // explainFirstFailure returns the hop that stops the request, in parentheses, or an empty string.
 func (a *Application) explainFirstFailure(ctx context.Context) string {

@@ -17,7 +17,7 @@ const (
 	// fallbackTime is the real time that the user's own client gets to show that it copes with a broken path by itself.
 	fallbackTime = 15 * time.Second
 	// countTolerance allows for the requests that are in flight when the client and the edges begin or stop counting.
-	countTolerance = 3
+	countTolerance = 6
 )
 
 // measurement holds the evidence about one fault, and judges it. It does no I/O and reads no clock.
@@ -86,7 +86,7 @@ func (m *measurement) judge(timedOut bool) *Recovery {
 		return m.judgeRecovered()
 	case stop != nil && pastBound && !m.ownClient && m.current.settled:
 		// The built-in client cannot cope with a broken path, so only luck or a cache has spared its requests.
-		return m.result(evidence.Failed, m.cause())
+		return m.result(evidence.Failed, m.cause()+"; the broken path was still in use when the time was up")
 	case pastBound && (timedOut || stop != nil && m.current.settled && t.stableSince(m.boundEnd())):
 		return m.result(evidence.Missing, "the client reports successes, but they may be due to luck or a cache: "+m.cause())
 	}
@@ -101,22 +101,13 @@ func (m *measurement) boundEnd() time.Time {
 // clientAvoidsBrokenPath reports whether there is evidence that the user's client meets the broken path, and gets around it.
 // Successes alone are none, because the path may be used rarely, or the client may have kept an earlier connection.
 func (m *measurement) clientAvoidsBrokenPath() bool {
-	retries := m.served.failures > m.requests.failed+2*countTolerance
+	retries := m.served.failures > m.requests.failed+countTolerance
 	fallsBack := !m.current.anyWorks(m.current.resolved) && (!m.persistent || m.requests.failed > 0)
 	return m.ownClient && (retries || fallsBack)
 }
 
 // judgeRecovered judges a client whose requests succeed again.
 func (m *measurement) judgeRecovered() *Recovery {
-	successes := m.requests.total - m.requests.failed
-	switch {
-	case !m.healthy.passesEdges():
-	case m.served.incomplete:
-		return m.result(evidence.Missing, "an edge did not report its requests")
-	case m.served.successes+countTolerance < successes:
-		const format = "the client reported %d successes, but only %d requests succeeded at an API or a load balancer; %s"
-		return m.result(evidence.Missing, fmt.Sprintf(format, successes, m.served.successes, ignoredErrorsAdvice))
-	}
 	var took time.Duration
 	if m.requests.failed > 0 {
 		took = max(m.sinceFault(m.requests.run[0].sent), 0)
@@ -126,8 +117,8 @@ func (m *measurement) judgeRecovered() *Recovery {
 	r.Phases = m.phasesOf(took)
 	if longest := m.longestRecovery(took); longest > m.bound {
 		r.Status = evidence.Missing
-		r.Cause = fmt.Sprintf("the client recovered after %v, but with a newer answer in its caches, it can take %v, and the limit is %v",
-			r.Time, staleness.Duration(longest), m.bound)
+		r.Cause = fmt.Sprintf("the client recovered after %v, but with a newer answer in its caches, it can exceed the limit of %v by %v",
+			r.Time, m.bound, staleness.Duration(longest-m.bound))
 		if m.clientCache == dnsclient.Forever {
 			r.Status = evidence.Failed
 			r.Cause = "the client does not resolve the name again, and succeeds only because it had cached another address"

@@ -33,8 +33,6 @@ type scenario struct {
 	partly     bool
 	ownClient  bool
 	persistent bool
-	// ignoresErrors is true if the client's successes are none at the edges.
-	ignoresErrors bool
 }
 
 // surveyAt returns the survey at a time, which is negative before the fault.
@@ -83,8 +81,6 @@ func (c scenario) play() *Recovery {
 		r := request{sent: second(now)}
 		if now < c.recovered {
 			r.err = errors.New("timeout")
-		} else if !c.ignoresErrors {
-			m.served.successes++
 		}
 		requests = append(requests, r)
 		m.requests = tallyOf(requests)
@@ -103,7 +99,7 @@ func TestJudge(t *testing.T) {
 		cause    string
 	}{
 		{"a failover", scenario{shown: 10, resolved: 25, recovered: 30}, evidence.Observed, ""},
-		{"a cache that expires early by luck", scenario{shown: 50, resolved: 51, recovered: 51}, evidence.Missing, "it can take 1m10s"},
+		{"a cache that expires early by luck", scenario{shown: 50, resolved: 51, recovered: 51}, evidence.Missing, "limit of 1m0s by 10s"},
 		{"a slow resolver", scenario{shown: 50, resolved: 70, recovered: 70}, evidence.Failed, "the resolver still gives"},
 		{"a client that keeps its address", scenario{shown: 10, resolved: 20, recovered: never}, evidence.Failed, "does not resolve"},
 		{"no health check", scenario{shown: never, resolved: never, recovered: never}, evidence.Failed, "the primary stays healthy"},
@@ -116,7 +112,6 @@ func TestJudge(t *testing.T) {
 		{"checks that never settle", scenario{settles: never}, evidence.Missing, "have not settled"},
 		{"a client with a fallback", scenario{shown: never, resolved: never, ownClient: true}, evidence.Observed, ""},
 		{"a kept connection", scenario{shown: never, resolved: never, ownClient: true, persistent: true}, evidence.Missing, "luck"},
-		{"curl without -f", scenario{shown: 10, resolved: 20, ownClient: true, ignoresErrors: true}, evidence.Missing, "curl -f"},
 	} {
 		if got := test.scenario.play(); got.Status != test.want || !strings.Contains(got.Cause, test.cause) {
 			t.Errorf("%s: the status is %v with the cause %q, want %v with %q", test.name, got.Status, got.Cause, test.want, test.cause)

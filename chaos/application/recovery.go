@@ -60,12 +60,20 @@ func (t *Trial) MeasureRecovery(ctx context.Context, bound time.Duration) (time.
 	if err != nil {
 		return 0, runner.Inconclusive(err)
 	}
+	if r.Status == evidence.Observed {
+		if r.Cause, err = t.app.findHiddenErrors(ctx); err != nil {
+			return 0, runner.Inconclusive(err)
+		}
+		if r.Cause != "" {
+			r.Status = evidence.Missing
+		}
+	}
 	t.Recovery = r
 	switch r.Status {
 	case evidence.Observed:
 		return time.Duration(*r.Time), nil
 	case evidence.Failed:
-		return 0, fmt.Errorf("%s, so the recovery takes too long", r.Cause)
+		return 0, errors.New(r.Cause)
 	}
 	return 0, runner.Inconclusive(errors.New(r.Cause))
 }
@@ -82,7 +90,6 @@ func (a *Application) measure(ctx context.Context, l *lease, bound time.Duration
 		clientCache: a.clientCacheTime(a.healthy),
 	}
 	for sched.Sleep(ctx, surveyInterval) {
-		// The edges' counts come second, so that they include every request that the client has finished.
 		m.requests = tallyOf(a.requests.since(m.began))
 		if err := a.served.update(ctx); err != nil {
 			return nil, err

@@ -70,7 +70,7 @@ func (t *Trial) InjectFault(ctx context.Context, f fault.Fault, _ time.Duration)
 	if RemovesClient(t.app.Survey(), f) {
 		return nil, errors.New("the fault removes the client itself, so it proves nothing")
 	}
-	if err := t.app.served.reset(ctx); err != nil {
+	if err := t.app.resetCounts(ctx); err != nil {
 		return nil, err
 	}
 	request := fault.Record(f)

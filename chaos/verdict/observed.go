@@ -23,6 +23,10 @@ func DescribeObserved(r *runner.Run) string {
 	if text == "" {
 		text = formatOutput(r.Output, tolerance)
 	}
+	if p := r.PosternProvider(); p != nil && p.Recovery && r.FailedToRun() {
+		// The text is the cause of a failure, and not a result.
+		return text
+	}
 	if r.ToleranceMet != nil && !*r.ToleranceMet && tolerance != nil {
 		text += " instead of " + DescribeExpected(r)
 	}

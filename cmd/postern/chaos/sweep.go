@@ -37,7 +37,7 @@ type sweepCmd struct {
 
 	Only        []fault.Kind  `help:"Kinds of failure to try: zone, region, endpoint, target, function, peering or attachment. The default is all." placeholder:"KIND"`
 	MaxRecovery time.Duration `once:"" default:"5m" help:"Longest acceptable recovery time, on the DNS clock."`
-	Interval    time.Duration `help:"Time between two requests. The default is 100ms. For a program, it is twice the time of the first run, and at least 250ms." placeholder:"DURATION"`
+	Interval    time.Duration `help:"Time between two requests. The default is 100ms. For a program, it is twice the time of the first run, from 250ms to 2s." placeholder:"DURATION"`
 	Timeout     time.Duration `help:"Time after which a request has failed. The default is 2s, or 10s for a program." placeholder:"DURATION"`
 	Dir         string        `env:"POSTERN_CLUSTER_DIR" help:"Directory of a cluster of postern cluster up, in place of --api." placeholder:"DIR" type:"path"`
 }

@@ -1,0 +1,53 @@
+package application
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/posternhq/postern/internal/sched"
+)
+
+// A program that ignores its errors would survive everything. Each success of the client must therefore have a success at
+// an API or a load balancer. The counts are compared while the client is paused, because requests in flight could hide a
+// short outage.
+
+// recordingDelay is how long an edge may take to record a request whose response the client already has.
+const recordingDelay = 100 * time.Millisecond
+
+// resetCounts makes the counts of the client and of the edges begin at the same request.
+func (a *Application) resetCounts(ctx context.Context) error {
+	a.sending.Lock()
+	defer a.sending.Unlock()
+	err := a.served.reset(ctx)
+	a.countingSince = time.Now()
+	return err
+}
+
+// findHiddenErrors describes the successes that the client has reported since resetCounts, and that no edge has seen. It
+// returns an empty string if there are none.
+func (a *Application) findHiddenErrors(ctx context.Context) (string, error) {
+	if !a.healthy.passesEdges() {
+		return "", nil
+	}
+	a.sending.Lock()
+	defer a.sending.Unlock()
+	reported := 0
+	for _, r := range a.requests.since(a.countingSince) {
+		if r.err == nil && r.sent.After(a.countingSince) {
+			reported++
+		}
+	}
+	sched.Sleep(ctx, recordingDelay)
+	if err := a.served.update(ctx); err != nil {
+		return "", err
+	}
+	switch {
+	case a.served.incomplete:
+		return "an edge did not report its requests", nil
+	case a.served.successes < reported:
+		const format = "the client reported %d successes, but only %d requests succeeded at an API or a load balancer; %s"
+		return fmt.Sprintf(format, reported, a.served.successes, ignoredErrorsAdvice), nil
+	}
+	return "", nil
+}
