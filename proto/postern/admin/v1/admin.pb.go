@@ -1266,6 +1266,8 @@ type PlaceRegistration struct {
 	VpcPort        uint32                 `protobuf:"varint,8,opt,name=vpc_port,json=vpcPort,proto3" json:"vpc_port,omitempty"` // as in postern.state.v1.Place
 	ReadsNetworks  bool                   `protobuf:"varint,140,opt,name=reads_networks,json=readsNetworks,proto3" json:"reads_networks,omitempty"`
 	AdminAddress   string                 `protobuf:"bytes,160,opt,name=admin_address,json=adminAddress,proto3" json:"admin_address,omitempty"` // as in postern.state.v1.Place
+	Ephemeral      bool                   `protobuf:"varint,230,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`                          // as in postern.state.v1.Place
+	Group          string                 `protobuf:"bytes,231,opt,name=group,proto3" json:"group,omitempty"`                                   // as in postern.state.v1.Place
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1366,6 +1368,20 @@ func (x *PlaceRegistration) GetReadsNetworks() bool {
 func (x *PlaceRegistration) GetAdminAddress() string {
 	if x != nil {
 		return x.AdminAddress
+	}
+	return ""
+}
+
+func (x *PlaceRegistration) GetEphemeral() bool {
+	if x != nil {
+		return x.Ephemeral
+	}
+	return false
+}
+
+func (x *PlaceRegistration) GetGroup() string {
+	if x != nil {
+		return x.Group
 	}
 	return ""
 }
@@ -1471,7 +1487,9 @@ type RemovePlaceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// Remove the place even if it is serving.
-	Force         bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
+	Force bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
+	// If set, only places of this instance are removed.
+	Instance      string `protobuf:"bytes,230,opt,name=instance,proto3" json:"instance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1518,6 +1536,13 @@ func (x *RemovePlaceRequest) GetForce() bool {
 		return x.Force
 	}
 	return false
+}
+
+func (x *RemovePlaceRequest) GetInstance() string {
+	if x != nil {
+		return x.Instance
+	}
+	return ""
 }
 
 type RemovePlaceResponse struct {
@@ -7564,7 +7589,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x12RemovePeerResponse\"'\n" +
 	"\x15TransferLeaderRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x18\n" +
-	"\x16TransferLeaderResponse\"\xaa\x02\n" +
+	"\x16TransferLeaderResponse\"\xe0\x02\n" +
 	"\x11PlaceRegistration\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +
@@ -7575,15 +7600,18 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\acarrier\x18\a \x01(\tR\acarrier\x12\x19\n" +
 	"\bvpc_port\x18\b \x01(\rR\avpcPort\x12&\n" +
 	"\x0ereads_networks\x18\x8c\x01 \x01(\bR\rreadsNetworks\x12$\n" +
-	"\radmin_address\x18\xa0\x01 \x01(\tR\fadminAddress\"j\n" +
+	"\radmin_address\x18\xa0\x01 \x01(\tR\fadminAddress\x12\x1d\n" +
+	"\tephemeral\x18\xe6\x01 \x01(\bR\tephemeral\x12\x15\n" +
+	"\x05group\x18\xe7\x01 \x01(\tR\x05group\"j\n" +
 	"\x15RegisterPlacesRequest\x12;\n" +
 	"\x06places\x18\x01 \x03(\v2#.postern.admin.v1.PlaceRegistrationR\x06places\x12\x14\n" +
 	"\x05exact\x18\x02 \x01(\bR\x05exact\".\n" +
 	"\x16RegisterPlacesResponse\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\x04R\x05index\":\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\"W\n" +
 	"\x12RemovePlaceRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
-	"\x05force\x18\x02 \x01(\bR\x05force\"+\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\x12\x1b\n" +
+	"\binstance\x18\xe6\x01 \x01(\tR\binstance\"+\n" +
 	"\x13RemovePlaceResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\">\n" +
 	"\x18RevokeCertificateRequest\x12\x12\n" +

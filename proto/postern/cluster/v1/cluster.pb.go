@@ -943,6 +943,7 @@ type PlaceReport struct {
 	Instance      string        `protobuf:"bytes,7,opt,name=instance,proto3" json:"instance,omitempty"`
 	Degraded      string        `protobuf:"bytes,8,opt,name=degraded,proto3" json:"degraded,omitempty"` // as in postern.sync.v1.Ack
 	Pending       []*v1.Pending `protobuf:"bytes,9,rep,name=pending,proto3" json:"pending,omitempty"`
+	Stopped       bool          `protobuf:"varint,230,opt,name=stopped,proto3" json:"stopped,omitempty"` // as in postern.sync.v1.Ack
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1038,6 +1039,13 @@ func (x *PlaceReport) GetPending() []*v1.Pending {
 		return x.Pending
 	}
 	return nil
+}
+
+func (x *PlaceReport) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
+	}
+	return false
 }
 
 // ReportPlacesResponse answers one request, after the leader has confirmed that
@@ -2099,7 +2107,7 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\"d\n" +
 	"\x13ReportPlacesRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x129\n" +
-	"\areports\x18\x02 \x03(\v2\x1f.postern.cluster.v1.PlaceReportR\areports\"\xbd\x02\n" +
+	"\areports\x18\x02 \x03(\v2\x1f.postern.cluster.v1.PlaceReportR\areports\"\xd8\x02\n" +
 	"\vPlaceReport\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\tR\x05place\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x1b\n" +
@@ -2112,7 +2120,8 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"cleanIndex\x12\x1a\n" +
 	"\binstance\x18\a \x01(\tR\binstance\x12\x1a\n" +
 	"\bdegraded\x18\b \x01(\tR\bdegraded\x122\n" +
-	"\apending\x18\t \x03(\v2\x18.postern.sync.v1.PendingR\apending\"B\n" +
+	"\apending\x18\t \x03(\v2\x18.postern.sync.v1.PendingR\apending\x12\x19\n" +
+	"\astopped\x18\xe6\x01 \x01(\bR\astopped\"B\n" +
 	"\x14ReportPlacesResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05edges\x18\x02 \x01(\rR\x05edges\"M\n" +

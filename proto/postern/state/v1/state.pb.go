@@ -4842,7 +4842,11 @@ type Place struct {
 	// Set for an edge that decides connections from the networks of VPCs. Edges of earlier releases do not.
 	ReadsNetworks bool `protobuf:"varint,140,opt,name=reads_networks,json=readsNetworks,proto3" json:"reads_networks,omitempty"`
 	// The address of an edge's admin listener, at which DNS servers ask for its health.
-	AdminAddress  string `protobuf:"bytes,160,opt,name=admin_address,json=adminAddress,proto3" json:"admin_address,omitempty"`
+	AdminAddress string `protobuf:"bytes,160,opt,name=admin_address,json=adminAddress,proto3" json:"admin_address,omitempty"`
+	// The leader removes the record once the place has been silent for longer than its staleness bound.
+	Ephemeral bool `protobuf:"varint,230,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`
+	// The name of the group credential with which the place registered, if any.
+	Group         string `protobuf:"bytes,231,opt,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4943,6 +4947,20 @@ func (x *Place) GetReadsNetworks() bool {
 func (x *Place) GetAdminAddress() string {
 	if x != nil {
 		return x.AdminAddress
+	}
+	return ""
+}
+
+func (x *Place) GetEphemeral() bool {
+	if x != nil {
+		return x.Ephemeral
+	}
+	return false
+}
+
+func (x *Place) GetGroup() string {
+	if x != nil {
+		return x.Group
 	}
 	return ""
 }
@@ -6966,7 +6984,7 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fRevokedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x9e\x02\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xd4\x02\n" +
 	"\x05Place\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +
@@ -6977,7 +6995,9 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\acarrier\x18\a \x01(\tR\acarrier\x12\x19\n" +
 	"\bvpc_port\x18\b \x01(\rR\avpcPort\x12&\n" +
 	"\x0ereads_networks\x18\x8c\x01 \x01(\bR\rreadsNetworks\x12$\n" +
-	"\radmin_address\x18\xa0\x01 \x01(\tR\fadminAddress\"\xb5\x02\n" +
+	"\radmin_address\x18\xa0\x01 \x01(\tR\fadminAddress\x12\x1d\n" +
+	"\tephemeral\x18\xe6\x01 \x01(\bR\tephemeral\x12\x15\n" +
+	"\x05group\x18\xe7\x01 \x01(\tR\x05group\"\xb5\x02\n" +
 	"\x05RRset\x12\x10\n" +
 	"\x03ttl\x18\x01 \x01(\rR\x03ttl\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x16\n" +

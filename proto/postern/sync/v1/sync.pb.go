@@ -339,6 +339,7 @@ type PlaceInfo struct {
 	MaxStalenessMs int64                  `protobuf:"varint,6,opt,name=max_staleness_ms,json=maxStalenessMs,proto3" json:"max_staleness_ms,omitempty"`
 	VpcPort        uint32                 `protobuf:"varint,7,opt,name=vpc_port,json=vpcPort,proto3" json:"vpc_port,omitempty"`                 // as in postern.state.v1.Place
 	AdminAddress   string                 `protobuf:"bytes,160,opt,name=admin_address,json=adminAddress,proto3" json:"admin_address,omitempty"` // as in postern.state.v1.Place
+	Ephemeral      bool                   `protobuf:"varint,230,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`                          // as in postern.state.v1.Place
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -429,6 +430,13 @@ func (x *PlaceInfo) GetAdminAddress() string {
 	return ""
 }
 
+func (x *PlaceInfo) GetEphemeral() bool {
+	if x != nil {
+		return x.Ephemeral
+	}
+	return false
+}
+
 // Ack says that each named place shows `index` or later. Without versions it is a heartbeat.
 type Ack struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -438,7 +446,9 @@ type Ack struct {
 	// Every Ack and Nack repeats it. It is empty if there is no problem.
 	Degraded string `protobuf:"bytes,3,opt,name=degraded,proto3" json:"degraded,omitempty"`
 	// The oldest effects of the installed versions that have not started yet. Every Ack and Nack repeats them.
-	Pending       []*Pending `protobuf:"bytes,4,rep,name=pending,proto3" json:"pending,omitempty"`
+	Pending []*Pending `protobuf:"bytes,4,rep,name=pending,proto3" json:"pending,omitempty"`
+	// The client has stopped serving and is about to exit, so another instance may take over its id.
+	Stopped       bool `protobuf:"varint,230,opt,name=stopped,proto3" json:"stopped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -499,6 +509,13 @@ func (x *Ack) GetPending() []*Pending {
 		return x.Pending
 	}
 	return nil
+}
+
+func (x *Ack) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
+	}
+	return false
 }
 
 // Pending is an effect of an installed version that has not started at a client yet. The barrier waits for it.
@@ -2221,7 +2238,7 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\x05kinds\x18\t \x03(\tR\x05kinds\x1a9\n" +
 	"\vHashesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xe0\x01\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xff\x01\n" +
 	"\tPlaceInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +
@@ -2230,12 +2247,14 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\binstance\x18\x05 \x01(\tR\binstance\x12(\n" +
 	"\x10max_staleness_ms\x18\x06 \x01(\x03R\x0emaxStalenessMs\x12\x19\n" +
 	"\bvpc_port\x18\a \x01(\rR\avpcPort\x12$\n" +
-	"\radmin_address\x18\xa0\x01 \x01(\tR\fadminAddress\"\xa9\x01\n" +
+	"\radmin_address\x18\xa0\x01 \x01(\tR\fadminAddress\x12\x1d\n" +
+	"\tephemeral\x18\xe6\x01 \x01(\bR\tephemeral\"\xc4\x01\n" +
 	"\x03Ack\x129\n" +
 	"\bversions\x18\x01 \x03(\v2\x1d.postern.sync.v1.PlaceVersionR\bversions\x12\x17\n" +
 	"\asent_at\x18\x02 \x01(\x04R\x06sentAt\x12\x1a\n" +
 	"\bdegraded\x18\x03 \x01(\tR\bdegraded\x122\n" +
-	"\apending\x18\x04 \x03(\v2\x18.postern.sync.v1.PendingR\apending\"S\n" +
+	"\apending\x18\x04 \x03(\v2\x18.postern.sync.v1.PendingR\apending\x12\x19\n" +
+	"\astopped\x18\xe6\x01 \x01(\bR\astopped\"S\n" +
 	"\aPending\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
