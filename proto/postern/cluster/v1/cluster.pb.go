@@ -135,7 +135,11 @@ func (x *HoldContentResponse) GetUploaded() [][]byte {
 }
 
 type StateHashRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The version to hash, or 0 for the newest. A node sets it when it suspects a divergence.
+	Index uint64 `protobuf:"varint,210,opt,name=index,proto3" json:"index,omitempty"`
+	// The caller's own hash at that version.
+	Hash          []byte `protobuf:"bytes,211,opt,name=hash,proto3" json:"hash,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -170,12 +174,28 @@ func (*StateHashRequest) Descriptor() ([]byte, []int) {
 	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{2}
 }
 
+func (x *StateHashRequest) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *StateHashRequest) GetHash() []byte {
+	if x != nil {
+		return x.Hash
+	}
+	return nil
+}
+
 type StateHashResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Index uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
 	Hash  []byte                 `protobuf:"bytes,2,opt,name=hash,proto3" json:"hash,omitempty"`
 	// Identifies the build of the node. Other builds may encode the same records differently.
-	Build         string `protobuf:"bytes,3,opt,name=build,proto3" json:"build,omitempty"`
+	Build string `protobuf:"bytes,3,opt,name=build,proto3" json:"build,omitempty"`
+	// The id of the node that responds.
+	Id            string `protobuf:"bytes,210,opt,name=id,proto3" json:"id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -227,6 +247,13 @@ func (x *StateHashResponse) GetHash() []byte {
 func (x *StateHashResponse) GetBuild() string {
 	if x != nil {
 		return x.Build
+	}
+	return ""
+}
+
+func (x *StateHashResponse) GetId() string {
+	if x != nil {
+		return x.Id
 	}
 	return ""
 }
@@ -1401,9 +1428,12 @@ type JoinRequest struct {
 	// Instance number of the node's data folder.
 	Instance string `protobuf:"bytes,4,opt,name=instance,proto3" json:"instance,omitempty"`
 	// Set by a node that forwards the request to the leader. Such a request is not forwarded again.
-	Forwarded     bool `protobuf:"varint,5,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Forwarded bool `protobuf:"varint,5,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
+	// Set by a node that has lost its data and has not started Raft. The leader does not add the node,
+	// but removes the member that it used to be.
+	RemovePredecessor bool `protobuf:"varint,210,opt,name=remove_predecessor,json=removePredecessor,proto3" json:"remove_predecessor,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *JoinRequest) Reset() {
@@ -1467,6 +1497,13 @@ func (x *JoinRequest) GetInstance() string {
 func (x *JoinRequest) GetForwarded() bool {
 	if x != nil {
 		return x.Forwarded
+	}
+	return false
+}
+
+func (x *JoinRequest) GetRemovePredecessor() bool {
+	if x != nil {
+		return x.RemovePredecessor
 	}
 	return false
 }
@@ -2064,12 +2101,15 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x06verify\x18\x02 \x01(\bR\x06verify\"K\n" +
 	"\x13HoldContentResponse\x12\x18\n" +
 	"\amissing\x18\x01 \x03(\fR\amissing\x12\x1a\n" +
-	"\buploaded\x18\x02 \x03(\fR\buploaded\"\x12\n" +
-	"\x10StateHashRequest\"S\n" +
+	"\buploaded\x18\x02 \x03(\fR\buploaded\">\n" +
+	"\x10StateHashRequest\x12\x15\n" +
+	"\x05index\x18\xd2\x01 \x01(\x04R\x05index\x12\x13\n" +
+	"\x04hash\x18\xd3\x01 \x01(\fR\x04hash\"d\n" +
 	"\x11StateHashResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12\x14\n" +
-	"\x05build\x18\x03 \x01(\tR\x05build\"(\n" +
+	"\x05build\x18\x03 \x01(\tR\x05build\x12\x0f\n" +
+	"\x02id\x18\xd2\x01 \x01(\tR\x02id\"(\n" +
 	"\x12SaveContentRequest\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"-\n" +
 	"\x13SaveContentResponse\x12\x16\n" +
@@ -2142,13 +2182,14 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x06answer\x18\x02 \x01(\v2\x17.postern.sync.v1.AnswerR\x06answer\x12\x1e\n" +
 	"\n" +
 	"unanswered\x18\x03 \x01(\tR\n" +
-	"unanswered\"\x87\x01\n" +
+	"unanswered\"\xb7\x01\n" +
 	"\vJoinRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05voter\x18\x03 \x01(\bR\x05voter\x12\x1a\n" +
 	"\binstance\x18\x04 \x01(\tR\binstance\x12\x1c\n" +
-	"\tforwarded\x18\x05 \x01(\bR\tforwarded\"\x0e\n" +
+	"\tforwarded\x18\x05 \x01(\bR\tforwarded\x12.\n" +
+	"\x12remove_predecessor\x18\xd2\x01 \x01(\bR\x11removePredecessor\"\x0e\n" +
 	"\fJoinResponse\"X\n" +
 	"\x10IntroduceRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +

@@ -83,7 +83,7 @@ type PeerClient interface {
 	// HoldContent makes this node fetch the listed content that it lacks, and returns what it
 	// could not get. The leader calls it before it changes the membership.
 	HoldContent(ctx context.Context, in *HoldContentRequest, opts ...grpc.CallOption) (*HoldContentResponse, error)
-	// StateHash returns the hash of this node's newest state.
+	// StateHash returns the hash of this node's state.
 	StateHash(ctx context.Context, in *StateHashRequest, opts ...grpc.CallOption) (*StateHashResponse, error)
 }
 
@@ -317,7 +317,7 @@ type PeerServer interface {
 	// HoldContent makes this node fetch the listed content that it lacks, and returns what it
 	// could not get. The leader calls it before it changes the membership.
 	HoldContent(context.Context, *HoldContentRequest) (*HoldContentResponse, error)
-	// StateHash returns the hash of this node's newest state.
+	// StateHash returns the hash of this node's state.
 	StateHash(context.Context, *StateHashRequest) (*StateHashResponse, error)
 	mustEmbedUnimplementedPeerServer()
 }

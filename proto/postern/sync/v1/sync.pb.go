@@ -1521,7 +1521,9 @@ type Current struct {
 	// postern.sync.v1.EdgeSync in gRPC's health service.
 	CutOff bool `protobuf:"varint,3,opt,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`
 	// The number of edges that share the rate limits of APIs, or 0 if unknown.
-	Edges         uint32 `protobuf:"varint,4,opt,name=edges,proto3" json:"edges,omitempty"`
+	Edges uint32 `protobuf:"varint,4,opt,name=edges,proto3" json:"edges,omitempty"`
+	// The addresses of the cluster's nodes. If the list is empty, the previous list still applies.
+	Nodes         []string `protobuf:"bytes,210,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1582,6 +1584,13 @@ func (x *Current) GetEdges() uint32 {
 		return x.Edges
 	}
 	return 0
+}
+
+func (x *Current) GetNodes() []string {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
 }
 
 // Recorded confirms that the usage report with this run and sequence is committed. The client then
@@ -2323,12 +2332,13 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\bResource\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12\x12\n" +
-	"\x04body\x18\x03 \x01(\fR\x04body\"b\n" +
+	"\x04body\x18\x03 \x01(\fR\x04body\"y\n" +
 	"\aCurrent\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04echo\x18\x02 \x01(\x04R\x04echo\x12\x17\n" +
 	"\acut_off\x18\x03 \x01(\bR\x06cutOff\x12\x14\n" +
-	"\x05edges\x18\x04 \x01(\rR\x05edges\"8\n" +
+	"\x05edges\x18\x04 \x01(\rR\x05edges\x12\x15\n" +
+	"\x05nodes\x18\xd2\x01 \x03(\tR\x05nodes\"8\n" +
 	"\bRecorded\x12\x10\n" +
 	"\x03run\x18\x01 \x01(\tR\x03run\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\";\n" +
