@@ -330,10 +330,12 @@ type Place struct {
 	LastContactMs int64  `protobuf:"varint,8,opt,name=last_contact_ms,json=lastContactMs,proto3" json:"last_contact_ms,omitempty"`
 	VpcPort       uint32 `protobuf:"varint,9,opt,name=vpc_port,json=vpcPort,proto3" json:"vpc_port,omitempty"` // as in postern.state.v1.Place
 	// The resources that the place could not use in their newest form.
-	Rejections    []*Rejection `protobuf:"bytes,10,rep,name=rejections,proto3" json:"rejections,omitempty"`
-	Node          string       `protobuf:"bytes,11,opt,name=node,proto3" json:"node,omitempty"` // the node that the place is connected to, empty if none
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Rejections         []*Rejection `protobuf:"bytes,10,rep,name=rejections,proto3" json:"rejections,omitempty"`
+	Node               string       `protobuf:"bytes,11,opt,name=node,proto3" json:"node,omitempty"`                                                        // the node that the place is connected to, empty if none
+	ForwardedAddresses []string     `protobuf:"bytes,220,rep,name=forwarded_addresses,json=forwardedAddresses,proto3" json:"forwarded_addresses,omitempty"` // as in postern.state.v1.Place
+	Host               string       `protobuf:"bytes,221,opt,name=host,proto3" json:"host,omitempty"`                                                       // as in postern.state.v1.Place
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Place) Reset() {
@@ -439,6 +441,20 @@ func (x *Place) GetRejections() []*Rejection {
 func (x *Place) GetNode() string {
 	if x != nil {
 		return x.Node
+	}
+	return ""
+}
+
+func (x *Place) GetForwardedAddresses() []string {
+	if x != nil {
+		return x.ForwardedAddresses
+	}
+	return nil
+}
+
+func (x *Place) GetHost() string {
+	if x != nil {
+		return x.Host
 	}
 	return ""
 }
@@ -1255,21 +1271,23 @@ func (*TransferLeaderResponse) Descriptor() ([]byte, []int) {
 }
 
 type PlaceRegistration struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Id             string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Kind           string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
-	Az             string                 `protobuf:"bytes,3,opt,name=az,proto3" json:"az,omitempty"`
-	Address        string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
-	Instance       string                 `protobuf:"bytes,5,opt,name=instance,proto3" json:"instance,omitempty"`
-	MaxStalenessMs int64                  `protobuf:"varint,6,opt,name=max_staleness_ms,json=maxStalenessMs,proto3" json:"max_staleness_ms,omitempty"`
-	Carrier        string                 `protobuf:"bytes,7,opt,name=carrier,proto3" json:"carrier,omitempty"`
-	VpcPort        uint32                 `protobuf:"varint,8,opt,name=vpc_port,json=vpcPort,proto3" json:"vpc_port,omitempty"` // as in postern.state.v1.Place
-	ReadsNetworks  bool                   `protobuf:"varint,140,opt,name=reads_networks,json=readsNetworks,proto3" json:"reads_networks,omitempty"`
-	AdminAddress   string                 `protobuf:"bytes,160,opt,name=admin_address,json=adminAddress,proto3" json:"admin_address,omitempty"` // as in postern.state.v1.Place
-	Ephemeral      bool                   `protobuf:"varint,230,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`                          // as in postern.state.v1.Place
-	Group          string                 `protobuf:"bytes,231,opt,name=group,proto3" json:"group,omitempty"`                                   // as in postern.state.v1.Place
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Id                 string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Kind               string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	Az                 string                 `protobuf:"bytes,3,opt,name=az,proto3" json:"az,omitempty"`
+	Address            string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
+	Instance           string                 `protobuf:"bytes,5,opt,name=instance,proto3" json:"instance,omitempty"`
+	MaxStalenessMs     int64                  `protobuf:"varint,6,opt,name=max_staleness_ms,json=maxStalenessMs,proto3" json:"max_staleness_ms,omitempty"`
+	Carrier            string                 `protobuf:"bytes,7,opt,name=carrier,proto3" json:"carrier,omitempty"`
+	VpcPort            uint32                 `protobuf:"varint,8,opt,name=vpc_port,json=vpcPort,proto3" json:"vpc_port,omitempty"` // as in postern.state.v1.Place
+	ReadsNetworks      bool                   `protobuf:"varint,140,opt,name=reads_networks,json=readsNetworks,proto3" json:"reads_networks,omitempty"`
+	AdminAddress       string                 `protobuf:"bytes,160,opt,name=admin_address,json=adminAddress,proto3" json:"admin_address,omitempty"`                   // as in postern.state.v1.Place
+	Ephemeral          bool                   `protobuf:"varint,230,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`                                            // as in postern.state.v1.Place
+	Group              string                 `protobuf:"bytes,231,opt,name=group,proto3" json:"group,omitempty"`                                                     // as in postern.state.v1.Place
+	ForwardedAddresses []string               `protobuf:"bytes,220,rep,name=forwarded_addresses,json=forwardedAddresses,proto3" json:"forwarded_addresses,omitempty"` // as in postern.state.v1.Place
+	Host               string                 `protobuf:"bytes,221,opt,name=host,proto3" json:"host,omitempty"`                                                       // as in postern.state.v1.Place
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *PlaceRegistration) Reset() {
@@ -1382,6 +1400,20 @@ func (x *PlaceRegistration) GetEphemeral() bool {
 func (x *PlaceRegistration) GetGroup() string {
 	if x != nil {
 		return x.Group
+	}
+	return ""
+}
+
+func (x *PlaceRegistration) GetForwardedAddresses() []string {
+	if x != nil {
+		return x.ForwardedAddresses
+	}
+	return nil
+}
+
+func (x *PlaceRegistration) GetHost() string {
+	if x != nil {
+		return x.Host
 	}
 	return ""
 }
@@ -3218,7 +3250,9 @@ type EnsureClientRequest struct {
 	Routes []string `protobuf:"bytes,6,rep,name=routes,proto3" json:"routes,omitempty"`
 	// The client is a Lambda function, so it uses Lambda's interface with this subnet and these security
 	// groups, if that interface exists.
-	Lambda        bool `protobuf:"varint,150,opt,name=lambda,proto3" json:"lambda,omitempty"`
+	Lambda bool `protobuf:"varint,150,opt,name=lambda,proto3" json:"lambda,omitempty"`
+	// With --addresses=as-is, the client connects from its machine's own address, and needs no network interface.
+	OwnAddress    bool `protobuf:"varint,220,opt,name=own_address,json=ownAddress,proto3" json:"own_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3302,6 +3336,13 @@ func (x *EnsureClientRequest) GetLambda() bool {
 	return false
 }
 
+func (x *EnsureClientRequest) GetOwnAddress() bool {
+	if x != nil {
+		return x.OwnAddress
+	}
+	return false
+}
+
 type EnsureClientResponse struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	NetworkInterfaceId string                 `protobuf:"bytes,1,opt,name=network_interface_id,json=networkInterfaceId,proto3" json:"network_interface_id,omitempty"`
@@ -3336,8 +3377,10 @@ type EnsureClientResponse struct {
 	// The addresses and ports of load balancers. The field address of each socket is a public address,
 	// or a VPC address that is already translated to its loopback range.
 	BalancerSockets []*v11.BalancerSocket `protobuf:"bytes,110,rep,name=balancer_sockets,json=balancerSockets,proto3" json:"balancer_sockets,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Set if own_address has taken effect. The client then has no address, bind_address or resolver.
+	RealNetwork   *RealNetwork `protobuf:"bytes,220,opt,name=real_network,json=realNetwork,proto3" json:"real_network,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EnsureClientResponse) Reset() {
@@ -3475,6 +3518,68 @@ func (x *EnsureClientResponse) GetBalancerSockets() []*v11.BalancerSocket {
 	return nil
 }
 
+func (x *EnsureClientResponse) GetRealNetwork() *RealNetwork {
+	if x != nil {
+		return x.RealNetwork
+	}
+	return nil
+}
+
+// RealNetwork describes where a host on a real network reaches the cluster.
+type RealNetwork struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The resolvers as IP:PORT, beginning with those of ready DNS servers.
+	Resolvers []string `protobuf:"bytes,1,rep,name=resolvers,proto3" json:"resolvers,omitempty"`
+	// The port at which each address of an endpoint for APIs is served.
+	EndpointPorts map[string]uint32 `protobuf:"bytes,2,rep,name=endpoint_ports,json=endpointPorts,proto3" json:"endpoint_ports,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RealNetwork) Reset() {
+	*x = RealNetwork{}
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RealNetwork) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RealNetwork) ProtoMessage() {}
+
+func (x *RealNetwork) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RealNetwork.ProtoReflect.Descriptor instead.
+func (*RealNetwork) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *RealNetwork) GetResolvers() []string {
+	if x != nil {
+		return x.Resolvers
+	}
+	return nil
+}
+
+func (x *RealNetwork) GetEndpointPorts() map[string]uint32 {
+	if x != nil {
+		return x.EndpointPorts
+	}
+	return nil
+}
+
 type EnsureFunctionSessionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The function's name, without a qualifier.
@@ -3489,7 +3594,7 @@ type EnsureFunctionSessionRequest struct {
 
 func (x *EnsureFunctionSessionRequest) Reset() {
 	*x = EnsureFunctionSessionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3501,7 +3606,7 @@ func (x *EnsureFunctionSessionRequest) String() string {
 func (*EnsureFunctionSessionRequest) ProtoMessage() {}
 
 func (x *EnsureFunctionSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3514,7 +3619,7 @@ func (x *EnsureFunctionSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnsureFunctionSessionRequest.ProtoReflect.Descriptor instead.
 func (*EnsureFunctionSessionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{48}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *EnsureFunctionSessionRequest) GetFunctionName() string {
@@ -3553,7 +3658,7 @@ type EnsureFunctionSessionResponse struct {
 
 func (x *EnsureFunctionSessionResponse) Reset() {
 	*x = EnsureFunctionSessionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3565,7 +3670,7 @@ func (x *EnsureFunctionSessionResponse) String() string {
 func (*EnsureFunctionSessionResponse) ProtoMessage() {}
 
 func (x *EnsureFunctionSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3578,7 +3683,7 @@ func (x *EnsureFunctionSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnsureFunctionSessionResponse.ProtoReflect.Descriptor instead.
 func (*EnsureFunctionSessionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{49}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *EnsureFunctionSessionResponse) GetAccessKeyId() string {
@@ -3623,7 +3728,7 @@ type RouteFunctionCallRequest struct {
 
 func (x *RouteFunctionCallRequest) Reset() {
 	*x = RouteFunctionCallRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3635,7 +3740,7 @@ func (x *RouteFunctionCallRequest) String() string {
 func (*RouteFunctionCallRequest) ProtoMessage() {}
 
 func (x *RouteFunctionCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3648,7 +3753,7 @@ func (x *RouteFunctionCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteFunctionCallRequest.ProtoReflect.Descriptor instead.
 func (*RouteFunctionCallRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{50}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RouteFunctionCallRequest) GetFunction() string {
@@ -3693,7 +3798,7 @@ type RouteFunctionCallResponse struct {
 
 func (x *RouteFunctionCallResponse) Reset() {
 	*x = RouteFunctionCallResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3705,7 +3810,7 @@ func (x *RouteFunctionCallResponse) String() string {
 func (*RouteFunctionCallResponse) ProtoMessage() {}
 
 func (x *RouteFunctionCallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3718,7 +3823,7 @@ func (x *RouteFunctionCallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteFunctionCallResponse.ProtoReflect.Descriptor instead.
 func (*RouteFunctionCallResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{51}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RouteFunctionCallResponse) GetStopped() bool {
@@ -3751,7 +3856,7 @@ type CreateInstanceSessionRequest struct {
 
 func (x *CreateInstanceSessionRequest) Reset() {
 	*x = CreateInstanceSessionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3763,7 +3868,7 @@ func (x *CreateInstanceSessionRequest) String() string {
 func (*CreateInstanceSessionRequest) ProtoMessage() {}
 
 func (x *CreateInstanceSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3776,7 +3881,7 @@ func (x *CreateInstanceSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateInstanceSessionRequest.ProtoReflect.Descriptor instead.
 func (*CreateInstanceSessionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{52}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CreateInstanceSessionRequest) GetInstanceId() string {
@@ -3802,7 +3907,7 @@ type CreateInstanceSessionResponse struct {
 
 func (x *CreateInstanceSessionResponse) Reset() {
 	*x = CreateInstanceSessionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3814,7 +3919,7 @@ func (x *CreateInstanceSessionResponse) String() string {
 func (*CreateInstanceSessionResponse) ProtoMessage() {}
 
 func (x *CreateInstanceSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3827,7 +3932,7 @@ func (x *CreateInstanceSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateInstanceSessionResponse.ProtoReflect.Descriptor instead.
 func (*CreateInstanceSessionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{53}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CreateInstanceSessionResponse) GetAccessKeyId() string {
@@ -3876,7 +3981,7 @@ type AddressMapping struct {
 
 func (x *AddressMapping) Reset() {
 	*x = AddressMapping{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3888,7 +3993,7 @@ func (x *AddressMapping) String() string {
 func (*AddressMapping) ProtoMessage() {}
 
 func (x *AddressMapping) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3901,7 +4006,7 @@ func (x *AddressMapping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressMapping.ProtoReflect.Descriptor instead.
 func (*AddressMapping) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{54}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *AddressMapping) GetVpc() string {
@@ -3943,7 +4048,7 @@ type KeepServerRequest struct {
 
 func (x *KeepServerRequest) Reset() {
 	*x = KeepServerRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3955,7 +4060,7 @@ func (x *KeepServerRequest) String() string {
 func (*KeepServerRequest) ProtoMessage() {}
 
 func (x *KeepServerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3968,7 +4073,7 @@ func (x *KeepServerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepServerRequest.ProtoReflect.Descriptor instead.
 func (*KeepServerRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{55}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *KeepServerRequest) GetVpc() string {
@@ -4046,7 +4151,7 @@ type KeepServerResponse struct {
 
 func (x *KeepServerResponse) Reset() {
 	*x = KeepServerResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4058,7 +4163,7 @@ func (x *KeepServerResponse) String() string {
 func (*KeepServerResponse) ProtoMessage() {}
 
 func (x *KeepServerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4071,7 +4176,7 @@ func (x *KeepServerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepServerResponse.ProtoReflect.Descriptor instead.
 func (*KeepServerResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{56}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *KeepServerResponse) GetServer() *v11.Server {
@@ -4158,7 +4263,7 @@ type ClientDecision struct {
 
 func (x *ClientDecision) Reset() {
 	*x = ClientDecision{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4170,7 +4275,7 @@ func (x *ClientDecision) String() string {
 func (*ClientDecision) ProtoMessage() {}
 
 func (x *ClientDecision) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4183,7 +4288,7 @@ func (x *ClientDecision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientDecision.ProtoReflect.Descriptor instead.
 func (*ClientDecision) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{57}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ClientDecision) GetBindAddress() string {
@@ -4228,7 +4333,7 @@ type RemoteClient struct {
 
 func (x *RemoteClient) Reset() {
 	*x = RemoteClient{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4240,7 +4345,7 @@ func (x *RemoteClient) String() string {
 func (*RemoteClient) ProtoMessage() {}
 
 func (x *RemoteClient) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4253,7 +4358,7 @@ func (x *RemoteClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoteClient.ProtoReflect.Descriptor instead.
 func (*RemoteClient) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{58}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RemoteClient) GetAddress() string {
@@ -4290,7 +4395,7 @@ type Ingress struct {
 
 func (x *Ingress) Reset() {
 	*x = Ingress{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4302,7 +4407,7 @@ func (x *Ingress) String() string {
 func (*Ingress) ProtoMessage() {}
 
 func (x *Ingress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4315,7 +4420,7 @@ func (x *Ingress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ingress.ProtoReflect.Descriptor instead.
 func (*Ingress) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{59}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Ingress) GetFromPort() uint32 {
@@ -4349,7 +4454,7 @@ type RemoveServerRequest struct {
 
 func (x *RemoveServerRequest) Reset() {
 	*x = RemoveServerRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4361,7 +4466,7 @@ func (x *RemoveServerRequest) String() string {
 func (*RemoveServerRequest) ProtoMessage() {}
 
 func (x *RemoveServerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4374,7 +4479,7 @@ func (x *RemoveServerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServerRequest.ProtoReflect.Descriptor instead.
 func (*RemoveServerRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{60}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RemoveServerRequest) GetVpc() string {
@@ -4400,7 +4505,7 @@ type RemoveServerResponse struct {
 
 func (x *RemoveServerResponse) Reset() {
 	*x = RemoveServerResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4412,7 +4517,7 @@ func (x *RemoveServerResponse) String() string {
 func (*RemoveServerResponse) ProtoMessage() {}
 
 func (x *RemoveServerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4425,7 +4530,7 @@ func (x *RemoveServerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServerResponse.ProtoReflect.Descriptor instead.
 func (*RemoveServerResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{61}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RemoveServerResponse) GetIndex() uint64 {
@@ -4445,7 +4550,7 @@ type ListServersRequest struct {
 
 func (x *ListServersRequest) Reset() {
 	*x = ListServersRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4457,7 +4562,7 @@ func (x *ListServersRequest) String() string {
 func (*ListServersRequest) ProtoMessage() {}
 
 func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4470,7 +4575,7 @@ func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersRequest.ProtoReflect.Descriptor instead.
 func (*ListServersRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{62}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ListServersRequest) GetVpc() string {
@@ -4489,7 +4594,7 @@ type ListServersResponse struct {
 
 func (x *ListServersResponse) Reset() {
 	*x = ListServersResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4501,7 +4606,7 @@ func (x *ListServersResponse) String() string {
 func (*ListServersResponse) ProtoMessage() {}
 
 func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4514,7 +4619,7 @@ func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersResponse.ProtoReflect.Descriptor instead.
 func (*ListServersResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{63}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ListServersResponse) GetServers() []*v11.Server {
@@ -4534,7 +4639,7 @@ type ExplainDecisionRequest struct {
 
 func (x *ExplainDecisionRequest) Reset() {
 	*x = ExplainDecisionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4546,7 +4651,7 @@ func (x *ExplainDecisionRequest) String() string {
 func (*ExplainDecisionRequest) ProtoMessage() {}
 
 func (x *ExplainDecisionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4559,7 +4664,7 @@ func (x *ExplainDecisionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainDecisionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainDecisionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{64}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ExplainDecisionRequest) GetId() string {
@@ -4578,7 +4683,7 @@ type ExplainDecisionResponse struct {
 
 func (x *ExplainDecisionResponse) Reset() {
 	*x = ExplainDecisionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4590,7 +4695,7 @@ func (x *ExplainDecisionResponse) String() string {
 func (*ExplainDecisionResponse) ProtoMessage() {}
 
 func (x *ExplainDecisionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4603,7 +4708,7 @@ func (x *ExplainDecisionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainDecisionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainDecisionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{65}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ExplainDecisionResponse) GetDecision() *v12.Decision {
@@ -4623,7 +4728,7 @@ type ListDecisionsRequest struct {
 
 func (x *ListDecisionsRequest) Reset() {
 	*x = ListDecisionsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4635,7 +4740,7 @@ func (x *ListDecisionsRequest) String() string {
 func (*ListDecisionsRequest) ProtoMessage() {}
 
 func (x *ListDecisionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4648,7 +4753,7 @@ func (x *ListDecisionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDecisionsRequest.ProtoReflect.Descriptor instead.
 func (*ListDecisionsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{66}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ListDecisionsRequest) GetQuery() *v12.DecisionQuery {
@@ -4670,7 +4775,7 @@ type ListDecisionsResponse struct {
 
 func (x *ListDecisionsResponse) Reset() {
 	*x = ListDecisionsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4682,7 +4787,7 @@ func (x *ListDecisionsResponse) String() string {
 func (*ListDecisionsResponse) ProtoMessage() {}
 
 func (x *ListDecisionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4695,7 +4800,7 @@ func (x *ListDecisionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDecisionsResponse.ProtoReflect.Descriptor instead.
 func (*ListDecisionsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{67}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ListDecisionsResponse) GetDecisions() []*v12.Decision {
@@ -4722,7 +4827,7 @@ type TryPolicyRequest struct {
 
 func (x *TryPolicyRequest) Reset() {
 	*x = TryPolicyRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4734,7 +4839,7 @@ func (x *TryPolicyRequest) String() string {
 func (*TryPolicyRequest) ProtoMessage() {}
 
 func (x *TryPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4747,7 +4852,7 @@ func (x *TryPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TryPolicyRequest.ProtoReflect.Descriptor instead.
 func (*TryPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{68}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *TryPolicyRequest) GetTrial() *v12.PolicyTrial {
@@ -4768,7 +4873,7 @@ type TryPolicyResponse struct {
 
 func (x *TryPolicyResponse) Reset() {
 	*x = TryPolicyResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4780,7 +4885,7 @@ func (x *TryPolicyResponse) String() string {
 func (*TryPolicyResponse) ProtoMessage() {}
 
 func (x *TryPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4793,7 +4898,7 @@ func (x *TryPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TryPolicyResponse.ProtoReflect.Descriptor instead.
 func (*TryPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{69}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *TryPolicyResponse) GetResult() *v12.TrialResult {
@@ -4820,7 +4925,7 @@ type GetCanaryCountsRequest struct {
 
 func (x *GetCanaryCountsRequest) Reset() {
 	*x = GetCanaryCountsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4832,7 +4937,7 @@ func (x *GetCanaryCountsRequest) String() string {
 func (*GetCanaryCountsRequest) ProtoMessage() {}
 
 func (x *GetCanaryCountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4845,7 +4950,7 @@ func (x *GetCanaryCountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCanaryCountsRequest.ProtoReflect.Descriptor instead.
 func (*GetCanaryCountsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{70}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *GetCanaryCountsRequest) GetQuery() *v12.CanaryQuery {
@@ -4869,7 +4974,7 @@ type GetCanaryCountsResponse struct {
 
 func (x *GetCanaryCountsResponse) Reset() {
 	*x = GetCanaryCountsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4881,7 +4986,7 @@ func (x *GetCanaryCountsResponse) String() string {
 func (*GetCanaryCountsResponse) ProtoMessage() {}
 
 func (x *GetCanaryCountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4894,7 +4999,7 @@ func (x *GetCanaryCountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCanaryCountsResponse.ProtoReflect.Descriptor instead.
 func (*GetCanaryCountsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{71}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *GetCanaryCountsResponse) GetEdges() map[string]*v12.CanaryCounts {
@@ -4928,7 +5033,7 @@ type ReadRequestsRequest struct {
 
 func (x *ReadRequestsRequest) Reset() {
 	*x = ReadRequestsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4940,7 +5045,7 @@ func (x *ReadRequestsRequest) String() string {
 func (*ReadRequestsRequest) ProtoMessage() {}
 
 func (x *ReadRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4953,7 +5058,7 @@ func (x *ReadRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequestsRequest.ProtoReflect.Descriptor instead.
 func (*ReadRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{72}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ReadRequestsRequest) GetCursor() []byte {
@@ -4975,7 +5080,7 @@ type ReadRequestsResponse struct {
 
 func (x *ReadRequestsResponse) Reset() {
 	*x = ReadRequestsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4987,7 +5092,7 @@ func (x *ReadRequestsResponse) String() string {
 func (*ReadRequestsResponse) ProtoMessage() {}
 
 func (x *ReadRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5000,7 +5105,7 @@ func (x *ReadRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequestsResponse.ProtoReflect.Descriptor instead.
 func (*ReadRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{73}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ReadRequestsResponse) GetCursor() []byte {
@@ -5041,7 +5146,7 @@ type ServedRequest struct {
 
 func (x *ServedRequest) Reset() {
 	*x = ServedRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5053,7 +5158,7 @@ func (x *ServedRequest) String() string {
 func (*ServedRequest) ProtoMessage() {}
 
 func (x *ServedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5066,7 +5171,7 @@ func (x *ServedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServedRequest.ProtoReflect.Descriptor instead.
 func (*ServedRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{74}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ServedRequest) GetMethod() string {
@@ -5105,7 +5210,7 @@ type GetTrafficRequest struct {
 
 func (x *GetTrafficRequest) Reset() {
 	*x = GetTrafficRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5117,7 +5222,7 @@ func (x *GetTrafficRequest) String() string {
 func (*GetTrafficRequest) ProtoMessage() {}
 
 func (x *GetTrafficRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5130,7 +5235,7 @@ func (x *GetTrafficRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrafficRequest.ProtoReflect.Descriptor instead.
 func (*GetTrafficRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{75}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{76}
 }
 
 type GetTrafficResponse struct {
@@ -5144,7 +5249,7 @@ type GetTrafficResponse struct {
 
 func (x *GetTrafficResponse) Reset() {
 	*x = GetTrafficResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5156,7 +5261,7 @@ func (x *GetTrafficResponse) String() string {
 func (*GetTrafficResponse) ProtoMessage() {}
 
 func (x *GetTrafficResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5169,7 +5274,7 @@ func (x *GetTrafficResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrafficResponse.ProtoReflect.Descriptor instead.
 func (*GetTrafficResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{76}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *GetTrafficResponse) GetTraffic() *v12.Traffic {
@@ -5196,7 +5301,7 @@ type ReadLogsRequest struct {
 
 func (x *ReadLogsRequest) Reset() {
 	*x = ReadLogsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5208,7 +5313,7 @@ func (x *ReadLogsRequest) String() string {
 func (*ReadLogsRequest) ProtoMessage() {}
 
 func (x *ReadLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5221,7 +5326,7 @@ func (x *ReadLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{77}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ReadLogsRequest) GetQuery() *v12.LogQuery {
@@ -5245,7 +5350,7 @@ type ReadLogsResponse struct {
 
 func (x *ReadLogsResponse) Reset() {
 	*x = ReadLogsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5257,7 +5362,7 @@ func (x *ReadLogsResponse) String() string {
 func (*ReadLogsResponse) ProtoMessage() {}
 
 func (x *ReadLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5270,7 +5375,7 @@ func (x *ReadLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsResponse.ProtoReflect.Descriptor instead.
 func (*ReadLogsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{78}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ReadLogsResponse) GetPages() map[string]*v12.LogPage {
@@ -5303,7 +5408,7 @@ type ExplainNameRequest struct {
 
 func (x *ExplainNameRequest) Reset() {
 	*x = ExplainNameRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5315,7 +5420,7 @@ func (x *ExplainNameRequest) String() string {
 func (*ExplainNameRequest) ProtoMessage() {}
 
 func (x *ExplainNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5328,7 +5433,7 @@ func (x *ExplainNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNameRequest.ProtoReflect.Descriptor instead.
 func (*ExplainNameRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{79}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ExplainNameRequest) GetQuestion() *v13.Question {
@@ -5351,7 +5456,7 @@ type ExplainNameResponse struct {
 
 func (x *ExplainNameResponse) Reset() {
 	*x = ExplainNameResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5363,7 +5468,7 @@ func (x *ExplainNameResponse) String() string {
 func (*ExplainNameResponse) ProtoMessage() {}
 
 func (x *ExplainNameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5376,7 +5481,7 @@ func (x *ExplainNameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNameResponse.ProtoReflect.Descriptor instead.
 func (*ExplainNameResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{80}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ExplainNameResponse) GetCauses() []string {
@@ -5411,7 +5516,7 @@ type NameServer struct {
 
 func (x *NameServer) Reset() {
 	*x = NameServer{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5423,7 +5528,7 @@ func (x *NameServer) String() string {
 func (*NameServer) ProtoMessage() {}
 
 func (x *NameServer) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5436,7 +5541,7 @@ func (x *NameServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameServer.ProtoReflect.Descriptor instead.
 func (*NameServer) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{81}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *NameServer) GetId() string {
@@ -5472,14 +5577,16 @@ type ExplainConnectionRequest struct {
 	// For the client "onprem": the VPCs to which it has a route.
 	Routes []string `protobuf:"bytes,103,rep,name=routes,proto3" json:"routes,omitempty"`
 	// Whether to follow every address to which the name can lead, instead of the resolver's answer, and to report a Survey.
-	Survey        bool `protobuf:"varint,104,opt,name=survey,proto3" json:"survey,omitempty"`
+	Survey bool `protobuf:"varint,104,opt,name=survey,proto3" json:"survey,omitempty"`
+	// With --addresses=as-is and a VPC as the client: the IP address of the real host that connects.
+	SourceAddress string `protobuf:"bytes,220,opt,name=source_address,json=sourceAddress,proto3" json:"source_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExplainConnectionRequest) Reset() {
 	*x = ExplainConnectionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5491,7 +5598,7 @@ func (x *ExplainConnectionRequest) String() string {
 func (*ExplainConnectionRequest) ProtoMessage() {}
 
 func (x *ExplainConnectionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5504,7 +5611,7 @@ func (x *ExplainConnectionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainConnectionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainConnectionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{82}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ExplainConnectionRequest) GetClient() string {
@@ -5577,6 +5684,13 @@ func (x *ExplainConnectionRequest) GetSurvey() bool {
 	return false
 }
 
+func (x *ExplainConnectionRequest) GetSourceAddress() string {
+	if x != nil {
+		return x.SourceAddress
+	}
+	return ""
+}
+
 type ExplainConnectionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One path for each address of the target. An address has several paths if its requests can end in
@@ -5598,7 +5712,7 @@ type ExplainConnectionResponse struct {
 
 func (x *ExplainConnectionResponse) Reset() {
 	*x = ExplainConnectionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5610,7 +5724,7 @@ func (x *ExplainConnectionResponse) String() string {
 func (*ExplainConnectionResponse) ProtoMessage() {}
 
 func (x *ExplainConnectionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5623,7 +5737,7 @@ func (x *ExplainConnectionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainConnectionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainConnectionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{83}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ExplainConnectionResponse) GetPaths() []*ConnectionPath {
@@ -5684,7 +5798,7 @@ type Survey struct {
 
 func (x *Survey) Reset() {
 	*x = Survey{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5696,7 +5810,7 @@ func (x *Survey) String() string {
 func (*Survey) ProtoMessage() {}
 
 func (x *Survey) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5709,7 +5823,7 @@ func (x *Survey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survey.ProtoReflect.Descriptor instead.
 func (*Survey) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{84}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Survey) GetDependencies() []*Dependency {
@@ -5766,7 +5880,7 @@ type Dependency struct {
 
 func (x *Dependency) Reset() {
 	*x = Dependency{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5778,7 +5892,7 @@ func (x *Dependency) String() string {
 func (*Dependency) ProtoMessage() {}
 
 func (x *Dependency) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5791,7 +5905,7 @@ func (x *Dependency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dependency.ProtoReflect.Descriptor instead.
 func (*Dependency) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{85}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Dependency) GetKind() DependencyKind {
@@ -5858,7 +5972,7 @@ type ConnectionPath struct {
 
 func (x *ConnectionPath) Reset() {
 	*x = ConnectionPath{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5870,7 +5984,7 @@ func (x *ConnectionPath) String() string {
 func (*ConnectionPath) ProtoMessage() {}
 
 func (x *ConnectionPath) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5883,7 +5997,7 @@ func (x *ConnectionPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionPath.ProtoReflect.Descriptor instead.
 func (*ConnectionPath) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{86}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ConnectionPath) GetSource() string {
@@ -5960,7 +6074,7 @@ type Hop struct {
 
 func (x *Hop) Reset() {
 	*x = Hop{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5972,7 +6086,7 @@ func (x *Hop) String() string {
 func (*Hop) ProtoMessage() {}
 
 func (x *Hop) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5985,7 +6099,7 @@ func (x *Hop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hop.ProtoReflect.Descriptor instead.
 func (*Hop) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{87}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Hop) GetKind() string {
@@ -6047,7 +6161,7 @@ type ListWarningsRequest struct {
 
 func (x *ListWarningsRequest) Reset() {
 	*x = ListWarningsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6059,7 +6173,7 @@ func (x *ListWarningsRequest) String() string {
 func (*ListWarningsRequest) ProtoMessage() {}
 
 func (x *ListWarningsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6072,7 +6186,7 @@ func (x *ListWarningsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWarningsRequest.ProtoReflect.Descriptor instead.
 func (*ListWarningsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{88}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ListWarningsRequest) GetWithGaps() bool {
@@ -6095,7 +6209,7 @@ type ListWarningsResponse struct {
 
 func (x *ListWarningsResponse) Reset() {
 	*x = ListWarningsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6107,7 +6221,7 @@ func (x *ListWarningsResponse) String() string {
 func (*ListWarningsResponse) ProtoMessage() {}
 
 func (x *ListWarningsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6120,7 +6234,7 @@ func (x *ListWarningsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWarningsResponse.ProtoReflect.Descriptor instead.
 func (*ListWarningsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{89}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ListWarningsResponse) GetWarnings() []*Warning {
@@ -6160,7 +6274,7 @@ type Warning struct {
 
 func (x *Warning) Reset() {
 	*x = Warning{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6172,7 +6286,7 @@ func (x *Warning) String() string {
 func (*Warning) ProtoMessage() {}
 
 func (x *Warning) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6185,7 +6299,7 @@ func (x *Warning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Warning.ProtoReflect.Descriptor instead.
 func (*Warning) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{90}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Warning) GetKind() string {
@@ -6244,7 +6358,7 @@ type FollowDnsChangesRequest struct {
 
 func (x *FollowDnsChangesRequest) Reset() {
 	*x = FollowDnsChangesRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6256,7 +6370,7 @@ func (x *FollowDnsChangesRequest) String() string {
 func (*FollowDnsChangesRequest) ProtoMessage() {}
 
 func (x *FollowDnsChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6269,7 +6383,7 @@ func (x *FollowDnsChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowDnsChangesRequest.ProtoReflect.Descriptor instead.
 func (*FollowDnsChangesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{91}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *FollowDnsChangesRequest) GetSubject() string {
@@ -6305,7 +6419,7 @@ type FollowDnsChangesResponse struct {
 
 func (x *FollowDnsChangesResponse) Reset() {
 	*x = FollowDnsChangesResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6317,7 +6431,7 @@ func (x *FollowDnsChangesResponse) String() string {
 func (*FollowDnsChangesResponse) ProtoMessage() {}
 
 func (x *FollowDnsChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6330,7 +6444,7 @@ func (x *FollowDnsChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowDnsChangesResponse.ProtoReflect.Descriptor instead.
 func (*FollowDnsChangesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{92}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *FollowDnsChangesResponse) GetChanges() []*DnsChangeStatus {
@@ -6372,7 +6486,7 @@ type NameServerProgress struct {
 
 func (x *NameServerProgress) Reset() {
 	*x = NameServerProgress{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6384,7 +6498,7 @@ func (x *NameServerProgress) String() string {
 func (*NameServerProgress) ProtoMessage() {}
 
 func (x *NameServerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6397,7 +6511,7 @@ func (x *NameServerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameServerProgress.ProtoReflect.Descriptor instead.
 func (*NameServerProgress) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{93}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *NameServerProgress) GetId() string {
@@ -6422,7 +6536,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6434,7 +6548,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6447,7 +6561,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{94}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{95}
 }
 
 type ResetResponse struct {
@@ -6459,7 +6573,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6471,7 +6585,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6484,7 +6598,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{95}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ResetResponse) GetIndex() uint64 {
@@ -6515,7 +6629,7 @@ type ListAuditEventsRequest struct {
 
 func (x *ListAuditEventsRequest) Reset() {
 	*x = ListAuditEventsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6527,7 +6641,7 @@ func (x *ListAuditEventsRequest) String() string {
 func (*ListAuditEventsRequest) ProtoMessage() {}
 
 func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6540,7 +6654,7 @@ func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{96}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ListAuditEventsRequest) GetAfter() string {
@@ -6598,7 +6712,7 @@ type ListAuditEventsResponse struct {
 
 func (x *ListAuditEventsResponse) Reset() {
 	*x = ListAuditEventsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6610,7 +6724,7 @@ func (x *ListAuditEventsResponse) String() string {
 func (*ListAuditEventsResponse) ProtoMessage() {}
 
 func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6623,7 +6737,7 @@ func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{97}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ListAuditEventsResponse) GetEvents() []*AuditEvent {
@@ -6670,7 +6784,7 @@ type AuditEvent struct {
 
 func (x *AuditEvent) Reset() {
 	*x = AuditEvent{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6682,7 +6796,7 @@ func (x *AuditEvent) String() string {
 func (*AuditEvent) ProtoMessage() {}
 
 func (x *AuditEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6695,7 +6809,7 @@ func (x *AuditEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEvent.ProtoReflect.Descriptor instead.
 func (*AuditEvent) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{98}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *AuditEvent) GetId() string {
@@ -6812,7 +6926,7 @@ type AuditChange struct {
 
 func (x *AuditChange) Reset() {
 	*x = AuditChange{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6824,7 +6938,7 @@ func (x *AuditChange) String() string {
 func (*AuditChange) ProtoMessage() {}
 
 func (x *AuditChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6837,7 +6951,7 @@ func (x *AuditChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditChange.ProtoReflect.Descriptor instead.
 func (*AuditChange) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{99}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *AuditChange) GetType() string {
@@ -6892,7 +7006,7 @@ type CreateAccountRequest struct {
 
 func (x *CreateAccountRequest) Reset() {
 	*x = CreateAccountRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6904,7 +7018,7 @@ func (x *CreateAccountRequest) String() string {
 func (*CreateAccountRequest) ProtoMessage() {}
 
 func (x *CreateAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6917,7 +7031,7 @@ func (x *CreateAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAccountRequest.ProtoReflect.Descriptor instead.
 func (*CreateAccountRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{100}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *CreateAccountRequest) GetId() string {
@@ -6945,7 +7059,7 @@ type CreateAccountResponse struct {
 
 func (x *CreateAccountResponse) Reset() {
 	*x = CreateAccountResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6957,7 +7071,7 @@ func (x *CreateAccountResponse) String() string {
 func (*CreateAccountResponse) ProtoMessage() {}
 
 func (x *CreateAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6970,7 +7084,7 @@ func (x *CreateAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAccountResponse.ProtoReflect.Descriptor instead.
 func (*CreateAccountResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{101}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *CreateAccountResponse) GetAccount() *Account {
@@ -7002,7 +7116,7 @@ type CreateConsoleLinkRequest struct {
 
 func (x *CreateConsoleLinkRequest) Reset() {
 	*x = CreateConsoleLinkRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7014,7 +7128,7 @@ func (x *CreateConsoleLinkRequest) String() string {
 func (*CreateConsoleLinkRequest) ProtoMessage() {}
 
 func (x *CreateConsoleLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7027,7 +7141,7 @@ func (x *CreateConsoleLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateConsoleLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateConsoleLinkRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{102}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{103}
 }
 
 type CreateConsoleLinkResponse struct {
@@ -7041,7 +7155,7 @@ type CreateConsoleLinkResponse struct {
 
 func (x *CreateConsoleLinkResponse) Reset() {
 	*x = CreateConsoleLinkResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7053,7 +7167,7 @@ func (x *CreateConsoleLinkResponse) String() string {
 func (*CreateConsoleLinkResponse) ProtoMessage() {}
 
 func (x *CreateConsoleLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7066,7 +7180,7 @@ func (x *CreateConsoleLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateConsoleLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateConsoleLinkResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{103}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *CreateConsoleLinkResponse) GetToken() string {
@@ -7092,7 +7206,7 @@ type UseConsoleLinkRequest struct {
 
 func (x *UseConsoleLinkRequest) Reset() {
 	*x = UseConsoleLinkRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7104,7 +7218,7 @@ func (x *UseConsoleLinkRequest) String() string {
 func (*UseConsoleLinkRequest) ProtoMessage() {}
 
 func (x *UseConsoleLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7117,7 +7231,7 @@ func (x *UseConsoleLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseConsoleLinkRequest.ProtoReflect.Descriptor instead.
 func (*UseConsoleLinkRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{104}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *UseConsoleLinkRequest) GetToken() string {
@@ -7135,7 +7249,7 @@ type UseConsoleLinkResponse struct {
 
 func (x *UseConsoleLinkResponse) Reset() {
 	*x = UseConsoleLinkResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7147,7 +7261,7 @@ func (x *UseConsoleLinkResponse) String() string {
 func (*UseConsoleLinkResponse) ProtoMessage() {}
 
 func (x *UseConsoleLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7160,7 +7274,7 @@ func (x *UseConsoleLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseConsoleLinkResponse.ProtoReflect.Descriptor instead.
 func (*UseConsoleLinkResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{105}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{106}
 }
 
 type ListAccountsRequest struct {
@@ -7171,7 +7285,7 @@ type ListAccountsRequest struct {
 
 func (x *ListAccountsRequest) Reset() {
 	*x = ListAccountsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7183,7 +7297,7 @@ func (x *ListAccountsRequest) String() string {
 func (*ListAccountsRequest) ProtoMessage() {}
 
 func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7196,7 +7310,7 @@ func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ListAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{106}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{107}
 }
 
 type ListAccountsResponse struct {
@@ -7209,7 +7323,7 @@ type ListAccountsResponse struct {
 
 func (x *ListAccountsResponse) Reset() {
 	*x = ListAccountsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7221,7 +7335,7 @@ func (x *ListAccountsResponse) String() string {
 func (*ListAccountsResponse) ProtoMessage() {}
 
 func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7234,7 +7348,7 @@ func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ListAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{107}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ListAccountsResponse) GetAccounts() []*Account {
@@ -7261,7 +7375,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7273,7 +7387,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7286,7 +7400,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{108}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *Account) GetId() string {
@@ -7346,7 +7460,7 @@ type HashStateRequest struct {
 
 func (x *HashStateRequest) Reset() {
 	*x = HashStateRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7358,7 +7472,7 @@ func (x *HashStateRequest) String() string {
 func (*HashStateRequest) ProtoMessage() {}
 
 func (x *HashStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7371,7 +7485,7 @@ func (x *HashStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashStateRequest.ProtoReflect.Descriptor instead.
 func (*HashStateRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{109}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{110}
 }
 
 type HashStateResponse struct {
@@ -7384,7 +7498,7 @@ type HashStateResponse struct {
 
 func (x *HashStateResponse) Reset() {
 	*x = HashStateResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7396,7 +7510,7 @@ func (x *HashStateResponse) String() string {
 func (*HashStateResponse) ProtoMessage() {}
 
 func (x *HashStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7409,7 +7523,7 @@ func (x *HashStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashStateResponse.ProtoReflect.Descriptor instead.
 func (*HashStateResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{110}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *HashStateResponse) GetIndex() uint64 {
@@ -7434,7 +7548,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7446,7 +7560,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7459,7 +7573,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{111}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{112}
 }
 
 type SaveSnapshotResponse struct {
@@ -7471,7 +7585,7 @@ type SaveSnapshotResponse struct {
 
 func (x *SaveSnapshotResponse) Reset() {
 	*x = SaveSnapshotResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7483,7 +7597,7 @@ func (x *SaveSnapshotResponse) String() string {
 func (*SaveSnapshotResponse) ProtoMessage() {}
 
 func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7496,7 +7610,7 @@ func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{112}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *SaveSnapshotResponse) GetData() []byte {
@@ -7523,7 +7637,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x0fmissing_content\x18\a \x01(\rR\x0emissingContent\x12\x1e\n" +
 	"\n" +
 	"divergence\x18\b \x01(\tR\n" +
-	"divergence\"\xb1\x02\n" +
+	"divergence\"\xf8\x02\n" +
 	"\x05Place\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +
@@ -7538,7 +7652,9 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"rejections\x18\n" +
 	" \x03(\v2\x1b.postern.admin.v1.RejectionR\n" +
 	"rejections\x12\x12\n" +
-	"\x04node\x18\v \x01(\tR\x04node\"U\n" +
+	"\x04node\x18\v \x01(\tR\x04node\x120\n" +
+	"\x13forwarded_addresses\x18\xdc\x01 \x03(\tR\x12forwardedAddresses\x12\x13\n" +
+	"\x04host\x18\xdd\x01 \x01(\tR\x04host\"U\n" +
 	"\tRejection\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\tR\x05place\x12\x1a\n" +
 	"\bresource\x18\x02 \x01(\tR\bresource\x12\x16\n" +
@@ -7589,7 +7705,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x12RemovePeerResponse\"'\n" +
 	"\x15TransferLeaderRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x18\n" +
-	"\x16TransferLeaderResponse\"\xe0\x02\n" +
+	"\x16TransferLeaderResponse\"\xa7\x03\n" +
 	"\x11PlaceRegistration\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +
@@ -7602,7 +7718,9 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x0ereads_networks\x18\x8c\x01 \x01(\bR\rreadsNetworks\x12$\n" +
 	"\radmin_address\x18\xa0\x01 \x01(\tR\fadminAddress\x12\x1d\n" +
 	"\tephemeral\x18\xe6\x01 \x01(\bR\tephemeral\x12\x15\n" +
-	"\x05group\x18\xe7\x01 \x01(\tR\x05group\"j\n" +
+	"\x05group\x18\xe7\x01 \x01(\tR\x05group\x120\n" +
+	"\x13forwarded_addresses\x18\xdc\x01 \x03(\tR\x12forwardedAddresses\x12\x13\n" +
+	"\x04host\x18\xdd\x01 \x01(\tR\x04host\"j\n" +
 	"\x15RegisterPlacesRequest\x12;\n" +
 	"\x06places\x18\x01 \x03(\v2#.postern.admin.v1.PlaceRegistrationR\x06places\x12\x14\n" +
 	"\x05exact\x18\x02 \x01(\bR\x05exact\".\n" +
@@ -7767,7 +7885,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x03all\x18\x02 \x01(\bR\x03all\"d\n" +
 	"\x16ClearDnsFaultsResponse\x124\n" +
 	"\acleared\x18\x01 \x03(\v2\x1a.postern.admin.v1.DnsFaultR\acleared\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\xcb\x01\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\xed\x01\n" +
 	"\x13EnsureClientRequest\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x10\n" +
@@ -7775,7 +7893,9 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x06subnet\x18\x04 \x01(\tR\x06subnet\x12'\n" +
 	"\x0fsecurity_groups\x18\x05 \x03(\tR\x0esecurityGroups\x12\x16\n" +
 	"\x06routes\x18\x06 \x03(\tR\x06routes\x12\x17\n" +
-	"\x06lambda\x18\x96\x01 \x01(\bR\x06lambda\"\xc4\x04\n" +
+	"\x06lambda\x18\x96\x01 \x01(\bR\x06lambda\x12 \n" +
+	"\vown_address\x18\xdc\x01 \x01(\bR\n" +
+	"ownAddress\"\x87\x05\n" +
 	"\x14EnsureClientResponse\x120\n" +
 	"\x14network_interface_id\x18\x01 \x01(\tR\x12networkInterfaceId\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +
@@ -7793,7 +7913,14 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\aservers\x18\v \x03(\v2\x18.postern.state.v1.ServerR\aservers\x12\x1b\n" +
 	"\tdns_ports\x18\f \x03(\rR\bdnsPorts\x12-\n" +
 	"\x12assigned_addresses\x18\r \x03(\tR\x11assignedAddresses\x12K\n" +
-	"\x10balancer_sockets\x18n \x03(\v2 .postern.state.v1.BalancerSocketR\x0fbalancerSockets\"\x81\x01\n" +
+	"\x10balancer_sockets\x18n \x03(\v2 .postern.state.v1.BalancerSocketR\x0fbalancerSockets\x12A\n" +
+	"\freal_network\x18\xdc\x01 \x01(\v2\x1d.postern.admin.v1.RealNetworkR\vrealNetwork\"\xc6\x01\n" +
+	"\vRealNetwork\x12\x1c\n" +
+	"\tresolvers\x18\x01 \x03(\tR\tresolvers\x12W\n" +
+	"\x0eendpoint_ports\x18\x02 \x03(\v20.postern.admin.v1.RealNetwork.EndpointPortsEntryR\rendpointPorts\x1a@\n" +
+	"\x12EndpointPortsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x81\x01\n" +
 	"\x1cEnsureFunctionSessionRequest\x12#\n" +
 	"\rfunction_name\x18\x01 \x01(\tR\ffunctionName\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\"\n" +
@@ -7947,7 +8074,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"NameServer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12=\n" +
-	"\vexplanation\x18\x02 \x01(\v2\x1b.postern.dns.v1.ExplanationR\vexplanation\"\x8e\x03\n" +
+	"\vexplanation\x18\x02 \x01(\v2\x1b.postern.dns.v1.ExplanationR\vexplanation\"\xb6\x03\n" +
 	"\x18ExplainConnectionRequest\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n" +
 	"\x06subnet\x18\x02 \x01(\tR\x06subnet\x12'\n" +
@@ -7958,7 +8085,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\aheaders\x18e \x03(\v27.postern.admin.v1.ExplainConnectionRequest.HeadersEntryR\aheaders\x12\x16\n" +
 	"\x06signer\x18f \x01(\tR\x06signer\x12\x16\n" +
 	"\x06routes\x18g \x03(\tR\x06routes\x12\x16\n" +
-	"\x06survey\x18h \x01(\bR\x06survey\x1a:\n" +
+	"\x06survey\x18h \x01(\bR\x06survey\x12&\n" +
+	"\x0esource_address\x18\xdc\x01 \x01(\tR\rsourceAddress\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9e\x03\n" +
@@ -8193,7 +8321,7 @@ func file_postern_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 128)
+var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 130)
 var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(DependencyKind)(0),                   // 0: postern.admin.v1.DependencyKind
 	(Verdict)(0),                          // 1: postern.admin.v1.Verdict
@@ -8245,104 +8373,106 @@ var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(*ClearDnsFaultsResponse)(nil),        // 47: postern.admin.v1.ClearDnsFaultsResponse
 	(*EnsureClientRequest)(nil),           // 48: postern.admin.v1.EnsureClientRequest
 	(*EnsureClientResponse)(nil),          // 49: postern.admin.v1.EnsureClientResponse
-	(*EnsureFunctionSessionRequest)(nil),  // 50: postern.admin.v1.EnsureFunctionSessionRequest
-	(*EnsureFunctionSessionResponse)(nil), // 51: postern.admin.v1.EnsureFunctionSessionResponse
-	(*RouteFunctionCallRequest)(nil),      // 52: postern.admin.v1.RouteFunctionCallRequest
-	(*RouteFunctionCallResponse)(nil),     // 53: postern.admin.v1.RouteFunctionCallResponse
-	(*CreateInstanceSessionRequest)(nil),  // 54: postern.admin.v1.CreateInstanceSessionRequest
-	(*CreateInstanceSessionResponse)(nil), // 55: postern.admin.v1.CreateInstanceSessionResponse
-	(*AddressMapping)(nil),                // 56: postern.admin.v1.AddressMapping
-	(*KeepServerRequest)(nil),             // 57: postern.admin.v1.KeepServerRequest
-	(*KeepServerResponse)(nil),            // 58: postern.admin.v1.KeepServerResponse
-	(*ClientDecision)(nil),                // 59: postern.admin.v1.ClientDecision
-	(*RemoteClient)(nil),                  // 60: postern.admin.v1.RemoteClient
-	(*Ingress)(nil),                       // 61: postern.admin.v1.Ingress
-	(*RemoveServerRequest)(nil),           // 62: postern.admin.v1.RemoveServerRequest
-	(*RemoveServerResponse)(nil),          // 63: postern.admin.v1.RemoveServerResponse
-	(*ListServersRequest)(nil),            // 64: postern.admin.v1.ListServersRequest
-	(*ListServersResponse)(nil),           // 65: postern.admin.v1.ListServersResponse
-	(*ExplainDecisionRequest)(nil),        // 66: postern.admin.v1.ExplainDecisionRequest
-	(*ExplainDecisionResponse)(nil),       // 67: postern.admin.v1.ExplainDecisionResponse
-	(*ListDecisionsRequest)(nil),          // 68: postern.admin.v1.ListDecisionsRequest
-	(*ListDecisionsResponse)(nil),         // 69: postern.admin.v1.ListDecisionsResponse
-	(*TryPolicyRequest)(nil),              // 70: postern.admin.v1.TryPolicyRequest
-	(*TryPolicyResponse)(nil),             // 71: postern.admin.v1.TryPolicyResponse
-	(*GetCanaryCountsRequest)(nil),        // 72: postern.admin.v1.GetCanaryCountsRequest
-	(*GetCanaryCountsResponse)(nil),       // 73: postern.admin.v1.GetCanaryCountsResponse
-	(*ReadRequestsRequest)(nil),           // 74: postern.admin.v1.ReadRequestsRequest
-	(*ReadRequestsResponse)(nil),          // 75: postern.admin.v1.ReadRequestsResponse
-	(*ServedRequest)(nil),                 // 76: postern.admin.v1.ServedRequest
-	(*GetTrafficRequest)(nil),             // 77: postern.admin.v1.GetTrafficRequest
-	(*GetTrafficResponse)(nil),            // 78: postern.admin.v1.GetTrafficResponse
-	(*ReadLogsRequest)(nil),               // 79: postern.admin.v1.ReadLogsRequest
-	(*ReadLogsResponse)(nil),              // 80: postern.admin.v1.ReadLogsResponse
-	(*ExplainNameRequest)(nil),            // 81: postern.admin.v1.ExplainNameRequest
-	(*ExplainNameResponse)(nil),           // 82: postern.admin.v1.ExplainNameResponse
-	(*NameServer)(nil),                    // 83: postern.admin.v1.NameServer
-	(*ExplainConnectionRequest)(nil),      // 84: postern.admin.v1.ExplainConnectionRequest
-	(*ExplainConnectionResponse)(nil),     // 85: postern.admin.v1.ExplainConnectionResponse
-	(*Survey)(nil),                        // 86: postern.admin.v1.Survey
-	(*Dependency)(nil),                    // 87: postern.admin.v1.Dependency
-	(*ConnectionPath)(nil),                // 88: postern.admin.v1.ConnectionPath
-	(*Hop)(nil),                           // 89: postern.admin.v1.Hop
-	(*ListWarningsRequest)(nil),           // 90: postern.admin.v1.ListWarningsRequest
-	(*ListWarningsResponse)(nil),          // 91: postern.admin.v1.ListWarningsResponse
-	(*Warning)(nil),                       // 92: postern.admin.v1.Warning
-	(*FollowDnsChangesRequest)(nil),       // 93: postern.admin.v1.FollowDnsChangesRequest
-	(*FollowDnsChangesResponse)(nil),      // 94: postern.admin.v1.FollowDnsChangesResponse
-	(*NameServerProgress)(nil),            // 95: postern.admin.v1.NameServerProgress
-	(*ResetRequest)(nil),                  // 96: postern.admin.v1.ResetRequest
-	(*ResetResponse)(nil),                 // 97: postern.admin.v1.ResetResponse
-	(*ListAuditEventsRequest)(nil),        // 98: postern.admin.v1.ListAuditEventsRequest
-	(*ListAuditEventsResponse)(nil),       // 99: postern.admin.v1.ListAuditEventsResponse
-	(*AuditEvent)(nil),                    // 100: postern.admin.v1.AuditEvent
-	(*AuditChange)(nil),                   // 101: postern.admin.v1.AuditChange
-	(*CreateAccountRequest)(nil),          // 102: postern.admin.v1.CreateAccountRequest
-	(*CreateAccountResponse)(nil),         // 103: postern.admin.v1.CreateAccountResponse
-	(*CreateConsoleLinkRequest)(nil),      // 104: postern.admin.v1.CreateConsoleLinkRequest
-	(*CreateConsoleLinkResponse)(nil),     // 105: postern.admin.v1.CreateConsoleLinkResponse
-	(*UseConsoleLinkRequest)(nil),         // 106: postern.admin.v1.UseConsoleLinkRequest
-	(*UseConsoleLinkResponse)(nil),        // 107: postern.admin.v1.UseConsoleLinkResponse
-	(*ListAccountsRequest)(nil),           // 108: postern.admin.v1.ListAccountsRequest
-	(*ListAccountsResponse)(nil),          // 109: postern.admin.v1.ListAccountsResponse
-	(*Account)(nil),                       // 110: postern.admin.v1.Account
-	(*HashStateRequest)(nil),              // 111: postern.admin.v1.HashStateRequest
-	(*HashStateResponse)(nil),             // 112: postern.admin.v1.HashStateResponse
-	(*SaveSnapshotRequest)(nil),           // 113: postern.admin.v1.SaveSnapshotRequest
-	(*SaveSnapshotResponse)(nil),          // 114: postern.admin.v1.SaveSnapshotResponse
-	nil,                                   // 115: postern.admin.v1.Settings.FunctionsEntry
-	nil,                                   // 116: postern.admin.v1.Settings.IssuersEntry
-	nil,                                   // 117: postern.admin.v1.Settings.LoadBalancersEntry
-	nil,                                   // 118: postern.admin.v1.Settings.OrganizationsEntry
-	nil,                                   // 119: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	nil,                                   // 120: postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	nil,                                   // 121: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	nil,                                   // 122: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	nil,                                   // 123: postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	nil,                                   // 124: postern.admin.v1.ReadLogsResponse.PagesEntry
-	nil,                                   // 125: postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	nil,                                   // 126: postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	nil,                                   // 127: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	nil,                                   // 128: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	nil,                                   // 129: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	(*v1.Certificate)(nil),                // 130: postern.sync.v1.Certificate
-	(*v11.DnsProfile)(nil),                // 131: postern.state.v1.DnsProfile
-	(*v11.Server)(nil),                    // 132: postern.state.v1.Server
-	(*v11.BalancerSocket)(nil),            // 133: postern.state.v1.BalancerSocket
-	(*v11.ServerPort)(nil),                // 134: postern.state.v1.ServerPort
-	(*v12.Decision)(nil),                  // 135: postern.edge.v1.Decision
-	(*v12.DecisionQuery)(nil),             // 136: postern.edge.v1.DecisionQuery
-	(*v12.PolicyTrial)(nil),               // 137: postern.edge.v1.PolicyTrial
-	(*v12.TrialResult)(nil),               // 138: postern.edge.v1.TrialResult
-	(*v12.CanaryQuery)(nil),               // 139: postern.edge.v1.CanaryQuery
-	(*v12.Traffic)(nil),                   // 140: postern.edge.v1.Traffic
-	(*v12.LogQuery)(nil),                  // 141: postern.edge.v1.LogQuery
-	(*v13.Question)(nil),                  // 142: postern.dns.v1.Question
-	(*v13.Explanation)(nil),               // 143: postern.dns.v1.Explanation
-	(*v13.Routing)(nil),                   // 144: postern.dns.v1.Routing
-	(*v13.Progress)(nil),                  // 145: postern.dns.v1.Progress
-	(*v12.CanaryCounts)(nil),              // 146: postern.edge.v1.CanaryCounts
-	(*v12.LogPage)(nil),                   // 147: postern.edge.v1.LogPage
+	(*RealNetwork)(nil),                   // 50: postern.admin.v1.RealNetwork
+	(*EnsureFunctionSessionRequest)(nil),  // 51: postern.admin.v1.EnsureFunctionSessionRequest
+	(*EnsureFunctionSessionResponse)(nil), // 52: postern.admin.v1.EnsureFunctionSessionResponse
+	(*RouteFunctionCallRequest)(nil),      // 53: postern.admin.v1.RouteFunctionCallRequest
+	(*RouteFunctionCallResponse)(nil),     // 54: postern.admin.v1.RouteFunctionCallResponse
+	(*CreateInstanceSessionRequest)(nil),  // 55: postern.admin.v1.CreateInstanceSessionRequest
+	(*CreateInstanceSessionResponse)(nil), // 56: postern.admin.v1.CreateInstanceSessionResponse
+	(*AddressMapping)(nil),                // 57: postern.admin.v1.AddressMapping
+	(*KeepServerRequest)(nil),             // 58: postern.admin.v1.KeepServerRequest
+	(*KeepServerResponse)(nil),            // 59: postern.admin.v1.KeepServerResponse
+	(*ClientDecision)(nil),                // 60: postern.admin.v1.ClientDecision
+	(*RemoteClient)(nil),                  // 61: postern.admin.v1.RemoteClient
+	(*Ingress)(nil),                       // 62: postern.admin.v1.Ingress
+	(*RemoveServerRequest)(nil),           // 63: postern.admin.v1.RemoveServerRequest
+	(*RemoveServerResponse)(nil),          // 64: postern.admin.v1.RemoveServerResponse
+	(*ListServersRequest)(nil),            // 65: postern.admin.v1.ListServersRequest
+	(*ListServersResponse)(nil),           // 66: postern.admin.v1.ListServersResponse
+	(*ExplainDecisionRequest)(nil),        // 67: postern.admin.v1.ExplainDecisionRequest
+	(*ExplainDecisionResponse)(nil),       // 68: postern.admin.v1.ExplainDecisionResponse
+	(*ListDecisionsRequest)(nil),          // 69: postern.admin.v1.ListDecisionsRequest
+	(*ListDecisionsResponse)(nil),         // 70: postern.admin.v1.ListDecisionsResponse
+	(*TryPolicyRequest)(nil),              // 71: postern.admin.v1.TryPolicyRequest
+	(*TryPolicyResponse)(nil),             // 72: postern.admin.v1.TryPolicyResponse
+	(*GetCanaryCountsRequest)(nil),        // 73: postern.admin.v1.GetCanaryCountsRequest
+	(*GetCanaryCountsResponse)(nil),       // 74: postern.admin.v1.GetCanaryCountsResponse
+	(*ReadRequestsRequest)(nil),           // 75: postern.admin.v1.ReadRequestsRequest
+	(*ReadRequestsResponse)(nil),          // 76: postern.admin.v1.ReadRequestsResponse
+	(*ServedRequest)(nil),                 // 77: postern.admin.v1.ServedRequest
+	(*GetTrafficRequest)(nil),             // 78: postern.admin.v1.GetTrafficRequest
+	(*GetTrafficResponse)(nil),            // 79: postern.admin.v1.GetTrafficResponse
+	(*ReadLogsRequest)(nil),               // 80: postern.admin.v1.ReadLogsRequest
+	(*ReadLogsResponse)(nil),              // 81: postern.admin.v1.ReadLogsResponse
+	(*ExplainNameRequest)(nil),            // 82: postern.admin.v1.ExplainNameRequest
+	(*ExplainNameResponse)(nil),           // 83: postern.admin.v1.ExplainNameResponse
+	(*NameServer)(nil),                    // 84: postern.admin.v1.NameServer
+	(*ExplainConnectionRequest)(nil),      // 85: postern.admin.v1.ExplainConnectionRequest
+	(*ExplainConnectionResponse)(nil),     // 86: postern.admin.v1.ExplainConnectionResponse
+	(*Survey)(nil),                        // 87: postern.admin.v1.Survey
+	(*Dependency)(nil),                    // 88: postern.admin.v1.Dependency
+	(*ConnectionPath)(nil),                // 89: postern.admin.v1.ConnectionPath
+	(*Hop)(nil),                           // 90: postern.admin.v1.Hop
+	(*ListWarningsRequest)(nil),           // 91: postern.admin.v1.ListWarningsRequest
+	(*ListWarningsResponse)(nil),          // 92: postern.admin.v1.ListWarningsResponse
+	(*Warning)(nil),                       // 93: postern.admin.v1.Warning
+	(*FollowDnsChangesRequest)(nil),       // 94: postern.admin.v1.FollowDnsChangesRequest
+	(*FollowDnsChangesResponse)(nil),      // 95: postern.admin.v1.FollowDnsChangesResponse
+	(*NameServerProgress)(nil),            // 96: postern.admin.v1.NameServerProgress
+	(*ResetRequest)(nil),                  // 97: postern.admin.v1.ResetRequest
+	(*ResetResponse)(nil),                 // 98: postern.admin.v1.ResetResponse
+	(*ListAuditEventsRequest)(nil),        // 99: postern.admin.v1.ListAuditEventsRequest
+	(*ListAuditEventsResponse)(nil),       // 100: postern.admin.v1.ListAuditEventsResponse
+	(*AuditEvent)(nil),                    // 101: postern.admin.v1.AuditEvent
+	(*AuditChange)(nil),                   // 102: postern.admin.v1.AuditChange
+	(*CreateAccountRequest)(nil),          // 103: postern.admin.v1.CreateAccountRequest
+	(*CreateAccountResponse)(nil),         // 104: postern.admin.v1.CreateAccountResponse
+	(*CreateConsoleLinkRequest)(nil),      // 105: postern.admin.v1.CreateConsoleLinkRequest
+	(*CreateConsoleLinkResponse)(nil),     // 106: postern.admin.v1.CreateConsoleLinkResponse
+	(*UseConsoleLinkRequest)(nil),         // 107: postern.admin.v1.UseConsoleLinkRequest
+	(*UseConsoleLinkResponse)(nil),        // 108: postern.admin.v1.UseConsoleLinkResponse
+	(*ListAccountsRequest)(nil),           // 109: postern.admin.v1.ListAccountsRequest
+	(*ListAccountsResponse)(nil),          // 110: postern.admin.v1.ListAccountsResponse
+	(*Account)(nil),                       // 111: postern.admin.v1.Account
+	(*HashStateRequest)(nil),              // 112: postern.admin.v1.HashStateRequest
+	(*HashStateResponse)(nil),             // 113: postern.admin.v1.HashStateResponse
+	(*SaveSnapshotRequest)(nil),           // 114: postern.admin.v1.SaveSnapshotRequest
+	(*SaveSnapshotResponse)(nil),          // 115: postern.admin.v1.SaveSnapshotResponse
+	nil,                                   // 116: postern.admin.v1.Settings.FunctionsEntry
+	nil,                                   // 117: postern.admin.v1.Settings.IssuersEntry
+	nil,                                   // 118: postern.admin.v1.Settings.LoadBalancersEntry
+	nil,                                   // 119: postern.admin.v1.Settings.OrganizationsEntry
+	nil,                                   // 120: postern.admin.v1.RealNetwork.EndpointPortsEntry
+	nil,                                   // 121: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	nil,                                   // 122: postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	nil,                                   // 123: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	nil,                                   // 124: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	nil,                                   // 125: postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	nil,                                   // 126: postern.admin.v1.ReadLogsResponse.PagesEntry
+	nil,                                   // 127: postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	nil,                                   // 128: postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	nil,                                   // 129: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	nil,                                   // 130: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	nil,                                   // 131: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	(*v1.Certificate)(nil),                // 132: postern.sync.v1.Certificate
+	(*v11.DnsProfile)(nil),                // 133: postern.state.v1.DnsProfile
+	(*v11.Server)(nil),                    // 134: postern.state.v1.Server
+	(*v11.BalancerSocket)(nil),            // 135: postern.state.v1.BalancerSocket
+	(*v11.ServerPort)(nil),                // 136: postern.state.v1.ServerPort
+	(*v12.Decision)(nil),                  // 137: postern.edge.v1.Decision
+	(*v12.DecisionQuery)(nil),             // 138: postern.edge.v1.DecisionQuery
+	(*v12.PolicyTrial)(nil),               // 139: postern.edge.v1.PolicyTrial
+	(*v12.TrialResult)(nil),               // 140: postern.edge.v1.TrialResult
+	(*v12.CanaryQuery)(nil),               // 141: postern.edge.v1.CanaryQuery
+	(*v12.Traffic)(nil),                   // 142: postern.edge.v1.Traffic
+	(*v12.LogQuery)(nil),                  // 143: postern.edge.v1.LogQuery
+	(*v13.Question)(nil),                  // 144: postern.dns.v1.Question
+	(*v13.Explanation)(nil),               // 145: postern.dns.v1.Explanation
+	(*v13.Routing)(nil),                   // 146: postern.dns.v1.Routing
+	(*v13.Progress)(nil),                  // 147: postern.dns.v1.Progress
+	(*v12.CanaryCounts)(nil),              // 148: postern.edge.v1.CanaryCounts
+	(*v12.LogPage)(nil),                   // 149: postern.edge.v1.LogPage
 }
 var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	5,   // 0: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
@@ -8356,12 +8486,12 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	3,   // 8: postern.admin.v1.ListPeersResponse.nodes:type_name -> postern.admin.v1.Node
 	19,  // 9: postern.admin.v1.RegisterPlacesRequest.places:type_name -> postern.admin.v1.PlaceRegistration
 	28,  // 10: postern.admin.v1.ListCertificatesResponse.holders:type_name -> postern.admin.v1.HeldCertificates
-	130, // 11: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
-	131, // 12: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
-	115, // 13: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
-	116, // 14: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
-	117, // 15: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
-	118, // 16: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
+	132, // 11: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
+	133, // 12: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	116, // 13: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
+	117, // 14: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
+	118, // 15: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
+	119, // 16: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
 	29,  // 17: postern.admin.v1.GetSettingsResponse.settings:type_name -> postern.admin.v1.Settings
 	29,  // 18: postern.admin.v1.UpdateSettingsRequest.settings:type_name -> postern.admin.v1.Settings
 	29,  // 19: postern.admin.v1.UpdateSettingsResponse.settings:type_name -> postern.admin.v1.Settings
@@ -8372,150 +8502,152 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	40,  // 24: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
 	45,  // 25: postern.admin.v1.ListDnsFaultsResponse.impacts:type_name -> postern.admin.v1.Impact
 	40,  // 26: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
-	56,  // 27: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
-	132, // 28: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
-	133, // 29: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
-	134, // 30: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
-	132, // 31: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
-	61,  // 32: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
-	56,  // 33: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
-	60,  // 34: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
-	59,  // 35: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
-	132, // 36: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
-	135, // 37: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
-	136, // 38: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
-	135, // 39: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
-	119, // 40: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	137, // 41: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
-	138, // 42: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
-	120, // 43: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	139, // 44: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
-	121, // 45: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	122, // 46: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	76,  // 47: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
-	140, // 48: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
-	123, // 49: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	141, // 50: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
-	124, // 51: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
-	125, // 52: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	142, // 53: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
-	83,  // 54: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
-	126, // 55: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	143, // 56: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
-	127, // 57: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	88,  // 58: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
-	1,   // 59: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
-	128, // 60: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	86,  // 61: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
-	87,  // 62: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
-	144, // 63: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
-	0,   // 64: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
-	89,  // 65: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
-	135, // 66: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
-	92,  // 67: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
-	92,  // 68: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
-	37,  // 69: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	95,  // 70: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
-	129, // 71: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	5,   // 72: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	145, // 73: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
-	100, // 74: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
-	101, // 75: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
-	110, // 76: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
-	110, // 77: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
-	146, // 78: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
-	147, // 79: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
-	2,   // 80: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
-	8,   // 81: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
-	11,  // 82: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
-	13,  // 83: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
-	15,  // 84: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
-	17,  // 85: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
-	20,  // 86: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
-	22,  // 87: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
-	24,  // 88: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
-	26,  // 89: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
-	30,  // 90: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
-	32,  // 91: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
-	34,  // 92: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
-	36,  // 93: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
-	41,  // 94: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
-	43,  // 95: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
-	46,  // 96: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
-	48,  // 97: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
-	50,  // 98: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
-	52,  // 99: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
-	54,  // 100: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
-	57,  // 101: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
-	62,  // 102: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
-	64,  // 103: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
-	66,  // 104: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
-	68,  // 105: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
-	70,  // 106: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
-	72,  // 107: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
-	77,  // 108: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
-	74,  // 109: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
-	79,  // 110: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	81,  // 111: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	84,  // 112: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	90,  // 113: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	93,  // 114: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	98,  // 115: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	102, // 116: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	108, // 117: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	104, // 118: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	106, // 119: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	113, // 120: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	111, // 121: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	96,  // 122: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	7,   // 123: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	9,   // 124: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	12,  // 125: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	14,  // 126: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	16,  // 127: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	18,  // 128: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	21,  // 129: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	23,  // 130: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	25,  // 131: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	27,  // 132: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	31,  // 133: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	33,  // 134: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	35,  // 135: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	39,  // 136: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	42,  // 137: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	44,  // 138: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	47,  // 139: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	49,  // 140: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	51,  // 141: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	53,  // 142: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
-	55,  // 143: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
-	58,  // 144: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	63,  // 145: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	65,  // 146: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	67,  // 147: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	69,  // 148: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	71,  // 149: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	73,  // 150: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	78,  // 151: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
-	75,  // 152: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
-	80,  // 153: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	82,  // 154: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	85,  // 155: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	91,  // 156: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	94,  // 157: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	99,  // 158: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	103, // 159: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	109, // 160: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	105, // 161: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	107, // 162: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	114, // 163: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	112, // 164: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	97,  // 165: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	123, // [123:166] is the sub-list for method output_type
-	80,  // [80:123] is the sub-list for method input_type
-	80,  // [80:80] is the sub-list for extension type_name
-	80,  // [80:80] is the sub-list for extension extendee
-	0,   // [0:80] is the sub-list for field type_name
+	57,  // 27: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
+	134, // 28: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
+	135, // 29: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
+	50,  // 30: postern.admin.v1.EnsureClientResponse.real_network:type_name -> postern.admin.v1.RealNetwork
+	120, // 31: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
+	136, // 32: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
+	134, // 33: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
+	62,  // 34: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
+	57,  // 35: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
+	61,  // 36: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
+	60,  // 37: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
+	134, // 38: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
+	137, // 39: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
+	138, // 40: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
+	137, // 41: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
+	121, // 42: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	139, // 43: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
+	140, // 44: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
+	122, // 45: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	141, // 46: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
+	123, // 47: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	124, // 48: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	77,  // 49: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
+	142, // 50: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
+	125, // 51: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	143, // 52: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
+	126, // 53: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
+	127, // 54: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	144, // 55: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
+	84,  // 56: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
+	128, // 57: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	145, // 58: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
+	129, // 59: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	89,  // 60: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
+	1,   // 61: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
+	130, // 62: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	87,  // 63: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
+	88,  // 64: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
+	146, // 65: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
+	0,   // 66: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
+	90,  // 67: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
+	137, // 68: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
+	93,  // 69: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
+	93,  // 70: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
+	37,  // 71: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	96,  // 72: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
+	131, // 73: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	5,   // 74: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	147, // 75: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
+	101, // 76: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
+	102, // 77: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
+	111, // 78: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
+	111, // 79: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
+	148, // 80: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
+	149, // 81: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
+	2,   // 82: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
+	8,   // 83: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
+	11,  // 84: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
+	13,  // 85: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
+	15,  // 86: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
+	17,  // 87: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
+	20,  // 88: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
+	22,  // 89: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
+	24,  // 90: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
+	26,  // 91: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
+	30,  // 92: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
+	32,  // 93: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
+	34,  // 94: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
+	36,  // 95: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
+	41,  // 96: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
+	43,  // 97: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
+	46,  // 98: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
+	48,  // 99: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
+	51,  // 100: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
+	53,  // 101: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
+	55,  // 102: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
+	58,  // 103: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
+	63,  // 104: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
+	65,  // 105: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
+	67,  // 106: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
+	69,  // 107: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
+	71,  // 108: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
+	73,  // 109: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
+	78,  // 110: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
+	75,  // 111: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
+	80,  // 112: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	82,  // 113: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	85,  // 114: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	91,  // 115: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	94,  // 116: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	99,  // 117: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	103, // 118: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	109, // 119: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	105, // 120: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	107, // 121: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	114, // 122: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	112, // 123: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	97,  // 124: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	7,   // 125: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	9,   // 126: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	12,  // 127: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	14,  // 128: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	16,  // 129: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	18,  // 130: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	21,  // 131: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	23,  // 132: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	25,  // 133: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	27,  // 134: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	31,  // 135: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	33,  // 136: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	35,  // 137: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	39,  // 138: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	42,  // 139: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	44,  // 140: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	47,  // 141: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	49,  // 142: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	52,  // 143: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	54,  // 144: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
+	56,  // 145: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	59,  // 146: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	64,  // 147: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	66,  // 148: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	68,  // 149: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	70,  // 150: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	72,  // 151: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	74,  // 152: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	79,  // 153: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
+	76,  // 154: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
+	81,  // 155: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	83,  // 156: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	86,  // 157: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	92,  // 158: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	95,  // 159: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	100, // 160: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	104, // 161: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	110, // 162: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	106, // 163: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	108, // 164: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	115, // 165: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	113, // 166: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	98,  // 167: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	125, // [125:168] is the sub-list for method output_type
+	82,  // [82:125] is the sub-list for method input_type
+	82,  // [82:82] is the sub-list for extension type_name
+	82,  // [82:82] is the sub-list for extension extendee
+	0,   // [0:82] is the sub-list for field type_name
 }
 
 func init() { file_postern_admin_v1_admin_proto_init() }
@@ -8530,7 +8662,7 @@ func file_postern_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_admin_v1_admin_proto_rawDesc), len(file_postern_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   128,
+			NumMessages:   130,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -4846,7 +4846,12 @@ type Place struct {
 	// The leader removes the record once the place has been silent for longer than its staleness bound.
 	Ephemeral bool `protobuf:"varint,230,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`
 	// The name of the group credential with which the place registered, if any.
-	Group         string `protobuf:"bytes,231,opt,name=group,proto3" json:"group,omitempty"`
+	Group string `protobuf:"bytes,231,opt,name=group,proto3" json:"group,omitempty"`
+	// The addresses of endpoint interfaces whose port 443 the network forwards to an edge (--endpoint-listener).
+	ForwardedAddresses []string `protobuf:"bytes,220,rep,name=forwarded_addresses,json=forwardedAddresses,proto3" json:"forwarded_addresses,omitempty"`
+	// The IP address from which the place connected. It is set only if the place listens on all addresses of its
+	// machine, and did not connect over loopback.
+	Host          string `protobuf:"bytes,221,opt,name=host,proto3" json:"host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4961,6 +4966,20 @@ func (x *Place) GetEphemeral() bool {
 func (x *Place) GetGroup() string {
 	if x != nil {
 		return x.Group
+	}
+	return ""
+}
+
+func (x *Place) GetForwardedAddresses() []string {
+	if x != nil {
+		return x.ForwardedAddresses
+	}
+	return nil
+}
+
+func (x *Place) GetHost() string {
+	if x != nil {
+		return x.Host
 	}
 	return ""
 }
@@ -6984,7 +7003,7 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fRevokedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xd4\x02\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x9b\x03\n" +
 	"\x05Place\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +
@@ -6997,7 +7016,9 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x0ereads_networks\x18\x8c\x01 \x01(\bR\rreadsNetworks\x12$\n" +
 	"\radmin_address\x18\xa0\x01 \x01(\tR\fadminAddress\x12\x1d\n" +
 	"\tephemeral\x18\xe6\x01 \x01(\bR\tephemeral\x12\x15\n" +
-	"\x05group\x18\xe7\x01 \x01(\tR\x05group\"\xb5\x02\n" +
+	"\x05group\x18\xe7\x01 \x01(\tR\x05group\x120\n" +
+	"\x13forwarded_addresses\x18\xdc\x01 \x03(\tR\x12forwardedAddresses\x12\x13\n" +
+	"\x04host\x18\xdd\x01 \x01(\tR\x04host\"\xb5\x02\n" +
 	"\x05RRset\x12\x10\n" +
 	"\x03ttl\x18\x01 \x01(\rR\x03ttl\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x16\n" +

@@ -330,18 +330,19 @@ func (x *Hello) GetKinds() []string {
 }
 
 type PlaceInfo struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Id             string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Kind           string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"` // edge, authority, resolver
-	Az             string                 `protobuf:"bytes,3,opt,name=az,proto3" json:"az,omitempty"`
-	Address        string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
-	Instance       string                 `protobuf:"bytes,5,opt,name=instance,proto3" json:"instance,omitempty"`
-	MaxStalenessMs int64                  `protobuf:"varint,6,opt,name=max_staleness_ms,json=maxStalenessMs,proto3" json:"max_staleness_ms,omitempty"`
-	VpcPort        uint32                 `protobuf:"varint,7,opt,name=vpc_port,json=vpcPort,proto3" json:"vpc_port,omitempty"`                 // as in postern.state.v1.Place
-	AdminAddress   string                 `protobuf:"bytes,160,opt,name=admin_address,json=adminAddress,proto3" json:"admin_address,omitempty"` // as in postern.state.v1.Place
-	Ephemeral      bool                   `protobuf:"varint,230,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`                          // as in postern.state.v1.Place
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Id                 string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Kind               string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"` // edge, authority, resolver
+	Az                 string                 `protobuf:"bytes,3,opt,name=az,proto3" json:"az,omitempty"`
+	Address            string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
+	Instance           string                 `protobuf:"bytes,5,opt,name=instance,proto3" json:"instance,omitempty"`
+	MaxStalenessMs     int64                  `protobuf:"varint,6,opt,name=max_staleness_ms,json=maxStalenessMs,proto3" json:"max_staleness_ms,omitempty"`
+	VpcPort            uint32                 `protobuf:"varint,7,opt,name=vpc_port,json=vpcPort,proto3" json:"vpc_port,omitempty"`                                   // as in postern.state.v1.Place
+	AdminAddress       string                 `protobuf:"bytes,160,opt,name=admin_address,json=adminAddress,proto3" json:"admin_address,omitempty"`                   // as in postern.state.v1.Place
+	Ephemeral          bool                   `protobuf:"varint,230,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`                                            // as in postern.state.v1.Place
+	ForwardedAddresses []string               `protobuf:"bytes,220,rep,name=forwarded_addresses,json=forwardedAddresses,proto3" json:"forwarded_addresses,omitempty"` // as in postern.state.v1.Place
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *PlaceInfo) Reset() {
@@ -435,6 +436,13 @@ func (x *PlaceInfo) GetEphemeral() bool {
 		return x.Ephemeral
 	}
 	return false
+}
+
+func (x *PlaceInfo) GetForwardedAddresses() []string {
+	if x != nil {
+		return x.ForwardedAddresses
+	}
+	return nil
 }
 
 // Ack says that each named place shows `index` or later. Without versions it is a heartbeat.
@@ -2247,7 +2255,7 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\x05kinds\x18\t \x03(\tR\x05kinds\x1a9\n" +
 	"\vHashesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xff\x01\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xb1\x02\n" +
 	"\tPlaceInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +
@@ -2257,7 +2265,8 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\x10max_staleness_ms\x18\x06 \x01(\x03R\x0emaxStalenessMs\x12\x19\n" +
 	"\bvpc_port\x18\a \x01(\rR\avpcPort\x12$\n" +
 	"\radmin_address\x18\xa0\x01 \x01(\tR\fadminAddress\x12\x1d\n" +
-	"\tephemeral\x18\xe6\x01 \x01(\bR\tephemeral\"\xc4\x01\n" +
+	"\tephemeral\x18\xe6\x01 \x01(\bR\tephemeral\x120\n" +
+	"\x13forwarded_addresses\x18\xdc\x01 \x03(\tR\x12forwardedAddresses\"\xc4\x01\n" +
 	"\x03Ack\x129\n" +
 	"\bversions\x18\x01 \x03(\v2\x1d.postern.sync.v1.PlaceVersionR\bversions\x12\x17\n" +
 	"\asent_at\x18\x02 \x01(\x04R\x06sentAt\x12\x1a\n" +
