@@ -50,6 +50,7 @@ func (s *Server) initPublisher(keyring *pki.Keyring) error {
 		Authorize:       s.authorizeSubscription,
 		SignCertificate: s.signCertificate,
 		Barrier:         s.barrier,
+		Nodes:           s.node.MemberAddresses,
 		Leader:          s.leaderConn,
 		Faults:          s.cfg.Faults,
 		Logger:          s.cfg.Logger.With("component", "publish", "node", s.cfg.ID),

@@ -91,8 +91,8 @@ type Config struct {
 	Lab *edge.Lab
 	// Leave, if set, deregisters the edge from the cluster, so that callers who wait for every edge to
 	// apply a change no longer wait for this one. Run calls Leave when its context is canceled, after it
-	// has discarded the cached snapshot.
-	Leave func(ctx context.Context, place string) error
+	// has discarded the cached snapshot. servers lists the nodes that the edge knows.
+	Leave func(ctx context.Context, place string, servers []string) error
 
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
@@ -232,12 +232,12 @@ const signSilence = 5 * time.Second
 var errSilent = errors.New("the node stopped sending")
 
 // servers returns the addresses of the control-plane nodes. The node from which the edge receives its
-// configuration is first, and the other nodes follow in random order.
+// configuration is first. The configured nodes follow in random order, and then the learned ones.
 func (n *Node) servers() []string {
-	servers := slices.Clone(n.cfg.Servers)
-	rand.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
+	servers := n.receive.Servers()
+	rand.Shuffle(len(n.cfg.Servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
 	if i := slices.Index(servers, n.receive.Server()); i > 0 {
-		servers[0], servers[i] = servers[i], servers[0]
+		servers = slices.Concat(servers[i:i+1], servers[:i], servers[i+1:])
 	}
 	return servers
 }
@@ -338,7 +338,7 @@ func (n *Node) leave(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, leavePatience)
 	defer cancel()
-	return n.cfg.Leave(ctx, n.cfg.ID)
+	return n.cfg.Leave(ctx, n.cfg.ID, n.servers())
 }
 
 // Ready returns nil if the edge is serving, and otherwise the reason why it is not.

@@ -130,6 +130,16 @@ func (n *Node) mayBeInSameCluster(found *clusterv1.IntroduceResponse) bool {
 		slices.Contains(found.GetMembers(), n.cfg.ID)
 }
 
+// MemberAddresses returns the addresses in the newest membership that this node knows.
+func (n *Node) MemberAddresses() (addresses []string) {
+	if r := n.raft.Load(); r != nil {
+		for _, s := range r.GetConfiguration().Configuration().Servers {
+			addresses = append(addresses, n.addressOf(s))
+		}
+	}
+	return addresses
+}
+
 // memberIDs returns the ids in the newest membership that this node knows.
 func (n *Node) memberIDs() (ids []string) {
 	if r := n.raft.Load(); r != nil {
@@ -140,9 +150,8 @@ func (n *Node) memberIDs() (ids []string) {
 	return ids
 }
 
-// CheckSameCluster returns an error that wraps ErrRefused if the node at an address belongs to a different
-// cluster. Two nodes with data from different clusters cannot join.
-func (n *Node) CheckSameCluster(ctx context.Context, address string) error {
+// WaitStarted waits until raft runs.
+func (n *Node) WaitStarted(ctx context.Context) error {
 	for n.raft.Load() == nil {
 		select {
 		case <-ctx.Done():
@@ -151,6 +160,15 @@ func (n *Node) CheckSameCluster(ctx context.Context, address string) error {
 			return ErrStopped
 		case <-time.After(5 * time.Millisecond):
 		}
+	}
+	return nil
+}
+
+// CheckSameCluster returns an error that wraps ErrRefused if the node at an address belongs to a different
+// cluster. Two nodes with data from different clusters cannot join.
+func (n *Node) CheckSameCluster(ctx context.Context, address string) error {
+	if err := n.WaitStarted(ctx); err != nil {
+		return err
 	}
 	found, err := n.sendIntroduce(ctx, address)
 	if err == nil && !n.mayBeInSameCluster(found) {

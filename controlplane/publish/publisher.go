@@ -55,6 +55,8 @@ type Config struct {
 	// Leader returns a connection to the leader, or self = true if this node leads,
 	// or neither if the leader is unknown. If it is nil, this node always leads.
 	Leader func() (conn grpc.ClientConnInterface, self bool)
+	// Nodes returns the addresses of the cluster's members. If it is nil, clients learn no addresses.
+	Nodes func() []string
 	// Faults holds injected faults that corrupt the snapshots being sent. It may be nil.
 	Faults *fault.Set
 	// Sched defaults to ordinary goroutines and real time.
@@ -90,6 +92,9 @@ func New(cfg Config) (*Publisher, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	cfg.Sched = sched.Or(cfg.Sched)
+	if cfg.Nodes == nil {
+		cfg.Nodes = func() []string { return nil }
+	}
 	if cfg.Leader == nil {
 		cfg.Leader = func() (grpc.ClientConnInterface, bool) { return nil, true }
 	}

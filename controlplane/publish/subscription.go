@@ -243,8 +243,7 @@ func (s *subscription) sendLoop(ctx context.Context, hashes map[string][]byte) e
 			cutOff = now
 			idle = false
 			tick = on.Now().Add(keepaliveInterval)
-			m := &syncv1.Current{Index: s.sent.Load(), Echo: proven.sentAt, CutOff: cutOff, Edges: s.p.edges.Load()}
-			if err := s.rpc.Send(&syncv1.SubscribeResponse{Message: &syncv1.SubscribeResponse_Current{Current: m}}); err != nil {
+			if err := s.sendCurrent(proven.sentAt, cutOff); err != nil {
 				return err
 			}
 		}
@@ -268,11 +267,21 @@ func (s *subscription) sendLoop(ctx context.Context, hashes map[string][]byte) e
 		case sched.Late:
 			idle = true
 		case sched.Ended:
+			// A node that stops right after its replacement must still name its successors. Sending fails if the
+			// client has ended the stream.
+			if len(s.p.cfg.Nodes()) > 0 {
+				_ = s.sendCurrent(proven.sentAt, cutOff)
+			}
 			return ctx.Err()
 		case 0:
 			return errStopping
 		}
 	}
+}
+
+func (s *subscription) sendCurrent(echo uint64, cutOff bool) error {
+	m := &syncv1.Current{Index: s.sent.Load(), Echo: echo, CutOff: cutOff, Edges: s.p.edges.Load(), Nodes: s.p.cfg.Nodes()}
+	return s.rpc.Send(&syncv1.SubscribeResponse{Message: &syncv1.SubscribeResponse_Current{Current: m}})
 }
 
 // readyForSnapshot reports whether the next snapshot may be sent. An edge must first acknowledge or reject the

@@ -255,6 +255,9 @@ func (r *Receiver) Index() uint64 { return r.client.Index() }
 // Server returns the control-plane node in use, or "" if there is none.
 func (r *Receiver) Server() string { return r.client.Server() }
 
+// Servers returns the addresses of all control-plane nodes that the edge knows.
+func (r *Receiver) Servers() []string { return r.client.Servers() }
+
 // Freshness returns the time since this edge last knew that it had the newest
 // version.
 func (r *Receiver) Freshness() time.Duration { return r.client.Freshness() }

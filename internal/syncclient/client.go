@@ -50,7 +50,8 @@ type Config struct {
 	Seal Sealer
 	// Faults injects disk faults into operations on Dir. It may be nil.
 	Faults *fault.Set
-	// Servers lists the addresses of control-plane nodes. The client uses one at a time.
+	// Servers lists the addresses of control-plane nodes. The client uses one at a time. If none of them works, it
+	// tries the other nodes that the cluster has reported.
 	Servers []string
 	// Dial connects to one of the Servers. A connection that is an io.Closer is closed after use.
 	Dial func(address string) (grpc.ClientConnInterface, error)
@@ -136,7 +137,7 @@ type Client struct {
 	removed  bool
 	envelope *envelope
 
-	// Only Run's goroutine uses the following four fields.
+	// Only Run's goroutine uses the following five fields.
 	set   *set
 	cache *cache
 	// mending tracks the attempts to rebuild the cache after a disk failure. See degraded.go.
@@ -144,6 +145,8 @@ type Client struct {
 	// promised is the shortest MaxStaleness that the cluster may have on record for this process, or 0 for
 	// none. See bound.go.
 	promised time.Duration
+	// learnedUnsaved is true if the learned addresses could not be written to the data directory.
+	learnedUnsaved bool
 
 	// degraded describes why the disk cache is not working. It is nil while the cache works.
 	degraded atomic.Pointer[string]
@@ -159,6 +162,8 @@ type Client struct {
 	rejected map[string]string
 	// shown holds, for each server in this process, the latest version that was passed to Client.Ack.
 	shown map[string]PlaceVersion
+	// learned holds the addresses of the nodes that are not in Config.Servers. The slice is never modified.
+	learned []string
 	// stream is the open stream to the control plane, or nil.
 	stream *stream
 }
@@ -216,6 +221,7 @@ func New(cfg Config) (*Client, error) {
 	if c.promised, err = readBound(cfg.Files, cfg.Dir); err != nil {
 		return nil, fmt.Errorf("open directory of %s: %w", cfg.Carrier, err)
 	}
+	c.learned = c.loadServers()
 	return c, nil
 }
 
@@ -230,7 +236,7 @@ func (c *Client) Server() string {
 	if c.stream == nil {
 		return ""
 	}
-	return c.cfg.Servers[c.stream.server]
+	return c.stream.server
 }
 
 // Index returns the installed version, 0 for none.
@@ -305,9 +311,10 @@ func (c *Client) Run(ctx context.Context) error {
 	// logged is when the end of a stream was last logged.
 	var logged time.Time
 	on := c.cfg.Sched
-	for at := int(on.Below(int64(len(c.cfg.Servers)))); ; at = (at + 1) % len(c.cfg.Servers) {
+	rotation := serverRotation{client: c}
+	for server := rotation.next(""); ; server = rotation.next(server) {
 		began := on.Now()
-		spoke, err := c.follow(ctx, at)
+		spoke, err := c.follow(ctx, server)
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -319,14 +326,16 @@ func (c *Client) Run(ctx context.Context) error {
 			}
 			return ErrRemoved
 		case errors.Is(err, errResubscribe):
-			at--
+			rotation.prefer(server)
 			continue
 		}
-		server := c.cfg.Servers[at]
+		if spoke {
+			rotation.restartAfter(server)
+		}
 		if to, moved := movedTo(err); moved {
-			at = to - 1
+			rotation.prefer(to)
 			if on.Now().Sub(began) > c.cfg.MaxBackoff {
-				c.cfg.Logger.Info("moving to another server", "server", server, "to", c.cfg.Servers[to], "version", c.Index(), "error", err)
+				c.cfg.Logger.Info("moving to another server", "server", server, "to", to, "version", c.Index(), "error", err)
 				pause = 0
 				continue
 			}

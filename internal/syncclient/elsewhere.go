@@ -32,8 +32,8 @@ const (
 )
 
 // movedError ends a stream so that the client switches to a node that has contact with the leader. to is
-// that node's index in Config.Servers.
-type movedError struct{ to int }
+// that node's address.
+type movedError struct{ to string }
 
 func (movedError) Error() string { return "the server has lost contact with the cluster's leader" }
 
@@ -64,29 +64,37 @@ func (s *stream) look(ctx context.Context) {
 	}
 }
 
-// inContact asks all servers but one, and returns the first that has contact with
-// the leader.
-func (c *Client) inContact(ctx context.Context, except int) (server int, found bool) {
+// inContact returns another server that has contact with the leader. It prefers configured servers.
+func (c *Client) inContact(ctx context.Context, except string) (server string, found bool) {
+	server, found = c.firstInContact(ctx, c.cfg.Servers, except)
+	if learned := c.learnedServers(); !found && len(learned) > 0 {
+		return c.firstInContact(ctx, learned, except)
+	}
+	return server, found
+}
+
+// firstInContact asks all of the servers but one, and returns the first that has contact with the leader.
+func (c *Client) firstInContact(ctx context.Context, servers []string, except string) (server string, found bool) {
 	ctx, cancel := sched.WithTimeout(ctx, c.cfg.Sched, askPatience, nil)
 	defer cancel()
 	// first is the index of the server plus 1, so that 0 means none.
 	var first atomic.Int64
-	answers := make(chan struct{}, len(c.cfg.Servers))
-	for i := range c.cfg.Servers {
+	answers := make(chan struct{}, len(servers))
+	for i := range servers {
 		c.cfg.Sched.Go(func() {
-			if i != except && c.hasContact(ctx, c.cfg.Servers[i]) {
+			if servers[i] != except && c.hasContact(ctx, servers[i]) {
 				first.CompareAndSwap(0, int64(i)+1)
 			}
 			answers <- struct{}{}
 		})
 	}
-	for range c.cfg.Servers {
+	for range servers {
 		c.cfg.Sched.Wait(context.Background(), sched.Forever, answers)
 		if i := first.Load(); i > 0 {
-			return int(i) - 1, true
+			return servers[i-1], true
 		}
 	}
-	return 0, false
+	return "", false
 }
 
 func (c *Client) hasContact(ctx context.Context, address string) bool {
@@ -106,9 +114,9 @@ func (c *Client) hasContact(ctx context.Context, address string) bool {
 	return err == nil && answer.GetStatus() == healthv1.HealthCheckResponse_SERVING
 }
 
-// movedTo reports whether err ended the stream in order to switch servers, and returns the index of the new
+// movedTo reports whether err ended the stream in order to switch servers, and returns the address of the new
 // server.
-func movedTo(err error) (server int, moved bool) {
+func movedTo(err error) (server string, moved bool) {
 	m, moved := errors.AsType[movedError](err)
 	return m.to, moved
 }

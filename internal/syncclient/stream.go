@@ -38,8 +38,8 @@ type stream struct {
 	opened time.Duration
 	// wake wakes the sending goroutine. Its capacity is 1.
 	wake chan struct{}
-	// server is the index of the stream's node in Config.Servers.
-	server int
+	// server is the address of the stream's node.
+	server string
 	// cutOff is true while the stream's node has no contact with the leader.
 	cutOff atomic.Bool
 	// lost signals that cutOff became true. Its capacity is 1.
@@ -85,8 +85,7 @@ func (u unreached) Unwrap() error { return u.error }
 
 // follow runs one stream until it ends. spoke reports whether the server sent a snapshot or confirmed that
 // the client is up to date.
-func (c *Client) follow(ctx context.Context, at int) (spoke bool, err error) {
-	server := c.cfg.Servers[at]
+func (c *Client) follow(ctx context.Context, server string) (spoke bool, err error) {
 	if err := c.promise(); err != nil {
 		return false, fmt.Errorf("save the staleness bound: %w", err)
 	}
@@ -115,7 +114,7 @@ func (c *Client) follow(ctx context.Context, at int) (spoke bool, err error) {
 		c:      c,
 		rpc:    rpc,
 		cancel: cancel,
-		server: at,
+		server: server,
 		wake:   make(chan struct{}, 1),
 		lost:   make(chan struct{}, 1),
 		told:   map[string]PlaceVersion{},
@@ -209,6 +208,7 @@ func (s *stream) receive(ctx context.Context, silence *netx.Silence) (spoke bool
 		case *syncv1.SubscribeResponse_Current:
 			s.current(m.Current)
 			s.share(m.Current.GetEdges())
+			s.c.learnServers(m.Current)
 			s.setCutOff(m.Current.GetCutOff())
 			spoke = true
 		case *syncv1.SubscribeResponse_Query:

@@ -154,13 +154,13 @@ func (c *Edge) localAdminAddress() string {
 
 // leave returns a function that unregisters the edge from the cluster, so that `postern wait` no longer
 // waits for it. It returns nil unless --leave is set.
-func (c *Edge) leave(peers *rpc.Peers) func(ctx context.Context, place string) error {
+func (c *Edge) leave(peers *rpc.Peers) func(ctx context.Context, place string, servers []string) error {
 	if !c.Leave {
 		return nil
 	}
-	return func(ctx context.Context, place string) error {
+	return func(ctx context.Context, place string, servers []string) error {
 		var errs []error
-		for _, server := range c.Servers {
+		for _, server := range servers {
 			conn, err := peers.Conn(server)
 			if err == nil {
 				if _, err = adminv1.NewAdminClient(conn).RemovePlace(ctx, &adminv1.RemovePlaceRequest{Id: place}); err == nil {
