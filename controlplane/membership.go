@@ -63,7 +63,7 @@ func (m membership) peersWithProgress(ctx context.Context, timeout time.Duration
 	for i, p := range peers {
 		node := &adminv1.Node{Id: p.ID, Address: p.Address, Role: "follower", Applied: p.Applied, Reachable: p.Reachable}
 		if p.ID == m.ID() {
-			node.Problem = diskProblem(m.Node)
+			node.Problem = writeProblem(m.Node)
 			node.Divergence = m.DescribeDivergence()
 			asked.Go(func() { node.MissingContent = uint32(m.objects.Missing(ctx)) })
 		}
@@ -99,9 +99,9 @@ func (m membership) fetchProgress(ctx context.Context, node *adminv1.Node, timeo
 	node.Divergence = answer.GetDivergence()
 }
 
-// diskProblem returns the reason why a node cannot accept writes, or "" if it can.
-func diskProblem(n *cluster.Node) string {
-	if err := n.DiskError(); err != nil {
+// writeProblem returns the reason why a node cannot accept writes, or "" if it can.
+func writeProblem(n *cluster.Node) string {
+	if err := cmp.Or(n.DiscoveryError(), n.DiskError()); err != nil {
 		return err.Error()
 	}
 	return ""
@@ -138,6 +138,23 @@ func (m membership) RemovePeer(ctx context.Context, id string, force bool) error
 		return err
 	}
 	defer unlock()
+	return m.removePeerLocked(ctx, id, force)
+}
+
+// removePredecessor removes a member whose place the given instance, a node without data, has taken.
+func (m membership) removePredecessor(ctx context.Context, id, instance string) error {
+	unlock, err := m.lockChanges(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if err := m.CheckSuccessor(ctx, id, instance); err != nil {
+		return err
+	}
+	return m.removePeerLocked(ctx, id, false)
+}
+
+func (m membership) removePeerLocked(ctx context.Context, id string, force bool) error {
 	if !m.IsLeader() {
 		return rpc.ErrNotLeader
 	}
@@ -251,6 +268,9 @@ func (p peerServer) ReportPlaces(stream grpc.BidiStreamingServer[clusterv1.Repor
 // Join adds a node to the cluster. It first ensures that the content of S3 objects and functions is
 // replicated to enough nodes for the larger cluster.
 func (p peerServer) Join(ctx context.Context, req *clusterv1.JoinRequest) (*clusterv1.JoinResponse, error) {
+	if p.node.IsLeader() && req.GetRemovePredecessor() {
+		return &clusterv1.JoinResponse{}, p.membership.removePredecessor(ctx, req.GetId(), req.GetInstance())
+	}
 	if !p.node.IsLeader() || !req.GetVoter() {
 		return p.PeerServer.Join(ctx, req)
 	}
@@ -269,7 +289,7 @@ func (p peerServer) Progress(ctx context.Context, _ *clusterv1.ProgressRequest) 
 	missing := p.Missing(ctx)
 	return &clusterv1.ProgressResponse{
 		Applied:            p.node.StaleView().Index(),
-		Problem:            diskProblem(p.node),
+		Problem:            writeProblem(p.node),
 		SealingKeys:        p.sealingKeys,
 		Certificates:       p.certificates(),
 		MissingContent:     uint32(missing),
@@ -297,12 +317,16 @@ func (s *Server) joinCluster(ctx context.Context) error {
 	if len(s.cfg.Join) == 0 {
 		return nil
 	}
+	if s.node.WaitStarted(ctx) != nil {
+		// The node's Run reports why it did not start.
+		return nil
+	}
 	if err := s.checkSameCluster(ctx); err != nil {
 		return err
 	}
 	for {
 		for _, i := range rand.Perm(len(s.cfg.Join)) {
-			if s.node.Ready() == nil {
+			if s.node.Ready() == nil && !s.mustRejoin() {
 				s.joinErr.Store(nil)
 				return nil
 			}
@@ -312,6 +336,7 @@ func (s *Server) joinCluster(ctx context.Context) error {
 			}
 			err := s.tryJoin(ctx, address)
 			if err == nil || ctx.Err() != nil {
+				s.joined.Store(err == nil)
 				s.joinErr.Store(nil)
 				return nil
 			}
@@ -328,6 +353,12 @@ func (s *Server) joinCluster(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// mustRejoin reports whether this node may be replacing a member, and has not been added yet. Such a node can briefly
+// know a leader, because raft sends a removed member the entries up to its removal.
+func (s *Server) mustRejoin() bool {
+	return len(s.cfg.Bootstrap) > 0 && s.node.StartedEmpty() && !s.joined.Load()
 }
 
 // removalCheckInterval is how often a node without a leader asks whether it was removed.

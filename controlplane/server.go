@@ -86,6 +86,8 @@ type Server struct {
 	shutdown *shutdownState
 	// configured is true once Config.Settings are committed.
 	configured atomic.Bool
+	// joined is true once a request to join the cluster has succeeded.
+	joined atomic.Bool
 	// joinErr holds the reason why the node has not been able to join yet.
 	joinErr atomic.Pointer[error]
 }
@@ -113,6 +115,7 @@ func New(cfg Config) (*Server, error) {
 		Address:          cfg.Advertise,
 		Stream:           newRaftStream(s.splitter.Listener(alpnRaft), cfg),
 		Bootstrap:        cfg.Bootstrap,
+		Join:             cfg.Join,
 		PeerConn:         s.peers.Conn,
 		Logger:           cfg.Logger.With("component", "cluster", "node", cfg.ID),
 		Registerer:       cfg.Registerer,
@@ -283,6 +286,9 @@ func (s *Server) Ready() error {
 			return *why
 		}
 		return err
+	}
+	if s.mustRejoin() {
+		return errors.New("the node has not joined the cluster yet")
 	}
 	if s.contact.lost.Load() {
 		return errCutOff

@@ -22,6 +22,10 @@ import (
 // that is unchanged since this node's previous start, because the cluster's value may be newer. A node that
 // is joining a cluster skips all settings.
 func (s *Server) commitSettings(ctx context.Context) error {
+	if s.node.WaitStarted(ctx) != nil {
+		// The node's Run reports why it did not start.
+		return nil
+	}
 	given := s.cfg.Settings
 	if given == nil {
 		given = &adminv1.Settings{}
@@ -29,7 +33,7 @@ func (s *Server) commitSettings(ctx context.Context) error {
 	file := filepath.Join(s.cfg.Dir, "settings.json")
 	before, err := readSettings(file)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err = nil; len(s.cfg.Join) > 0 {
+		if err = nil; len(s.cfg.Join) > 0 && !s.node.IsFounder() {
 			before = given
 		}
 	}

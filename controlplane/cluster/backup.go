@@ -26,6 +26,13 @@ func ReadStoppedNodeState(dir string) (*state.View, error) {
 	} else if !started {
 		return nil, fmt.Errorf("directory %s contains no node data", dir)
 	}
+	id, err := readIdentity(filepath.Join(dir, identityName))
+	if err != nil {
+		return nil, err
+	}
+	if id.Diverged != "" {
+		return nil, fmt.Errorf("%w: %s. Save the backup from another node", ErrDiverged, id.Diverged)
+	}
 	log, err := openStoppedNodeLog(dir)
 	if errors.Is(err, lockfile.ErrLocked) {
 		return nil, fmt.Errorf("%w: stop the node, or save from the running cluster", err)

@@ -29,10 +29,13 @@ const (
 // under the same ID, it could help elect a leader that lacks an acknowledged write. So bootstrap refuses
 // two cases: a directory whose log is gone, and a new directory for a node ID that a peer remembers with a
 // different directory. It cannot detect the second case while all such peers are unreachable; see
-// DESIGN.md.
+// DESIGN.md. With Config.Join, the node waits for its peers instead, and then joins as a new member.
 func (n *Node) bootstrap(ctx context.Context, log LogStore, snapshots raft.SnapshotStore) error {
 	if n.identity.Removed {
 		return n.removedError()
+	}
+	if n.identity.Diverged != "" {
+		return n.divergedError(n.identity.Diverged)
 	}
 	exists, err := raft.HasExistingState(log, log, snapshots)
 	if err != nil {
@@ -48,11 +51,13 @@ func (n *Node) bootstrap(ctx context.Context, log LogStore, snapshots raft.Snaps
 	if exists || n.identity.hasStarted() {
 		return fmt.Errorf("%w: %s is missing or empty. %s", ErrForgotten, filepath.Join(n.cfg.Dir, logName), n.recoveryAdvice())
 	}
-	if len(n.cfg.Bootstrap) == 0 {
-		return nil
-	}
-	if err := n.checkPeersForLostData(ctx); err != nil {
+	founds, err := n.shouldFound(ctx)
+	if err != nil {
 		return err
+	}
+	if !founds {
+		n.startedEmpty.Store(true)
+		return nil
 	}
 	// Every initial voter bootstraps itself. That is safe because they all write the same first log entry,
 	// whichever of them is then elected.
@@ -62,7 +67,18 @@ func (n *Node) bootstrap(ctx context.Context, log LogStore, snapshots raft.Snaps
 	if err != nil {
 		return fmt.Errorf("write the first entry: %w", err)
 	}
-	return n.identity.setStarted()
+	return n.identity.setFounded()
+}
+
+// shouldFound reports whether a node without data starts as an initial voter. Otherwise it waits to be added.
+func (n *Node) shouldFound(ctx context.Context) (bool, error) {
+	switch {
+	case len(n.cfg.Bootstrap) == 0:
+		return false, nil
+	case len(n.cfg.Join) > 0:
+		return n.discoverCluster(ctx)
+	}
+	return true, n.checkPeersForLostData(ctx)
 }
 
 // checkPeersForLostData runs when this node has no data. It asks all other initial voters whether they remember this

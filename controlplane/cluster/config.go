@@ -60,6 +60,9 @@ type Config struct {
 	// Bootstrap lists the initial voters, the same list on every node. It is
 	// used on the first start only. A node without it waits to be added.
 	Bootstrap []Server
+	// Join lists addresses of nodes that can add this node. If Bootstrap is set too, a node without data first finds
+	// out whether the cluster already exists.
+	Join []string
 	// Keyring decrypts the records that are stored encrypted. If it is nil, readers get those records still
 	// encrypted.
 	Keyring state.Keyring
@@ -131,7 +134,7 @@ func (c Config) withDefaults() (Config, error) {
 				}
 			}
 		}
-		if !self {
+		if !self && len(c.Join) == 0 {
 			return c, fmt.Errorf("node %s is not in the list of initial voters", c.ID)
 		}
 	}

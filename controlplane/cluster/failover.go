@@ -201,6 +201,10 @@ func (n *Node) localCandidate(r *raft.Raft) candidate {
 // clusterv1.Peer.
 func (s *PeerServer) Witness(ctx context.Context, req *clusterv1.WitnessRequest) (*clusterv1.WitnessResponse, error) {
 	r := s.node.raft.Load()
+	if r == nil && s.node.DiscoveryError() != nil {
+		// This node has an empty log, which the other initial voters need to know (checkClusterIsNew).
+		return &clusterv1.WitnessResponse{}, nil
+	}
 	if r == nil {
 		return nil, notLeaderStatus()
 	}

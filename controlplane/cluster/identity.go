@@ -25,6 +25,10 @@ type identity struct {
 	Started bool `json:"started"`
 	// Removed is set once the node knows that the cluster has removed it.
 	Removed bool `json:"removed,omitempty"`
+	// Founder is set if the node began as an initial voter, and did not join.
+	Founder bool `json:"founder,omitempty"`
+	// Diverged describes how the node's state differed from the majority's. The data must not be used again.
+	Diverged string `json:"diverged,omitempty"`
 	// Peers maps the ID of each other node to the random ID of its data directory (its instance), as last
 	// seen.
 	Peers map[string]string `json:"peers,omitempty"`
@@ -108,6 +112,28 @@ func (f *identityFile) setRemoved() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.Removed = true
+	return f.write()
+}
+
+func (f *identityFile) setDiverged(finding string) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.Diverged = finding
+	return f.write()
+}
+
+func (f *identityFile) isFounder() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.Founder
+}
+
+// setFounded records that the node has written the first entry of a new cluster.
+func (f *identityFile) setFounded() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.Started = true
+	f.Founder = true
 	return f.write()
 }
 

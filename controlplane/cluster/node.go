@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,6 +57,12 @@ type Node struct {
 	diskFailed atomic.Bool
 	// divergence describes how the state differs from the leader's. It is nil if they are equal.
 	divergence atomic.Pointer[string]
+	// disputed has capacity 1. It signals that a follower's state differs from this node's.
+	disputed chan struct{}
+	// discoveryErr holds the reason why discoverCluster is waiting.
+	discoveryErr atomic.Pointer[error]
+	// startedEmpty is true if raft starts without a log, and waits to be added.
+	startedEmpty atomic.Bool
 	// stopExpected is true once ExpectStop has announced a shutdown. Raft's errors are then logged at debug
 	// level.
 	stopExpected atomic.Bool
@@ -99,6 +106,7 @@ func New(cfg Config) (*Node, error) {
 		reads:      newReadBatcher(),
 		heartbeats: newPeerSender(),
 		committed:  make(chan struct{}, 1),
+		disputed:   make(chan struct{}, 1),
 		failed:     make(chan error, 1),
 		stopped:    make(chan struct{}),
 	}
@@ -157,6 +165,9 @@ func (n *Node) Run(ctx context.Context) (err error) {
 		return errors.Join(err, n.gate.Close())
 	}
 	if err := n.bootstrap(ctx, bounded, store); err != nil {
+		if errors.Is(err, context.Canceled) {
+			return n.gate.Close()
+		}
 		return errors.Join(err, n.gate.Close())
 	}
 
@@ -348,7 +359,7 @@ func (n *Node) LeadershipChanged() <-chan struct{} { return n.leadership.Load().
 func (n *Node) Ready() error {
 	switch id, _ := n.Leader(); {
 	case n.raft.Load() == nil:
-		return errors.New("the node has not started")
+		return cmp.Or(n.DiscoveryError(), errors.New("the node has not started"))
 	case n.DiskError() != nil:
 		return n.DiskError()
 	case id == "":

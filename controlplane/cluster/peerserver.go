@@ -76,6 +76,7 @@ func (s *PeerServer) forwardJoinToLeader(ctx context.Context, req *clusterv1.Joi
 	}
 	return clusterv1.NewPeerClient(conn).Join(ctx, &clusterv1.JoinRequest{
 		Id: req.GetId(), Address: req.GetAddress(), Voter: req.GetVoter(), Instance: req.GetInstance(), Forwarded: true,
+		RemovePredecessor: req.GetRemovePredecessor(),
 	})
 }
 

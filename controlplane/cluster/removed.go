@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
@@ -35,8 +36,20 @@ func (n *Node) isMember(ctx context.Context, id string) (bool, error) {
 	return false, n.futures.await(ctx.Done(), func() error { return r.Barrier(n.cfg.ElectionTimeout).Error() })
 }
 
-// IsMember reports whether a node belongs to the cluster. Only the leader responds.
+// forwardedKey is the gRPC metadata key that marks an IsMember request which must not be forwarded again.
+const forwardedKey = "postern-peer-forwarded"
+
+// IsMember reports whether a node belongs to the cluster. Only the leader decides. A follower asks the leader, whose
+// address the caller may not know.
 func (s *PeerServer) IsMember(ctx context.Context, req *clusterv1.IsMemberRequest) (*clusterv1.IsMemberResponse, error) {
+	leader, address := s.node.Leader()
+	if leader != "" && leader != s.node.cfg.ID && len(metadata.ValueFromIncomingContext(ctx, forwardedKey)) == 0 {
+		conn, err := s.node.cfg.PeerConn(address)
+		if err != nil {
+			return nil, status.Error(codes.Unavailable, err.Error())
+		}
+		return clusterv1.NewPeerClient(conn).IsMember(metadata.AppendToOutgoingContext(ctx, forwardedKey, "true"), req)
+	}
 	member, err := s.node.isMember(ctx, req.GetId())
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())

@@ -215,11 +215,9 @@ type logPosition struct{ index, term uint64 }
 // would diverge from the other nodes.
 type guardedFSM struct {
 	*fsm.FSM
-	store *state.Store
-	// recording is set while this node's state is being compared with the leader's. The channel then
-	// receives the View after each applied entry, as long as it has room.
-	recording atomic.Pointer[chan *state.View]
-	onApply   func(*raft.Log)
+	store   *state.Store
+	history viewHistory
+	onApply func(*raft.Log)
 	// last is the position of the last applied entry, or nil before the first.
 	last atomic.Pointer[logPosition]
 	// fail receives the error that stops the node. It has capacity 1.
@@ -262,12 +260,7 @@ func (f *guardedFSM) Apply(log *raft.Log) (results any) {
 	f.onApply(log)
 	results = f.FSM.Apply(log)
 	f.last.Store(&logPosition{log.Index, log.Term})
-	if views := f.recording.Load(); views != nil {
-		select {
-		case *views <- f.store.View():
-		default:
-		}
-	}
+	f.history.add(f.store)
 	return results
 }
 

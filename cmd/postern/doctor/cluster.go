@@ -90,8 +90,8 @@ func nodeProblems(n *adminv1.Node) (all []finding) {
 	}
 	if n.GetDivergence() != "" {
 		all = append(all, problem(name, n.GetDivergence(),
-			"replace this node: remove it, delete its directory and let it join again. If all followers report this, "+
-				"run postern admin transfer-leader, and replace the node that reports it then"))
+			"start all nodes, with the same release, so that a majority can decide which state is wrong. The wrong node "+
+				"then exits: remove it, delete its directory and let it join again"))
 	}
 	if n.GetMissingContent() > 0 {
 		all = append(all, problem(name, cli.MissingContent(int(n.GetMissingContent())),

@@ -34,7 +34,7 @@ type Server struct {
 	GRPC         string        `name:"listen-grpc" default:"127.0.0.1:4781" help:"Address of gRPC and raft, over mutual TLS."`
 	Advertise    string        `help:"Address at which other nodes, edges and DNS servers reach --listen-grpc, if it differs." placeholder:"HOST:PORT"`
 	Peers        []string      `help:"Initial voters with their gRPC addresses, including this node; the same list on each of them. Used only while the node has no data. Without --peers and --join the node starts a cluster of its own, which requires a data directory without other nodes." placeholder:"ID=HOST:PORT"`
-	Join         []string      `help:"gRPC addresses of running nodes, one of which adds this node to their cluster." placeholder:"HOST:PORT"`
+	Join         []string      `help:"gRPC addresses of running nodes, one of which adds this node to their cluster. With --peers too, a node without data forms a new cluster once all of --peers run, or else takes its place in the existing one." placeholder:"HOST:PORT"`
 	Auth         string        `enum:"sigv4,none" default:"sigv4" help:"How callers are authenticated: sigv4 verifies signatures and enforces policies, none accepts any signature."`
 	NewRoot      bool          `name:"new-root-key" help:"Replace the access keys of the first account's root user with a new one, and print it. For clusters whose access keys are lost."`
 	Heartbeat    time.Duration `default:"1s" help:"Heartbeat and election timeout of raft."`
