@@ -66,6 +66,8 @@ type Config struct {
 	Port    int
 	Public  string
 	Network netx.Network
+	// EndpointListeners serve their network interfaces in any zone. The addresses of those interfaces are not bound.
+	EndpointListeners []listen.EndpointListener
 	// AdminAddress is the address at which DNS servers get HealthReport. It may be empty.
 	AdminAddress string
 	// Credentials are the AWS credentials that sign requests to Lambda functions.
@@ -141,6 +143,8 @@ func New(cfg Config) (*Node, error) {
 		OutageHit:    cfg.Faults.HitOutage,
 		Journal:      journal,
 		Logs:         n.logs, Lab: cfg.Lab,
+
+		EndpointListeners: cfg.EndpointListeners,
 	})
 	if err != nil {
 		return nil, err
@@ -149,18 +153,24 @@ func New(cfg Config) (*Node, error) {
 		AZs:         cfg.AZs,
 		Port:        uint16(cfg.Port),
 		Network:     cfg.Network,
+		Reserved:    strings.Split(cfg.Public, ","),
 		Certificate: keeper.ForDomain,
 		Stale:       func() bool { return cfg.MaxStaleness > 0 && n.freshness() > cfg.MaxStaleness },
 		OutageHit:   cfg.Faults.HitOutage,
 		Journal:     journal,
 		Logger:      logger.With("component", "balancer"),
 	})
+	var forwarded []string
+	for _, l := range cfg.EndpointListeners {
+		forwarded = append(forwarded, l.Address.String())
+	}
 	first, _, _ := strings.Cut(cfg.Public, ",")
 	n.receive, err = receive.New(receive.Config{
 		ID: cfg.ID, AZ: strings.Join(cfg.AZs, ","), Address: first, Port: uint16(cfg.Port), MaxStaleness: cfg.MaxStaleness, VPCs: cfg.VPCs,
 		Dir: cfg.Dir, Seal: cfg.Seal, Faults: cfg.Faults, Servers: cfg.Servers, Dial: cfg.Dial, Verify: cfg.Identity.Verify,
 		Certificates: func() []*syncv1.Certificate { return append(cfg.Identity.Certificates(), keeper.Certificates()...) },
 		AdminAddress: cfg.AdminAddress,
+		Forwarded:    forwarded,
 		Installer:    n,
 		Health:       n.balancers.Health,
 		Decisions:    n.edge,
@@ -170,7 +180,7 @@ func New(cfg Config) (*Node, error) {
 		Usage:        n.edge.UsageMeter(),
 		Lacks:        n.lacks,
 		Pending:      n.pending,
-		Degraded:     n.edge.DegradedReason,
+		Degraded:     n.degradedReason,
 		Logger:       logger.With("component", "receive"),
 	})
 	if err != nil {
@@ -214,6 +224,12 @@ func (n *Node) lacks() (list []delivery.Rejection) {
 		list = append(list, delivery.Rejection{Resource: "vpce/" + u.Endpoint, Reason: u.Err.Error(), Since: u.Since})
 	}
 	return list
+}
+
+// degradedReason describes the listeners of endpoints, public APIs and load balancers that do not work.
+func (n *Node) degradedReason() string {
+	reasons := []string{n.edge.DegradedReason(), n.balancers.Degraded()}
+	return strings.Join(slices.DeleteFunc(reasons, func(reason string) bool { return reason == "" }), "; ")
 }
 
 func (n *Node) degraded() float64 {

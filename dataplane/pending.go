@@ -2,6 +2,7 @@ package dataplane
 
 import (
 	"github.com/posternhq/postern/dataplane/compile"
+	"github.com/posternhq/postern/dataplane/listen"
 	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/clock"
 	"github.com/posternhq/postern/internal/delivery"
@@ -18,7 +19,8 @@ func (n *Node) lateInterfaces(t *compile.Table) (starts []delivery.Start) {
 	now := clock.Now().UnixNano()
 	for _, l := range t.Listeners() {
 		for _, eni := range t.Endpoint(l.Endpoint).ENIs {
-			if eni.AcceptsAt > now && partition.Covers(n.cfg.AZs, eni.AZ) {
+			served := partition.Covers(n.cfg.AZs, eni.AZ) || listen.Forwards(n.cfg.EndpointListeners, eni.Address)
+			if eni.AcceptsAt > now && served {
 				starts = append(starts, delivery.Start{Resource: l.Endpoint, Reason: reason, At: eni.AcceptsAt})
 			}
 		}

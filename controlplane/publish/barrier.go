@@ -306,6 +306,8 @@ func (b *Barrier) stateOfPlace(p *statev1.Place) *placeState {
 // means that it has a problem that needs attention, but still serves and should stay in service.
 func (b *Barrier) describePlace(p *statev1.Place, now time.Time) *adminv1.Place {
 	out := &adminv1.Place{Id: p.GetId(), Kind: p.GetKind(), Az: p.GetAz(), Address: p.GetAddress(), VpcPort: p.GetVpcPort(), State: "ready"}
+	out.Host = p.GetHost()
+	out.ForwardedAddresses = p.GetForwardedAddresses()
 	s := b.stateOfPlace(p)
 	if s == nil {
 		out.State, out.Reason = "starting", "no contact since this leader was elected"

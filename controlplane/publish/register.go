@@ -69,6 +69,7 @@ func (p *Publisher) registerPlaces(ctx context.Context, domain syncv1.Domain, h 
 	otherRelease := false
 	readsNetworks := slices.Contains(h.GetKinds(), snapshot.KindGateway)
 	for _, info := range h.GetPlaces() {
+		host := hostOfListener(ctx, info.GetAddress())
 		rec := placeRecord(v, info.GetId())
 		switch {
 		case rec == nil && h.GetIndex() > 0 && domain == syncv1.Domain_DOMAIN_EDGE:
@@ -81,8 +82,12 @@ func (p *Publisher) registerPlaces(ctx context.Context, domain syncv1.Domain, h 
 			fresh = true
 		case rec.GetReadsNetworks() != readsNetworks, rec.GetAdminAddress() != info.GetAdminAddress():
 			otherRelease = true
+		case rec.GetHost() != host, !slices.Equal(rec.GetForwardedAddresses(), info.GetForwardedAddresses()):
+			// Only commands read these fields, so a node without a leader still accepts the client.
+			otherRelease = otherRelease || !p.cutOff.Load()
 		}
 		req.Places = append(req.Places, &adminv1.PlaceRegistration{
+			Host: host, ForwardedAddresses: info.GetForwardedAddresses(),
 			Id: info.GetId(), Kind: info.GetKind(), Az: info.GetAz(), Address: info.GetAddress(),
 			Instance: info.GetInstance(), MaxStalenessMs: info.GetMaxStalenessMs(), Carrier: h.GetCarrier(), VpcPort: info.GetVpcPort(),
 			ReadsNetworks: readsNetworks, AdminAddress: info.GetAdminAddress(),

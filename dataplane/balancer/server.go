@@ -27,6 +27,8 @@ type Config struct {
 	// Port is the port on which edges serve endpoints.
 	Port    uint16
 	Network netx.Network
+	// Reserved lists the addresses of the edge's public listeners, which a load balancer must not share.
+	Reserved []string
 	// Certificate returns the certificate that the cluster's CA has issued to this edge for a name, or nil.
 	Certificate func(ctx context.Context, name string) *tls.Certificate
 	// Stale reports whether the configuration is too old to admit new connections. It may be nil.
@@ -56,6 +58,8 @@ type Server struct {
 	// unbound describes the addresses that this machine has, but that could not be bound.
 	unbound map[string]delivery.Pending
 	targets map[targetKey]*target
+	// failures holds the reason for each address that could not be bound.
+	failures map[string]string
 
 	// flowsMu guards flows. It can be locked while mu is held.
 	flowsMu sync.Mutex
@@ -98,6 +102,7 @@ type entrance struct {
 func New(cfg Config) *Server {
 	s := &Server{cfg: cfg, sockets: map[string]net.Listener{}, targets: map[targetKey]*target{}, flows: map[*flow]struct{}{}}
 	s.unbound = map[string]delivery.Pending{}
+	s.failures = map[string]string{}
 	s.current.Store(&configuration{replaced: make(chan struct{})})
 	return s
 }
@@ -235,6 +240,7 @@ func (s *Server) bind(c *configuration) {
 		if c.entrances[address] == nil {
 			delete(s.sockets, address)
 			delete(s.unbound, address)
+			delete(s.failures, address)
 			if socket != nil {
 				socket.Close()
 			}
@@ -245,8 +251,9 @@ func (s *Server) bind(c *configuration) {
 		if socket != nil {
 			continue
 		}
-		socket, err := s.cfg.Network.Listen(context.Background(), "tcp", address, netx.ReusePort())
+		socket, err := s.listen(address)
 		if err != nil {
+			s.failures[address] = describeBindError(e, address, err)
 			if !tried {
 				s.cfg.Logger.Warn("can't listen for a load balancer; retrying", "balancer", e.balancer.GetArn(), "address", address, "error", err)
 			}
@@ -260,6 +267,7 @@ func (s *Server) bind(c *configuration) {
 		}
 		s.sockets[address] = socket
 		delete(s.unbound, address)
+		delete(s.failures, address)
 		s.spawn(func(ctx context.Context) { s.accept(ctx, socket, address) })
 	}
 }

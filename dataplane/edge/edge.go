@@ -46,6 +46,8 @@ type Config struct {
 	Port uint16
 	// PublicAddr is a comma-separated list of host:port addresses for public listeners. It may be empty.
 	PublicAddr string
+	// EndpointListeners serve their network interfaces in any zone. The addresses of those interfaces are not bound.
+	EndpointListeners []listen.EndpointListener
 	// Trusted lists the peers from which PROXY protocol headers are accepted. By default there are none.
 	Trusted []netip.Prefix
 	// MaxConnections bounds the open connections; 0 means DefaultMaxConnections.
@@ -190,6 +192,8 @@ func New(cfg Config) (*Edge, error) {
 		Registerer:     cfg.Registerer,
 		Table:          e.Table,
 		Handler:        e,
+
+		EndpointListeners: cfg.EndpointListeners,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("edge: %w", err)

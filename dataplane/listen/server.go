@@ -23,7 +23,7 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// Config configures a Server. All fields except AZs, Public, Trusted and Keeper are required.
+// Config configures a Server. All fields except AZs, Public, EndpointListeners, Trusted and Keeper are required.
 type Config struct {
 	// AZs are the zones whose network interfaces are served; none means all.
 	AZs []string
@@ -31,6 +31,8 @@ type Config struct {
 	Port uint16
 	// Public is a comma-separated list of host:port addresses for public listeners. It may be empty.
 	Public string
+	// EndpointListeners serve their network interfaces in any zone. The addresses of those interfaces are not bound.
+	EndpointListeners []EndpointListener
 	// Trusted lists the peers from which PROXY protocol headers are accepted.
 	Trusted []netip.Prefix
 	// MaxConnections bounds the open connections.
@@ -87,6 +89,8 @@ type Server struct {
 	public []*listener
 	bound  map[netip.AddrPort]*listener
 	failed map[netip.AddrPort]Unbound
+	// forwarded holds the open sockets of Config.EndpointListeners.
+	forwarded []*listener
 	// seen holds the VPC endpoint addresses that the configuration listed at the previous call of Follow.
 	seen []compile.Listener
 	// installed is true once Follow has been called, which means that the edge has received a table. The
@@ -197,7 +201,7 @@ func (s *Server) Ready() error {
 	switch {
 	case !s.running:
 		return errors.New("not running yet")
-	case len(s.public) < len(s.publicAddrs()):
+	case len(s.public) < len(s.publicAddrs()), len(s.forwarded) < len(s.cfg.EndpointListeners):
 		return errors.New("not listening yet")
 	}
 	return nil

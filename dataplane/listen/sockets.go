@@ -56,7 +56,7 @@ func (s *Server) wanted(t *compile.Table) map[netip.AddrPort]string {
 	want := make(map[netip.AddrPort]string)
 	azs := s.cfg.AZs
 	for _, l := range t.Listeners() {
-		if partition.Covers(azs, l.AZ) {
+		if partition.Covers(azs, l.AZ) && !Forwards(s.cfg.EndpointListeners, l.Bind) {
 			want[netip.AddrPortFrom(l.Bind, s.cfg.Port)] = l.Endpoint
 		}
 	}
@@ -153,7 +153,7 @@ func (s *Server) bind(addr netip.AddrPort) error {
 		return fmt.Errorf("listen on %s: %w", addr, netx.Missing(addr.Addr(), err,
 			"create the endpoint with an address of this machine (--subnet-configurations), or start this edge for the zones of its machine only (--az)"))
 	}
-	l := s.wrap(inner, false)
+	l := s.wrap(inner, s.arriving(false))
 	s.bound[addr] = l
 	if s.running {
 		s.accept(l)
@@ -161,9 +161,9 @@ func (s *Server) bind(addr netip.AddrPort) error {
 	return nil
 }
 
-func (s *Server) wrap(inner net.Listener, public bool) *listener {
+func (s *Server) wrap(inner net.Listener, cfg vpce.Config) *listener {
 	l := &listener{Listener: inner, socket: inner, owner: s}
-	arriving := vpce.Listen(&counted{Listener: inner, of: l}, s.arriving(public))
+	arriving := vpce.Listen(&counted{Listener: inner, of: l}, cfg)
 	l.Listener = tls.NewListener(arriving, s.tls.outer)
 	l.last.Store(time.Now().UnixNano())
 	return l
@@ -204,27 +204,6 @@ func (l *listener) closeWhenQuiet() {
 			return
 		}
 	}
-}
-
-// open opens the public listeners once the first configuration table has arrived. If they opened earlier,
-// the edge would deny valid calls. A refused connection is better, because clients and load balancers then
-// try another edge. VPC endpoint addresses need no such delay, because they come from the table. The caller
-// holds mu.
-func (s *Server) open() error {
-	addresses := s.publicAddrs()
-	if len(s.public) == len(addresses) || !s.running || !s.installed {
-		return nil
-	}
-	for _, addr := range addresses[len(s.public):] {
-		inner, err := s.cfg.Network.Listen(context.Background(), "tcp", addr, netx.ReusePort())
-		if err != nil {
-			return fmt.Errorf("listen on %s: %w", addr, err)
-		}
-		l := s.wrap(inner, true)
-		s.public = append(s.public, l)
-		s.accept(l)
-	}
-	return nil
 }
 
 // start starts serving all listeners.
@@ -275,7 +254,7 @@ func (s *Server) drain() {
 	for _, l := range s.bound {
 		quiet.Go(l.closeWhenQuiet)
 	}
-	for _, l := range s.public {
+	for _, l := range slices.Concat(s.public, s.forwarded) {
 		quiet.Go(l.closeWhenQuiet)
 	}
 	s.bound = nil
@@ -294,7 +273,8 @@ func (s *Server) Unbound() []Unbound {
 	return list
 }
 
-// Degraded names the addresses that can't be bound. It is empty if all are bound.
+// Degraded names the addresses that can't be bound, and the listeners that conflict with the configuration. It is
+// empty if there are none.
 func (s *Server) Degraded() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -307,10 +287,10 @@ func (s *Server) Degraded() string {
 		}
 		reasons = append(reasons, s.failed[addr].Err.Error())
 	}
-	if len(reasons) == 0 {
-		return ""
+	if len(reasons) > 0 {
+		reasons[0] = "does not serve all endpoints: " + reasons[0]
 	}
-	return "does not serve all endpoints: " + strings.Join(reasons, "; ")
+	return strings.Join(append(reasons, s.conflicts()...), "; ")
 }
 
 // counted records when connections arrive, and closes those beyond the limit.

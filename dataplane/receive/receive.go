@@ -63,6 +63,8 @@ type Logs interface {
 type Config struct {
 	// AdminAddress is the address at which the edge reports its health to DNS servers. It may be empty.
 	AdminAddress string
+	// Forwarded lists the addresses of the network interfaces that an edge serves through endpoint listeners.
+	Forwarded []string
 	// ID is the edge's ID. Package syncclient distinguishes a process (Config.Carrier) from the servers
 	// that run in it (Place). An edge process runs exactly one server, so this ID is used for both.
 	ID      string
@@ -148,6 +150,7 @@ func New(cfg Config) (*Receiver, error) {
 		Places: []syncclient.Place{{
 			ID: cfg.ID, Kind: "edge", AZ: cfg.AZ, Address: cfg.Address, VPCPort: cfg.Port, MaxStaleness: cfg.MaxStaleness,
 			AdminAddress: cfg.AdminAddress,
+			Forwarded:    cfg.Forwarded,
 		}},
 		Servers:      cfg.Servers,
 		Dial:         cfg.Dial,

@@ -57,6 +57,9 @@ type Config struct {
 	// Public is true for the public listener, and false for a listener on a VPC endpoint's network
 	// interface.
 	Public bool
+	// Interface, if valid, is the address of the network interface at which connections count as arriving, whatever
+	// their destination. A public listener stays public while no endpoint has that address.
+	Interface netip.Addr
 	// Offline reports whether a client's own VPC keeps it from the public listener. It may be nil.
 	Offline func(client netip.AddrPort) bool
 	// Trusted lists the peers from which PROXY protocol headers are accepted. These peers must send one.
@@ -116,13 +119,16 @@ func (l *Listener) trusts(remote netip.Addr) bool {
 
 // Arrival returns the origin of a direct (not proxied) connection, and whether the connection is admitted.
 func (l *Listener) Arrival(remote netip.AddrPort, local netip.Addr) (*Arrival, bool) {
-	if l.cfg.Public {
+	if l.cfg.Public || l.cfg.Interface.IsValid() {
+		local = l.cfg.Interface
+	}
+	id, e := l.cfg.Directory.ByAddress(local)
+	if e == nil && l.cfg.Public {
 		if l.cfg.Offline != nil && l.cfg.Offline(remote) {
 			return nil, false
 		}
 		return &Arrival{Source: remote.Addr()}, true
 	}
-	id, e := l.cfg.Directory.ByAddress(local)
 	if e == nil {
 		return nil, false
 	}
@@ -138,6 +144,11 @@ func (l *Listener) Arrival(remote netip.AddrPort, local netip.Addr) (*Arrival, b
 // header's destination address. For a connection through an endpoint, the header's source address is
 // already a VPC address and needs no translation. port is the source port of the proxy's connection.
 func (l *Listener) proxiedArrival(p proxied, port uint16) (*Arrival, bool) {
+	if !l.cfg.Public && l.cfg.Interface.IsValid() {
+		// The listener alone chooses the endpoint, so the proxy reports only the client.
+		p.endpoint = ""
+		p.called = l.cfg.Interface
+	}
 	id, e := p.endpoint, Endpoint(nil)
 	if id != "" {
 		e = l.cfg.Directory.ByID(id)

@@ -112,6 +112,8 @@ type Place struct {
 	VPCPort uint16
 	// AdminAddress is the address at which an edge reports its health to DNS servers. It may be empty.
 	AdminAddress string
+	// Forwarded lists the addresses of the network interfaces that an edge serves through endpoint listeners.
+	Forwarded []string
 	// MaxStaleness is how long the server keeps serving without contact to the control plane. 0 means no
 	// limit.
 	MaxStaleness time.Duration

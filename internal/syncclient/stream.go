@@ -168,6 +168,8 @@ func (c *Client) hello() *syncv1.Hello {
 			MaxStalenessMs: p.MaxStaleness.Milliseconds(),
 			VpcPort:        uint32(p.VPCPort),
 			AdminAddress:   p.AdminAddress,
+
+			ForwardedAddresses: p.Forwarded,
 		})
 	}
 	return h

@@ -16,6 +16,7 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/dataplane"
+	"github.com/posternhq/postern/dataplane/listen"
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/edgehealth"
@@ -32,6 +33,7 @@ type Edge struct {
 	VPC            []string      `name:"vpc" help:"Receive only the endpoints of these VPCs; all by default." placeholder:"ID"`
 	Port           int           `name:"edge-port" default:"8443" help:"Port of the endpoints' addresses."`
 	Public         string        `name:"listen-public" default:"127.0.0.1:8443" help:"Comma-separated addresses for requests to REGIONAL and EDGE APIs. An empty value disables them."`
+	Listeners      []string      `name:"endpoint-listener" help:"Listen on HOST:PORT for the endpoint interface with the IP address ADDRESS, instead of binding that address. Use it if the network forwards port 443 of ADDRESS, as a Kubernetes Service does. Requires --addresses as-is. Repeatable." placeholder:"HOST:PORT=ADDRESS"`
 	MaxStaleness   time.Duration `name:"max-staleness" default:"0s" help:"Deny all requests after this long without contact with the control plane; 0 means no limit."`
 	TrustedProxies []string      `name:"trusted-proxies" help:"Load balancers that may report the client's address and the endpoint address that it called, using PROXY protocol version 1 or 2. They must send the PROXY header on every connection; in health checks it may be LOCAL or UNKNOWN." placeholder:"CIDR"`
 	PosternHeaders string        `name:"postern-headers" enum:"on,off" default:"on" help:"Add the headers x-postern-version, x-postern-edge, x-postern-decision and x-postern-warning to responses."`
@@ -77,6 +79,10 @@ func (c *Edge) Run(ctx context.Context, g *cli.Globals) error {
 			return cli.Usagef("--trusted-proxies: %w", err)
 		}
 		trusted = append(trusted, prefix)
+	}
+	listeners, err := c.endpointListeners()
+	if err != nil {
+		return err
 	}
 	if c.Denials < 0 || c.Denials > maxDenials {
 		return cli.Usagef("--denials %d: must be 0 to %d", c.Denials, maxDenials)
@@ -132,6 +138,8 @@ func (c *Edge) Run(ctx context.Context, g *cli.Globals) error {
 		APILog:           apiLog,
 		Logger:           g.Logger(slog.LevelInfo),
 		Registerer:       registry,
+
+		EndpointListeners: listeners,
 	})
 	if err != nil {
 		return err
@@ -140,6 +148,23 @@ func (c *Edge) Run(ctx context.Context, g *cli.Globals) error {
 	c.serving = edgehealth.Handler(edge.HealthReport)
 	return c.serve(ctx, g, identity, registry, faults, edge.Ready,
 		c.trusting(identity, network, pki.RoleEdge, c.Servers, edge.Ready, edge.Run))
+}
+
+// endpointListeners parses --endpoint-listener.
+func (c *Edge) endpointListeners() (all []listen.EndpointListener, err error) {
+	taken := strings.Split(c.Public, ",")
+	for _, text := range c.Listeners {
+		l, err := listen.ParseEndpointListener(text)
+		if err != nil {
+			return nil, cli.Usagef("--endpoint-listener %w", err)
+		}
+		if slices.Contains(taken, l.Listen) {
+			return nil, cli.Usagef("--endpoint-listener %q: another listener of this edge uses %s; choose another port", text, l.Listen)
+		}
+		taken = append(taken, l.Listen)
+		all = append(all, l)
+	}
+	return all, nil
 }
 
 // localAdminAddress returns the address at which a DNS server on this machine reaches the admin listener, or an empty

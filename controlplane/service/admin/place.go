@@ -45,6 +45,7 @@ func (a *server) RegisterPlaces(ctx context.Context, req *adminv1.RegisterPlaces
 			listed[p.GetId()] = true
 			key := state.Key{Type: statev1.Type_TYPE_PLACE, ID: p.GetId()}
 			place := &statev1.Place{
+				Host: p.GetHost(), ForwardedAddresses: p.GetForwardedAddresses(),
 				Id: p.GetId(), Kind: p.GetKind(), Az: p.GetAz(), Address: p.GetAddress(),
 				Instance: p.GetInstance(), MaxStalenessMs: p.GetMaxStalenessMs(), Carrier: p.GetCarrier(), VpcPort: p.GetVpcPort(),
 				ReadsNetworks: p.GetReadsNetworks(), AdminAddress: p.GetAdminAddress(),

@@ -33,6 +33,8 @@ func visibleStatus(full *adminv1.StatusResponse) *adminv1.StatusResponse {
 	visible := &adminv1.StatusResponse{}
 	for _, p := range full.GetPlaces() {
 		place := &adminv1.Place{Id: p.GetId(), Kind: p.GetKind(), Az: p.GetAz(), Address: p.GetAddress(), VpcPort: p.GetVpcPort()}
+		place.Host = p.GetHost()
+		place.ForwardedAddresses = p.GetForwardedAddresses()
 		visible.Places = append(visible.Places, place)
 	}
 	return visible
