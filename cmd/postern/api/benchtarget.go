@@ -35,9 +35,10 @@ func stageTarget(ctx context.Context, conn grpc.ClientConnInterface, r *reach) *
 		return target
 	}
 	question := &adminv1.ExplainConnectionRequest{
-		Client: r.client.VPC,
-		Target: "https://" + request.Host + request.Path,
-		Method: request.Method,
+		Client:        r.client.VPC,
+		SourceAddress: r.client.RealSource(),
+		Target:        "https://" + request.Host + request.Path,
+		Method:        request.Method,
 	}
 	answer, err := adminv1.NewAdminClient(conn).ExplainConnection(ctx, question)
 	if err != nil {

@@ -106,7 +106,7 @@ func (f *callerFlags) connectURL(ctx context.Context, conn grpc.ClientConnInterf
 	client := traffic.New(config)
 	if last := client.ConnectToAllEdges(ctx); last.Outcome != history.OK {
 		client.Close()
-		return nil, fmt.Errorf("%s does not respond: %s; `postern vpc why %s %s` explains the path", f.Stage, last.Error, from, f.Stage)
+		return nil, fmt.Errorf("%s does not respond: %s; `%s` explains the path", f.Stage, last.Error, r.whyCommand(from, f.Stage))
 	}
 	target := &benchTarget{client: client, addresses: client.Addresses()}
 	target.describeStage(f.stageOfURL(ctx, request))
@@ -220,7 +220,7 @@ func edgesAt(ctx context.Context, ec2 ec2v1.EC2Client, addresses []netip.AddrPor
 	for _, eni := range interfaces.GetNetworkInterfaces() {
 		used := slices.ContainsFunc(addresses, func(a netip.AddrPort) bool { return a.Addr().String() == eni.GetPrivateIpAddress() })
 		for _, edge := range edges {
-			if used && partition.Covers(zonesOf(edge), eni.GetAvailabilityZone()) {
+			if used && serves(edge, eni) {
 				ids = append(ids, edge.GetId())
 			}
 		}

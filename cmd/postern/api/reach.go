@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -84,12 +83,24 @@ func (f *callerFlags) connect(ctx context.Context, conn grpc.ClientConnInterface
 	if last := r.edges.ConnectToAllEdges(ctx); last.Outcome != history.OK {
 		r.edges.Close()
 		hint := "`postern status` shows the edges"
-		if api.private {
-			hint = fmt.Sprintf("`postern vpc why %s %s` explains the network path", from, r.through)
+		switch {
+		case api.private:
+			hint = fmt.Sprintf("`%s` explains the network path", r.whyCommand(from, r.through))
+		case r.client.Real:
+			hint += ", whose --listen-public must be an address that this machine can reach"
 		}
 		return nil, fmt.Errorf("no edge responds to %s: %s; %s", api.request, last.Error, hint)
 	}
 	return r, nil
+}
+
+// whyCommand returns the command that explains the client's path to a target.
+func (r *reach) whyCommand(from, target string) string {
+	command := "postern vpc why " + from + " " + target
+	if source := r.client.RealSource(); source != "" {
+		command += " --source " + source
+	}
+	return command
 }
 
 // describeOtherEndpoints returns a sentence about the endpoints for APIs that get no requests, if there are any.
@@ -163,7 +174,7 @@ func (f *callerFlags) throughEndpoint(
 	for _, eni := range interfaces.GetNetworkInterfaces() {
 		served := len(edges) == 0
 		for _, edge := range edges {
-			if partition.Covers(zonesOf(edge), eni.GetAvailabilityZone()) {
+			if serves(edge, eni) {
 				served = true
 				config.Edges = append(config.Edges, edge.GetId())
 			}
@@ -176,7 +187,8 @@ func (f *callerFlags) throughEndpoint(
 		}
 	}
 	if len(config.Addresses) == 0 {
-		return errors.New("no edge serves an availability zone of the endpoint " + r.through)
+		return errors.New("no edge serves an availability zone of the endpoint " + r.through +
+			": start an edge with --az for its zone, or with --endpoint-listener for its address")
 	}
 	slices.Sort(config.Edges)
 	config.Edges = slices.Compact(config.Edges)
@@ -203,6 +215,12 @@ func (f *callerFlags) chooseEndpoint(r *reach, api *calledAPI) *ec2v1.VpcEndpoin
 	return chosen
 }
 
+// serves reports whether an edge accepts the connections to a network interface of an endpoint.
+func serves(edge *adminv1.Place, eni *ec2v1.NetworkInterface) bool {
+	return partition.Covers(zonesOf(edge), eni.GetAvailabilityZone()) ||
+		slices.Contains(edge.GetForwardedAddresses(), eni.GetPrivateIpAddress())
+}
+
 // zonesOf returns the availability zones in which an edge listens. The list is empty if it listens in all.
 func zonesOf(edge *adminv1.Place) []string {
 	return strings.FieldsFunc(edge.GetAz(), func(r rune) bool { return r == ',' })
@@ -213,7 +231,7 @@ func (f *callerFlags) fromInternet(r *reach, edges []*adminv1.Place, config *tra
 	for _, edge := range edges {
 		if edge.GetAddress() != "" {
 			config.Edges = append(config.Edges, edge.GetId())
-			config.Addresses = append(config.Addresses, f.reachable(edge.GetAddress()))
+			config.Addresses = append(config.Addresses, f.reachable(r, edge))
 		}
 	}
 	if len(config.Addresses) > 0 && r.client.Via == nil {
@@ -224,21 +242,28 @@ func (f *callerFlags) fromInternet(r *reach, edges []*adminv1.Place, config *tra
 	config.Addresses = []string{"127.0.0.1:443"}
 }
 
-// reachable turns the address on which a process listens into an address to dial. If the process listens on
-// all addresses of its machine, that machine is assumed to be the one that serves the cluster's API.
-func (f *callerFlags) reachable(address string) string {
-	host, port, err := net.SplitHostPort(address)
-	if err != nil {
-		return address
+// reachable turns the address on which a place listens into an address to dial. If the place listens on all addresses
+// of an unknown machine, that machine is assumed to be the one that serves the cluster's API.
+func (f *callerFlags) reachable(r *reach, p *adminv1.Place) string {
+	host := f.APIHost()
+	switch {
+	case !r.client.Real:
+	case p.GetHost() != "":
+		host = p.GetHost()
+	case cli.IsLoopback(host) && r.client.LocalAddr.IsValid():
+		host = r.client.LocalAddr.String()
 	}
-	if ip, _ := netip.ParseAddr(host); host != "" && !ip.IsUnspecified() {
-		return address
+	return netx.OnHost(p.GetAddress(), host)
+}
+
+// dialFrom returns a Dialer with a source address. The zero Addr leaves the choice to the system.
+func dialFrom(source netip.Addr) traffic.Dialer {
+	if !source.IsValid() {
+		return dialDirectly
 	}
-	api, err := url.Parse(f.API[0])
-	if err != nil {
-		return address
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		return netx.Host().Dial(ctx, network, address, netx.From(source))
 	}
-	return net.JoinHostPort(api.Hostname(), port)
 }
 
 func dialDirectly(ctx context.Context, network, address string) (net.Conn, error) {

@@ -181,6 +181,7 @@ func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result stalene
 	if record, err = newHistory(c.History, change.Add); err != nil {
 		return result, nil, err
 	}
+	servers, notCovered := c.nameServers(r, cluster.GetPlaces())
 	progress := newProgress(g)
 	defer progress.end()
 	result, err = (&staleness.Measurement{
@@ -188,7 +189,7 @@ func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result stalene
 		Change:    change,
 		Admin:     admin,
 		Edges:     r.edges,
-		Servers:   c.nameServers(r, cluster.GetPlaces()),
+		Servers:   servers,
 		Names:     c.names(api, r),
 		IPv6Names: c.userNames(),
 		Addresses: inspector.addresses,
@@ -208,7 +209,7 @@ func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result stalene
 			progress.show(fmt.Sprintf("%v: %s", elapsed.Round(time.Second), doing))
 		},
 	}).Run(ctx)
-	return result, r.describeOtherEndpoints(), errors.Join(err, record.Close())
+	return result, append(notCovered, r.describeOtherEndpoints()...), errors.Join(err, record.Close())
 }
 
 func (c *Staleness) timeout() time.Duration {
@@ -279,8 +280,11 @@ func (c *Staleness) userNames() (names []string) {
 }
 
 // nameServers returns the name servers, the resolvers outside VPCs, and the resolver of the client's VPC and
-// of each other VPC that has an endpoint for APIs.
-func (c *Staleness) nameServers(r *reach, places []*adminv1.Place) (servers []traffic.NameServer) {
+// of each other VPC that has an endpoint for APIs. It also returns sentences about the servers that are out of reach.
+func (c *Staleness) nameServers(r *reach, places []*adminv1.Place) (servers []traffic.NameServer, notCovered []string) {
+	if r.client.Real {
+		return c.realNameServers(r, places)
+	}
 	for _, p := range places {
 		if p.GetKind() == "edge" {
 			continue
@@ -288,7 +292,7 @@ func (c *Staleness) nameServers(r *reach, places []*adminv1.Place) (servers []tr
 		process, isPublic := strings.CutSuffix(p.GetId(), "-resolver")
 		servers = append(servers, traffic.NameServer{
 			ID:           p.GetId(),
-			Address:      c.reachable(p.GetAddress()),
+			Address:      c.reachable(r, p),
 			ServesClient: isPublic && r.client.VPC == "",
 			Dial:         dialDirectly,
 		})
@@ -312,7 +316,7 @@ func (c *Staleness) nameServers(r *reach, places []*adminv1.Place) (servers []tr
 			servers = append(servers, traffic.NameServer{ID: process + "-" + m.VPC, Address: at(resolver), Dial: dialDirectly})
 		}
 	}
-	return servers
+	return servers, nil
 }
 
 // printWindows prints a table for each question whose answer changed, and lists the other questions.

@@ -28,6 +28,8 @@ type inspector struct {
 	// client is the VPC from which requests go to the endpoint, which has the addresses. All are empty for a public API.
 	client, endpoint string
 	addresses        []string
+	// source is the client's address on a real network, or empty.
+	source string
 	// before is the stage's deployment before the command, or nil if it could not be read.
 	before *statev1.Deployment
 }
@@ -45,6 +47,7 @@ func (c *Staleness) newInspector(ctx context.Context, admin adminv1.AdminClient,
 	i.path, _, _ = strings.Cut(strings.TrimPrefix(api.request.Path, "/"+name.Stage), "?")
 	if api.private {
 		i.client = cmp.Or(c.From, r.client.VPC)
+		i.source = r.client.RealSource()
 		i.endpoint = r.through
 		i.addresses = r.edges.Addresses()
 	}
@@ -101,7 +104,8 @@ func (i *inspector) hasMethod(d *statev1.Deployment) bool {
 
 // inspectNetwork asks the cluster which of the endpoint's addresses the client can still connect to.
 func (i *inspector) inspectNetwork(ctx context.Context, c *staleness.Configuration) {
-	explanation, err := i.admin.ExplainConnection(ctx, &adminv1.ExplainConnectionRequest{Client: i.client, Target: i.endpoint})
+	question := &adminv1.ExplainConnectionRequest{Client: i.client, SourceAddress: i.source, Target: i.endpoint}
+	explanation, err := i.admin.ExplainConnection(ctx, question)
 	// If the command has deleted the endpoint, no address has a path.
 	if err != nil && status.Code(err) != codes.NotFound {
 		c.NetworkUnknown = status.Convert(err).Message()

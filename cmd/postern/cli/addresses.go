@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"net/netip"
+	"net/url"
 
 	"github.com/posternhq/postern/internal/netx"
 )
@@ -41,4 +42,16 @@ func VPCAddressHint() string {
 func IsLoopback(host string) bool {
 	address, err := netip.ParseAddr(host)
 	return host == "localhost" || err == nil && address.IsLoopback()
+}
+
+// APIHost returns the host of the cluster's first API address, or "" if that address is not a URL.
+func (c *Client) APIHost() string {
+	if len(c.API) == 0 {
+		return ""
+	}
+	api, err := url.Parse(c.API[0])
+	if err != nil {
+		return ""
+	}
+	return api.Hostname()
 }

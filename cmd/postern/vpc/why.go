@@ -16,6 +16,7 @@ type whyCmd struct {
 	From          string   `arg:"" name:"client" help:"Id or Name tag of a VPC or an instance, name of a function, id of a network interface, onprem or internet."`
 	Target        string   `arg:"" help:"URL, host name, id or name of an API, id of a VPC endpoint or network interface, or a private IP address."`
 	Subnet        string   `help:"Subnet of the client; the VPC's first by default." placeholder:"ID"`
+	Source        string   `help:"With --addresses as-is, the IP address of the real host in the VPC that connects." placeholder:"ADDRESS"`
 	SecurityGroup []string `help:"Security groups of the client, by id or name; the VPC's default group by default." placeholder:"GROUP"`
 	Route         []string `help:"For the client onprem: a VPC to which it has a route." placeholder:"VPC"`
 	Port          uint16   `default:"443" help:"TCP port, 443 by default. A URL has its own port." placeholder:"PORT"`
@@ -49,6 +50,7 @@ func (c *whyCmd) request() (*adminv1.ExplainConnectionRequest, error) {
 	req := &adminv1.ExplainConnectionRequest{
 		Client:         c.From,
 		Subnet:         c.Subnet,
+		SourceAddress:  c.Source,
 		SecurityGroups: c.SecurityGroup,
 		Routes:         c.Route,
 		Target:         c.Target,

@@ -124,7 +124,9 @@ func (b *Balancer) Socket(address string, port int32) *edgev1.Socket {
 		if s.GetAddress() != address || s.GetPort() != uint32(port) {
 			continue
 		}
-		if s.GetBindAddress() == "" {
+		// A balancer that is older than the setting as-is still has loopback addresses in its record.
+		isPrivate := slices.ContainsFunc(b.Nodes, func(n Interface) bool { return n.address.String() == address })
+		if s.GetBindAddress() == "" || isPrivate && isAsIs(b.view) {
 			return &edgev1.Socket{Address: address, Port: s.GetPort()}
 		}
 		return &edgev1.Socket{Address: s.GetBindAddress()}

@@ -43,6 +43,8 @@ type Interface struct {
 	kind     edgev1.InterfaceKind
 	// instance is the ID of the EC2 instance that has the interface, or "".
 	instance string
+	// outsideSubnets is true for a real host whose address lies in none of the VPC's subnets.
+	outsideSubnets bool
 }
 
 // At returns a network interface together with its VPC, route table and security groups, for tracing a
@@ -71,6 +73,9 @@ func At(v *state.View, like *statev1.Key, eni *ec2v1.NetworkInterface) (Interfac
 
 // End returns the interface as package topology takes it. The interface need not be stored yet.
 func (i Interface) End(v *state.View) topology.End {
+	if i.outsideSubnets {
+		return topology.End{Address: i.address}
+	}
 	return topology.End{
 		VPC:     VPCFacts(v, i.VPC().GetId()),
 		Address: i.address,

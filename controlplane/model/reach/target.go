@@ -160,6 +160,11 @@ func IsStopped(v *state.View, instance string) bool {
 	return v.Find(statev1.Type_TYPE_INSTANCE, "", instance).GetInstance().GetInstance().GetState().GetName() != "running"
 }
 
+// ServesAPIs reports whether a network interface belongs to an endpoint for execute-api.
+func ServesAPIs(v *state.View, eni *edgev1.NetworkInterface) bool {
+	return eni.GetKind() == topology.Passive && apiEndpointOf(v, eni.GetId()) != ""
+}
+
 // apiEndpointOf returns the id of the endpoint for execute-api that owns a network interface, or "".
 func apiEndpointOf(v *state.View, eni string) string {
 	type key string

@@ -41,6 +41,15 @@ const publicHost = "127.0.0.1"
 // can wait until it has reached the edges. Authenticated callers can create clients only in their own VPCs,
 // with routes only to their own VPCs.
 func (a *server) EnsureClient(ctx context.Context, req *adminv1.EnsureClientRequest) (*adminv1.EnsureClientResponse, error) {
+	if req.GetOwnAddress() && hasRealAddresses(a.cfg.Cluster.StaleView()) {
+		v, err := service.ReadView(ctx, a.cfg.Config)
+		if err != nil {
+			return nil, err
+		}
+		if hasRealAddresses(v) {
+			return a.describeRealClient(ctx, v, req)
+		}
+	}
 	switch req.GetVpc() {
 	case placeInternet:
 		v, err := service.ReadView(ctx, a.cfg.Config)

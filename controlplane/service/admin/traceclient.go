@@ -35,6 +35,10 @@ func (t *trace) findClients() ([]client, error) {
 	if len(t.req.GetRoutes()) > 0 && t.req.GetClient() != placeOnPrem {
 		return nil, apierr.BadRequest("Only the client %s can be given routes", placeOnPrem)
 	}
+	if t.req.GetSourceAddress() != "" {
+		c, err := t.realClient()
+		return []client{c}, err
+	}
 	switch t.req.GetClient() {
 	case placeInternet:
 		return []client{{address: netip.MustParseAddr(publicHost)}}, nil

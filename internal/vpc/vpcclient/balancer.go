@@ -38,6 +38,9 @@ func (p *Placement) listener(to netip.AddrPort) (netip.AddrPort, bool) {
 		}
 	}
 	bind, ok := p.Balancers[netip.AddrPortFrom(address, to.Port())]
+	if p.Real {
+		return to, ok
+	}
 	return netip.AddrPortFrom(bind, p.EdgePort), ok
 }
 

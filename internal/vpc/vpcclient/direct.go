@@ -32,6 +32,9 @@ func (p *Placement) Dial(ctx context.Context, network, address string) (net.Conn
 
 // Simulates reports whether Dial would reach a part of the simulated network at an address, and no unrelated server.
 func (p *Placement) Simulates(address netip.AddrPort) bool {
+	if _, isEndpoint := p.endpointPorts[address.Addr()]; isEndpoint && address.Port() == portHTTPS || p.Real && p.IsBalancer(address) {
+		return true
+	}
 	target, ok := p.target(address)
 	return ok && (p.Servers.at(target) || p.covers(target) && !p.leadsOutside(target))
 }

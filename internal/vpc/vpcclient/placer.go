@@ -39,6 +39,7 @@ type Placer struct {
 // Place implements Config.Resolve.
 func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
 	wanted := &adminv1.EnsureClientRequest{Vpc: w.VPC, Subnet: w.Subnet, SecurityGroups: w.SecurityGroups, Routes: w.Routes, Lambda: w.Lambda}
+	wanted.OwnAddress = true
 	answer, err := p.Admin.EnsureClient(ctx, wanted)
 	known := false
 	if status.Code(err) == codes.Unavailable {
@@ -52,6 +53,9 @@ func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
 	}
 	if err != nil {
 		return Placement{}, err
+	}
+	if answer.GetRealNetwork() != nil {
+		return p.placeOnRealNetwork(w, answer)
 	}
 	if answer.GetNetworkInterfaceId() != "" && !known {
 		if err := p.edges.Await(ctx, p.Admin, answer.GetIndex()); err != nil {
@@ -91,25 +95,9 @@ func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
 	case place.EdgePort == 0:
 		return Placement{}, errors.New("no edge has registered its port with the cluster")
 	}
-	near := map[string]bool{cmp.Or(place.VPC, w.VPC): true}
-	for _, route := range w.Routes {
-		near[route] = true
+	if place.Mappings, err = mappingsOf(answer, w); err != nil {
+		return Placement{}, err
 	}
-	var far []Mapping
-	for _, m := range answer.GetMappings() {
-		prefix, err := netip.ParsePrefix(m.GetCidr())
-		if err != nil {
-			return Placement{}, fmt.Errorf("range of %s: %w", m.GetVpc(), err)
-		}
-		mapping := Mapping{VPC: m.GetVpc(), Prefix: prefix, Octet: m.GetLoopbackOctet()}
-		// VPCs may have overlapping ranges; the client's own VPC and routes come first.
-		if near[m.GetVpc()] {
-			place.Mappings = append(place.Mappings, mapping)
-		} else {
-			far = append(far, mapping)
-		}
-	}
-	place.Mappings = append(place.Mappings, far...)
 	if place.Assigned, err = netx.ParseAssigned(answer.GetAssignedAddresses()); err != nil {
 		return Placement{}, err
 	}
@@ -118,6 +106,29 @@ func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
 	}
 	place.Servers, err = serversOf(answer, place.Mappings)
 	return place, err
+}
+
+// mappingsOf returns the ranges of the VPCs that a client can address.
+func mappingsOf(answer *adminv1.EnsureClientResponse, w Where) ([]Mapping, error) {
+	near := map[string]bool{cmp.Or(answer.GetVpc(), w.VPC): true}
+	for _, route := range w.Routes {
+		near[route] = true
+	}
+	var first, far []Mapping
+	for _, m := range answer.GetMappings() {
+		prefix, err := netip.ParsePrefix(m.GetCidr())
+		if err != nil {
+			return nil, fmt.Errorf("range of %s: %w", m.GetVpc(), err)
+		}
+		mapping := Mapping{VPC: m.GetVpc(), Prefix: prefix, Octet: m.GetLoopbackOctet()}
+		// VPCs may have overlapping ranges; the client's own VPC and routes come first.
+		if near[m.GetVpc()] {
+			first = append(first, mapping)
+		} else {
+			far = append(far, mapping)
+		}
+	}
+	return append(first, far...), nil
 }
 
 // Stale returns a context for calls that a node answers from its local state, without a leader.

@@ -155,6 +155,11 @@ type Placement struct {
 	// machine or in another container, whose loopback addresses this process cannot dial. It supports TCP
 	// only.
 	Via netx.Network
+	// Real is true if the cluster runs with --addresses as-is. LocalAddr is then this machine's own address in the VPC,
+	// or invalid for a client outside every VPC.
+	Real bool
+	// endpointPorts holds the port that stands for port 443 at each address of an endpoint, if Real is true.
+	endpointPorts map[netip.Addr]uint16
 }
 
 // Mapping says that this host represents the VPC addresses in Prefix by loopback addresses in
@@ -172,6 +177,9 @@ func (p *Placement) target(a netip.AddrPort) (netip.AddrPort, bool) {
 		return at, true
 	}
 	addr, port := a.Addr().Unmap(), a.Port()
+	if served, ok := p.endpointPorts[addr]; ok && port == portHTTPS {
+		return netip.AddrPortFrom(addr, served), true
+	}
 	if at, ok := p.Servers[netip.AddrPortFrom(addr, port)]; ok {
 		return at, true
 	}
@@ -199,6 +207,9 @@ func (p *Placement) target(a netip.AddrPort) (netip.AddrPort, bool) {
 // source returns the local address of a connection to a target. The zero value leaves
 // the choice to the system.
 func (p *Placement) source(target netip.AddrPort) netip.Addr {
+	if p.Real && !p.knows(target.Addr()) {
+		return netip.Addr{}
+	}
 	if target.Addr().IsLoopback() || !p.LocalAddr.IsLoopback() {
 		return p.LocalAddr
 	}

@@ -1,0 +1,30 @@
+package reach
+
+import (
+	"net/netip"
+
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/vpc/topology"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// RealHost returns the host with an address on the real network that a VPC describes. Like an edge, it uses the network
+// interface with that address, or else a host without security groups.
+func RealHost(v *state.View, vpc *statev1.Record, address netip.Addr) Interface {
+	facts := VPCFacts(v, vpc.GetKey().GetId())
+	if eni := facts.GetInterfaces()[address.String()]; eni != nil {
+		if at, found := interfaceByID(v, vpc.GetKey(), facts.GetId(), eni.GetId()); found {
+			return at
+		}
+	}
+	id := topology.Host(facts, address).Subnet
+	subnet := facts.GetSubnets()[id]
+	return Interface{
+		vpc:            vpc,
+		subnet:         id,
+		zone:           subnet.GetZone(),
+		table:          facts.GetRouteTables()[subnet.GetRouteTable()],
+		address:        address,
+		outsideSubnets: id == "",
+	}
+}
