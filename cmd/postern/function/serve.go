@@ -7,10 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -29,7 +29,8 @@ type serveCmd struct {
 	Command     []string      `arg:"" optional:"" passthrough:"" help:"Program that speaks Lambda's Runtime API, such as a Go handler or a bootstrap file."`
 	Handler     string        `help:"Module and function of a handler for Node.js or Python, instead of a program." placeholder:"index.handler"`
 	Dir         string        `default:"." help:"Directory of the handler. When a file in it changes, the handler is started again." type:"path"`
-	Listen      string        `default:"127.0.0.1:0" help:"Address of the Invoke API. Port 0 picks a free one."`
+	Listen      string        `help:"Address of the Invoke API. Port 0 picks a free one. The default is a free port on the address from which this machine reaches the cluster's API." placeholder:"HOST:PORT"`
+	Advertise   string        `help:"Address at which edges and nodes reach the Invoke API, if it differs from --listen." placeholder:"HOST[:PORT]"`
 	Timeout     time.Duration `default:"30s" help:"Time for one event, after which the handler is killed."`
 	ReadyFile   string        `name:"ready-file" help:"Write the function's URL to this file, as JSON, once the cluster has registered it. The file is removed when the command exits." placeholder:"FILE"`
 	Concurrency int           `default:"10" help:"Maximum number of concurrent events, each in its own process. Further events wait."`
@@ -72,11 +73,12 @@ func (c *serveCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return err
 	}
 	closeConn()
-	l, err := net.Listen("tcp", c.Listen)
+	l, advertised, err := c.listen(g)
 	if err != nil {
-		return fmt.Errorf("--listen: %w", err)
+		return err
 	}
-	url := "http://" + l.Addr().String()
+	token := c.tokenFor(l)
+	url := strings.TrimSuffix("http://"+advertised+"/"+token, "/")
 	log := &journal{g: g, name: c.Name}
 	host := function.New(function.Config{
 		Name: c.Name, Command: command, Dir: c.Dir, Handler: c.Handler,
@@ -92,7 +94,7 @@ func (c *serveCmd) Run(ctx context.Context, g *cli.Globals) error {
 	host.Start()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	server := httpguard.NewServer(host)
+	server := httpguard.NewServer(deployed.RequireToken(token, host))
 	context.AfterFunc(ctx, func() { _ = server.Close() })
 	var tasks sync.WaitGroup
 	var failed error
@@ -132,18 +134,19 @@ func (c *serveCmd) deployed(ctx context.Context, g *cli.Globals) error {
 		return err
 	}
 	defer closeConn()
-	l, err := net.Listen("tcp", c.Listen)
+	l, advertised, err := c.listen(g)
 	if err != nil {
-		return fmt.Errorf("--listen: %w", err)
+		return err
 	}
 	defer l.Close()
 	runner := deployed.New(deployed.Config{
-		Conn:     conn,
-		Endpoint: c.API[0],
-		Connect:  c.Connect,
-		Listener: l,
-		Token:    rand.Text(),
-		Logger:   g.Logger(slog.LevelInfo),
+		Conn:      conn,
+		Endpoint:  c.API[0],
+		Connect:   c.Connect,
+		Listener:  l,
+		Advertise: advertised,
+		Token:     rand.Text(),
+		Logger:    g.Logger(slog.LevelInfo),
 	})
 	tell := func(ctx context.Context, url string) error {
 		_, err := adminv1.NewAdminClient(conn).UpdateSettings(

@@ -17,6 +17,7 @@
 package deployed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,6 +51,8 @@ type Config struct {
 	Connect func(context.Context) (net.Conn, error)
 	// Listener accepts calls of the Invoke API.
 	Listener net.Listener
+	// Advertise is the HOST:PORT at which the cluster reaches Listener. By default it is the listener's address.
+	Advertise string
 	// Token, if not empty, is a secret that must be the first segment of each call's path. Nodes and
 	// edges check permissions before they invoke a function, and the token keeps other callers from
 	// going around them. Clusters without authentication need none.
@@ -97,7 +100,7 @@ func New(cfg Config) *Runner {
 
 // URL returns the base URL of the Invoke API, including the token.
 func (r *Runner) URL() string {
-	return strings.TrimSuffix("http://"+r.cfg.Listener.Addr().String()+"/"+r.cfg.Token, "/")
+	return strings.TrimSuffix("http://"+cmp.Or(r.cfg.Advertise, r.cfg.Listener.Addr().String())+"/"+r.cfg.Token, "/")
 }
 
 // Run serves until ctx ends. Then it ends all functions.
@@ -106,7 +109,7 @@ func (r *Runner) Run(ctx context.Context) (err error) {
 		return fmt.Errorf("serve the host names of AWS for functions: %w", err)
 	}
 	defer r.services.close()
-	server := httpguard.NewServer(requireToken(r.cfg.Token, r))
+	server := httpguard.NewServer(RequireToken(r.cfg.Token, r))
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
 	sweeping, stopSweeping := context.WithCancel(ctx)
 	var sweeper sync.WaitGroup

@@ -8,9 +8,9 @@ import (
 	"github.com/posternhq/postern/deploy/function"
 )
 
-// requireToken returns a handler that serves only the paths below /token. With an empty token, it
+// RequireToken returns a handler that serves only the paths below /token. With an empty token, it
 // returns next.
-func requireToken(token string, next http.Handler) http.Handler {
+func RequireToken(token string, next http.Handler) http.Handler {
 	if token == "" {
 		return next
 	}

@@ -11,7 +11,7 @@ import (
 
 func TestRequireToken(t *testing.T) {
 	const invoke = "/2015-03-31/functions/f/invocations"
-	handler := requireToken("SECRET", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	handler := RequireToken("SECRET", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name, _ := function.Called(r)
 		_, _ = io.WriteString(w, name)
 	}))
