@@ -84,7 +84,7 @@ func (b *Balancer) Name() string { return b.GetBalancer().GetLoadBalancerName() 
 func (i Interface) Bind() netip.Addr { return i.bind(i.address) }
 
 func (i Interface) bind(address netip.Addr) netip.Addr {
-	return netx.ToLoopback(i.vpc.GetVpc().GetLoopbackOctet(), address)
+	return netx.ToLoopback(i.octet, address)
 }
 
 // Leg is one TCP connection on the way through a load balancer: from a client or a VPC link to the

@@ -1,10 +1,12 @@
 package reach
 
 import (
+	"cmp"
 	"net/netip"
 
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/vpc/topology"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -22,9 +24,19 @@ func RealHost(v *state.View, vpc *statev1.Record, address netip.Addr) Interface 
 	return Interface{
 		vpc:            vpc,
 		subnet:         id,
-		zone:           subnet.GetZone(),
+		zone:           cmp.Or(subnet.GetZone(), firstZone(facts)),
 		table:          facts.GetRouteTables()[subnet.GetRouteTable()],
 		address:        address,
 		outsideSubnets: id == "",
 	}
+}
+
+// firstZone returns the availability zone whose resolver answers the hosts outside a VPC's subnets.
+func firstZone(vpc *edgev1.VpcNetwork) (first string) {
+	for _, subnet := range vpc.GetSubnets() {
+		if zone := subnet.GetZone(); zone != "" && (first == "" || zone < first) {
+			first = zone
+		}
+	}
+	return first
 }

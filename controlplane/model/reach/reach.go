@@ -43,6 +43,8 @@ type Interface struct {
 	kind     edgev1.InterfaceKind
 	// instance is the ID of the EC2 instance that has the interface, or "".
 	instance string
+	// octet is the x in the VPC's loopback range 127.x.0.0/16, or 0 with real addresses.
+	octet uint32
 	// outsideSubnets is true for a real host whose address lies in none of the VPC's subnets.
 	outsideSubnets bool
 }
@@ -67,6 +69,7 @@ func At(v *state.View, like *statev1.Key, eni *ec2v1.NetworkInterface) (Interfac
 		groups:   groupIDs(eni),
 		id:       eni.GetNetworkInterfaceId(),
 		kind:     kindOf(eni),
+		octet:    facts.GetLoopbackOctet(),
 		instance: eni.GetAttachment().GetInstanceId(),
 	}, true
 }
@@ -127,6 +130,9 @@ func stops(hops []Hop) bool { return topology.Stops(hops) }
 // Network is like Path, but returns only the checks that do not depend on a port: routes, peering connections
 // and transit gateways.
 func Network(v *state.View, from, to Interface) []Hop {
+	if from.outsideSubnets {
+		return []Hop{{Kind: KindRoute, Passes: true, Detail: "the real network does the routing"}}
+	}
 	return Topology(v).Route(from.End(v), to.End(v))
 }
 

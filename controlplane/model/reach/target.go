@@ -21,9 +21,20 @@ func (b *Balancer) Target(node Interface, address string, port int32) Leg {
 	return b.toTarget(node, address, port, func(to Interface) []Hop { return Path(b.view, node, to, port) })
 }
 
-// Unfiltered is like Target, but leaves out the hops that depend on a client's preserved address.
+// Unfiltered is like Target, but leaves out the hops that depend on a client's preserved address. The leg has no
+// socket if the target cannot see that address.
 func (b *Balancer) Unfiltered(node Interface, address string, port int32) Leg {
+	if b.isRealHost(node, address) {
+		return Leg{}
+	}
 	return b.toTarget(node, address, port, func(to Interface) []Hop { return Network(b.view, node, to) })
+}
+
+// isRealHost reports whether a target is a host on a real network without a network interface. Such a host always sees
+// the address of the balancer's node.
+func (b *Balancer) isRealHost(node Interface, address string) bool {
+	_, found := findTarget(b.view, node, address)
+	return !found && isAsIs(b.view)
 }
 
 // Forward traces a client's connection from one of the balancer's Nodes to a target of the group g. It also checks
@@ -32,7 +43,7 @@ func (b *Balancer) Forward(client netip.Addr, node Interface, g *statev1.TargetG
 	leg := b.Target(node, address, port)
 	// A connection through PrivateLink already has the address of a node.
 	isNode := slices.ContainsFunc(b.Nodes, func(n Interface) bool { return n.address == client })
-	if balancing.PreservesClients(g) && !isNode {
+	if balancing.PreservesClients(g) && !isNode && !b.isRealHost(node, address) {
 		leg = b.toTarget(node, address, port, func(to Interface) []Hop {
 			return Topology(b.view).Preserved(client, node.End(b.view), to.End(b.view), port)
 		})
@@ -56,6 +67,11 @@ func (b *Balancer) toTarget(node Interface, address string, port int32, network 
 	to, found := findTarget(b.view, node, address)
 	switch other := BalancerAt(b.view, to); {
 	case !found && isAsIs(b.view):
+		host, _ := netip.ParseAddr(address)
+		leg.Hops = Topology(b.view).ToRealHost(node.End(b.view), host, port)
+		if stops(leg.Hops) {
+			return leg
+		}
 		hop.Detail = realHost
 		leg.Socket = &edgev1.Socket{Address: address, Port: uint32(port)}
 	case !found:

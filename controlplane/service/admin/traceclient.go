@@ -127,7 +127,7 @@ func (c client) resolver() string {
 	if !c.inVPC {
 		return "public"
 	}
-	return c.vpc() + "/" + c.at.Zone()
+	return strings.TrimSuffix(c.vpc()+"/"+c.at.Zone(), "/")
 }
 
 // hasRoute reports whether routes lead from the client to an interface and back.

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/posternhq/postern/internal/outage"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
@@ -50,6 +51,13 @@ func (n *Network) filter(from, to End, port int32, sourcePorts portRange) []Hop 
 		return hops
 	}
 	return append(hops, n.Ingress(from, to, port))
+}
+
+// ToRealHost returns the hops from a load balancer to a host on a real network that has no network interface. The real
+// network does the routing, and the host has no security groups that could filter the connection.
+func (n *Network) ToRealHost(from End, address netip.Addr, port int32) []Hop {
+	hops := n.filter(from, Host(from.VPC, address), port, from.sourcePorts())
+	return slices.DeleteFunc(hops, func(hop Hop) bool { return hop.Kind == KindIngress })
 }
 
 // Outbound returns the hops at which a connection to a host outside all VPCs leaves its source: the subnet's network ACL
