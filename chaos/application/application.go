@@ -91,6 +91,14 @@ func Open(ctx context.Context, cfg Config) (*Application, error) {
 // prepare reads the cluster's settings, and places the client.
 func (a *Application) prepare(ctx context.Context) (err error) {
 	c := a.cfg.Client
+	settings, err := a.cfg.Admin.GetSettings(ctx, &adminv1.GetSettingsRequest{})
+	if err != nil {
+		return err
+	}
+	if settings.GetSettings().GetAddresses() == "as-is" {
+		return errors.New("recovery cannot be measured with --addresses as-is, because DNS and Route 53's endpoint checks do not follow " +
+			"the health of real hosts, and the outages would hit real clients; deploy the application to `postern dev` and test it there")
+	}
 	if a.clock, err = readClock(ctx, a.cfg.Admin); err != nil {
 		return err
 	}

@@ -139,6 +139,9 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
+	if place.Real && place.VPC == "" {
+		cli.Fprintln(g.Stderr, "postern: with --addresses as-is, the program keeps this machine's address, even if that lies in a VPC.")
+	}
 	// Replace the name of the instance or VPC by its id.
 	where.VPC = cmp.Or(place.Instance, place.VPC, where.VPC)
 	environment := os.Environ()

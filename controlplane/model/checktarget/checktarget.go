@@ -38,6 +38,9 @@ func Warnings(v *state.View, r *statev1.Record) []string {
 			"InsufficientDataHealthStatus decides the health check %s. Postern produces only HealthyHostCount and "+
 			"UnHealthyHostCount, for a TargetGroup and the LoadBalancer that uses it.",
 			metric.GetMetricName(), metric.GetNamespace(), m.GetCheck().GetId())}
+	case len(m.GetCheckers()) > 0 && usesRealAddresses(v):
+		return []string{fmt.Sprintf("The health check %s always fails, because the cluster runs with --addresses as-is, and a health "+
+			"check never connects to the real network. Use a check of a CloudWatch alarm instead.", m.GetCheck().GetId())}
 	case len(m.GetCheckers()) > 0 && !isSimulated(v, m):
 		return []string{fmt.Sprintf("Postern does not simulate %s in the network of the health check %s. A health check "+
 			"never connects to the real network, so it fails until a simulated resource has that name or address.",
@@ -50,7 +53,7 @@ func Warnings(v *state.View, r *statev1.Record) []string {
 // because records are often created after their checks.
 func isSimulated(v *state.View, m *dnsv1.HealthCheck) bool {
 	config := m.GetCheck().GetHealthCheckConfig()
-	if config.GetIpAddress() != "" || usesRealAddresses(v) {
+	if config.GetIpAddress() != "" {
 		return m.GetCheckers()[0].GetDestinations()[config.GetIpAddress()] != nil
 	}
 	host := hostOf(config)
