@@ -79,6 +79,8 @@ type Config struct {
 	// RootKey receives the root user's first access key when a new cluster creates its first account. It is
 	// called once, and only under AuthSigV4. The secret is not stored in clear text anywhere.
 	RootKey func(account, id, secret string)
+	// FirstKey, if set, becomes the first access key of a new cluster, and is not passed to RootKey.
+	FirstKey aws.Credentials
 	// NewRootKey makes the node replace the root user's access keys in the cluster's first account at
 	// startup, and pass the new key to RootKey. It restores access for operators who have lost all access
 	// keys.

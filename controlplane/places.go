@@ -48,6 +48,7 @@ func (s *Server) initPublisher(keyring *pki.Keyring) error {
 		Register:        s.registerPlaces,
 		Record:          s.recordUsage,
 		Authorize:       s.authorizeSubscription,
+		Group:           auth.GroupOf,
 		SignCertificate: s.signCertificate,
 		Barrier:         s.barrier,
 		Nodes:           s.node.MemberAddresses,

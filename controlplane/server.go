@@ -253,7 +253,7 @@ func (s *Server) Run(ctx context.Context) error {
 	for _, run := range []func(context.Context) error{
 		s.splitter.Run, s.node.Run, s.publisher.Run, s.runBarrierLeadershipLoop, s.monitorLeaderContact,
 		s.runUpkeepLoop, s.runDNSChangePruneLoop, s.runServerExpiryLoop, s.objects.Run, s.runStacks, s.runSealingLoop, s.runWarningLogLoop,
-		s.runOutageExpiryLoop,
+		s.runOutageExpiryLoop, s.runPlaceExpiryLoop,
 	} {
 		g.Go(func() error { return run(inner) })
 	}
@@ -292,6 +292,9 @@ func (s *Server) Ready() error {
 	}
 	if s.contact.lost.Load() {
 		return errCutOff
+	}
+	if s.lacksFirstKey() {
+		return errors.New("the first account is not created yet")
 	}
 	if !s.configured.Load() {
 		return errors.New("the settings from startup are not committed yet")

@@ -14,6 +14,7 @@ import (
 	"github.com/posternhq/postern/controlplane/api/auth"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/model/identity"
+	"github.com/posternhq/postern/controlplane/service/iam"
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/pki"
 	"github.com/posternhq/postern/internal/sched"
@@ -29,6 +30,10 @@ const firstAccount = envelope.DefaultAccount
 // passes the key to Config.RootKey. If several nodes start together, one of them
 // does it.
 func (s *Server) createFirstAccount(ctx context.Context) error {
+	if s.importsFirstKey() {
+		s.importFirstKey(ctx)
+		return nil
+	}
 	if s.cfg.Auth == AuthNone || s.cfg.RootKey == nil || len(s.cfg.Bootstrap) == 0 || s.cfg.NewRootKey {
 		return nil
 	}
@@ -56,6 +61,31 @@ func (s *Server) createFirstAccount(ctx context.Context) error {
 		return fmt.Errorf("create the first account: %w", err)
 	}
 	return nil
+}
+
+func (s *Server) importsFirstKey() bool {
+	return s.cfg.Auth != AuthNone && s.cfg.FirstKey.HasKeys() && !s.cfg.NewRootKey
+}
+
+// lacksFirstKey reports whether the node still waits for the account of Config.FirstKey.
+func (s *Server) lacksFirstKey() bool {
+	return s.importsFirstKey() && identity.Operator(s.node.StaleView()) == ""
+}
+
+// importFirstKey returns once the cluster has an account. Whichever node leads creates the account with its
+// Config.FirstKey, so that no operation needs to accept a chosen secret.
+func (s *Server) importFirstKey(ctx context.Context) {
+	self := envelope.With(ctx, metadata.Pairs(envelope.Role, pki.Name(pki.RoleServer, s.cfg.ID)))
+	key := s.cfg.FirstKey
+	for s.lacksFirstKey() && sched.Sleep(ctx, 50*time.Millisecond) {
+		if !s.node.IsLeader() {
+			continue
+		}
+		err := iam.CreateFirstAccount(self, s.serviceConfig, firstAccount, key.AccessKeyID, key.SecretAccessKey)
+		if err != nil && sched.Sleep(ctx, time.Second) {
+			s.cfg.Logger.Warn("the first account can't be created; retrying", "node", s.cfg.ID, "error", err)
+		}
+	}
 }
 
 // replaceRootKeys replaces the access keys of the root user of the account that runs the

@@ -45,6 +45,21 @@ func (s *Server) runServerExpiryLoop(ctx context.Context) error {
 	}
 }
 
+// placeExpiryInterval is how often the leader looks for ephemeral edges and DNS servers that have vanished.
+const placeExpiryInterval = time.Second
+
+// runPlaceExpiryLoop removes the expired registrations of edges and DNS servers, while this node is the leader.
+func (s *Server) runPlaceExpiryLoop(ctx context.Context) error {
+	for sched.Sleep(ctx, placeExpiryInterval) {
+		attempt, cancel := context.WithTimeout(ctx, time.Minute)
+		if err := admin.ExpirePlaces(attempt, s.serviceConfig, s.barrier.Expired); err != nil && ctx.Err() == nil {
+			s.cfg.Logger.Info("expired places can't be removed; retrying", "component", "upkeep", "node", s.cfg.ID, "error", err)
+		}
+		cancel()
+	}
+	return nil
+}
+
 // outageExpiryInterval is how much longer than requested an outage can last.
 const outageExpiryInterval = 250 * time.Millisecond
 

@@ -47,7 +47,8 @@ import (
 // Config configures a Node.
 type Config struct {
 	// ID is the edge's name, as in its certificate. Dir is the data directory. It holds the edge's instance
-	// number, its cached snapshot of the configuration, and its serving certificate.
+	// number, its cached snapshot of the configuration, and its serving certificate. If Dir is empty, they
+	// stay in memory.
 	ID       string
 	Dir      string
 	Identity *pki.Identity
@@ -91,10 +92,12 @@ type Config struct {
 	// Lab holds the rate limits, quotas and caches that several edges in one process share, so that they
 	// behave like a single edge. It may be nil.
 	Lab *edge.Lab
-	// Leave, if set, deregisters the edge from the cluster, so that callers who wait for every edge to
-	// apply a change no longer wait for this one. Run calls Leave when its context is canceled, after it
-	// has discarded the cached snapshot. servers lists the nodes that the edge knows.
-	Leave func(ctx context.Context, place string, servers []string) error
+	// Leave makes Run discard the cached snapshot and deregister the edge when its context is canceled.
+	Leave bool
+	// Ephemeral lets the registration expire once the process has been silent for longer than MaxStaleness.
+	Ephemeral bool
+	// AnnounceStop makes Run report its end to the cluster, so that a new instance can take over the ID.
+	AnnounceStop bool
 
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
@@ -171,6 +174,8 @@ func New(cfg Config) (*Node, error) {
 		Certificates: func() []*syncv1.Certificate { return append(cfg.Identity.Certificates(), keeper.Certificates()...) },
 		AdminAddress: cfg.AdminAddress,
 		Forwarded:    forwarded,
+		Ephemeral:    cfg.Ephemeral,
+		AnnounceStop: cfg.AnnounceStop,
 		Installer:    n,
 		Health:       n.balancers.Health,
 		Decisions:    n.edge,
@@ -301,15 +306,23 @@ func (n *Node) signAt(ctx context.Context, server string, csr []byte) ([][]byte,
 
 // Run serves requests until ctx is done. If an operator removes the edge from the cluster, Run keeps
 // running and denies every request. Exiting instead would leave clients of the edge's addresses without any
-// response.
+// response. An ephemeral edge does exit, because a restart can repair it.
 func (n *Node) Run(ctx context.Context) error {
 	defer n.writeLogs(ctx)()
 	g, gctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return n.edge.Run(gctx) })
-	g.Go(func() error { return n.balancers.Run(gctx) })
+	// Follow the control plane until the listeners have drained, because the edge has not stopped before then.
+	following, stopFollowing := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopFollowing()
 	g.Go(func() error {
-		err := n.receive.Run(gctx)
-		if errors.Is(err, syncclient.ErrRemoved) {
+		defer stopFollowing()
+		listeners, ctx := errgroup.WithContext(gctx)
+		listeners.Go(func() error { return n.edge.Run(ctx) })
+		listeners.Go(func() error { return n.balancers.Run(ctx) })
+		return listeners.Wait()
+	})
+	g.Go(func() error {
+		err := n.receive.Run(following)
+		if errors.Is(err, syncclient.ErrRemoved) && !n.cfg.Ephemeral {
 			n.removed.Store(true)
 			n.cfg.Logger.Error("this edge denies all requests, because it was removed from the cluster (postern admin places remove) or another edge took over its id: "+
 				"start it with another --id or, if no other edge has this id, remove its data directory and restart it",
@@ -324,8 +337,8 @@ func (n *Node) Run(ctx context.Context) error {
 		n.cfg.Logger.Warn("API key usage is incomplete because some calls were not reported",
 			"component", "edge", "node", n.cfg.ID, "error", unsent)
 	}
-	if n.cfg.Leave != nil && ctx.Err() != nil && err == nil {
-		return n.leave(context.WithoutCancel(ctx))
+	if n.cfg.Leave && ctx.Err() != nil && err == nil {
+		return n.receive.Leave(context.WithoutCancel(ctx))
 	}
 	return err
 }
@@ -340,21 +353,6 @@ func (n *Node) writeLogs(ctx context.Context) (end func()) {
 	var writing sync.WaitGroup
 	writing.Go(func() { _ = n.logs.Run(ctx) })
 	return func() { cancel(); writing.Wait() }
-}
-
-// leavePatience is the timeout for Config.Leave.
-const leavePatience = 10 * time.Second
-
-// leave deregisters the edge, so that callers who wait for every edge to apply a change no longer wait for
-// this one. The edge's listeners are already closed. The cached snapshot is discarded first, because a
-// deregistered edge must not serve from it again.
-func (n *Node) leave(ctx context.Context) error {
-	if err := n.receive.Discard(); err != nil {
-		return fmt.Errorf("discard the cache: %w", err)
-	}
-	ctx, cancel := context.WithTimeout(ctx, leavePatience)
-	defer cancel()
-	return n.cfg.Leave(ctx, n.cfg.ID, n.servers())
 }
 
 // Ready returns nil if the edge is serving, and otherwise the reason why it is not.

@@ -31,6 +31,8 @@ const minPause = 5 * time.Millisecond
 type Server struct {
 	cfg     Config
 	metrics *metrics
+	// gate returns an error while the Server must not answer. See SetGate.
+	gate func() error
 
 	// zones is the Set that queries read. Only Install replaces it, with mu held.
 	zones atomic.Pointer[zone.Set]
@@ -105,6 +107,7 @@ func New(cfg Config) (*Server, error) {
 	cfg.Logger = cfg.Logger.With("component", "dns")
 	s := &Server{
 		cfg:       cfg,
+		gate:      func() error { return nil },
 		notify:    make(chan struct{}, 1),
 		wake:      make(chan struct{}, 1),
 		settings:  defaultSettings(),
@@ -198,10 +201,15 @@ func (s *Server) listen(ctx context.Context) error {
 	return nil
 }
 
+// SetGate makes the Server fail all queries while gate returns an error. Call it before Run.
+func (s *Server) SetGate(gate func() error) { s.gate = gate }
+
+func (s *Server) answering() bool { return s.installed.Load() && s.gate() == nil }
+
 func (s *Server) authorityHandler(i int) *message.Handler {
 	return &message.Handler{
 		Responder: s.authorities[i],
-		Ready:     s.installed.Load,
+		Ready:     s.answering,
 		Count:     count(s.metrics.authorityAnswers, s.authorityID(i)),
 		Logger:    s.cfg.Logger,
 	}
@@ -210,7 +218,7 @@ func (s *Server) authorityHandler(i int) *message.Handler {
 func (s *Server) resolverHandler(place string, r message.Responder) *message.Handler {
 	h := &message.Handler{
 		Responder: r,
-		Ready:     s.installed.Load,
+		Ready:     s.answering,
 		Count:     count(s.metrics.resolverAnswers, place),
 		Logger:    s.cfg.Logger,
 		ForwardTo: s.forwardTo,
@@ -438,5 +446,5 @@ func (s *Server) Ready() error {
 	case s.tracker.index == 0:
 		return errors.New("no dns snapshot yet")
 	}
-	return nil
+	return s.gate()
 }

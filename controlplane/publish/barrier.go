@@ -74,6 +74,8 @@ type Barrier struct {
 	term      uint64
 	electedAt time.Time
 	places    map[string]*placeState
+	// contacts holds the last contact by instance. Unlike places, it covers instances that have lost their ID.
+	contacts map[string]time.Time
 	// cachedEdgeCount caches the result of countActiveEdges.
 	cachedEdgeCount edgeCount
 	// changed is closed and replaced whenever the Barrier's state changes.
@@ -92,6 +94,8 @@ type placeState struct {
 	// node is the control-plane node that this edge or DNS server is connected to, or "".
 	node     string
 	degraded string
+	// stopped is true if the process has announced its stop.
+	stopped bool
 	// pending holds the effects that have not started at the place. It covers all versions up to index.
 	pending []*syncv1.Pending
 	// upToDateAt is the last time at which this edge or DNS server was known to be up to date, for the
@@ -119,6 +123,7 @@ func (b *Barrier) SetLeading(leading bool) {
 	b.leading = leading
 	b.places = map[string]*placeState{}
 	b.cachedEdgeCount = edgeCount{}
+	b.contacts = map[string]time.Time{}
 	if leading {
 		b.election++
 		b.electedAt = b.cfg.Sched.Now()
@@ -165,6 +170,9 @@ func (b *Barrier) mergeReports(election uint64, node string, reports []*clusterv
 	newest := b.cfg.Store.View().Index()
 	for _, r := range reports {
 		contact := now.Add(-time.Duration(r.GetSilentMs()) * time.Millisecond)
+		if contact.After(b.contacts[r.GetInstance()]) {
+			b.contacts[r.GetInstance()] = contact
+		}
 		s := b.places[r.GetPlace()]
 		if s == nil || s.instance != r.GetInstance() && !contact.Before(s.lastContact) {
 			s = &placeState{instance: r.GetInstance(), upToDateAt: b.electedAt, goalAt: now, goal: newest}
@@ -174,6 +182,9 @@ func (b *Barrier) mergeReports(election uint64, node string, reports []*clusterv
 			// Skip the report: it is about an earlier instance, and another process has since registered
 			// under the same ID.
 			continue
+		}
+		if s.node == node || !contact.Before(s.lastContact) {
+			s.stopped = r.GetStopped()
 		}
 		// A report about an older version says nothing about the effects of a newer version, however recent
 		// the report is. The reports of one node arrive in order.
@@ -308,6 +319,11 @@ func (b *Barrier) describePlace(p *statev1.Place, now time.Time) *adminv1.Place 
 	out := &adminv1.Place{Id: p.GetId(), Kind: p.GetKind(), Az: p.GetAz(), Address: p.GetAddress(), VpcPort: p.GetVpcPort(), State: "ready"}
 	out.Host = p.GetHost()
 	out.ForwardedAddresses = p.GetForwardedAddresses()
+	if state.IsRetired(p) {
+		out.State = "unreachable"
+		out.Reason = "an earlier process with this id vanished, and may still be running"
+		return out
+	}
 	s := b.stateOfPlace(p)
 	if s == nil {
 		out.State, out.Reason = "starting", "no contact since this leader was elected"
@@ -396,7 +412,7 @@ func (s *placeState) rejectsAckedVersion(index uint64, rejections []*syncv1.Reje
 // A place that rejected a whole snapshot soon requests another, which may be intact. Such a rejection
 // therefore counts only if it was reported after began, the start of the wait.
 func (b *Barrier) evaluatePlace(p *statev1.Place, index uint64, began, now time.Time) (verdict, time.Duration) {
-	contact := b.electedAt
+	contact := b.silentSince(p)
 	if s := b.stateOfPlace(p); s != nil {
 		rejections := dropEndedFaultRejections(s.rejections, b.cfg.Faults)
 		whole := len(rejections) > 0 && rejections[0].GetResource() == "" && !s.lastContact.Before(began)
@@ -408,8 +424,6 @@ func (b *Barrier) evaluatePlace(p *statev1.Place, index uint64, began, now time.
 			return verdictServing, 0
 		case s.cleanIndex < index && len(rejections) > 0 && (whole || s.index >= index):
 			return verdictRejected, 0
-		case s.lastContact.After(contact):
-			contact = s.lastContact
 		}
 	}
 	if bound := time.Duration(p.GetMaxStalenessMs()) * time.Millisecond; bound > 0 {

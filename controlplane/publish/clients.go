@@ -41,6 +41,8 @@ type clientProcess struct {
 	sentAt       uint64
 	// degraded is the problem that the process reported in its last message, if any.
 	degraded string
+	// stopped is true if the process has announced its stop.
+	stopped bool
 	// pending holds the effects that had not started according to the last message.
 	pending []*syncv1.Pending
 	// confirmation identifies the latest heartbeat that the leader has confirmed receiving.
@@ -118,6 +120,7 @@ func (c *clientRegistry) attachStream(s *subscription, hello *syncv1.Hello) (rep
 	replaced, ca.stream = ca.stream, s
 	ca.recordContact(c.sched.Now(), hello.GetSentAt(), ca.degraded, true)
 	ca.confirmation = heartbeatConfirmation{}
+	ca.stopped = false
 	s.carrier, s.helloSeq = ca, ca.heartbeatSeq
 	c.markDirty(ca)
 	return replaced
@@ -169,6 +172,7 @@ func (c *clientRegistry) handleAck(s *subscription, m *syncv1.Ack, sent uint64) 
 		}
 	}
 	ca.pending = m.GetPending()
+	ca.stopped = m.GetStopped()
 	ca.recordContact(c.sched.Now(), m.GetSentAt(), m.GetDegraded(), len(m.GetVersions()) == 0)
 	c.markDirty(ca)
 	return true
@@ -271,7 +275,7 @@ func (c *clientRegistry) collectReports(all bool) ([]*clusterv1.PlaceReport, rep
 			reports = append(reports, &clusterv1.PlaceReport{
 				Place: p.id, Instance: p.instance, Index: p.index, CleanIndex: p.cleanIndex, Rejections: p.rejections,
 				SilentMs: now.Sub(ca.lastContact).Milliseconds(), Connected: ca.stream != nil, Degraded: ca.degraded,
-				Pending: ca.pending,
+				Pending: ca.pending, Stopped: ca.stopped,
 			})
 		}
 	}

@@ -47,6 +47,8 @@ type Config struct {
 	// resources, and carrier is the ID that the client process claims. If Authorize is nil, every peer may
 	// subscribe.
 	Authorize func(ctx context.Context, domain syncv1.Domain, carrier string) error
+	// Group returns the name of the group credential of the peer in ctx, or "". It may be nil.
+	Group func(ctx context.Context) string
 	// SignCertificate signs an edge's certificate request. If it is nil, the RPC is unimplemented.
 	SignCertificate func(ctx context.Context, csr []byte) (chain [][]byte, err error)
 	// Barrier tracks the versions of all edges and DNS servers in the cluster. It is used only while this
@@ -194,7 +196,7 @@ func (p *Publisher) disconnectRemovedPlacesLoop(ctx context.Context) {
 			// A removed edge loses its stream. A DNS server hosts several name servers and resolvers, so it
 			// keeps serving the remaining ones, unless it is no longer authorized.
 			if s.feed.domain == syncv1.Domain_DOMAIN_EDGE {
-				s.stop(errRemoved)
+				s.stop(s.unregisteredError())
 			} else if p.cfg.Authorize != nil {
 				if err := p.cfg.Authorize(s.rpc.Context(), s.feed.domain, s.carrier.key.id); err != nil {
 					s.stop(err)

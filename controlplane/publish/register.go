@@ -67,20 +67,26 @@ func (p *Publisher) registerPlaces(ctx context.Context, domain syncv1.Domain, h 
 	v := p.cfg.Store.View()
 	req := &adminv1.RegisterPlacesRequest{Exact: domain == syncv1.Domain_DOMAIN_DNS}
 	otherRelease := false
+	group := ""
+	if p.cfg.Group != nil {
+		group = p.cfg.Group(ctx)
+	}
 	readsNetworks := slices.Contains(h.GetKinds(), snapshot.KindGateway)
 	for _, info := range h.GetPlaces() {
 		host := hostOfListener(ctx, info.GetAddress())
 		rec := placeRecord(v, info.GetId())
 		switch {
-		case rec == nil && h.GetIndex() > 0 && domain == syncv1.Domain_DOMAIN_EDGE:
+		case rec == nil && h.GetIndex() > 0 && domain == syncv1.Domain_DOMAIN_EDGE && !info.GetEphemeral():
 			return false, 0, &refusedError{fmt.Sprintf("place %s was removed", info.GetId()), true}
-		case rec != nil && rec.GetInstance() != info.GetInstance():
-			// Another process has taken over this ID. If the client has cached data, tell it that it was
-			// removed, so that it stops serving that data.
-			return false, 0, &refusedError{fmt.Sprintf("place %s is registered by another instance", info.GetId()), h.GetIndex() > 0}
-		case rec == nil || !sameRegistration(rec, h.GetCarrier(), info):
+		case rec != nil && rec.GetInstance() != info.GetInstance() && h.GetIndex() > 0:
+			// Another process has taken over this ID. Tell the client that it was removed, so that it stops
+			// serving its data.
+			return false, 0, &refusedError{fmt.Sprintf("place %s is registered by another instance", info.GetId()), true}
+		case rec.GetInstance() != info.GetInstance() || !sameRegistration(rec, h.GetCarrier(), info):
+			// The leader decides whether a new instance may take over a registered ID.
 			fresh = true
-		case rec.GetReadsNetworks() != readsNetworks, rec.GetAdminAddress() != info.GetAdminAddress():
+		case rec.GetReadsNetworks() != readsNetworks, rec.GetAdminAddress() != info.GetAdminAddress(),
+			rec.GetEphemeral() != info.GetEphemeral(), rec.GetGroup() != group:
 			otherRelease = true
 		case rec.GetHost() != host, !slices.Equal(rec.GetForwardedAddresses(), info.GetForwardedAddresses()):
 			// Only commands read these fields, so a node without a leader still accepts the client.
@@ -90,7 +96,7 @@ func (p *Publisher) registerPlaces(ctx context.Context, domain syncv1.Domain, h 
 			Host: host, ForwardedAddresses: info.GetForwardedAddresses(),
 			Id: info.GetId(), Kind: info.GetKind(), Az: info.GetAz(), Address: info.GetAddress(),
 			Instance: info.GetInstance(), MaxStalenessMs: info.GetMaxStalenessMs(), Carrier: h.GetCarrier(), VpcPort: info.GetVpcPort(),
-			ReadsNetworks: readsNetworks, AdminAddress: info.GetAdminAddress(),
+			ReadsNetworks: readsNetworks, AdminAddress: info.GetAdminAddress(), Ephemeral: info.GetEphemeral(), Group: group,
 		})
 	}
 	if req.GetExact() && !fresh {
@@ -103,6 +109,9 @@ func (p *Publisher) registerPlaces(ctx context.Context, domain syncv1.Domain, h 
 		return false, 0, errCutOff
 	}
 	if index, err = p.commitRegistration(ctx, req); err != nil {
+		if status.Code(err) == codes.Aborted {
+			return false, 0, &refusedError{reason: status.Convert(err).Message()}
+		}
 		return false, 0, fmt.Errorf("register places of %s: %w", h.GetCarrier(), err)
 	}
 	if !fresh {
@@ -134,14 +143,30 @@ func (p *Publisher) commitRegistration(ctx context.Context, req *adminv1.Registe
 
 // instancesStillRegistered reports whether every edge, name server or resolver in a client's Hello message is still
 // registered, with the same instance ID.
-func (p *Publisher) instancesStillRegistered(h *syncv1.Hello) bool {
+func (p *Publisher) instancesStillRegistered(places []*syncv1.PlaceInfo) bool {
 	v := p.cfg.Store.View()
-	for _, info := range h.GetPlaces() {
+	for _, info := range places {
 		if p.cfg.Register != nil && placeRecord(v, info.GetId()).GetInstance() != info.GetInstance() {
 			return false
 		}
 	}
 	return true
+}
+
+// unregisteredError returns the error that ends the stream of a client without a registration. An edge with a data
+// directory was removed for good. Other clients may register again.
+func (s *subscription) unregisteredError() error {
+	if s.feed.domain == syncv1.Domain_DOMAIN_EDGE && !slices.ContainsFunc(s.places, (*syncv1.PlaceInfo).GetEphemeral) {
+		return errRemoved
+	}
+	return status.Error(codes.Aborted, "the registration has expired or was removed")
+}
+
+// mayRenewLease reports whether the client may receive the confirmation of a heartbeat. This node must have reached
+// the confirmation's version, so that no heartbeat after a place's retirement extends its lease.
+func (s *subscription) mayRenewLease() bool {
+	bounded := slices.ContainsFunc(s.places, func(p *syncv1.PlaceInfo) bool { return p.GetMaxStalenessMs() > 0 })
+	return !bounded || s.p.instancesStillRegistered(s.places)
 }
 
 // registrationMatches reports whether every edge, name server or resolver in a client's Hello message is

@@ -35,6 +35,8 @@ type subscription struct {
 	// seq gives the order in which the streams were opened.
 	seq uint64
 
+	// places lists the places in the client's Hello.
+	places []*syncv1.PlaceInfo
 	// acceptsCompression is true if the client accepts compressed resources.
 	acceptsCompression bool
 
@@ -102,6 +104,7 @@ func (p *Publisher) Subscribe(rpc syncv1.EdgeSync_SubscribeServer) error {
 		rpc:                rpc,
 		wake:               make(chan struct{}, 1),
 		querySlots:         make(chan struct{}, maxPendingQueries),
+		places:             hello.GetPlaces(),
 		acceptsCompression: hello.GetUnpacks(),
 	}
 	s.scope = f.addStream(s, hello.GetVpcs(), hello.GetKinds())
@@ -149,8 +152,8 @@ func (s *subscription) serve(ctx context.Context, hello *syncv1.Hello) error {
 	defer p.usage.removeStream(s)
 	// Check the registration again. If an operator removed the edge just before attachStream, disconnectRemovedPlacesLoop could
 	// not find this stream to end it.
-	if s.feed.domain == syncv1.Domain_DOMAIN_EDGE && !p.instancesStillRegistered(hello) {
-		return errRemoved
+	if s.feed.domain == syncv1.Domain_DOMAIN_EDGE && !p.instancesStillRegistered(s.places) {
+		return s.unregisteredError()
 	}
 	p.cfg.Sched.Go(s.receiveLoop)
 
@@ -237,6 +240,9 @@ func (s *subscription) sendLoop(ctx context.Context, hashes map[string][]byte) e
 		}
 		holds := pending.seq > proven.seq && s.sent.Load() >= pending.requiredIndex
 		if holds {
+			if !s.mayRenewLease() {
+				return s.unregisteredError()
+			}
 			proven = pending
 		}
 		if now := s.p.cutOff.Load(); holds || now != cutOff || idle {

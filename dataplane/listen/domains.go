@@ -15,7 +15,6 @@ import (
 
 	"github.com/posternhq/postern/dataplane/compile"
 	"github.com/posternhq/postern/dataplane/vpce"
-	"github.com/posternhq/postern/internal/pki"
 )
 
 // certificate chooses the certificate for a handshake: the certificate of the requested custom domain name,
@@ -139,7 +138,7 @@ func domainFile(name string) string { return strings.Replace(name, "*", "_", 1) 
 
 // savedDomain returns the certificate on disk, nil if there is none for the edge's key.
 func (k *Keeper) savedDomain(name string) *tls.Certificate {
-	chain, err := pki.LoadChain(filepath.Join(k.domainFolder(), domainFile(name)))
+	chain, err := k.loadChain(filepath.Join(k.domainFolder(), domainFile(name)))
 	if err != nil || !k.key.PublicKey.Equal(chain[0].PublicKey) {
 		return nil
 	}
@@ -147,14 +146,14 @@ func (k *Keeper) savedDomain(name string) *tls.Certificate {
 }
 
 func (k *Keeper) saveDomain(name string, cert *tls.Certificate) error {
-	if err := os.MkdirAll(k.domainFolder(), 0o700); err != nil {
-		return err
-	}
-	return pki.SaveChain(filepath.Join(k.domainFolder(), domainFile(name)), cert.Certificate)
+	return k.saveChain(filepath.Join(k.domainFolder(), domainFile(name)), cert.Certificate)
 }
 
 // forgetDomains deletes the certificate files of all domain names that are not keys of but.
 func (k *Keeper) forgetDomains(but map[string]*tls.Certificate) {
+	if k.cfg.Dir == "" {
+		return
+	}
 	files, err := os.ReadDir(k.domainFolder())
 	if errors.Is(err, fs.ErrNotExist) {
 		return

@@ -3,6 +3,7 @@ package listen
 import (
 	"context"
 	"crypto/ecdsa"
+	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
@@ -27,7 +28,7 @@ import (
 
 // KeeperConfig configures a Keeper.
 type KeeperConfig struct {
-	// Dir is the edge's data folder.
+	// Dir is the edge's data folder. If it is empty, the key and the certificates stay in memory.
 	Dir string
 	// Sign sends a certificate request (PKCS #10, DER) to the cluster's CA and
 	// returns the signed chain, leaf first.
@@ -90,18 +91,15 @@ func NewKeeper(cfg KeeperConfig) (*Keeper, error) {
 	if cfg.Sign == nil || cfg.Logger == nil {
 		return nil, errors.New("listen: Sign and Logger are required")
 	}
-	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
-		return nil, fmt.Errorf("create the edge's directory: %w", err)
-	}
-	key, err := pki.LoadOrCreateKey(filepath.Join(cfg.Dir, "serving.key"))
+	key, err := servingKey(cfg.Dir)
 	if err != nil {
-		return nil, fmt.Errorf("%w: delete the file, and the edge creates another key", err)
+		return nil, err
 	}
 	k := &Keeper{
 		cfg: cfg, log: cfg.Logger.With("component", "keeper"), key: key,
 		wake: make(chan struct{}, 1), regions: map[string]bool{}, domains: map[string]*tls.Certificate{}, changed: make(chan struct{}),
 	}
-	chain, err := pki.LoadChain(k.chainFile())
+	chain, err := k.loadChain(k.chainFile())
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
@@ -118,6 +116,37 @@ func NewKeeper(cfg KeeperConfig) (*Keeper, error) {
 	}
 	k.wake <- struct{}{}
 	return k, nil
+}
+
+func servingKey(dir string) (*ecdsa.PrivateKey, error) {
+	if dir == "" {
+		return ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, fmt.Errorf("create the edge's directory: %w", err)
+	}
+	key, err := pki.LoadOrCreateKey(filepath.Join(dir, "serving.key"))
+	if err != nil {
+		return nil, fmt.Errorf("%w: delete the file, and the edge creates another key", err)
+	}
+	return key, nil
+}
+
+func (k *Keeper) loadChain(file string) ([]*x509.Certificate, error) {
+	if k.cfg.Dir == "" {
+		return nil, fs.ErrNotExist
+	}
+	return pki.LoadChain(file)
+}
+
+func (k *Keeper) saveChain(file string, chain [][]byte) error {
+	if k.cfg.Dir == "" {
+		return nil
+	}
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+		return err
+	}
+	return pki.SaveChain(file, chain)
 }
 
 func (k *Keeper) chainFile() string { return filepath.Join(k.cfg.Dir, "serving.pem") }
@@ -305,7 +334,7 @@ func (k *Keeper) renew(ctx context.Context) error {
 	k.cert = cert
 	k.tell()
 	k.mu.Unlock()
-	if err := pki.SaveChain(k.chainFile(), cert.Certificate); err != nil {
+	if err := k.saveChain(k.chainFile(), cert.Certificate); err != nil {
 		k.log.Warn("can't save the serving certificate", "error", err)
 	}
 	k.log.Info("serving certificate signed", "names", strings.Join(names, " "))

@@ -75,6 +75,10 @@ type Config struct {
 	// MaxStaleness limits how long the edge may serve without confirming that its configuration is current.
 	// Zero means no limit.
 	MaxStaleness time.Duration
+	// Ephemeral lets the registration expire once the process has been silent for longer than MaxStaleness.
+	Ephemeral bool
+	// AnnounceStop makes Run report its end to the cluster, so that a new instance can take over the ID.
+	AnnounceStop bool
 	// VPCs restricts the edge to the VPC endpoints in these VPCs. An empty list means all VPCs.
 	VPCs []string
 	// Dir is the edge's data directory. If it is empty, nothing is stored on disk.
@@ -152,6 +156,7 @@ func New(cfg Config) (*Receiver, error) {
 			AdminAddress: cfg.AdminAddress,
 			Forwarded:    cfg.Forwarded,
 		}},
+		Ephemeral:    cfg.Ephemeral,
 		Servers:      cfg.Servers,
 		Dial:         cfg.Dial,
 		Verify:       cfg.Verify,
@@ -181,7 +186,11 @@ func New(cfg Config) (*Receiver, error) {
 // edge was removed from the cluster, Run makes it deny everything and returns
 // an error that wraps syncclient.ErrRemoved.
 func (r *Receiver) Run(ctx context.Context) error {
-	err := r.client.Run(ctx)
+	follow := r.client.Run
+	if r.cfg.AnnounceStop {
+		follow = r.client.RunAndAnnounceStop
+	}
+	err := follow(ctx)
 	if errors.Is(err, syncclient.ErrRemoved) {
 		r.gone.Store(true)
 		r.cfg.Installer.Install(nil)
@@ -274,6 +283,9 @@ func (r *Receiver) Ready() error {
 	if r.Index() == 0 {
 		return errors.New("no verified snapshot yet")
 	}
+	if r.cfg.Ephemeral && r.client.Stale() {
+		return errors.New("no contact with the control plane within --max-staleness")
+	}
 	return nil
 }
 
@@ -284,5 +296,5 @@ func (r *Receiver) Degraded() string { return r.client.Degraded() }
 // Instance returns the instance number that is stored in the edge's data directory.
 func (r *Receiver) Instance() string { return r.client.Instance() }
 
-// Discard deletes the cache of an edge that leaves the cluster. Run must have ended.
-func (r *Receiver) Discard() error { return r.client.Discard() }
+// Leave deletes the cache and removes the edge from the cluster. Run must have ended.
+func (r *Receiver) Leave(ctx context.Context) error { return r.client.Leave(ctx) }

@@ -11,7 +11,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -34,6 +36,12 @@ type Config struct {
 	// Dir is the data directory, which holds the process's random instance ID and the cached snapshot. If
 	// it is empty, both are kept in memory.
 	Dir string
+	// MaxStaleness is how long the server answers without contact with the control plane. Zero means no limit.
+	MaxStaleness time.Duration
+	// Ephemeral lets the registration expire once the process has been silent for longer than MaxStaleness.
+	Ephemeral bool
+	// AnnounceStop makes Run report its end to the cluster, so that a new instance can take over the ID.
+	AnnounceStop bool
 	// Files is passed to syncclient.Config.
 	Files durable.Files
 	// Seal encrypts the cache in Dir.
@@ -60,6 +68,8 @@ type Config struct {
 type Receiver struct {
 	cfg    Config
 	client *syncclient.Client
+	// shown is the newest version that all authorities and resolvers show.
+	shown atomic.Uint64
 }
 
 // New opens the data directory. It starts nothing.
@@ -83,6 +93,8 @@ func New(cfg Config) (*Receiver, error) {
 		Pending: cfg.Server.Pending,
 
 		Certificates: cfg.Certificates,
+		Places:       r.places(),
+		Ephemeral:    cfg.Ephemeral,
 		ManualAck:    true,
 		Logger:       cfg.Logger,
 		Sched:        cfg.Sched,
@@ -91,6 +103,9 @@ func New(cfg Config) (*Receiver, error) {
 	})
 	if err != nil {
 		return nil, fmt.Errorf("dns server %s: %w", cfg.ID, err)
+	}
+	if cfg.MaxStaleness > 0 {
+		cfg.Server.SetGate(r.checkLease)
 	}
 	if cfg.Registerer == nil {
 		return r, nil
@@ -121,26 +136,26 @@ func (r *Receiver) Run(ctx context.Context) error {
 	if err := r.cfg.Server.Listen(ctx); err != nil {
 		return err
 	}
-	var places []syncclient.Place
-	for _, p := range r.cfg.Server.Places() {
-		places = append(places, syncclient.Place{
-			ID:      p.GetId(),
-			Kind:    p.GetKind(),
-			AZ:      p.GetAz(),
-			Address: p.GetAddress(),
-			VPCPort: uint16(p.GetVpcPort()),
-		})
-	}
-	r.client.SetPlaces(places)
+	r.client.SetPlaces(r.places())
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	// Follow the control plane until the sockets are closed.
+	following, stopFollowing := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopFollowing()
+	follow := r.client.Run
+	if r.cfg.AnnounceStop {
+		follow = r.client.RunAndAnnounceStop
+	}
 	var once sync.Once
 	var failed error
 	g := sched.NewGroup(r.cfg.Sched, 3)
 	for _, task := range []func() error{
-		func() error { return r.cfg.Server.Run(ctx) },
 		func() error {
-			err := r.client.Run(ctx)
+			defer stopFollowing()
+			return r.cfg.Server.Run(ctx)
+		},
+		func() error {
+			err := follow(following)
 			if errors.Is(err, syncclient.ErrRemoved) {
 				return fmt.Errorf("dns server %s: %w", r.cfg.ID, err)
 			}
@@ -161,7 +176,42 @@ func (r *Receiver) Run(ctx context.Context) error {
 		})
 	}
 	g.Wait()
+	if failed == nil && r.cfg.Ephemeral {
+		return r.client.Leave(context.WithoutCancel(ctx))
+	}
 	return failed
+}
+
+func (r *Receiver) places() []syncclient.Place {
+	var places []syncclient.Place
+	for _, p := range r.cfg.Server.Places() {
+		places = append(places, syncclient.Place{
+			ID:           p.GetId(),
+			Kind:         p.GetKind(),
+			AZ:           p.GetAz(),
+			Address:      p.GetAddress(),
+			VPCPort:      uint16(p.GetVpcPort()),
+			MaxStaleness: r.cfg.MaxStaleness,
+		})
+	}
+	return places
+}
+
+var (
+	errStale      = errors.New("no contact with the control plane within --max-staleness")
+	errCatchingUp = errors.New("changes from before the contact with the control plane are still propagating")
+)
+
+// checkLease returns an error while an answer could be older than a version for which a wait has ended. Renewed
+// contact is not enough, because the resolvers may still have older answers in their caches.
+func (r *Receiver) checkLease() error {
+	if r.client.Stale() {
+		return errStale
+	}
+	if r.shown.Load() < r.client.LeaseStart() {
+		return errCatchingUp
+	}
+	return nil
 }
 
 // answer answers a query of the control plane.
@@ -179,9 +229,12 @@ func (r *Receiver) answer(q *syncv1.Query) *syncv1.Answer {
 
 func (r *Receiver) acknowledge() {
 	var versions []syncclient.PlaceVersion
+	shown := uint64(math.MaxUint64)
 	for _, v := range r.cfg.Server.Versions() {
+		shown = min(shown, v.Index)
 		versions = append(versions, syncclient.PlaceVersion{Place: v.Place, Index: v.Index, Whole: v.Whole, Rejections: v.Rejections})
 	}
+	r.shown.Store(shown)
 	r.client.Ack(versions)
 }
 

@@ -40,6 +40,8 @@ const (
 // sign have one; others have only ca.pem.
 type CA struct {
 	dir string
+	// data is the directory for the files of Identity. If it is empty, they are stored in dir.
+	data string
 	// certs holds the certificates in ca.pem. There are several while the CA is being rotated.
 	certs []*x509.Certificate
 	// cert is the certificate in certs that belongs to key.
@@ -107,12 +109,9 @@ func CopyKeys(to, from string) error {
 	if err := os.MkdirAll(filepath.Dir(caKeyFile(to)), 0o700); err != nil {
 		return err
 	}
-	for _, name := range Missing(to) {
-		file, err := filepath.Rel(to, name)
-		if err != nil {
-			return err
-		}
-		content, err := os.ReadFile(filepath.Join(from, file))
+	for _, file := range []func(string) string{caFile, caKeyFile, sealingKeyFile} {
+		name := file(to)
+		content, err := os.ReadFile(file(from))
 		if err != nil {
 			return err
 		}
@@ -212,10 +211,10 @@ func (c *CA) renew() error {
 	return replaceFile(caFile(c.dir), c.pem, 0o644)
 }
 
-func caFile(dir string) string    { return filepath.Join(dir, "ca.pem") }
-func caKeyFile(dir string) string { return filepath.Join(dir, "pki", "ca.key") }
+func caFile(dir string) string    { return filepath.Join(dir, CAName) }
+func caKeyFile(dir string) string { return filepath.Join(privateDir(dir), caKeyName) }
 
-func sealingKeyFile(dir string) string { return filepath.Join(dir, "pki", "sealing.key") }
+func sealingKeyFile(dir string) string { return filepath.Join(privateDir(dir), sealingKeyName) }
 
 // PEM returns the CA's certificates for clients.
 func (c *CA) PEM() []byte { return slices.Clone(c.current().pem) }
@@ -252,8 +251,10 @@ func selfSigned(key *ecdsa.PrivateKey, subject *pkix.Name) ([]byte, error) {
 
 // issueRole signs the certificate of a role for a public key. hosts are the names
 // and addresses under which outside clients (grpcurl, browsers) may reach the
-// holder. The cluster's own roles identify each other by the URI.
-func (c *CA) issueRole(role Role, id string, hosts []string, pub crypto.PublicKey, life time.Duration) ([]byte, error) {
+// holder. The cluster's own roles identify each other by the URI. units are the subject's organizational units.
+func (c *CA) issueRole(
+	role Role, id string, hosts []string, pub crypto.PublicKey, life time.Duration, units ...string,
+) ([]byte, error) {
 	if err := checkName(role, id); err != nil {
 		return nil, err
 	}
@@ -268,7 +269,7 @@ func (c *CA) issueRole(role Role, id string, hosts []string, pub crypto.PublicKe
 	now := clock.Now()
 	template := &x509.Certificate{
 		SerialNumber: serial,
-		Subject:      pkix.Name{Organization: []string{"Postern"}, CommonName: string(role) + "/" + id},
+		Subject:      pkix.Name{Organization: []string{"Postern"}, OrganizationalUnit: units, CommonName: string(role) + "/" + id},
 		NotBefore:    now.Add(-leafBackdate),
 		NotAfter:     now.Add(life),
 		URIs:         []*url.URL{uri},

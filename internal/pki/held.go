@@ -50,6 +50,9 @@ func (i *Identity) ending(now time.Time) error {
 	switch at := now.Add(Soon); {
 	case at.After(m.caEnds):
 		return fmt.Errorf("the CA in %s expires at %s, after which the cluster's processes can't authenticate each other: replace it with `postern admin rotate-ca`", i.caFile, m.caEnds.UTC().Format(time.RFC3339))
+	case at.After(m.leaf.NotAfter) && GroupOf(m.leaf) != "":
+		return fmt.Errorf("the certificate %s expires at %s: run `postern admin keys renew`, and copy the new files here",
+			i.certFile, m.leaf.NotAfter.UTC().Format(time.RFC3339))
 	case at.After(m.leaf.NotAfter):
 		return fmt.Errorf("the certificate %s expires at %s: issue a new one on a node with `postern admin certificate %s %s`, and copy it here", i.certFile, m.leaf.NotAfter.UTC().Format(time.RFC3339), i.role, i.id)
 	}

@@ -2,6 +2,7 @@ package pki
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -70,7 +71,7 @@ func (c *CA) Identity(role Role, id string, hosts ...string) (*Identity, error) 
 		return nil, err
 	}
 	hosts = append(loopback(), hosts...)
-	base := filepath.Join(c.dir, "pki", string(role)+"-"+id)
+	base := filepath.Join(cmp.Or(c.data, c.dir), "pki", string(role)+"-"+id)
 	i := &Identity{role: role, id: id, caFile: caFile(c.dir), certFile: base + ".pem", keyFile: base + ".key"}
 	i.renew = func() error {
 		c := c.current()

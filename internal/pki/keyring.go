@@ -86,10 +86,7 @@ func (i *Identity) Keyring() (*Keyring, error) {
 // may do so at once: all end up with the same keyring.
 func LoadOrCreateKeyring(name string) (*Keyring, error) {
 	if absent(name) {
-		var key [sealingKeySize]byte
-		// crypto/rand.Read never fails.
-		_, _ = rand.Read(key[:])
-		if err := createFile(name, pem.EncodeToMemory(&pem.Block{Type: sealingKeyType, Bytes: key[:]}), 0o600); err != nil {
+		if err := createFile(name, generateSealingKey(), 0o600); err != nil {
 			return nil, err
 		}
 	}
@@ -103,6 +100,14 @@ func LoadOrCreateKeyring(name string) (*Keyring, error) {
 	}
 	k.file = name
 	return k, nil
+}
+
+// generateSealingKey returns a random key in the format of a keyring's file.
+func generateSealingKey() []byte {
+	var key [sealingKeySize]byte
+	// crypto/rand.Read never fails.
+	_, _ = rand.Read(key[:])
+	return pem.EncodeToMemory(&pem.Block{Type: sealingKeyType, Bytes: key[:]})
 }
 
 func parseKeyring(text []byte) (*Keyring, error) {

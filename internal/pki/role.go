@@ -32,15 +32,15 @@ func checkName(role Role, id string) error {
 	default:
 		return fmt.Errorf("role %q: must be server, edge, dns or client", role)
 	}
-	if !validID(id) {
+	if !ValidID(id) {
 		return fmt.Errorf("id %q: must have 1 to 128 letters, digits, '.', '_' and '-'", id)
 	}
 	return nil
 }
 
-// validID reports whether an id can be used as a file name and as one segment of a
+// ValidID reports whether an id can be used as a file name and as one segment of a
 // URI.
-func validID(id string) bool {
+func ValidID(id string) bool {
 	if id == "" || len(id) > 128 || id[0] == '.' {
 		return false
 	}

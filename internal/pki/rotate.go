@@ -14,7 +14,7 @@ import (
 // The CA is rotated in three steps, and the files are copied to all machines after each step. Every process
 // reloads its files, so at every moment all processes trust the CA of every certificate in use.
 
-func nextKeyFile(dir string) string { return filepath.Join(dir, "pki", "ca-next.key") }
+func nextKeyFile(dir string) string { return filepath.Join(privateDir(dir), "ca-next.key") }
 
 // AddCA creates the successor of the CA in dir, and adds its certificate to ca.pem. The old CA continues to
 // sign. Calling AddCA again changes nothing. It returns the names of both CAs.

@@ -56,3 +56,13 @@ func (c *Client) setPromised(bound time.Duration) error {
 	c.promised = bound
 	return nil
 }
+
+// Stale reports whether the process has a staleness bound and has exceeded it, so that it must not serve.
+func (c *Client) Stale() bool {
+	bound := c.bound()
+	return bound > 0 && c.Freshness() > bound
+}
+
+// LeaseStart returns the version with which the process last stopped being Stale. Waits up to that version may have
+// ended without this process, so it must serve nothing older. Call Stale first.
+func (c *Client) LeaseStart() uint64 { return c.leaseStart.Load() }

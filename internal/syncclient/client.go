@@ -44,6 +44,8 @@ type Config struct {
 	Kinds []string
 	// Dir is the data folder, created if absent. If it is empty, everything stays in memory.
 	Dir string
+	// Ephemeral lets the cluster remove the places once they have been silent for longer than their MaxStaleness.
+	Ephemeral bool
 	// Files is the file system that contains Dir. Nil means this machine's file system.
 	Files durable.Files
 	// Seal encrypts the cache in Dir. It is required with Dir.
@@ -158,6 +160,10 @@ type Client struct {
 	// echo is the latest reading of Config.Clock at which the data was known to be up to date, or 0 if it
 	// never was.
 	echo atomic.Int64
+	// leaseStart is the version that was installed when the current lease began. See LeaseStart.
+	leaseStart atomic.Uint64
+	// stopping is true once the process has stopped serving. See RunAndAnnounceStop.
+	stopping atomic.Bool
 
 	mu       sync.Mutex
 	places   []Place
@@ -168,6 +174,8 @@ type Client struct {
 	learned []string
 	// stream is the open stream to the control plane, or nil.
 	stream *stream
+	// lastServer is the node of the latest stream, which Leave tries first.
+	lastServer string
 }
 
 // New returns a Client and opens its data folder. It starts nothing.
@@ -318,7 +326,7 @@ func (c *Client) Run(ctx context.Context) error {
 		began := on.Now()
 		spoke, err := c.follow(ctx, server)
 		switch {
-		case ctx.Err() != nil:
+		case ctx.Err() != nil, c.stopping.Load():
 			return nil
 		case errors.Is(err, ErrRemoved):
 			// Windows cannot remove an open file.
@@ -352,7 +360,11 @@ func (c *Client) Run(ctx context.Context) error {
 		}
 		if !disconnected || on.Now().Sub(logged) > c.cfg.MaxBackoff {
 			logged = on.Now()
-			c.cfg.Logger.Info("stream ended", "server", server, "version", c.Index(), "error", err)
+			level := slog.LevelInfo
+			if errors.Is(err, errRefused) {
+				level = slog.LevelWarn
+			}
+			c.cfg.Logger.Log(ctx, level, "stream ended", "server", server, "version", c.Index(), "error", err)
 		}
 		pause = min(max(2*pause, 50*time.Millisecond), limit)
 		if on.Wait(ctx, pause/2+time.Duration(on.Below(int64(pause/2+1)))) == sched.Ended {

@@ -21,6 +21,7 @@ import (
 
 var (
 	errResubscribe = errors.New("places changed")
+	errRefused     = errors.New("refused")
 	errSilent      = errors.New("the server stopped sending")
 )
 
@@ -122,6 +123,7 @@ func (c *Client) follow(ctx context.Context, server string) (spoke bool, err err
 	}
 	c.mu.Lock()
 	c.stream = s
+	c.lastServer = server
 	hello := c.hello()
 	c.mu.Unlock()
 	s.opened = time.Duration(hello.GetSentAt())
@@ -170,6 +172,7 @@ func (c *Client) hello() *syncv1.Hello {
 			AdminAddress:   p.AdminAddress,
 
 			ForwardedAddresses: p.Forwarded,
+			Ephemeral:          c.cfg.Ephemeral,
 		})
 	}
 	return h
@@ -221,7 +224,7 @@ func (s *stream) receive(ctx context.Context, silence *netx.Silence) (spoke bool
 			if m.Refused.GetRemoved() {
 				return spoke, fmt.Errorf("%w: %s", ErrRemoved, m.Refused.GetReason())
 			}
-			return false, fmt.Errorf("refused: %s", m.Refused.GetReason())
+			return false, fmt.Errorf("%w: %s", errRefused, m.Refused.GetReason())
 		}
 		if s.c.mends() {
 			return spoke, errResubscribe
@@ -253,6 +256,9 @@ func (s *stream) current(m *syncv1.Current) {
 		return
 	}
 	if int64(echo) > s.c.echo.Load() {
+		if s.c.Stale() {
+			s.c.leaseStart.Store(m.GetIndex())
+		}
 		s.c.echo.Store(int64(echo))
 	}
 }
@@ -303,6 +309,10 @@ func (s *stream) send(ctx context.Context) {
 				heartbeat = true
 				beat = on.Now().Add(s.c.cfg.Heartbeat)
 			}
+		}
+		if s.c.stopping.Load() {
+			s.announceStop()
+			return
 		}
 		s.mu.Lock()
 		due := s.due

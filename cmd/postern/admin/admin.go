@@ -20,6 +20,7 @@ type Commands struct {
 	Fault          faultCmd          `cmd:"" hidden:"" help:"Inject faults into DNS and VPC endpoints."`
 	Audit          auditCmd          `cmd:"" help:"Show the audit log: every write to the control plane."`
 	Account        accountCmd        `cmd:"" help:"List and create accounts."`
+	Keys           keysCmd           `cmd:"" help:"Create the keys of a cluster, and renew those of its edges and DNS servers."`
 	Certificates   certificatesCmd   `cmd:"" help:"Show the location and expiry date of every certificate in the cluster."`
 	Certificate    certificateCmd    `cmd:"" help:"Issue the certificate of an edge or DNS server on another machine."`
 	Revoke         revokeCmd         `cmd:"" help:"Revoke the certificates of a compromised edge or DNS server."`

@@ -11,7 +11,7 @@ import (
 type certificateCmd struct {
 	Role string `arg:"" enum:"edge,dns" help:"Role of the process: edge or dns."`
 	ID   string `arg:"" help:"The --id of that process."`
-	Data string `required:"" help:"Data directory of a control-plane node, which contains the CA's key." placeholder:"DIR"`
+	Data string `required:"" help:"Data directory of a control-plane node, which contains the CA's key. If the node has --keys, name that directory." placeholder:"DIR"`
 	Out  string `required:"" help:"Directory to write the certificate, its key and ca.pem to." placeholder:"DIR"`
 }
 

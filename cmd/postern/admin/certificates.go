@@ -69,7 +69,7 @@ func certificateRows(all []cli.Held) [][]string {
 type revokeCmd struct {
 	cli.Client
 	Role string `arg:"" enum:"edge,dns" help:"Role of the process: edge or dns."`
-	ID   string `arg:"" help:"The --id of that process."`
+	ID   string `arg:"" help:"The --id of that process. For processes with --keys, the name of their group."`
 }
 
 func (revokeCmd) Help() string {

@@ -32,7 +32,7 @@ Example:
 
 // rotateFlags are the flags that all rotation steps share.
 type rotateFlags struct {
-	Data string `required:"" help:"Data directory of a control-plane node, which contains the CA's key." placeholder:"DIR" type:"existingdir"`
+	Data string `required:"" help:"Data directory of a control-plane node, which contains the CA's key. If the node has --keys, name that directory." placeholder:"DIR" type:"existingdir"`
 }
 
 type rotateBeginCmd struct{ rotateFlags }

@@ -17,6 +17,7 @@ type commands struct {
 	DNS    struct {
 		Serve DNS `cmd:"" longrunning:"" default:"withargs"`
 	}
+	Admin  admin.Commands
 	Status admin.Status
 	Wait   admin.Wait
 }

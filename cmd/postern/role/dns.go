@@ -3,6 +3,7 @@ package role
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"google.golang.org/grpc/credentials"
 
@@ -26,6 +27,7 @@ type DNS struct {
 	cli.SecondaryFlags
 	cli.ResolverFlags
 	cacheFlags
+	MaxStaleness time.Duration `name:"max-staleness" default:"0s" help:"Fail all queries after this long without contact with the control plane; 0 means no limit, or 1m with --ephemeral."`
 }
 
 // Help is shown by `postern dns serve --help`.
@@ -50,15 +52,24 @@ func (c *DNS) Validate() error {
 }
 
 func (c *DNS) Run(ctx context.Context, g *cli.Globals) error {
+	if err := c.checkStorage(&c.flags); err != nil {
+		return cli.Usagef("%w", err)
+	}
+	if c.MaxStaleness != 0 && c.MaxStaleness < time.Millisecond {
+		return cli.Usagef("--max-staleness %s: must be 0 or at least 1ms", c.MaxStaleness)
+	}
+	if c.Ephemeral && c.MaxStaleness == 0 {
+		c.MaxStaleness = time.Minute
+	}
 	identity, err := c.identity(pki.RoleDNS)
 	if err != nil {
 		return err
 	}
-	seal, err := c.seal(identity)
+	seal, err := c.seal(&c.flags, pki.RoleDNS, identity)
 	if err != nil {
 		return err
 	}
-	dir, unlock, err := c.folder("dns")
+	dir, unlock, err := c.cacheDir(&c.flags, "dns")
 	if err != nil {
 		return err
 	}
@@ -93,6 +104,9 @@ func (c *DNS) Run(ctx context.Context, g *cli.Globals) error {
 		ID:           c.ID,
 		Server:       server,
 		Dir:          dir,
+		MaxStaleness: c.MaxStaleness,
+		Ephemeral:    c.Ephemeral,
+		AnnounceStop: true,
 		Seal:         seal,
 		Faults:       faults,
 		Servers:      c.Servers,

@@ -3,7 +3,6 @@ package role
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/netip"
@@ -22,7 +21,6 @@ import (
 	"github.com/posternhq/postern/internal/edgehealth"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/pki"
-	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 // Edge is the command `postern edge`.
@@ -72,6 +70,12 @@ func (c *Edge) Validate() error {
 }
 
 func (c *Edge) Run(ctx context.Context, g *cli.Globals) error {
+	if err := c.checkStorage(&c.flags); err != nil {
+		return cli.Usagef("%w", err)
+	}
+	if c.Ephemeral && c.MaxStaleness < time.Millisecond {
+		return cli.Usagef("--ephemeral: requires --max-staleness, such as 1m, after which a vanished edge stops blocking `postern wait`")
+	}
 	var trusted []netip.Prefix
 	for _, p := range c.TrustedProxies {
 		prefix, err := netip.ParsePrefix(p)
@@ -95,11 +99,11 @@ func (c *Edge) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
-	seal, err := c.seal(identity)
+	seal, err := c.seal(&c.flags, pki.RoleEdge, identity)
 	if err != nil {
 		return err
 	}
-	dir, unlock, err := c.folder("edges", c.ID)
+	dir, unlock, err := c.cacheDir(&c.flags, "edges", c.ID)
 	if err != nil {
 		return err
 	}
@@ -134,7 +138,9 @@ func (c *Edge) Run(ctx context.Context, g *cli.Globals) error {
 		NoPosternHeaders: c.PosternHeaders == "off",
 		Denials:          c.Denials,
 		BodyMemory:       int64(c.BodyMemory) << 20,
-		Leave:            c.leave(peers),
+		Leave:            c.Leave || c.Ephemeral,
+		Ephemeral:        c.Ephemeral,
+		AnnounceStop:     true,
 		APILog:           apiLog,
 		Logger:           g.Logger(slog.LevelInfo),
 		Registerer:       registry,
@@ -175,25 +181,4 @@ func (c *Edge) localAdminAddress() string {
 		return ""
 	}
 	return address.String()
-}
-
-// leave returns a function that unregisters the edge from the cluster, so that `postern wait` no longer
-// waits for it. It returns nil unless --leave is set.
-func (c *Edge) leave(peers *rpc.Peers) func(ctx context.Context, place string, servers []string) error {
-	if !c.Leave {
-		return nil
-	}
-	return func(ctx context.Context, place string, servers []string) error {
-		var errs []error
-		for _, server := range servers {
-			conn, err := peers.Conn(server)
-			if err == nil {
-				if _, err = adminv1.NewAdminClient(conn).RemovePlace(ctx, &adminv1.RemovePlaceRequest{Id: place}); err == nil {
-					return nil
-				}
-			}
-			errs = append(errs, fmt.Errorf("%s: %w", server, err))
-		}
-		return fmt.Errorf("leave the cluster: %w", errors.Join(errs...))
-	}
 }

@@ -19,7 +19,8 @@ import (
 // flags are common to the roles that run as processes of their own.
 type flags struct {
 	ID       string `required:"" help:"Unique name of this process in the cluster. It must stay the same after a restart." placeholder:"NAME"`
-	Data     string `required:"" help:"Data directory. Processes on one machine can share it: each uses its own subdirectory, and all use the CA in it." placeholder:"DIR"`
+	Data     string `help:"Data directory, required unless the process is ephemeral. Processes on one machine can share it: each uses its own subdirectory, and all use the CA in it." placeholder:"DIR"`
+	Keys     string `help:"Directory with the keys of this role, from postern admin keys create. It may be read-only." placeholder:"DIR"`
 	Admin    string `name:"listen-admin" default:"127.0.0.1:0" help:"Admin listener, with /livez, /readyz, /metrics and, for callers on this machine only, /debug/pprof/. Port 0 picks a free port, which the first log line names."`
 	CertFile string `name:"cert" help:"TLS certificate of this process. By default the CA in the data directory issues one. For other machines, see postern admin certificate." placeholder:"FILE"`
 	KeyFile  string `name:"key" help:"Private key of --cert." placeholder:"FILE"`
@@ -40,6 +41,9 @@ func (f *flags) Validate() error {
 		if name != "" {
 			given++
 		}
+	}
+	if given != 0 && f.Keys != "" {
+		return fmt.Errorf("--keys replaces --cert, --key and --ca: give only one of the two forms")
 	}
 	if given != 0 && given != 3 {
 		return fmt.Errorf("--cert, --key and --ca must be given together")
@@ -84,20 +88,12 @@ func checkNodes(flag string, addresses []string) error {
 	return fmt.Errorf("%s %q: must be HOST:PORT, the --listen-grpc of a node, without a scheme", flag, addresses[0])
 }
 
-// cacheFlags are common to the roles that keep a snapshot on disk.
-type cacheFlags struct {
-	CacheKey string `name:"cache-key" help:"File with the key that encrypts the snapshot on disk. It is created if it does not exist. By default it is next to the TLS key, with the extension .seal." placeholder:"FILE"`
-}
-
-func (f *cacheFlags) seal(identity *pki.Identity) (*pki.Keyring, error) {
-	if f.CacheKey != "" {
-		return pki.LoadOrCreateKeyring(f.CacheKey)
+// loadCA returns the CA in --keys, or else the CA in the data directory, which it creates if necessary.
+func (f *flags) loadCA() (*pki.CA, error) {
+	if f.Keys != "" {
+		return pki.LoadNodeCA(f.Keys, f.Data)
 	}
-	k, err := identity.Keyring()
-	if err != nil {
-		return nil, fmt.Errorf("%w (--cache-key sets another file for this key)", err)
-	}
-	return k, nil
+	return pki.LoadOrCreateCA(f.Data)
 }
 
 // identity loads the role's certificate, or issues one from the CA in the data directory. An issued
@@ -106,7 +102,10 @@ func (f *flags) identity(role pki.Role, hosts ...string) (*pki.Identity, error) 
 	if f.CertFile != "" {
 		return pki.LoadIdentity(f.CertFile, f.KeyFile, f.CAFile)
 	}
-	ca, err := pki.LoadOrCreateCA(f.Data)
+	if f.Keys != "" && role != pki.RoleServer {
+		return pki.LoadGroupIdentity(f.Keys, role, f.ID)
+	}
+	ca, err := f.loadCA()
 	if err != nil {
 		return nil, err
 	}

@@ -40,6 +40,9 @@ func (f *flags) trusting(
 					other = address
 				}
 			}
+			if other != "" && f.Keys != "" {
+				return fmt.Errorf("the node at %s has another CA than --keys %s: use the keys that were created together with the node's", other, f.Keys)
+			}
 			if other != "" {
 				_, _, ca := identity.Files()
 				return fmt.Errorf("the node at %s has another CA than %s. On a node, run `postern admin certificate %s %s --data DIR --out DIR`, copy the output directory to this machine, and pass its files with --cert, --key and --ca", other, ca, role, f.ID)

@@ -45,7 +45,8 @@ type Server struct {
 func (Server) Help() string {
 	return `A node replicates the cluster's state with raft, serves the AWS-compatible API, and sends snapshots to edges and DNS servers.
 
-A new cluster creates account 123456789012 and prints the access key of its root user, once. AWS clients and the other postern
+A new cluster creates account 123456789012 and prints the access key of its root user, once, unless --keys supplies
+that key. AWS clients and the other postern
 commands sign their calls with the key in AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, for temporary credentials,
 AWS_SESSION_TOKEN, or with that of a profile.
 
@@ -121,6 +122,9 @@ func (c *Server) hosts() []string {
 }
 
 func (c *Server) Run(ctx context.Context, g *cli.Globals) error {
+	if c.Data == "" {
+		return cli.Usagef("missing flags: --data=DIR")
+	}
 	c.WarnAboutStacks(g)
 	// Writes produce much garbage relative to the small state. Collecting less often saves a quarter of
 	// their CPU time, and at most doubles the memory.
@@ -137,7 +141,7 @@ func (c *Server) Run(ctx context.Context, g *cli.Globals) error {
 	if err := c.checkNewCluster(); err != nil {
 		return err
 	}
-	if missing := pki.Missing(c.Data); len(c.Join) > 0 && len(missing) > 0 {
+	if missing := pki.Missing(c.Data); c.Keys == "" && len(c.Join) > 0 && len(missing) > 0 {
 		return fmt.Errorf(
 			"--join: a node needs the keys of the cluster that it joins: copy ca.pem, pki/ca.key and pki/sealing.key from the data directory of one of its nodes to %s (missing: %s)",
 			c.Data, strings.Join(missing, ", "))
@@ -146,7 +150,11 @@ func (c *Server) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
-	ca, err := pki.LoadOrCreateCA(c.Data)
+	firstKey, err := readFirstKey(c.Keys)
+	if err != nil {
+		return err
+	}
+	ca, err := c.loadCA()
 	if err != nil {
 		return err
 	}
@@ -196,6 +204,7 @@ func (c *Server) Run(ctx context.Context, g *cli.Globals) error {
 		Auth:          c.Auth,
 		OtherServices: c.OtherServices,
 		RootKey:       func(account, id, secret string) { printRootKey(g, account, id, secret) },
+		FirstKey:      firstKey,
 		NewRootKey:    c.NewRoot,
 		Credentials:   lambda.Environment(), HeartbeatTimeout: c.Heartbeat, ElectionTimeout: c.Heartbeat,
 		Logger: g.Logger(slog.LevelInfo), Registerer: registry,

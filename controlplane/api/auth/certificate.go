@@ -74,7 +74,7 @@ func certified(ctx context.Context) bool {
 // may only call the services in restricted and remove its own registrations (places). req is nil for a
 // stream.
 func (g *Guard) checkRole(ctx context.Context, method string, req any) error {
-	role, id, known := RoleOf(ctx)
+	role, _, known := RoleOf(ctx)
 	// Check for a revoked certificate only on unary calls. For streams, Server.authorizeSubscription does
 	// it, so that it can tell the edge or DNS server that it was removed.
 	if req != nil {
@@ -94,24 +94,43 @@ func (g *Guard) checkRole(ctx context.Context, method string, req any) error {
 	if g.cfg.Open || !known || role == pki.RoleServer || strings.HasPrefix(method, "/grpc.health.v1.Health/") {
 		return nil
 	}
-	if r, is := req.(*adminv1.RemovePlaceRequest); is {
-		place := g.cfg.Latest().Get(state.Key{Type: statev1.Type_TYPE_PLACE, ID: r.GetId()}).GetPlace()
-		if place.GetCarrier() == id || place == nil && r.GetId() == id {
-			return nil
-		}
+	if r, is := req.(*adminv1.RemovePlaceRequest); is && ownsPlaces(ctx, g.cfg.Latest(), r) {
+		return nil
 	}
 	return status.Errorf(codes.PermissionDenied, "a certificate of role %s may not call %s", role, method)
 }
 
+// ownsPlaces reports whether a request removes only places that belong to the caller's certificate. The members of
+// a group share their certificate, so a member must also name its instance, which other members do not know.
+func ownsPlaces(ctx context.Context, v *state.View, req *adminv1.RemovePlaceRequest) bool {
+	if GroupOf(ctx) != "" {
+		return req.GetInstance() != ""
+	}
+	_, id, _ := RoleOf(ctx)
+	place := v.Get(state.Key{Type: statev1.Type_TYPE_PLACE, ID: req.GetId()}).GetPlace()
+	return place.GetCarrier() == id || place == nil && req.GetId() == id
+}
+
+// GroupOf returns the name of the group in the caller's verified certificate, or "" if it names no group.
+func GroupOf(ctx context.Context) string {
+	if !certified(ctx) {
+		return ""
+	}
+	p, _ := peer.FromContext(ctx)
+	info, _ := p.AuthInfo.(credentials.TLSInfo)
+	return pki.GroupOf(info.State.PeerCertificates[0])
+}
+
 // CheckPlaces authorizes a subscription to snapshots. An edge may subscribe only to edge snapshots, and a
 // DNS server only to DNS snapshots. carrier, the ID that the subscribing process claims, must be the ID in
-// its certificate.
+// its certificate, unless that is a group credential.
 func CheckPlaces(ctx context.Context, domain syncv1.Domain, carrier string) error {
 	want := pki.RoleEdge
 	if domain == syncv1.Domain_DOMAIN_DNS {
 		want = pki.RoleDNS
 	}
-	if role, id, ok := RoleOf(ctx); !ok || role != want || id != carrier {
+	member := GroupOf(ctx) != "" && pki.ValidID(carrier)
+	if role, id, ok := RoleOf(ctx); !ok || role != want || id != carrier && !member {
 		return status.Errorf(codes.PermissionDenied, "the certificate does not belong to %s %q", want, carrier)
 	}
 	return nil

@@ -16,7 +16,7 @@ func MonitoredEdges(v *state.View) []*statev1.Place {
 	}
 	var edges []*statev1.Place
 	for r := range v.All(statev1.Type_TYPE_PLACE) {
-		if r.GetPlace().GetKind() != "edge" {
+		if r.GetPlace().GetKind() != "edge" || state.IsRetired(r.GetPlace()) {
 			continue
 		}
 		if len(edges) == maxMonitoredEdges {

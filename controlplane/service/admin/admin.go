@@ -55,6 +55,8 @@ type Places interface {
 	// Places returns the edges, name servers and resolvers that are registered in v, with their current
 	// status.
 	Places(v *state.View) []*adminv1.Place
+	// Presence reports whether a place's process is in contact with the cluster, and whether it has announced its stop.
+	Presence(p *statev1.Place) (active, stopped bool)
 	// Wait blocks until all registered edges, name servers or resolvers of the given kinds serve the state
 	// version index. It returns early if one of them rejects that version or ctx is done. It calls progress
 	// whenever their status changes, but the caller must report the final result.

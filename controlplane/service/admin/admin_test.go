@@ -50,9 +50,11 @@ func (o *oneNode) Leader() (string, string) {
 
 // registered reports the places in the View. Once failing is zero, all places show the View's index.
 type registered struct {
-	failing  int
-	waited   []uint64
-	blocking []*adminv1.Place
+	failing int
+	// silent and stopped determine the presence of all places.
+	silent, stopped bool
+	waited          []uint64
+	blocking        []*adminv1.Place
 	// rejections is keyed by place.
 	rejections map[string][]*adminv1.Rejection
 }
@@ -63,6 +65,10 @@ func (r *registered) Places(v *state.View) []*adminv1.Place {
 		out = append(out, &adminv1.Place{Id: p.GetPlace().GetId(), Kind: p.GetPlace().GetKind(), VpcPort: p.GetPlace().GetVpcPort(), Version: v.Index(), Rejections: r.rejections[p.GetPlace().GetId()]})
 	}
 	return out
+}
+
+func (r *registered) Presence(*statev1.Place) (active, stopped bool) {
+	return !r.silent && !r.stopped, r.stopped
 }
 
 func (r *registered) Wait(_ context.Context, index uint64, _ []string, progress func(*adminv1.WaitResponse)) (*adminv1.WaitResponse, error) {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -58,7 +59,7 @@ func (a *server) ListCertificates(ctx context.Context, _ *adminv1.ListCertificat
 	return &adminv1.ListCertificatesResponse{Holders: all}, nil
 }
 
-// RevokeCertificate unregisters an edge or a DNS server and, in the same commit, makes nodes refuse the
+// RevokeCertificate unregisters an edge, a DNS server or a group and, in the same commit, makes nodes refuse the
 // certificates that were issued to it so far.
 func (a *server) RevokeCertificate(ctx context.Context, req *adminv1.RevokeCertificateRequest) (*adminv1.RevokeCertificateResponse, error) {
 	if role := pki.Role(req.GetRole()); role != pki.RoleEdge && role != pki.RoleDNS || req.GetId() == "" {
@@ -79,7 +80,17 @@ func (a *server) RevokeCertificate(ctx context.Context, req *adminv1.RevokeCerti
 		places = nil
 		for r := range v.All(statev1.Type_TYPE_PLACE) {
 			p := r.GetPlace()
-			if p.GetCarrier() == req.GetId() && (p.GetKind() == "edge") == (req.GetRole() == string(pki.RoleEdge)) {
+			if (p.GetKind() == "edge") != (req.GetRole() == string(pki.RoleEdge)) {
+				continue
+			}
+			holder := cmp.Or(p.GetGroup(), p.GetCarrier())
+			if p.GetCarrier() == req.GetId() && holder != req.GetId() {
+				return nil, apierr.BadRequest(
+					"%s %s uses the credential of the group %s, which works under any id. Move the other processes to a new group "+
+						"(`postern admin keys renew --group NAME`), then run `postern admin revoke %s %s`",
+					req.GetRole(), req.GetId(), holder, req.GetRole(), holder)
+			}
+			if holder == req.GetId() {
 				forget(txn, r)
 				places = append(places, p.GetId())
 			}

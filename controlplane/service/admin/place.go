@@ -23,10 +23,9 @@ const idlePatience = 3 * time.Second
 
 // RegisterPlaces registers the places (edges, name servers or resolvers) that one process runs. From the
 // returned index on, Wait includes them. A place is identified by its ID and the instance number of its
-// data directory. Another instance with the same ID is refused until the first one is removed, because the
-// first one may still be serving.
+// data directory. Another instance with the same ID is refused while the first one is in contact with the cluster.
 func (a *server) RegisterPlaces(ctx context.Context, req *adminv1.RegisterPlacesRequest) (*adminv1.RegisterPlacesResponse, error) {
-	carriers := map[string]bool{}
+	carriers := map[string]*adminv1.PlaceRegistration{}
 	for _, p := range req.GetPlaces() {
 		switch p.GetKind() {
 		case "edge", "authority", "resolver":
@@ -36,7 +35,7 @@ func (a *server) RegisterPlaces(ctx context.Context, req *adminv1.RegisterPlaces
 		if p.GetId() == "" || p.GetInstance() == "" || p.GetMaxStalenessMs() < 0 {
 			return nil, apierr.BadRequest("a place must have an id, an instance and a staleness bound of at least 0")
 		}
-		carriers[p.GetCarrier()] = true
+		carriers[p.GetCarrier()] = p
 	}
 	index, err := a.commit(ctx, func(v *state.View) (*statev1.Txn, error) {
 		txn := &statev1.Txn{}
@@ -49,26 +48,39 @@ func (a *server) RegisterPlaces(ctx context.Context, req *adminv1.RegisterPlaces
 				Id: p.GetId(), Kind: p.GetKind(), Az: p.GetAz(), Address: p.GetAddress(),
 				Instance: p.GetInstance(), MaxStalenessMs: p.GetMaxStalenessMs(), Carrier: p.GetCarrier(), VpcPort: p.GetVpcPort(),
 				ReadsNetworks: p.GetReadsNetworks(), AdminAddress: p.GetAdminAddress(),
+				Ephemeral: p.GetEphemeral(), Group: p.GetGroup(),
 			}
 			known := v.Get(key)
 			if known != nil {
 				if known.GetPlace().GetInstance() != p.GetInstance() {
-					return nil, apierr.Conflict(
-						"place %q is registered by another instance, which may still be serving: remove it first (`postern admin places remove %s`)",
-						p.GetId(), p.GetId())
+					if err := a.displace(txn, known.GetPlace(), p); err != nil {
+						return nil, err
+					}
 				}
 				if proto.Equal(known.GetPlace(), place) {
 					continue
 				}
+			}
+			// An instance that returns after its registration has expired no longer needs its retired record.
+			if r := v.Get(placeKey(state.RetiredPlace(place))); r.GetPlace().GetInstance() == p.GetInstance() {
+				forget(txn, r)
 			}
 			txn.Guards = append(txn.Guards, &statev1.Guard{Key: key.Proto(), ModifyIndex: known.GetModifyIndex()})
 			txn.Puts = append(txn.Puts, state.NewRecord(key, place))
 		}
 		if req.GetExact() {
 			for r := range v.All(statev1.Type_TYPE_PLACE) {
-				if p := r.GetPlace(); carriers[p.GetCarrier()] && !listed[p.GetId()] {
-					forget(txn, r)
+				p := r.GetPlace()
+				successor := carriers[p.GetCarrier()]
+				if successor == nil || listed[p.GetId()] || (p.GetKind() == "edge") != (successor.GetKind() == "edge") {
+					continue
 				}
+				if p.GetInstance() != successor.GetInstance() {
+					if err := a.displace(txn, p, successor); err != nil {
+						return nil, err
+					}
+				}
+				forget(txn, r)
 			}
 		}
 		if len(txn.Puts) == 0 && len(txn.Deletes) == 0 {
@@ -105,7 +117,9 @@ func (a *server) RemovePlace(ctx context.Context, req *adminv1.RemovePlaceReques
 	index, err := a.commit(ctx, func(v *state.View) (*statev1.Txn, error) {
 		txn := &statev1.Txn{}
 		for _, r := range placesOf(v, req.GetId()) {
-			forget(txn, r)
+			if req.GetInstance() == "" || req.GetInstance() == r.GetPlace().GetInstance() {
+				forget(txn, r)
+			}
 		}
 		if len(txn.Deletes) == 0 {
 			return nil, apierr.NotFound("place %q does not exist", req.GetId())

@@ -1,6 +1,8 @@
 package iam
 
 import (
+	"context"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/model/identity"
@@ -37,6 +39,32 @@ func NewAccount(
 	account.AccessKeyIds = []string{k.GetId()}
 	txn.Puts = append(txn.Puts, accountRecord(account), accessKeyRecord(k))
 	return account, secret, txn, nil
+}
+
+// CreateFirstAccount creates an account whose root user has the given access key. It does nothing if an account
+// already operates the cluster, so a deleted key never returns.
+func CreateFirstAccount(ctx context.Context, cfg service.Config, id, keyID, secret string) error {
+	_, err := service.Commit(ctx, cfg, func(v *state.View) (*statev1.Txn, error) {
+		if identity.Operator(v) != "" {
+			return nil, nil
+		}
+		if err := identity.CheckKeyring(cfg.Keyring, v); err != nil {
+			return nil, err
+		}
+		account, unchanged := openAccount(cfg, v, id)
+		account.AccessKeyIds = append(account.AccessKeyIds, keyID)
+		key := &statev1.AccessKey{
+			Id:        keyID,
+			Account:   id,
+			CreatedAt: cfg.Now().Unix(),
+			Secret:    identity.Seal(cfg.Keyring, id, keyID, secret),
+		}
+		return &statev1.Txn{
+			Guards: []*statev1.Guard{unchanged, service.GuardAbsent(identity.AccessKeyKey(keyID))},
+			Puts:   []*statev1.Record{accountRecord(account), accessKeyRecord(key)},
+		}, nil
+	})
+	return err
 }
 
 // openAccount returns a modifiable copy of the account's record, and a guard that fails the write if the

@@ -35,6 +35,11 @@ func (e Evidence) Obstacle(p *adminv1.Place, version uint64) (Obstacle, bool) {
 	case "unreachable":
 		fix := "start it, or repair its connection to the nodes (postern fault list shows injected faults); " +
 			"if it is gone for good: postern admin places remove " + p.GetId()
+		if strings.Contains(p.GetId(), "~") {
+			// The place stands for a process that has lost its ID, so starting that process cannot help.
+			fix = "wait until its --max-staleness has passed; if it had no such limit and is gone for good: " +
+				"postern admin places remove " + p.GetId()
+		}
 		return Obstacle{Reason: p.GetReason(), Fix: fix, Stuck: true}, true
 	case "nacked":
 		return Obstacle{Reason: p.GetReason(), Fix: "correct what the reason names; the process's log says more", Stuck: true}, true
