@@ -37,17 +37,17 @@ func (c *serveCmd) listen(g *cli.Globals) (l net.Listener, advertised string, er
 	boundHost, boundPort, _ := net.SplitHostPort(netx.OnHost(l.Addr().String(), own))
 	host = cmp.Or(host, boundHost)
 	if remote && cli.IsLoopback(host) {
-		cli.Fprintf(g.Stderr, "Edges on other machines cannot reach %s. Choose another address with --listen or --advertise.\n", host)
+		cli.Fprintf(g.Stderr, "Edges on other machines cannot reach %s. Choose another address with --listen or --advertise-address.\n", host)
 	}
 	return l, net.JoinHostPort(host, cmp.Or(port, boundPort)), nil
 }
 
-// parseAdvertised parses the value of --advertise, which may be empty or lack a port.
+// parseAdvertised parses the value of --advertise-address, which may be empty or lack a port.
 func parseAdvertised(text string) (host, port string, err error) {
 	if text == "" {
 		return "", "", nil
 	}
-	invalid := cli.Usagef("--advertise %q: must be a HOST or HOST:PORT that edges can reach, such as 10.20.9.9:9001", text)
+	invalid := cli.Usagef("--advertise-address %q: must be a HOST or HOST:PORT that edges can reach, such as 10.20.9.9:9001", text)
 	u, err := url.Parse("http://" + text)
 	if err != nil || u.Host != text || u.Hostname() == "" {
 		return "", "", invalid

@@ -27,12 +27,12 @@ func TestAdvertisedAddress(t *testing.T) {
 		_, port, _ := net.SplitHostPort(l.Addr().String())
 		want := strings.Replace(c.want, "PORT", port, 1)
 		if token := cmd.tokenFor(l) != ""; got != want || token != c.token {
-			t.Errorf("--listen %q --advertise %q: got %s, token %v; want %s, token %v", c.listen, c.advertise, got, token, want, c.token)
+			t.Errorf("--listen %q --advertise-address %q: got %s, token %v; want %s, token %v", c.listen, c.advertise, got, token, want, c.token)
 		}
 	}
 	for _, text := range []string{"http://host", "0.0.0.0", "[::]:80", ":80", "host:0", "host:70000", "host/path", "fd00::1"} {
 		if _, _, err := parseAdvertised(text); err == nil {
-			t.Errorf("--advertise %q: got no error, want a usage error", text)
+			t.Errorf("--advertise-address %q: got no error, want a usage error", text)
 		}
 	}
 }

@@ -30,7 +30,7 @@ type serveCmd struct {
 	Handler     string        `help:"Module and function of a handler for Node.js or Python, instead of a program." placeholder:"index.handler"`
 	Dir         string        `default:"." help:"Directory of the handler. When a file in it changes, the handler is started again." type:"path"`
 	Listen      string        `help:"Address of the Invoke API. Port 0 picks a free one. The default is a free port on the address from which this machine reaches the cluster's API." placeholder:"HOST:PORT"`
-	Advertise   string        `help:"Address at which edges and nodes reach the Invoke API, if it differs from --listen." placeholder:"HOST[:PORT]"`
+	Advertise   string        `name:"advertise-address" help:"Address at which edges and nodes reach the Invoke API, if it differs from --listen." placeholder:"HOST[:PORT]"`
 	Timeout     time.Duration `default:"30s" help:"Time for one event, after which the handler is killed."`
 	ReadyFile   string        `name:"ready-file" help:"Write the function's URL to this file, as JSON, once the cluster has registered it. The file is removed when the command exits." placeholder:"FILE"`
 	Concurrency int           `default:"10" help:"Maximum number of concurrent events, each in its own process. Further events wait."`
