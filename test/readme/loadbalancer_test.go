@@ -45,7 +45,7 @@ aws ec2 create-vpc-endpoint --vpc-id "$VPC" --vpc-endpoint-type Interface --serv
 postern api import petstore.yaml --private --stage test
 postern wait --latest
 URL=https://$(aws apigateway get-rest-apis --query 'items[0].id' --output text).execute-api.us-west-2.amazonaws.com/test/pets`)
-	n.copies("client")
+	n.prepareClient("data/ca.pem")
 	// The name has the load balancer's address, and the client's own decides.
 	call := `curl -sS -m 5 --cacert ca.pem --connect-to ::10.20.8.10:443 "$URL"`
 	for program, arguments := range map[string]string{"haproxy": " -db -f " + files + "/haproxy.cfg", "nginx": " -g 'daemon off;' -e stderr -c " + files + "/nginx.conf"} {

@@ -18,10 +18,10 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// TestNetworkPage follows docs/guides/network.md on machines of its own: network namespaces,
+// TestNetworkPage follows docs/guides/network.md and the guides that continue it. Its machines are network namespaces,
 // joined by a bridge in another one, so that no packet leaves them.
 func TestNetworkPage(t *testing.T) {
-	for _, tool := range []string{"aws", "bash", "curl", "tar"} {
+	for _, tool := range []string{"aws", "bash", "curl"} {
 		optional.Tool(t, tool)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -31,26 +31,24 @@ func TestNetworkPage(t *testing.T) {
 	n := join(t, ctx, dir, map[string]string{"m1": "10.20.1.10", "m2": "10.20.2.10", "m3": "10.20.3.10", "client": "10.20.9.9"})
 	example(t, filepath.Join(n.machines["m1"].dir, "petstore.yaml"))
 
-	answer := ""
-	for _, b := range blocks(t, "../../docs/guides/network.md") {
-		words := strings.Fields(b.info)
-		switch {
-		case words[0] == "resolv.conf":
-			n.resolve(words[1], b.text)
-		case words[len(words)-1] == "serve":
-			n.machines[words[1]].serve(b.text)
-		default:
-			for _, name := range words[1:] {
-				n.copies(name)
-				answer = n.machines[name].run(b.text)
-			}
-		}
-	}
+	answer := n.follow("network.md")
 	if want := `[{"id": 1, "type": "cat"}]`; answer != want {
 		t.Errorf("the client got %q, want %q", answer, want)
 	}
 
 	client := n.machines["client"]
+	n.follow("replace-machine.md")
+	n.machines["m1"].run("postern wait --latest")
+	n.follow("replace-ca.md")
+	n.prepareClient("keys/client/ca.pem")
+	n.follow("revoke-edge.md")
+	status := n.machines["m1"].run("postern status -o json")
+	for id, want := range map[string]bool{"n3": true, "edge1": true, "edge2": true, "edge3": false, "dns3-ns1": false} {
+		if got := strings.Contains(status, `"id":"`+id+`"`); got != want {
+			t.Errorf("after the revocation, the status lists %s: %v, want %v:\n%s", id, got, want, status)
+		}
+	}
+	n.machines["m3"].stop()
 	n.machines["m1"].stop()
 	if got := client.run(`curl -sS --cacert ca.pem "$URL"`); got != answer {
 		t.Errorf("without a machine, the client got %q", got)
@@ -150,31 +148,11 @@ func (n *network) resolve(name, text string) {
 	})
 }
 
-// copies does what the page asks a person to copy from the first machine: the packed keys,
-// the printed access key, and for the client the CA certificate and the URL.
-func (n *network) copies(to string) {
+// prepareClient copies the CA's certificate and the variable URL from the first machine to the client.
+func (n *network) prepareClient(caFile string) {
 	n.t.Helper()
 	first := n.machines["m1"]
-	file := func(from, name string) {
-		data, err := os.ReadFile(filepath.Join(first.dir, from))
-		if err != nil {
-			n.t.Fatal(err)
-		}
-		if err := os.WriteFile(filepath.Join(n.machines[to].dir, name), data, 0o600); err != nil {
-			n.t.Fatal(err)
-		}
-	}
-	switch to {
-	case "m1":
-		if len(n.machines["m3"].running) > 1 { // all roles run
-			first.remember(n.accessKey())
-		}
-	case "client":
-		file("data/ca.pem", "ca.pem")
-		n.machines[to].run("URL=" + strings.TrimSpace(first.run(`echo "$URL"`)))
-	default:
-		file("keys.tar", "keys.tar")
-	}
+	n.machines["client"].run(fmt.Sprintf("cp %q ca.pem\nURL=%s", filepath.Join(first.dir, caFile), first.run(`echo "$URL"`)))
 }
 
 var exported = regexp.MustCompile(`(?m)^export AWS_ACCESS_KEY_ID=.*$`)
