@@ -44,6 +44,8 @@ type measurement struct {
 	// Each of these is the time since which a condition has held, or zero if the condition does not hold: the survey
 	// finds that everything works; the resolver gives no broken address; it gives one, and will keep doing so.
 	worksSince, resolvedSince, exposedSince time.Time
+	// repairedSince is the time since which no address that the name servers select has had a broken path, or zero.
+	repairedSince time.Time
 }
 
 func (m *measurement) addSurvey(s *survey, now time.Time) {
@@ -58,6 +60,7 @@ func (m *measurement) addSurvey(s *survey, now time.Time) {
 	}
 	broken := s.stopAmong(s.resolved) != nil
 	follow(&m.worksSince, s.works())
+	follow(&m.repairedSince, s.stopAmong(s.selected) == nil)
 	follow(&m.resolvedSince, !broken)
 	follow(&m.exposedSince, broken && s.settled && s.resolverIsCurrent())
 }
@@ -115,6 +118,11 @@ func (m *measurement) judgeRecovered() *Recovery {
 	r := m.result(evidence.Observed, "")
 	r.Time = new(staleness.Duration(took))
 	r.Phases = m.phasesOf(took)
+	if m.mayHaveMissedOutage() {
+		r.Status = evidence.Missing
+		r.Cause = fmt.Sprintf("every path was seen to work only after %v, and the client may have missed the outage; lower --interval or --dns-speed",
+			staleness.Duration(m.sinceFault(m.repairedSince)))
+	}
 	if longest := m.longestRecovery(took); longest > m.bound {
 		r.Status = evidence.Missing
 		r.Cause = fmt.Sprintf("the client recovered after %v, but with a newer answer in its caches, it can exceed the limit of %v by %v",
@@ -129,6 +137,16 @@ func (m *measurement) judgeRecovered() *Recovery {
 		r.Cause = fmt.Sprintf("the client recovered only after %v", r.Time)
 	}
 	return r
+}
+
+// mayHaveMissedOutage reports whether a path was repaired only after the bound, and the client's successes until then are
+// no evidence that it copes. On a fast DNS clock, a whole outage can fall between two requests.
+func (m *measurement) mayHaveMissedOutage() bool {
+	if !m.repairedSince.After(m.boundEnd()) {
+		return false
+	}
+	run := m.requests.run
+	return !m.ownClient || len(run) < minRun || !run[minRun-1].sent.Before(m.repairedSince)
 }
 
 func (m *measurement) result(status evidence.Status, cause string) *Recovery {

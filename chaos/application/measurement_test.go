@@ -33,6 +33,8 @@ type scenario struct {
 	partly     bool
 	ownClient  bool
 	persistent bool
+	// pause is the additional time between two requests.
+	pause int
 }
 
 // surveyAt returns the survey at a time, which is negative before the fault.
@@ -82,7 +84,9 @@ func (c scenario) play() *Recovery {
 		if now < c.recovered {
 			r.err = errors.New("timeout")
 		}
-		requests = append(requests, r)
+		if now%(c.pause+1) == 0 {
+			requests = append(requests, r)
+		}
 		m.requests = tallyOf(requests)
 		m.addSurvey(c.surveyAt(now), second(now))
 		if result := m.judge(now > 200); result != nil {
@@ -145,6 +149,16 @@ func TestResultOfLine(t *testing.T) {
 	for line, want := range map[string]bool{"ok": true, "OK 3ms\r": true, "204": true, "503": false, "2026-01-01 error": false, "": false} {
 		if err := resultOfLine(line); (err == nil) != want {
 			t.Errorf("the line %q gives %v, want success: %t", line, err, want)
+		}
+	}
+}
+
+// The path is broken for longer than the bound, and none of the client's few requests fails.
+func TestOutageBetweenRequestsIsNoPass(t *testing.T) {
+	for pause, want := range map[int]evidence.Status{0: evidence.Observed, 3: evidence.Missing} {
+		r := scenario{shown: 65, resolved: 65, settles: 65, partly: true, ownClient: true, pause: pause}.play()
+		if r.Status != want {
+			t.Errorf("with pauses of %d s, got %s (%s), want %s", pause, r.Status, r.Cause, want)
 		}
 	}
 }
