@@ -57,7 +57,7 @@ func (s *Server) registerEmulator() error {
 	s.objects = objects.New(objects.Config{
 		Conn:    conn,
 		Dir:     ContentDir(s.cfg.Dir),
-		Full:    s.node.DiskError,
+		Full:    s.node.ContentSpaceError,
 		Members: s.membersByReachability,
 		Store:   s.node.Store(),
 		View:    cfg.Cluster.ReadView,

@@ -257,6 +257,8 @@ func (d *diskHealth) err() error {
 // threshold is one sixteenth of the disk's size.
 const minFreeBytes = 16 << 20
 
+func logReserve(diskSize uint64) uint64 { return min(minFreeBytes, diskSize/16) }
+
 // CheckFreeSpace returns an error if the disk that contains dir is so full that a node there would accept no
 // writes.
 func CheckFreeSpace(dir string) error {
@@ -272,7 +274,7 @@ func (d *diskHealth) checkFreeSpace() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.free, d.fullErr = free, nil
-	if least := min(minFreeBytes, total/16); err == nil && free < least {
+	if least := logReserve(total); err == nil && free < least {
 		d.fullErr = fmt.Errorf("%w: directory %s has %d KB left, and needs %d KB", ErrDisk, d.dir, free>>10, least>>10)
 	}
 }
@@ -381,4 +383,19 @@ func (n *Node) DiskError() error {
 		return fmt.Errorf("%w: a write to directory %s hangs", ErrDisk, n.disk.dir)
 	}
 	return err
+}
+
+// contentReserveFactor says how much more free space content needs than the log does. The difference lets a node that
+// refuses uploads still write the entries that delete objects.
+const contentReserveFactor = 4
+
+// ContentSpaceError returns why this node can't store more files beside its log, or nil. It measures the free space at
+// each call, because an upload can use up the reserve between two periodic checks.
+func (n *Node) ContentSpaceError() error {
+	free, total, err := n.disk.space(n.disk.dir)
+	if reserve := contentReserveFactor * logReserve(total); err == nil && free < reserve {
+		return fmt.Errorf("the disk of node %s is full, except for %d KB that its log needs; delete objects or functions, or enlarge the disk",
+			n.cfg.ID, reserve>>10)
+	}
+	return n.DiskError()
 }

@@ -26,6 +26,8 @@ type fileHeader struct {
 // to. It first fetches any file that this node lacks. A file is omitted if no reachable node has an intact
 // copy; see Backup.Missing.
 func (o *Objects) Save(ctx context.Context, w io.Writer, v *state.View, at time.Time) error {
+	o.backups.Add(1)
+	defer o.backups.Add(-1)
 	return save(w, v, at, func(d digest) (*os.File, error) { return o.openContent(ctx, d) })
 }
 

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/posternhq/postern/internal/file/durable"
@@ -21,12 +22,16 @@ type folder struct {
 	dir string
 	// full returns an error if the disk must not take any more content.
 	full func() error
+	// refused is when content was last refused for lack of space, or nil.
+	refused atomic.Pointer[time.Time]
 
 	// mu prevents garbage collection (sweep) from deleting a file just when another goroutine starts to use
 	// it.
 	mu sync.Mutex
-	// verified maps a digest to the size and modification time that its file had when it last passed
-	// verification.
+	// recorded holds the files that a record has referred to since their last upload. The value is when reclaim first
+	// found the file without a record, or zero. It is guarded by mu.
+	recorded map[digest]time.Time
+	// verified maps a digest to the latest verification of its file.
 	verified sync.Map
 }
 
@@ -60,7 +65,8 @@ func (f *folder) save(from io.Reader, want *digest) (_ *saved, err error) {
 		}
 	}()
 	sum, sum5 := sha256.New(), md5.New()
-	size, err := io.Copy(io.MultiWriter(writer{file, f.full}, sum, sum5), from)
+	var blocks blockSums
+	size, err := io.Copy(io.MultiWriter(writer{file, f.checkSpace}, sum, sum5, &blocks), from)
 	if err != nil {
 		return nil, err
 	}
@@ -78,6 +84,7 @@ func (f *folder) save(from io.Reader, want *digest) (_ *saved, err error) {
 	s := &saved{Content: &s3v1.Content{Sha256: d[:], Size: size}, md5: sum5.Sum(nil)}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	delete(f.recorded, d)
 	// If the file already exists, replace it anyway. That updates its modification time, so garbage
 	// collection (sweep) treats it as new and does not delete it yet.
 	if err := errors.Join(file.Close(), os.Rename(file.Name(), f.path(d))); err != nil {
@@ -86,7 +93,7 @@ func (f *folder) save(from io.Reader, want *digest) (_ *saved, err error) {
 	if err := durable.SyncFolder(f.dir); err != nil {
 		return nil, err
 	}
-	f.verified.Store(d, stampOf(info))
+	f.verified.Store(d, verification{stampOf(info), blocks.sums})
 	return s, nil
 }
 
@@ -121,13 +128,14 @@ func (f *folder) open(d digest) (_ *os.File, err error) {
 		return nil, errors.Join(err, file.Close())
 	}
 	sum := sha256.New()
-	if _, err := io.Copy(sum, io.NewSectionReader(file, 0, info.Size())); err != nil {
+	var blocks blockSums
+	if _, err := io.Copy(io.MultiWriter(sum, &blocks), io.NewSectionReader(file, 0, info.Size())); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
 	if digest(sum.Sum(nil)) != d {
 		return nil, errors.Join(errDamaged, file.Close())
 	}
-	f.verified.Store(d, stampOf(info))
+	f.verified.Store(d, verification{stampOf(info), blocks.sums})
 	return file, nil
 }
 
@@ -135,7 +143,7 @@ func (f *folder) open(d digest) (_ *os.File, err error) {
 // only if its size or modification time has changed since the last verification.
 func (f *folder) check(d digest) error {
 	if known, ok := f.verified.Load(d); ok {
-		if info, err := os.Stat(f.path(d)); err == nil && stampOf(info) == known {
+		if info, err := os.Stat(f.path(d)); err == nil && stampOf(info) == known.(verification).stamp {
 			return nil
 		}
 	}
@@ -180,6 +188,9 @@ func (f *folder) remove(name string, now time.Time) error {
 	if err != nil || now.Sub(info.ModTime()) < grace {
 		// The file is already gone, or is too new to delete.
 		return nil
+	}
+	if sum, _ := hex.DecodeString(name); len(sum) == sha256.Size {
+		delete(f.recorded, digest(sum))
 	}
 	return os.Remove(path)
 }

@@ -32,8 +32,9 @@ func (o *Objects) HoldContent(ctx context.Context, req *clusterv1.HoldContentReq
 	}
 	wanted := digests{}
 	wanted.add(req.GetSha256()...)
-	if req.GetVerify() {
-		for d := range wanted {
+	for d := range wanted {
+		o.folder.unmarkRecorded(d)
+		if req.GetVerify() {
 			o.folder.verified.Delete(d)
 		}
 	}

@@ -153,7 +153,7 @@ func (c *call) getObject() error {
 		c.write(http.StatusNotModified, nil)
 		return nil
 	}
-	start, end := requestedRange(c.r, object.GetSize())
+	start, end := requestedRange(c.r, quoted(object), object.GetSize())
 	if start > 0 && start >= object.GetSize() {
 		return apierr.New(apierr.KindRange, "", "The requested range is not satisfiable")
 	}

@@ -16,6 +16,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -69,6 +70,8 @@ type Objects struct {
 	// swept is the set of content files that were still referenced at the previous garbage collection (see
 	// sweep).
 	swept digests
+	// backups is the number of backups that this node is writing.
+	backups atomic.Int32
 }
 
 // New returns the object store. The directory is created when the first object is stored.
@@ -76,7 +79,7 @@ func New(cfg Config) *Objects {
 	return &Objects{
 		cfg:    cfg,
 		s3:     s3v1.NewS3Client(cfg.Conn),
-		folder: folder{dir: cfg.Dir, full: cfg.Full},
+		folder: folder{dir: cfg.Dir, full: cfg.Full, recorded: map[digest]time.Time{}},
 		audits: make(chan chan struct{}),
 	}
 }
@@ -85,9 +88,10 @@ const sweepEvery = 10 * time.Minute
 
 // Run repairs missing and damaged content, and deletes content that no record names, until ctx ends.
 func (o *Objects) Run(ctx context.Context) error {
-	var repairing sync.WaitGroup
-	defer repairing.Wait()
-	repairing.Go(func() { o.repair(ctx) })
+	var loops sync.WaitGroup
+	defer loops.Wait()
+	loops.Go(func() { o.repair(ctx) })
+	loops.Go(func() { o.reclaimWhileShort(ctx) })
 	for sched.Sleep(ctx, sweepEvery) {
 		if err := o.sweep(ctx, time.Now()); err != nil && ctx.Err() == nil {
 			o.cfg.Logger.Info("the content of deleted objects can't be removed; retrying", "error", err)

@@ -204,7 +204,7 @@ func (o *Objects) openContent(ctx context.Context, d digest) (*os.File, error) {
 }
 
 // open opens the content files that hold an object's bytes from start up to end. Bytes outside that range
-// cannot be read from the result.
+// are not verified, and must not be read from the result.
 func (o *Objects) open(ctx context.Context, object *s3v1.Object, start, end int64) (pieces, error) {
 	var all pieces
 	next := int64(0)
@@ -217,7 +217,10 @@ func (o *Objects) open(ctx context.Context, object *s3v1.Object, start, end int6
 		if len(c.GetSha256()) != len(digest{}) {
 			return nil, errors.Join(fmt.Errorf("%x is not a SHA-256", c.GetSha256()), all.Close())
 		}
-		file, err := o.openContent(ctx, digest(c.GetSha256()))
+		file, err := o.folder.openRange(digest(c.GetSha256()), max(start, at)-at, min(end, next)-at)
+		if err != nil {
+			file, err = o.openContent(ctx, digest(c.GetSha256()))
+		}
 		if err != nil {
 			return nil, errors.Join(err, all.Close())
 		}

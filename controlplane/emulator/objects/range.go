@@ -7,11 +7,11 @@ import (
 )
 
 // requestedRange returns the range of bytes that http.ServeContent will send for a request, so that a
-// ranged download needs to verify only the parts that it reads. Unless the request asks for exactly one
+// ranged download needs to verify only the blocks that it reads. Unless the request asks for exactly one
 // simple range, the result covers the whole object.
-func requestedRange(r *http.Request, size int64) (start, end int64) {
+func requestedRange(r *http.Request, etag string, size int64) (start, end int64) {
 	spec, found := strings.CutPrefix(r.Header.Get("Range"), "bytes=")
-	if !found || r.Header.Get("If-Range") != "" {
+	if condition := r.Header.Get("If-Range"); !found || condition != "" && condition != etag {
 		return 0, size
 	}
 	from, to, _ := strings.Cut(spec, "-")

@@ -96,14 +96,17 @@ func (o *Objects) follow(ctx context.Context, v *state.View, since uint64) bool 
 	for _, c := range changes {
 		fresh.addRecord(c.Record)
 	}
+	defer o.folder.markRecorded(fresh)
 	return len(o.hold(ctx, fresh)) == 0
 }
 
 // audit checks every content file that the records in v refer to, and fetches missing or damaged files from
 // other nodes.
 func (o *Objects) audit(ctx context.Context, v *state.View) {
+	needed := referenced(v)
+	defer o.folder.markRecorded(needed)
 	absent := digests{}
-	for d := range referenced(v) {
+	for d := range needed {
 		if ctx.Err() != nil {
 			return
 		}
