@@ -1,12 +1,17 @@
 package balancing
 
 import (
+	"strings"
+
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 )
 
 // IsLinkTarget reports whether a VPC link in an account and region can lead to the load balancer with an ARN. It can
-// if the load balancer exists there, or if a setting gives it addresses.
+// if the load balancer exists there, or if the ARN names the account and a setting gives it addresses.
 func IsLinkTarget(v *state.View, account, region, arn string) bool {
+	if !strings.Contains(arn, ":"+account+":") {
+		return false
+	}
 	return Find(v, account, region, arn).GetLoadBalancer() != nil || loadbalancer.Compile(v.Settings().GetLoadBalancers()).Find(arn) != nil
 }

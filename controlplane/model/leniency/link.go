@@ -22,7 +22,7 @@ func linkTargets(v *state.View, account string) []Finding {
 			}
 			found = append(found, Finding{Kind: LinkTarget, Subject: k, Message: fmt.Sprintf(
 				"On AWS, the VPC link %s fails, because account %s has no load balancer %s in %s. "+
-					"Create the load balancer before the link, or give it an address with `postern api balancer set`.",
+					"Name a load balancer of this account. Create it before the link, or give it an address with `postern api balancer set`.",
 				k.ID, k.Account, arn, k.Region)})
 		}
 	}

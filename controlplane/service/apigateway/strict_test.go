@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/model/leniency"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/acm"
@@ -90,6 +91,29 @@ func TestVPCLinkNeedsABalancer(t *testing.T) {
 			status := must(a.GetVpcLink(a.ctx, &apigatewayv1.GetVpcLinkRequest{VpcLinkId: id}))(t).GetStatus()
 			if warns := a.warnsAbout(leniency.LinkTarget, id); (status == linkFailed) != (strict && missing) || warns != missing {
 				t.Errorf("%s, strict %t: status %s, warning %t", arn, strict, status, warns)
+			}
+		}
+	}
+}
+
+// A link has routes only to a load balancer of its own account, even if the other account's balancer exists.
+func TestVPCLinkCannotUseAnotherAccountsBalancer(t *testing.T) {
+	for owner, usable := range map[string]bool{"123456789012": true, "444455556666": false} {
+		for _, strict := range []bool{false, true} {
+			a := newAPIWithSettings(t, &statev1.Settings{Strict: strict, LoadBalancers: map[string]string{"orders": "127.0.0.1:8080"}})
+			who := service.CallerOf(a.ctx)
+			arn := strings.Replace(balancerARN, who.Account, owner, 1)
+			key := balancing.KeyOf(owner, who.Region, arn)
+			a.cluster.Put(t, state.NewRecord(key, &statev1.LoadBalancer{Balancer: &elbv2v1.LoadBalancer{LoadBalancerArn: &arn}}))
+			id := a.link(arn).GetId()
+			v := must(a.cluster.ReadView(a.ctx))(t)
+			link := v.Get(who.Key(statev1.Type_TYPE_VPC_LINK, id))
+			if found := balancing.Beside(v, link, arn) != nil; found != usable {
+				t.Errorf("the link finds the balancer of %s: got %t, want %t", owner, found, usable)
+			}
+			status := link.GetVpcLink().GetStatus()
+			if warns := a.warnsAbout(leniency.LinkTarget, id); (status == linkFailed) != (strict && !usable) || warns == usable {
+				t.Errorf("the balancer of %s, strict %t: status %s, warning %t", owner, strict, status, warns)
 			}
 		}
 	}
