@@ -118,6 +118,12 @@ agreement: ## 5,000 explanations beside real requests, then dry runs that lack a
 chaos: build ## all experiments on real processes, some minutes; CHAOS="-sim 1" simulates them, CHAOS="-only disk" runs some of them
 	$(GO) test -count=1 -v -timeout 60m -run TestLibrary ./chaos -library $(CURDIR)/bin/postern $(CHAOS)
 
+.PHONY: kubernetes
+kubernetes: ## the Helm chart under load, on a real Kubernetes in its own namespaces; needs root and .ci/install
+	$(MAKE) packages PLATFORMS=linux/amd64
+	$(GO) test -c -o bin/kubernetes.test ./test/kubernetes
+	test/hosts/kubernetes bin/kubernetes.test -test.v -test.timeout 15m -image bin/packages/*.image.tar
+
 .PHONY: procs
 procs: ## tests that start, pause and kill real processes
 	$(GO) test -count=1 -v -timeout 15m ./test/procs
