@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
@@ -55,6 +56,7 @@ type Application struct {
 	resolver *vpcclient.Proxy
 	requests requestLog
 	served   servedCounter
+	activity activityLog
 	// countingSince is when the counts of served were reset.
 	countingSince time.Time
 	// sending is read-locked during each request. Locking it pauses the client, unless the client is persistent.
@@ -138,6 +140,7 @@ func (a *Application) prepare(ctx context.Context) (err error) {
 func (a *Application) Close() {
 	a.stop()
 	a.running.Wait()
+	a.activity.remove()
 }
 
 // Client returns the client's settings. They include the URL that a command was seen to call.
@@ -159,6 +162,16 @@ func (a *Application) NotCovered() []string {
 	gaps := append([]string{"Other requests and callers, the bodies of responses, and latencies below the timeout."}, a.healthy.GetGaps()...)
 	if !a.hasCommand() {
 		gaps = append(gaps, "Your own client's retries and open connections. The built-in client has neither.")
+	}
+	if a.cfg.Client.Persistent {
+		gaps = append(gaps, "Requests that still hang inside the program when an outage ends, and addresses to which it had no connection.")
+	}
+	if a.hasCommand() && len(a.served.routes) > 1 {
+		var urls []string
+		for _, r := range a.served.routes {
+			urls = append(urls, r.method+" "+r.url)
+		}
+		gaps = append(gaps, fmt.Sprintf("The paths of URLs other than %s. The edges saw %s; sweep each.", a.cfg.Client.URL, strings.Join(urls, ", ")))
 	}
 	if a.clock.profile == "instant" {
 		gaps = append(gaps, "DNS delays and caches, which the DNS profile instant turns off. Recovery takes longer on AWS.")

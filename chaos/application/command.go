@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -29,6 +30,9 @@ func (a *Application) startCommand(ctx context.Context, c experiment.Client, std
 	addFlag("--security-group", c.SecurityGroups...)
 	addFlag("--route", c.Routes...)
 	addFlag("--client-cache", c.Cache)
+	if a.activity.file != nil {
+		addFlag("--activity-log", a.activity.file.Name())
+	}
 	words = slices.Concat(words, []string{c.From, "--"}, c.Command)
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
 	var stderr tail
@@ -57,6 +61,11 @@ func (a *Application) runCommand(ctx context.Context, c experiment.Client) error
 
 // startPersistentCommand runs the user's command once, and takes each line of its output as the result of a request.
 func (a *Application) startPersistentCommand(ctx context.Context, c experiment.Client) error {
+	file, err := os.CreateTemp("", "postern-activity-")
+	if err != nil {
+		return err
+	}
+	a.activity.file = file
 	output, stdout := io.Pipe()
 	wait, err := a.startCommand(ctx, c, stdout)
 	if err != nil {

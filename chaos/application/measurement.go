@@ -46,6 +46,18 @@ type measurement struct {
 	worksSince, resolvedSince, exposedSince time.Time
 	// repairedSince is the time since which no address that the name servers select has had a broken path, or zero.
 	repairedSince time.Time
+	// activity is what a persistent program has done since resolvedSince.
+	activity activity
+}
+
+// addActivity adds what the program has done since the previous survey.
+func (m *measurement) addActivity(recent activity) {
+	if m.resolvedSince.IsZero() {
+		m.activity = activity{}
+		return
+	}
+	m.activity.lookups += recent.lookups
+	m.activity.connections += recent.connections
 }
 
 func (m *measurement) addSurvey(s *survey, now time.Time) {
@@ -83,6 +95,10 @@ func (m *measurement) judge(timedOut bool) *Recovery {
 		return m.result(evidence.Failed, m.cause())
 	case stop.GetKind() == hopkind.Authorizer && (!m.current.reachable || pastBound):
 		return m.result(evidence.Failed, m.cause()+"; the authorizer's cached results only postpone the failure")
+	case m.current.movedAwayFrom(m.healthy) && m.activity.keepsOldAnswer():
+		if pastBound && (timedOut || t.stableSince(m.boundEnd())) {
+			return m.result(evidence.Missing, "the client opens connections without resolving the name again, so it still has a broken address")
+		}
 	case t.stableSince(m.worksSince):
 		return m.judgeRecovered()
 	case hadFallbackTime && stop.GetKind() != hopkind.Authorizer && t.stableSince(m.exposedSince) && m.clientAvoidsBrokenPath():
@@ -120,7 +136,7 @@ func (m *measurement) judgeRecovered() *Recovery {
 	r.Phases = m.phasesOf(took)
 	if m.mayHaveMissedOutage() {
 		r.Status = evidence.Missing
-		r.Cause = fmt.Sprintf("every path was seen to work only after %v, and the client may have missed the outage; lower --interval or --dns-speed",
+		r.Cause = fmt.Sprintf("every path was seen to work only after %v, and the client may have missed the outage; lower --dns-speed",
 			staleness.Duration(m.sinceFault(m.repairedSince)))
 	}
 	if longest := m.longestRecovery(took); longest > m.bound {
@@ -144,6 +160,10 @@ func (m *measurement) judgeRecovered() *Recovery {
 func (m *measurement) mayHaveMissedOutage() bool {
 	if !m.repairedSince.After(m.boundEnd()) {
 		return false
+	}
+	if m.persistent {
+		// The requests that met the broken path may still hang.
+		return !m.clientAvoidsBrokenPath()
 	}
 	run := m.requests.run
 	return !m.ownClient || len(run) < minRun || !run[minRun-1].sent.Before(m.repairedSince)
@@ -185,7 +205,7 @@ func (m *measurement) phasesOf(took time.Duration) *Phases {
 // time is shorter by chance, so it alone does not prove the bound.
 func (m *measurement) longestRecovery(took time.Duration) time.Duration {
 	const forever = 365 * 24 * time.Hour
-	if !m.current.movedAwayFrom(m.healthy) || m.ownClient && m.requests.failed == 0 {
+	if !m.current.movedAwayFrom(m.healthy) || m.ownClient && !m.persistent && m.requests.failed == 0 {
 		return took
 	}
 	routing := m.current.GetRouting()

@@ -35,6 +35,8 @@ type scenario struct {
 	persistent bool
 	// pause is the additional time between two requests.
 	pause int
+	// perSecond is what the client does in each second.
+	perSecond activity
 }
 
 // surveyAt returns the survey at a time, which is negative before the fault.
@@ -88,6 +90,7 @@ func (c scenario) play() *Recovery {
 			requests = append(requests, r)
 		}
 		m.requests = tallyOf(requests)
+		m.addActivity(c.perSecond)
 		m.addSurvey(c.surveyAt(now), second(now))
 		if result := m.judge(now > 200); result != nil {
 			return result
@@ -159,6 +162,20 @@ func TestOutageBetweenRequestsIsNoPass(t *testing.T) {
 		r := scenario{shown: 65, resolved: 65, settles: 65, partly: true, ownClient: true, pause: pause}.play()
 		if r.Status != want {
 			t.Errorf("with pauses of %d s, got %s (%s), want %s", pause, r.Status, r.Cause, want)
+		}
+	}
+}
+
+// A program can print only successes while its requests to a withdrawn address hang.
+func TestProgramMustResolveAgain(t *testing.T) {
+	for perSecond, want := range map[activity]evidence.Status{
+		{}:                           evidence.Observed,
+		{lookups: 1, connections: 1}: evidence.Observed,
+		{connections: 1}:             evidence.Missing,
+	} {
+		r := scenario{shown: 10, resolved: 25, ownClient: true, persistent: true, perSecond: perSecond}.play()
+		if r.Status != want {
+			t.Errorf("with %+v per second, got %s (%s), want %s", perSecond, r.Status, r.Cause, want)
 		}
 	}
 }

@@ -100,6 +100,11 @@ func (a *Application) measure(ctx context.Context, l *lease, bound time.Duration
 		if err != nil {
 			return nil, err
 		}
+		recent, err := a.activity.readNew(a.cfg.Client.URL, a.healthy.selected)
+		if err != nil {
+			return nil, fmt.Errorf("read the program's lookups and connections: %w", err)
+		}
+		m.addActivity(recent)
 		m.addSurvey(s, time.Now())
 		a.failedOver = a.failedOver || s.movedAwayFrom(a.healthy) && a.cache.Positive.Min != dnsclient.Forever
 		if r := m.judge(a.timedOut(m.began)); r != nil {

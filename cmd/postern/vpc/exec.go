@@ -33,6 +33,7 @@ type execCmd struct {
 	Intercept     bool       `xor:"way" help:"Fail if the program's connections can't be intercepted, instead of using a proxy."`
 	Netns         bool       `hidden:"" xor:"way" help:"The same as --intercept."`
 	ClientCache   string     `name:"client-cache" help:"DNS cache of the client: a name from the list above, or how long to cache positive and negative answers, such as 30s/10s. By default jvm under the DNS profiles aws and hostile, and none under others." placeholder:"CACHE"`
+	ActivityLog   string     `name:"activity-log" hidden:"" help:"Append the program's lookups and connections to this existing file."`
 	EdgePort      uint16     `name:"edge-port" help:"Port of the edges, if it is not the one that they registered with the cluster." placeholder:"PORT"`
 	DNSPort       uint16     `name:"dns-port" help:"Port of the resolvers, if it is not the one that they registered with the cluster." placeholder:"PORT"`
 	Account       string     `default:"123456789012" help:"Account of an onprem client."`
@@ -160,7 +161,7 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return err
 	}
 
-	proxy, err := vpcclient.New(vpcclient.Config{
+	config := vpcclient.Config{
 		Network: netx.Host(),
 		Addr:    "127.0.0.1:0",
 		Resolve: placer.Place,
@@ -168,7 +169,16 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 		Cache:   cache,
 		Logger:  g.Logger(slog.LevelWarn),
 		Failed:  g.Complain,
-	})
+	}
+	if c.ActivityLog != "" {
+		file, err := os.OpenFile(c.ActivityLog, os.O_WRONLY|os.O_APPEND, 0)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		config.ActivityLog = file
+	}
+	proxy, err := vpcclient.New(config)
 	if err != nil {
 		return err
 	}

@@ -50,6 +50,7 @@ func (p *Proxy) Intercept(ctx context.Context, where Where) intercept.Config {
 				// address of a name merely to sort the addresses (RFC 6724).
 				return intercept.Route{}, false, p.checkDatagram(ctx, where, to)
 			}
+			p.logActivity(Activity{Connect: to.Addr().String()})
 			route, ok, err := p.route(ctx, where, to, others)
 			if err != nil {
 				p.report(ctx, demand{host: to.Addr().String(), port: to.Port()}, err)

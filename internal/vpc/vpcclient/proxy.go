@@ -42,7 +42,9 @@ type Config struct {
 	// Failed, if set, is called with the reason why a client got no connection, before the client gets its
 	// reply. It is called only once for each combination of client location, target and kind of failure.
 	Failed func(error)
-	Logger *slog.Logger
+	// ActivityLog, if set, receives each Activity as a line of JSON. It must be safe for concurrent use.
+	ActivityLog io.Writer
+	Logger      *slog.Logger
 }
 
 const (
@@ -247,6 +249,7 @@ func (p *Proxy) serve(ctx context.Context, conn net.Conn) {
 // client's connection.
 func (p *Proxy) open(ctx context.Context, conn net.Conn, in *bufio.Reader, d demand, proto protocol) {
 	conn.SetDeadline(time.Time{})
+	p.logActivity(Activity{Connect: d.host})
 	out, err := p.connect(ctx, d)
 	conn.SetDeadline(time.Now().Add(handshakeTime))
 	if err != nil {
