@@ -48,7 +48,7 @@ func (c *keyedCluster) await(pattern string, args ...string) (match []string) {
 	c.t.Helper()
 	poll.Until(c.t, strings.Join(args, " ")+" prints "+pattern, func() bool {
 		var stdout, stderr shared
-		run(c.t.Context(), args, &stdout, &stderr)
+		_ = run(c.t.Context(), args, &stdout, &stderr)
 		match = regexp.MustCompile(pattern).FindStringSubmatch(stdout.String())
 		return match != nil
 	})
@@ -66,7 +66,7 @@ func (c *keyedCluster) start(role string, flags ...string) (stop func() string) 
 	ctx, cancel := context.WithCancel(c.t.Context())
 	var log shared
 	var running sync.WaitGroup
-	running.Go(func() { run(ctx, append(args, flags...), &log, &log) })
+	running.Go(func() { _ = run(ctx, append(args, flags...), &log, &log) })
 	c.t.Cleanup(running.Wait)
 	c.await(role+`1.* ready`, "status")
 	return func() string {
