@@ -38,6 +38,7 @@ func (r Result) Judge(bound *time.Duration) evidence.Result {
 	if bound != nil {
 		r.requireWithinBound(result.Require("No old answer outlives the commit by more than %v", *bound), *bound)
 	}
+	r.requireNoJoinedPlaces(&result)
 	r.addCoverageLimits(&result)
 	return result
 }

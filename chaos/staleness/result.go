@@ -39,6 +39,8 @@ type Result struct {
 	expected Expectation
 	// clientResolvers lists the places at which the measured client resolves names.
 	clientResolvers []string
+	// joined lists the places that registered too late to be sampled.
+	joined []string
 }
 
 // Question is a request to the edges, an attempt to open a new connection, or a DNS name.

@@ -184,6 +184,14 @@ func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result stalene
 	servers, notCovered := c.nameServers(r, cluster.GetPlaces())
 	progress := newProgress(g)
 	defer progress.end()
+	// A process that registers after the command starts with the new answer, so one look at that moment finds all others.
+	var afterCommand *adminv1.StatusResponse
+	inspect := func() (config staleness.Configuration, err error) {
+		if afterCommand, err = admin.Status(ctx, &adminv1.StatusRequest{VisibleOnly: true}); err != nil {
+			return config, err
+		}
+		return inspector.inspect(ctx)
+	}
 	result, err = (&staleness.Measurement{
 		Record:    record,
 		Change:    change,
@@ -194,7 +202,7 @@ func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result stalene
 		IPv6Names: c.userNames(),
 		Addresses: inspector.addresses,
 		Command:   command,
-		Inspect:   func() (staleness.Configuration, error) { return inspector.inspect(ctx) },
+		Inspect:   inspect,
 		Bound:     c.Max,
 		AtLeast:   c.For,
 		Timeout:   c.timeout(),
@@ -209,6 +217,7 @@ func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result stalene
 			progress.show(fmt.Sprintf("%v: %s", elapsed.Round(time.Second), doing))
 		},
 	}).Run(ctx)
+	result.NoteJoinedPlaces(cluster.GetPlaces(), afterCommand.GetPlaces())
 	return result, append(notCovered, r.describeOtherEndpoints()...), errors.Join(err, record.Close())
 }
 

@@ -1,0 +1,20 @@
+package staleness
+
+import (
+	"strings"
+	"testing"
+
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+func TestJoinedEdgeIsNoPass(t *testing.T) {
+	edges := []*adminv1.Place{{Id: "edge1", Kind: "edge"}, {Id: "edge2", Kind: "edge"}}
+	for count, want := range map[int]bool{1: false, 2: true} {
+		r := Result{Commits: 1, Questions: []Question{{Changed: true, Windows: []Window{{Place: "edge1", State: Changed}}}}}
+		r.NoteJoinedPlaces(edges[:1], edges[:count])
+		verdict := r.Judge(nil)
+		if summary := verdict.Summary(); strings.Contains(summary, "not proven, because edge2 joined") != want {
+			t.Errorf("with %d edges after the command, got %q, want a doubt: %t", count, summary, want)
+		}
+	}
+}
