@@ -90,9 +90,14 @@ func (a *server) RevokeCertificate(ctx context.Context, req *adminv1.RevokeCerti
 						"(`postern admin keys renew --group NAME`), then run `postern admin revoke %s %s`",
 					req.GetRole(), req.GetId(), holder, req.GetRole(), holder)
 			}
-			if holder == req.GetId() {
-				forget(txn, r)
-				places = append(places, p.GetId())
+			if holder != req.GetId() || state.IsRetired(p) && p.GetEphemeral() {
+				continue
+			}
+			forget(txn, r)
+			places = append(places, p.GetId())
+			if a.mayHoldLease(p) {
+				// The process may never learn of the revocation, so waits must cover the rest of its lease.
+				retire(txn, p)
 			}
 		}
 		return txn, nil

@@ -113,6 +113,9 @@ func (a *server) RemovePlace(ctx context.Context, req *adminv1.RemovePlaceReques
 		if err := a.checkIdle(ctx, req.GetId()); err != nil {
 			return nil, err
 		}
+		if err := a.checkNoLease(ctx, req.GetId()); err != nil {
+			return nil, err
+		}
 	}
 	index, err := a.commit(ctx, func(v *state.View) (*statev1.Txn, error) {
 		txn := &statev1.Txn{}

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"time"
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/service"
@@ -37,6 +38,31 @@ func (a *server) displace(txn *statev1.Txn, old *statev1.Place, successor *admin
 	}
 	if !stopped {
 		retire(txn, old)
+	}
+	return nil
+}
+
+// mayHoldLease reports whether p is an ephemeral place that may serve behind a partition until its record expires.
+func (a *server) mayHoldLease(p *statev1.Place) bool {
+	if !p.GetEphemeral() {
+		return false
+	}
+	_, stopped := a.cfg.Places.Presence(p)
+	return !stopped
+}
+
+// checkNoLease returns an error if removing a place would let waits finish while its process may still be serving.
+func (a *server) checkNoLease(ctx context.Context, id string) error {
+	v, err := service.ReadView(ctx, a.cfg.Config)
+	if err != nil {
+		return err
+	}
+	for _, r := range placesOf(v, id) {
+		if p := r.GetPlace(); a.mayHoldLease(p) {
+			return apierr.BadRequest("%s may still be serving behind a partition. It expires by itself after %v of silence. "+
+				"If you know that its process is gone, repeat the command with --force",
+				id, time.Duration(p.GetMaxStalenessMs())*time.Millisecond)
+		}
 	}
 	return nil
 }

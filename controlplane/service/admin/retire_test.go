@@ -71,3 +71,24 @@ func TestRevokeGroup(t *testing.T) {
 	_, err = l.RevokeCertificate(l.Ctx(), &adminv1.RevokeCertificateRequest{Role: "edge", Id: "old"})
 	l.checkPlaces(t, "revocation", err, "e2")
 }
+
+// Only --force drops an ephemeral edge that may be serving behind a partition.
+func TestLeaseOutlastsRemovalAndRevocation(t *testing.T) {
+	l := newLab(t)
+	p := edgePlace("e1", "a")
+	p.Group = "shared"
+	p.Ephemeral = true
+	p.MaxStalenessMs = 60_000
+	_, err := l.RegisterPlaces(l.Ctx(), &adminv1.RegisterPlacesRequest{Places: []*adminv1.PlaceRegistration{p}})
+	l.checkPlaces(t, "start", err, "e1")
+	l.places.silent = true
+	if _, err = l.RemovePlace(l.Ctx(), &adminv1.RemovePlaceRequest{Id: "e1"}); err == nil || !strings.Contains(err.Error(), "1m0s") {
+		t.Errorf("removal: %v, want a refusal that names the bound", err)
+	}
+	for range 2 {
+		_, err = l.RevokeCertificate(l.Ctx(), &adminv1.RevokeCertificateRequest{Role: "edge", Id: "shared"})
+		l.checkPlaces(t, "revocation", err, "e1~a")
+	}
+	_, err = l.RemovePlace(l.Ctx(), &adminv1.RemovePlaceRequest{Id: "e1~a", Force: true})
+	l.checkPlaces(t, "forced removal", err)
+}
