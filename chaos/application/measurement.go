@@ -134,6 +134,11 @@ func (m *measurement) judgeRecovered() *Recovery {
 	r := m.result(evidence.Observed, "")
 	r.Time = new(staleness.Duration(took))
 	r.Phases = m.phasesOf(took)
+	if ended := m.requests.endOfLastStall(m.boundEnd()); ended.After(m.boundEnd()) {
+		r.Status = evidence.Missing
+		r.Cause = fmt.Sprintf("a request stalled until %v after the fault; if the client waits in real time, lower --dns-speed",
+			staleness.Duration(m.sinceFault(ended)))
+	}
 	if m.mayHaveMissedOutage() {
 		r.Status = evidence.Missing
 		r.Cause = fmt.Sprintf("every path was seen to work only after %v, and the client may have missed the outage; lower --dns-speed",

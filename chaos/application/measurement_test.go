@@ -35,6 +35,8 @@ type scenario struct {
 	persistent bool
 	// pause is the additional time between two requests.
 	pause int
+	// stall is how long the first request takes.
+	stall int
 	// perSecond is what the client does in each second.
 	perSecond activity
 }
@@ -82,7 +84,10 @@ func (c scenario) play() *Recovery {
 	}
 	var requests []request
 	for now := 0; ; now++ {
-		r := request{sent: second(now)}
+		r := request{sent: second(now), ended: second(now)}
+		if now == 0 {
+			r.ended = second(c.stall)
+		}
 		if now < c.recovered {
 			r.err = errors.New("timeout")
 		}
@@ -176,6 +181,15 @@ func TestProgramMustResolveAgain(t *testing.T) {
 		r := scenario{shown: 10, resolved: 25, ownClient: true, persistent: true, perSecond: perSecond}.play()
 		if r.Status != want {
 			t.Errorf("with %+v per second, got %s (%s), want %s", perSecond, r.Status, r.Cause, want)
+		}
+	}
+}
+
+func TestStallBeyondTheBoundIsNoPass(t *testing.T) {
+	for stall, want := range map[int]evidence.Status{50: evidence.Observed, 70: evidence.Missing} {
+		r := scenario{shown: 10, resolved: 25, ownClient: true, stall: stall}.play()
+		if r.Status != want {
+			t.Errorf("with a stall of %d s, got %s (%s), want %s", stall, r.Status, r.Cause, want)
 		}
 	}
 }

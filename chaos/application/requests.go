@@ -112,6 +112,29 @@ func (t tally) stableSince(at time.Time) bool {
 	return !at.IsZero() && len(t.run) >= max(minRun, runFactor*t.longestInterrupted) && t.run[len(t.run)-minRun].sent.After(at)
 }
 
+// A request has stalled if it has taken longer than minStall, and stallFactor times as long as the median request.
+const (
+	minStall    = time.Second
+	stallFactor = 5
+)
+
+// endOfLastStall returns when the last stalled request of the final run ended, among those sent before a time. It returns
+// zero if none has stalled. A client that retries internally reports an outage only as such a slow success.
+func (t tally) endOfLastStall(sentBefore time.Time) (ended time.Time) {
+	var durations []time.Duration
+	for _, r := range t.run {
+		durations = append(durations, r.ended.Sub(r.sent))
+	}
+	slices.Sort(durations)
+	for _, r := range t.run {
+		stalled := r.ended.Sub(r.sent) > max(minStall, stallFactor*durations[len(durations)/2])
+		if stalled && r.sent.Before(sentBefore) && r.ended.After(ended) {
+			ended = r.ended
+		}
+	}
+	return ended
+}
+
 // servedCounts counts requests as the APIs and load balancers saw them. They cannot tell the clients apart.
 type servedCounts struct {
 	attempts, successes, failures int
