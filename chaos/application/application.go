@@ -164,7 +164,8 @@ func (a *Application) NotCovered() []string {
 		gaps = append(gaps, "Your own client's retries and open connections. The built-in client has neither.")
 	}
 	if a.cfg.Client.Persistent {
-		gaps = append(gaps, "Requests that still hang inside the program when an outage ends, and addresses to which it had no connection.")
+		gaps = append(gaps, "Requests for which the program prints no line on standard output, for example because a thread hangs or dies.",
+			"Addresses to which the program had no connection.")
 	}
 	if a.hasCommand() && len(a.served.routes) > 1 {
 		var urls []string
