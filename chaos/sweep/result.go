@@ -44,7 +44,9 @@ type Row struct {
 
 // Figures returns the share of failed requests, the recovery time and the attempts per request, for a table.
 func (r Row) Figures() []string {
-	failed, took, attempts := "-", "-", "-"
+	failed := "-"
+	took := "-"
+	attempts := "-"
 	if m := r.Recovery; m != nil {
 		failed = fmt.Sprintf("%.0f%% of %d", m.FailedPercent(), m.Requests)
 		if m.Time != nil {
