@@ -14,7 +14,7 @@ const restorePlaceholder = "unlisted~restore"
 
 // NoteJoinedPlaces records the edges and DNS servers that registered between the start of the measurement and the end of
 // its command. They may have loaded the old answer, and were not sampled. It also records the placeholder for
-// the processes that joined after a restored backup was saved.
+// the processes of an earlier cluster.
 func (r *Result) NoteJoinedPlaces(before, after []*adminv1.Place) {
 	known := map[string]bool{}
 	for _, p := range before {
@@ -34,7 +34,7 @@ func (r *Result) NoteJoinedPlaces(before, after []*adminv1.Place) {
 func (r Result) requireNoJoinedPlaces(result *evidence.Result) {
 	if r.afterRestore {
 		result.Require("The cluster knows every edge and DNS server").Miss(
-			"Processes that joined after the restored backup may still give the old answer. Measure after %s has expired.",
+			"Processes of an earlier cluster (%s) may still give the old answer. Measure after postern admin places confirm.",
 			restorePlaceholder)
 	}
 	if len(r.joined) > 0 {

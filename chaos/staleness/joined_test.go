@@ -42,7 +42,7 @@ func TestRestorePlaceholderIsNoPass(t *testing.T) {
 	r := Result{Commits: 1, Questions: []Question{{Changed: true, Windows: []Window{{Place: "edge1", State: Changed}}}}}
 	r.NoteJoinedPlaces([]*adminv1.Place{{Id: "unlisted~restore/edge"}}, nil)
 	verdict := r.Judge(nil)
-	if summary := verdict.Summary(); !strings.Contains(summary, "after unlisted~restore has expired") {
+	if summary := verdict.Summary(); !strings.Contains(summary, "after postern admin places confirm") {
 		t.Errorf("got %q, want a doubt about the placeholder", summary)
 	}
 }

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -17,7 +16,6 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/file/durable"
 	"github.com/posternhq/postern/internal/file/lockfile"
-	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // ReadStoppedNodeState returns the state stored in the directory of a stopped node. A single node cannot know which of
@@ -120,8 +118,8 @@ const firstTerm = 1
 type RestoreOptions struct {
 	// Seen is the highest version that edges or DNS servers may have received from an earlier restore of the backup.
 	Seen uint64
-	// MaxStaleness is the longest staleness bound of the processes that the backup does not list. The default is
-	// the longest bound of the backup's ephemeral processes.
+	// MaxStaleness is the time after the cluster's start by which, according to the operator, no process serves the
+	// old cluster's configuration. If it is 0, waits block until an operator confirms that.
 	MaxStaleness time.Duration
 }
 
@@ -149,7 +147,7 @@ func Restore(
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(building)) }()
 	index = fsm.RestoreIndex(max(v.Index(), opts.Seen))
-	v, err = v.WithUnlistedPlaces(cmp.Or(opts.MaxStaleness, LongestEphemeralBound(v)).Milliseconds())
+	v, err = v.WithUnknownLeases(opts.MaxStaleness.Milliseconds())
 	if err != nil {
 		return 0, err
 	}
@@ -174,16 +172,6 @@ func Restore(
 		return 0, fmt.Errorf("replace the node's directory: %w", err)
 	}
 	return index, durable.SyncFolder(filepath.Dir(dir))
-}
-
-// LongestEphemeralBound returns the longest staleness bound of the ephemeral places in v, or 0 if there are none.
-func LongestEphemeralBound(v *state.View) (longest time.Duration) {
-	for r := range v.All(statev1.Type_TYPE_PLACE) {
-		if p := r.GetPlace(); p.GetEphemeral() {
-			longest = max(longest, time.Duration(p.GetMaxStalenessMs())*time.Millisecond)
-		}
-	}
-	return longest
 }
 
 // initRestoredDir initializes the directory of a restored node. It writes the state v as the first raft snapshot, and

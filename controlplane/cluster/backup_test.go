@@ -90,27 +90,34 @@ func TestRestoreIndex(t *testing.T) {
 
 func addNothing(string) error { return nil }
 
-func TestRestoreCoversUnlistedEphemeralPlaces(t *testing.T) {
-	txn := &statev1.Txn{}
-	for _, p := range []*statev1.Place{
-		{Id: "short", Kind: "edge", Ephemeral: true, MaxStalenessMs: 1000},
-		{Id: "long", Kind: "edge", Ephemeral: true, MaxStalenessMs: 9000},
-		{Id: "permanent", Kind: "authority", MaxStalenessMs: 50000},
-	} {
-		txn.Puts = append(txn.Puts, state.NewRecord(state.Key{Type: statev1.Type_TYPE_PLACE, ID: p.GetId()}, p))
+func TestRestoreTrustsNoOldLease(t *testing.T) {
+	viewOf := func(places ...*statev1.Place) *state.View {
+		txn := &statev1.Txn{}
+		for _, p := range places {
+			txn.Puts = append(txn.Puts, state.NewRecord(state.Key{Type: statev1.Type_TYPE_PLACE, ID: p.GetId()}, p))
+		}
+		store := state.New()
+		store.Apply(1, []*statev1.Txn{txn})
+		return store.View()
 	}
-	store := state.New()
-	store.Apply(1, []*statev1.Txn{txn})
-	allKinds := func(ms int64) map[string]int64 { return map[string]int64{"edge": ms, "authority": ms, "resolver": ms} }
+	listed := viewOf(
+		&statev1.Place{Id: "ephemeral", Kind: "edge", Ephemeral: true, MaxStalenessMs: 9000},
+		&statev1.Place{Id: "permanent", Kind: "authority", MaxStalenessMs: 50000},
+	)
+	listedAfter := map[string]int64{"ephemeral": 9000, "permanent": 0}
 	for name, c := range map[string]struct {
-		saved  *state.View
-		stated time.Duration
-		want   map[string]int64
+		saved       *state.View
+		stated      time.Duration
+		placeholder int64
+		others      map[string]int64
 	}{
-		"the backup's bound":   {store.View(), 0, allKinds(9000)},
-		"a stated bound":       {store.View(), time.Minute, allKinds(60000)},
-		"only a stated bound":  {state.New().View(), time.Minute, allKinds(60000)},
-		"no ephemeral process": {state.New().View(), 0, nil},
+		"no place":                {viewOf(), 0, 0, nil},
+		"listed places":           {listed, 0, 0, listedAfter},
+		"a stated bound":          {listed, time.Minute, 60000, listedAfter},
+		"an unconfirmed cluster":  {viewOf(state.UnlistedPlaces(0)...), time.Minute, 0, nil},
+		"a longer earlier bound":  {viewOf(state.UnlistedPlaces(90000)...), time.Minute, 90000, nil},
+		"only an earlier bound":   {viewOf(state.UnlistedPlaces(90000)...), 0, 0, nil},
+		"a shorter earlier bound": {viewOf(state.UnlistedPlaces(1000)...), time.Minute, 60000, nil},
 	} {
 		dir := filepath.Join(t.TempDir(), "n1")
 		voters := []Server{{ID: "n1", Address: "127.0.0.1:1"}}
@@ -121,14 +128,17 @@ func TestRestoreCoversUnlistedEphemeralPlaces(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		added := map[string]int64{}
-		for r := range restored.All(statev1.Type_TYPE_PLACE) {
-			if p := r.GetPlace(); state.IsRetired(p) && p.GetEphemeral() {
-				added[p.GetKind()] = p.GetMaxStalenessMs()
-			}
+		want := map[string]int64{}
+		maps.Copy(want, c.others)
+		for _, kind := range []string{"edge", "authority", "resolver"} {
+			want[state.UnlistedCarrier+"/"+kind] = c.placeholder
 		}
-		if !maps.Equal(added, c.want) {
-			t.Errorf("%s: the restore added the bounds %v, want %v", name, added, c.want)
+		got := map[string]int64{}
+		for r := range restored.All(statev1.Type_TYPE_PLACE) {
+			got[r.GetPlace().GetId()] = r.GetPlace().GetMaxStalenessMs()
+		}
+		if !maps.Equal(got, want) {
+			t.Errorf("%s: the restored places have the bounds %v, want %v", name, got, want)
 		}
 	}
 }

@@ -323,7 +323,7 @@ func (b *Barrier) describePlace(p *statev1.Place, now time.Time) *adminv1.Place 
 		out.State = "unreachable"
 		out.Reason = "a process that has lost this id may still be running"
 		if p.GetCarrier() == state.UnlistedCarrier {
-			out.Reason = "processes that started after the restored backup was saved may still be running"
+			out.Reason = state.UnlistedReason
 		}
 		return out
 	}

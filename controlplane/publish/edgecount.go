@@ -3,6 +3,7 @@ package publish
 import (
 	"time"
 
+	"github.com/posternhq/postern/controlplane/state"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -45,7 +46,7 @@ func (b *Barrier) countActiveEdges() (count uint32) {
 		if s := b.stateOfPlace(p); s != nil && s.lastContact.After(contact) {
 			contact = s.lastContact
 		}
-		if p.GetKind() == "edge" && now.Sub(contact) < edgeCountSilenceLimit {
+		if p.GetKind() == "edge" && p.GetCarrier() != state.UnlistedCarrier && now.Sub(contact) < edgeCountSilenceLimit {
 			count++
 		}
 	}

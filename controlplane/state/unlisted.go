@@ -1,30 +1,73 @@
 package state
 
-import statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+import (
+	"google.golang.org/protobuf/proto"
 
-// UnlistedCarrier is the ID that stands for the ephemeral processes that registered after a backup was saved. Its
-// places are retired.
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// UnlistedCarrier is the ID of the placeholder for all processes that may still follow an earlier cluster. Its places
+// never acknowledge a version, so they block every wait until an operator removes them.
 const UnlistedCarrier = "unlisted" + retiredMark + "restore"
 
-// WithUnlistedPlaces returns v with the places of UnlistedCarrier added, so that waits outlast leases of up to boundMs
-// that a restored cluster does not know. It adds a place of every kind, because v does not show which kinds joined
-// later. If boundMs is 0, it returns v.
-func (v *View) WithUnlistedPlaces(boundMs int64) (*View, error) {
-	if boundMs == 0 {
-		return v, nil
-	}
-	txn := &statev1.Txn{}
+// UnlistedReason explains the placeholder wherever it prevents a result.
+const UnlistedReason = "processes of an earlier cluster may still be serving; if none is, run postern admin places confirm"
+
+// UnlistedPlaces returns the places of UnlistedCarrier, one of every kind. If boundMs is not 0, the places expire after
+// that time.
+func UnlistedPlaces(boundMs int64) (places []*statev1.Place) {
 	for _, kind := range []string{"authority", "edge", "resolver"} {
-		p := &statev1.Place{
+		places = append(places, &statev1.Place{
 			Id:             UnlistedCarrier + "/" + kind,
 			Kind:           kind,
 			Carrier:        UnlistedCarrier,
 			Instance:       UnlistedCarrier,
 			MaxStalenessMs: boundMs,
-			Ephemeral:      true,
-			// Every release that has ephemeral edges reads networks.
+			Ephemeral:      boundMs > 0,
+			// The placeholder must not make the cluster send the snapshots of an older release.
 			ReadsNetworks: true,
+		})
+	}
+	return places
+}
+
+// UnlistedBound returns the time in milliseconds after which the placeholder of a cluster that is restored from v
+// expires, or 0 if it never expires. statedMs is the time that the operator has stated, or 0. A restore never shortens
+// a placeholder that the backup already contains.
+func (v *View) UnlistedBound(statedMs int64) int64 {
+	if statedMs == 0 {
+		return 0
+	}
+	for r := range v.All(statev1.Type_TYPE_PLACE) {
+		p := r.GetPlace()
+		if p.GetCarrier() != UnlistedCarrier {
+			continue
 		}
+		if p.GetMaxStalenessMs() == 0 {
+			return 0
+		}
+		statedMs = max(statedMs, p.GetMaxStalenessMs())
+	}
+	return statedMs
+}
+
+// WithUnknownLeases returns the first state of a cluster that is restored from v. It adds the placeholder, with the
+// bound that UnlistedBound returns for statedMs.
+//
+// It also deletes the staleness bounds of the processes that have a data directory. Such a process may have registered
+// a longer bound after the backup, and can serve its cache again after any stop. It registers its bound anew when it
+// reaches the restored cluster.
+func (v *View) WithUnknownLeases(statedMs int64) (*View, error) {
+	places := UnlistedPlaces(v.UnlistedBound(statedMs))
+	for r := range v.All(statev1.Type_TYPE_PLACE) {
+		if p := r.GetPlace(); !p.GetEphemeral() && p.GetMaxStalenessMs() > 0 {
+			unbounded := proto.CloneOf(p)
+			unbounded.MaxStalenessMs = 0
+			places = append(places, unbounded)
+		}
+	}
+	txn := &statev1.Txn{}
+	for _, p := range places {
 		txn.Puts = append(txn.Puts, NewRecord(Key{Type: statev1.Type_TYPE_PLACE, ID: p.GetId()}, p))
 	}
 	added, err := v.WithTxnApplied(txn)

@@ -83,6 +83,7 @@ func (c *cluster) restore(backup string) *processes.Process {
 			a.api = "http://" + c.Nodes[1].API
 		}
 	}
+	c.accounts[0].postern("admin", "places", "confirm")
 	c.accounts[0].postern("wait", "--latest")
 	return leader
 }

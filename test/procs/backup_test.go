@@ -68,6 +68,7 @@ func TestRestoredCluster(t *testing.T) {
 	if err := clusters.StartAll(within(t, patience), c.Nodes...); err != nil {
 		t.Fatal(err)
 	}
+	confirm(t, c)
 	mustWait(t, c, restored.Version)
 	client := w.Client(c.Edges[0])
 	if version, err := w.Call(t.Context(), client); err != nil || version < restored.Version {
@@ -96,5 +97,14 @@ func TestRestoredCluster(t *testing.T) {
 	snapshot(t, &saved, "save", file, "--data", c.Dir)
 	if saved.Version < last {
 		t.Errorf("the surviving disk has version %d, and acknowledged %d", saved.Version, last)
+	}
+}
+
+// confirm states that no process follows an earlier cluster.
+func confirm(t *testing.T, c *clusters.Cluster) {
+	t.Helper()
+	r, err := clusters.Run(within(t, patience), binary, "admin", "places", "confirm", "--api", "http://"+c.Nodes[0].API)
+	if err != nil || r.Exit != 0 {
+		t.Fatalf("admin places confirm: %v, %+v", err, r)
 	}
 }

@@ -4,13 +4,18 @@ import (
 	"context"
 	"strconv"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/controlplane/state"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 type placesCmd struct {
-	List   placesListCmd   `cmd:"" default:"withargs" help:"List the places: edges, name servers and resolvers."`
-	Remove placesRemoveCmd `cmd:"" help:"Remove a place, so that postern wait no longer waits for it."`
+	List    placesListCmd    `cmd:"" default:"withargs" help:"List the places: edges, name servers and resolvers."`
+	Remove  placesRemoveCmd  `cmd:"" help:"Remove a place, so that postern wait no longer waits for it."`
+	Confirm placesConfirmCmd `cmd:"" help:"After a restore, confirm that no process follows the old cluster, so that postern wait can succeed."`
 }
 
 type placesListCmd struct{ cli.Client }
@@ -59,4 +64,33 @@ func (c *placesRemoveCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return err
 	}
 	return g.Done("place %s removed", c.ID)
+}
+
+type placesConfirmCmd struct{ cli.Client }
+
+func (placesConfirmCmd) Help() string {
+	return `A cluster that replaces another cluster cannot know which edges and DNS servers still serve the old configuration.
+The placeholder unlisted~restore therefore blocks every wait. This command removes the placeholder. Run it only if:
+
+  1. Every node of the old cluster has stopped for good.
+  2. Every edge and DNS server is ready in postern status, or has stopped for good.
+
+Postern cannot check these conditions. If one is false, a wait can succeed while an edge admits a revoked caller.
+A listed process that has not reached this cluster still blocks waits until you remove it, or until it expires.
+The command also succeeds if there is nothing to confirm.
+
+Example:
+  postern admin places confirm`
+}
+
+func (c *placesConfirmCmd) Run(ctx context.Context, g *cli.Globals) error {
+	request := &adminv1.RemovePlaceRequest{Id: state.UnlistedCarrier, Force: true}
+	_, err := cli.Call(ctx, &c.Client, adminv1.AdminClient.RemovePlace, request)
+	if status.Code(err) == codes.NotFound {
+		return g.Done("nothing to confirm: no placeholder blocks waits")
+	}
+	if err != nil {
+		return err
+	}
+	return g.Done("confirmed that no process follows an earlier cluster")
 }

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +15,7 @@ import (
 	"github.com/posternhq/postern/controlplane"
 	"github.com/posternhq/postern/controlplane/cluster"
 	"github.com/posternhq/postern/controlplane/fsm"
-	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/file/durable"
 	"github.com/posternhq/postern/internal/pki"
 )
@@ -29,13 +28,15 @@ type snapshotRestoreCmd struct {
 	Keys  string   `help:"The old nodes' --keys directory, such as keys/node, or their data directory if they had no --keys. Its keys, and any content that the backup lacks, are copied to the new node." placeholder:"DIR" type:"existingdir"`
 	Seen  uint64   `help:"If this file was restored before: the last version of that restored cluster, as postern status shows it." placeholder:"VERSION"`
 
-	MaxStaleness time.Duration `help:"Longest --max-staleness of the old cluster's edges and DNS servers. Waits block for this long, to outlast processes that the backup does not list. Use the same value on all nodes. The default is the longest bound of the backup's ephemeral processes." placeholder:"DURATION"`
+	MaxStaleness time.Duration `help:"Confirm in advance that the old nodes have stopped for good, and that every edge and DNS server has a --max-staleness of at most this time. Waits then block for this long, and need no postern admin places confirm. Use the same value on all nodes." placeholder:"DURATION"`
 }
 
 // Help is shown by `postern admin snapshot restore --help`.
 func (snapshotRestoreCmd) Help() string {
 	return fmt.Sprintf(`Starts a new cluster from a saved state, after the old cluster is lost or to undo an otherwise irreversible change.
-Stop all old nodes first, and never start them again, because edges and DNS servers could reconnect to them.
+
+The new cluster cannot know which edges and DNS servers still serve the old configuration. No postern wait succeeds
+until you have checked that, and have run postern admin places confirm.
 
 The data directory needs the old cluster's ca.pem, pki/ca.key and pki/sealing.key. Without them, access keys do not
 work, and edges and DNS servers do not trust the new nodes. Copy the files yourself, or use --keys. The new cluster's
@@ -46,6 +47,7 @@ edges and DNS servers, which have seen that version, reject the new cluster.
 Examples:
   postern admin snapshot restore monday.snapshot --data /var/lib/postern --keys /old/data
   postern server --id n1 --data /var/lib/postern
+  postern admin places confirm
 
   # three nodes at once: run this with the same file, --peers and --max-staleness on each, with its own --id
   postern admin snapshot restore monday.snapshot --data /var/lib/postern --id n2 \
@@ -108,7 +110,7 @@ func (c *snapshotRestoreCmd) Run(_ context.Context, g *cli.Globals) error {
 			return fmt.Errorf("give the files to the owner of %s: %w", c.Data, err)
 		}
 	}
-	c.warnOfUnlistedProcesses(g, cluster.LongestEphemeralBound(saved.View))
+	c.warnOfOldProcesses(g, time.Duration(saved.View.UnlistedBound(c.MaxStaleness.Milliseconds()))*time.Millisecond)
 	missing := pki.Missing(c.Data)
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, map[string]any{
@@ -132,27 +134,19 @@ func (c *snapshotRestoreCmd) Run(_ context.Context, g *cli.Globals) error {
 	return nil
 }
 
-// warnOfUnlistedProcesses explains how the restored cluster treats edges and DNS servers that are not in the backup.
-// listed is the longest staleness bound of the backup's ephemeral processes.
-func (c *snapshotRestoreCmd) warnOfUnlistedProcesses(g *cli.Globals, listed time.Duration) {
-	cli.Fprintf(g.Stderr, "warning: stop the edges and DNS servers that joined after the backup was saved. "+
-		"Until they reach a new node, they serve the old cluster's configuration.\n")
-	bound := cmp.Or(c.MaxStaleness, listed)
-	if bound == 0 {
-		cli.Fprintf(g.Stderr, "Waits assume that no such process runs, because the backup lists no ephemeral process. "+
-			"To make waits outlast such processes, restore with --max-staleness.\n")
+// warnOfOldProcesses explains what the waits of the restored cluster need. bound is the time after which its
+// placeholder expires, or 0.
+func (c *snapshotRestoreCmd) warnOfOldProcesses(g *cli.Globals, bound time.Duration) {
+	cli.Fprintf(g.Stderr, "warning: until they reach a new node, edges and DNS servers serve the old cluster's configuration.\n")
+	if bound > 0 {
+		cli.Fprintf(g.Stderr, "Waits block for the cluster's first %v. They then assume that the old nodes have stopped for good, "+
+			"and that no edge or DNS server has a longer --max-staleness.\n", bound)
 		return
 	}
-	source := "as you stated"
-	switch {
-	case c.MaxStaleness == 0:
-		source = "like the backup's ephemeral processes. If a longer bound is in use, restore with --max-staleness"
-	case c.MaxStaleness < listed:
-		source += fmt.Sprintf(", although the backup lists a process with %v", listed)
+	if c.MaxStaleness > 0 {
+		cli.Fprintf(g.Stderr, "--max-staleness has no effect, because the saved cluster was itself waiting for a confirmation.\n")
 	}
-	cli.Fprintf(g.Stderr, "Waits assume that each such process has a staleness bound of at most %v, %s.\n", bound, source)
-	cli.Fprintf(g.Stderr, "Waits block for the cluster's first %v. After you have stopped or restarted all such "+
-		"processes, you can run: postern admin places remove --force %s\n", bound, state.UnlistedCarrier)
+	cli.Fprintf(g.Stderr, "No wait succeeds without your confirmation. Start the new nodes, %s\n", progress.ConfirmFix)
 }
 
 // load reads the backup, and stores the files of its S3 objects and functions in the directory into.

@@ -32,16 +32,15 @@ func TestRestoredCluster(t *testing.T) {
 	}
 }
 
-func TestRestorePrintsAssumption(t *testing.T) {
-	for want, c := range map[string]struct{ stated, listed time.Duration }{
-		"assume that no such process runs": {},
-		"at most 1s, like the backup's":    {0, time.Second},
-		"at most 1m0s, as you stated.":     {time.Minute, time.Second},
-		"lists a process with 1m0s":        {time.Second, time.Minute},
+func TestRestoreSaysWhatWaitsNeed(t *testing.T) {
+	for want, c := range map[string]struct{ stated, bound time.Duration }{
+		"postern admin places confirm":  {},
+		"the cluster's first 1m0s":      {time.Second, time.Minute},
+		"--max-staleness has no effect": {time.Minute, 0},
 	} {
 		var out strings.Builder
 		restore := snapshotRestoreCmd{MaxStaleness: c.stated}
-		restore.warnOfUnlistedProcesses(&cli.Globals{Stderr: &out}, c.listed)
+		restore.warnOfOldProcesses(&cli.Globals{Stderr: &out}, c.bound)
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is not in:\n%s", want, &out)
 		}

@@ -35,6 +35,7 @@ func (Wait) Help() string {
 The wait includes effects that start after their write, such as a pending endpoint or the first health check of a target.
 The command also waits for places that can't be reached, because they may still serve an older version, and names them.
 If the wait fails, or has lasted five seconds, the command says what holds each place back and how to fix that.
+After a restore, no wait succeeds before postern admin places confirm.
 Exit code 0: all places show the version or have passed their --max-staleness; 1: the timeout expired, or a place rejected the version.
 
 Examples:
@@ -280,8 +281,8 @@ func splitFailedClosed(m *adminv1.WaitResponse) (silent []*adminv1.Place, assump
 			silent = append(silent, p)
 			continue
 		}
-		assumption = fmt.Sprintf("the wait did not check unregistered processes: it assumed that every process that "+
-			"joined after the restored backup has a --max-staleness of at most %v",
+		assumption = fmt.Sprintf("the wait assumed what the restore's --max-staleness stated: that the old nodes have stopped, "+
+			"and that every edge and DNS server has a --max-staleness of at most %v",
 			time.Duration(p.GetMaxStalenessMs())*time.Millisecond)
 	}
 	return silent, assumption

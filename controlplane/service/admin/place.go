@@ -106,6 +106,11 @@ func placesOf(v *state.View, id string) (found []*statev1.Record) {
 // that Wait no longer waits for them. If a removed place connects again, it is refused and must stop
 // serving.
 func (a *server) RemovePlace(ctx context.Context, req *adminv1.RemovePlaceRequest) (*adminv1.RemovePlaceResponse, error) {
+	// Only processes that leave name an instance, and they must not confirm in the operator's place.
+	if strings.HasPrefix(req.GetId(), state.UnlistedCarrier) && (!req.GetForce() || req.GetInstance() != "") {
+		return nil, apierr.BadRequest("%s stands for processes of an earlier cluster that may still be serving. "+
+			"If you know that none is, run `postern admin places confirm`", req.GetId())
+	}
 	// Unless the request has Force, refuse to remove an edge or DNS server that is still serving. Skip the
 	// check if the caller is itself an edge or DNS server, because these processes unregister themselves
 	// when they stop.

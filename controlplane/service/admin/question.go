@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/state"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
@@ -38,6 +39,9 @@ func (a *server) unreached(f *Asked, kind string, answered func(carrier string) 
 		p := r.GetPlace()
 		if carrier := cmp.Or(p.GetCarrier(), p.GetId()); p.GetKind() == kind && !answered(carrier) {
 			missed[carrier] = "not connected to any node that answered"
+			if carrier == state.UnlistedCarrier {
+				missed[carrier] = state.UnlistedReason
+			}
 		}
 	}
 	for _, r := range f.Replies {

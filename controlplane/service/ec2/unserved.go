@@ -37,7 +37,7 @@ func lacksEdge(v *state.View, zone string) bool {
 	found := false
 	for r := range v.All(statev1.Type_TYPE_PLACE) {
 		place := r.GetPlace()
-		if place.GetKind() != "edge" {
+		if place.GetKind() != "edge" || state.IsRetired(place) {
 			continue
 		}
 		if place.GetAz() == "" || partition.Covers(strings.Split(place.GetAz(), ","), zone) {

@@ -57,6 +57,10 @@ func (e Evidence) Obstacle(p *adminv1.Place, version uint64) (Obstacle, bool) {
 	}, true
 }
 
+// ConfirmFix is the advice for the placeholder that blocks the waits of a cluster that replaces another cluster.
+const ConfirmFix = "stop the old cluster's nodes for good, and every edge and DNS server that postern status does not " +
+	"show as ready; then run: postern admin places confirm"
+
 // unreachableFix returns the advice for an unreachable place. The advice names the process, so that all places of one
 // DNS server share it.
 func unreachableFix(p *adminv1.Place) string {
@@ -70,6 +74,8 @@ func unreachableFix(p *adminv1.Place) string {
 	switch {
 	case retired && expires:
 		return "wait: " + expiry
+	case strings.HasPrefix(p.GetId(), "unlisted~restore/"):
+		return ConfirmFix
 	case retired:
 		return "wait until its --max-staleness has passed; if it had no such limit and is gone for good: " + remove
 	case expires:
