@@ -3,6 +3,9 @@
 //
 // A resilience test can inject faults (AddFault), stop the leader or an edge (StopLeader, StopEdge), and move the DNS
 // clock (AdvanceDNS). These methods affect all accounts, so such a test needs a cluster of its own.
+//
+// A method that takes a context returns when the context ends. It also fails if the cluster's node does not respond
+// for 10 seconds.
 package posterntest
 
 import (
@@ -18,11 +21,11 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/posternhq/postern/deploy/local"
 	"github.com/posternhq/postern/internal/channel"
+	"github.com/posternhq/postern/internal/watchdog"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -36,7 +39,7 @@ type Cluster struct {
 	accounts atomic.Int64
 	roots    *x509.CertPool
 	local    *local.Cluster
-	conn     *grpc.ClientConn
+	conn     *watchdog.Conn
 	admin    adminv1.AdminClient
 	backends backendFaults
 	// close stops the cluster on its first call, and returns the same result on every call.
@@ -117,12 +120,21 @@ func (o Options) New() (*Cluster, error) {
 		return nil, errors.Join(err, c.Close())
 	}
 	c.roots.AppendCertsFromPEM(ca)
-	c.conn, err = channel.ToCluster("passthrough:///"+c.Addresses.API, insecure.NewCredentials())
+	c.conn, err = c.connect()
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	c.admin = adminv1.NewAdminClient(c.conn)
 	return c, nil
+}
+
+// connect returns a connection to the cluster's API, whose calls fail when the node hangs.
+func (c *Cluster) connect() (*watchdog.Conn, error) {
+	conn, err := channel.ToCluster("passthrough:///"+c.Addresses.API, insecure.NewCredentials())
+	if err != nil {
+		return nil, err
+	}
+	return watchdog.GRPC(conn, c.Addresses.API), nil
 }
 
 // Close stops the cluster and removes its data. Further calls return the result of the first call.

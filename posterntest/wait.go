@@ -6,10 +6,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
-	"github.com/posternhq/postern/internal/channel"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -20,7 +18,7 @@ func (c *Cluster) Wait(ctx context.Context) error {
 		return err
 	}
 	// Use only the address, so that a Cluster value can also describe a cluster that Start did not create.
-	conn, err := channel.ToCluster("passthrough:///"+c.Addresses.API, insecure.NewCredentials())
+	conn, err := c.connect()
 	if err != nil {
 		return err
 	}

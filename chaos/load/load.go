@@ -22,6 +22,7 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/pace"
 	"github.com/posternhq/postern/internal/requestfeed"
+	"github.com/posternhq/postern/internal/watchdog"
 )
 
 // Member is a process of the cluster, with the addresses at which clients reach it.
@@ -104,13 +105,25 @@ func New(ctx context.Context, cfg Config) (*Load, error) {
 		tokens:    map[string]bool{},
 		http:      &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: maxInFlight, IdleConnTimeout: 10 * time.Second}},
 	}
-	if err := l.createResources(ctx); err != nil {
+	if err := l.prepare(ctx, l.createResources); err != nil {
 		return nil, fmt.Errorf("prepare the load: %w", err)
 	}
-	if err := l.prepareDNSBarrierChecker(ctx); err != nil {
+	if err := l.prepare(ctx, l.prepareDNSBarrierChecker); err != nil {
 		return nil, fmt.Errorf("prepare the check of the barrier in DNS: %w", err)
 	}
 	return l, nil
+}
+
+// preparationLimit is how long a step of the preparation may take on a node that responds.
+const preparationLimit = 5 * time.Minute
+
+// prepare runs a step that calls the first node, and ends the step if that node hangs.
+func (l *Load) prepare(ctx context.Context, step func(context.Context) error) error {
+	nodes := l.nodes()
+	if len(nodes) == 0 {
+		return step(ctx)
+	}
+	return watchdog.Guard(ctx, nodes[0].API, preparationLimit, step)
 }
 
 // client is a load client that repeatedly sends operations to one process of the cluster.

@@ -9,8 +9,11 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/watchdog"
 )
 
 // Client sends commands to the supervisor of a cluster.
@@ -18,6 +21,31 @@ type Client struct {
 	// Dir is the cluster's directory, and State is the content of its state file.
 	Dir   string
 	State *State
+
+	connecting sync.Once
+	transport  *watchdog.Transport
+}
+
+// commandLimit is how long a responsive supervisor may take for a command, such as a restart of all processes.
+const commandLimit = 30 * time.Minute
+
+// httpClient returns a client whose requests fail when the supervisor hangs.
+func (c *Client) httpClient() *http.Client {
+	c.connecting.Do(func() {
+		c.transport = &watchdog.Transport{
+			// The supervisor is on this machine, so no proxy is used.
+			Base:  &http.Transport{DisableKeepAlives: true},
+			Limit: commandLimit,
+			Describe: func(string) *watchdog.Server {
+				return &watchdog.Server{
+					Name: "the supervisor of the cluster in " + c.Dir,
+					Fix: fmt.Sprintf("resume its process %d, or kill it and run `postern cluster down%s`",
+						c.State.PID, DirFlag(c.Dir)),
+				}
+			},
+		}
+	})
+	return &http.Client{Transport: c.transport}
 }
 
 // Find finds the supervisor of the cluster in a folder, or in the default folder if dir is
@@ -28,7 +56,7 @@ func Find(dir string) (*Client, error) {
 		return nil, err
 	}
 	if inUse(dir) && state.Control != nil {
-		return &Client{dir, state}, nil
+		return &Client{Dir: dir, State: state}, nil
 	}
 	if left := survivors(dir, state); len(left) > 0 {
 		return nil, fmt.Errorf("the supervisor of the cluster in %s has died, and %s still runs: `postern cluster down%s` ends it", dir, strings.Join(left, ", "), DirFlag(dir))
@@ -86,9 +114,10 @@ func (c *Client) Follow(ctx context.Context, method, path string, in any, read f
 		return err
 	}
 	req.Header.Set("Authorization", "Bearer "+c.State.Control.Secret)
-	// The supervisor is on this machine, so no proxy is used.
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	resp, err := client.Do(req)
+	resp, err := c.httpClient().Do(req)
+	if hung, ok := errors.AsType[*watchdog.Error](err); ok {
+		return hung
+	}
 	if err != nil {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -114,6 +143,9 @@ func refusalOf(resp *http.Response) error {
 	return fmt.Errorf("the supervisor answered %s: %s", resp.Status, bytes.TrimSpace(text))
 }
 
+// stopLimit is how long a supervisor may take to end its faults and stop its processes.
+const stopLimit = 2 * time.Minute
+
 // Down stops the cluster in a directory, including any processes that a dead supervisor left behind. It
 // returns the directory, and reports whether there was anything to stop.
 func Down(ctx context.Context, dir string) (folder string, ran bool, err error) {
@@ -122,10 +154,13 @@ func Down(ctx context.Context, dir string) (folder string, ran bool, err error) 
 		return "", false, err
 	}
 	if inUse(dir) && state.Control != nil {
-		client := &Client{dir, state}
+		client := &Client{Dir: dir, State: state}
 		if err := client.Call(ctx, http.MethodPost, "/down", nil, nil); err != nil {
 			return dir, true, err
 		}
+		stuck := fmt.Errorf("its supervisor hangs: kill process %d, and run the command again", state.PID)
+		ctx, cancel := context.WithTimeoutCause(ctx, stopLimit, stuck)
+		defer cancel()
 		return dir, true, ended(ctx, dir)
 	}
 	ran = len(survivors(dir, state)) > 0

@@ -26,7 +26,7 @@ type faultSetCmd struct {
 	Zone  string        `help:"Affect only this DNS name and all names below it." placeholder:"NAME" xor:"target"`
 	Place string        `help:"Affect only this name server, ns1 to ns4, or for eni-late this availability zone; all by default." placeholder:"PLACE"`
 	Lag   time.Duration `help:"Delay that dns-lag and eni-late add, such as 5m." placeholder:"DURATION"`
-	For   time.Duration `aliases:"duration" help:"Clear the fault after this time on the DNS clock. By default it stays until you clear it. Also spelled --duration." placeholder:"DURATION"`
+	For   time.Duration `limit:"" aliases:"duration" help:"Clear the fault after this time on the DNS clock. By default it stays until you clear it. Also spelled --duration." placeholder:"DURATION"`
 }
 
 // Help is shown by `postern admin fault set --help`.

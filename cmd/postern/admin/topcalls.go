@@ -10,6 +10,8 @@ import (
 
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
+
+	"github.com/posternhq/postern/internal/watchdog"
 )
 
 // edgeCalls counts an edge's requests, either in total or per second.
@@ -19,13 +21,20 @@ type edgeCalls struct {
 	Refused float64 `json:"refused_per_second"`
 }
 
+var metricsClient = &http.Client{Transport: &watchdog.Transport{
+	Base: http.DefaultTransport,
+	Describe: func(address string) *watchdog.Server {
+		return &watchdog.Server{Name: "the metrics server at " + address, Fix: "check its process, or correct --metrics"}
+	},
+}}
+
 // fetchCalls reads the request counts of all edges from the metrics at url.
 func fetchCalls(ctx context.Context, url string) ([]edgeCalls, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := metricsClient.Do(req)
 	if err != nil {
 		return nil, err
 	}

@@ -26,7 +26,7 @@ type Wait struct {
 	Index   uint64        `help:"Version to wait for: the header x-postern-version in the response to a write." xor:"version" placeholder:"N"`
 	Latest  bool          `help:"Wait for the version that is the latest when the command starts." xor:"version"`
 	For     []string      `help:"Which places to wait for: edges, dns or both." enum:"edges,dns" default:"edges,dns"`
-	Timeout time.Duration `help:"Give up after this time; 0 means no limit." default:"0s"`
+	Timeout time.Duration `limit:"" help:"Give up after this time; 0 means no limit." default:"0s"`
 }
 
 // Help is shown by `postern wait --help`.

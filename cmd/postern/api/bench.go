@@ -21,7 +21,7 @@ type benchCmd struct {
 	cli.Gate
 	callerFlags
 	Rate        *float64       `help:"Requests per second. Without this flag, the command finds the highest rate that the edges sustain." placeholder:"N"`
-	For         time.Duration  `aliases:"duration" default:"10s" help:"How long to send requests. Also spelled --duration." placeholder:"DURATION"`
+	For         time.Duration  `limit:"" aliases:"duration" default:"10s" help:"How long to send requests. Also spelled --duration." placeholder:"DURATION"`
 	Connections int            `default:"32" help:"Largest number of requests in flight. Each has its own connection." placeholder:"N"`
 	MaxP99      *time.Duration `name:"max-p99" help:"Exit with code 1 if the 99th percentile of the latency is longer than this." placeholder:"DURATION"`
 	MaxErrors   *float64       `type:"percent" help:"Exit with code 1 if a larger percentage of the requests gets no response, or a status of 400 or above." placeholder:"PERCENT"`

@@ -22,7 +22,7 @@ type rolloutCmd struct {
 	Steps       []float64     `type:"percent" default:"5,25,100" help:"Percentages of requests that the new deployment gets, step by step."`
 	Hold        time.Duration `default:"30s" help:"Minimum time for which each step is watched."`
 	MinRequests uint64        `default:"100" help:"Successful requests that the new deployment must serve in each step, and for each changed method."`
-	Timeout     time.Duration `default:"5m" help:"Revert if a step is still undecided this long after --hold has passed."`
+	Timeout     time.Duration `limit:"" default:"5m" help:"Revert if a step is still undecided this long after --hold has passed."`
 	Tolerance   float64       `type:"percent" default:"0" help:"Accepted fall of each method's share of successes, in percentage points."`
 	Deployment  string        `xor:"what" placeholder:"ID" help:"Roll out an existing deployment instead of the API's current definition."`
 	Revert      bool          `xor:"what" help:"Only revert the stage's unfinished rollout."`

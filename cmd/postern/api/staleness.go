@@ -24,6 +24,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/watchdog"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
@@ -40,7 +41,7 @@ type Staleness struct {
 	Name       []string       `help:"Another DNS name to resolve, such as a custom domain name. Repeatable." placeholder:"NAME"`
 	Interval   time.Duration  `default:"50ms" help:"Time between two requests to one edge, and between two queries for one name at one DNS server." placeholder:"DURATION"`
 	For        time.Duration  `aliases:"duration" help:"Keep measuring for at least this long after the command, in case a cache delays the change at every edge. Also spelled --duration." placeholder:"DURATION"`
-	Timeout    time.Duration  `help:"Give up this long after the command. The default is 30m, or about a minute more than --max." placeholder:"DURATION"`
+	Timeout    time.Duration  `limit:"" help:"Give up this long after the command. The default is 30m, or about a minute more than --max." placeholder:"DURATION"`
 	SVG        string         `name:"svg" help:"Also draw the result as a chart in this file." placeholder:"FILE" type:"path"`
 	History    string         `help:"Write every request to this new file, in the format of an experiment's history.jsonl." placeholder:"FILE" type:"path"`
 }
@@ -208,7 +209,7 @@ func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result stalene
 		Names:     c.names(api, r),
 		IPv6Names: c.userNames(),
 		Addresses: inspector.addresses,
-		Command:   command,
+		Command:   c.outsideLimit(ctx, command),
 		Inspect:   inspect,
 		Bound:     c.Max,
 		AtLeast:   c.For,
@@ -226,6 +227,16 @@ func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result stalene
 	}).Run(ctx)
 	result.NoteJoinedPlaces(cluster.GetPlaces(), afterCommand.GetPlaces())
 	return result, append(notCovered, r.describeOtherEndpoints()...), errors.Join(err, record.Close())
+}
+
+// outsideLimit wraps the user's command, which may take any time. The time limit starts again when the command ends.
+func (c *Staleness) outsideLimit(ctx context.Context, command func() error) func() error {
+	return func() error {
+		watchdog.SetLimit(ctx, 0)
+		err := command()
+		watchdog.SetLimit(ctx, max(c.timeout(), c.For))
+		return err
+	}
 }
 
 func (c *Staleness) timeout() time.Duration {

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
@@ -24,6 +25,7 @@ import (
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/file/textfile"
 	"github.com/posternhq/postern/internal/outage"
+	"github.com/posternhq/postern/internal/watchdog"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -72,7 +74,7 @@ func (f *Client) dial() (*nodes, error) {
 		if err != nil {
 			return nil, errors.Join(err, all.Close())
 		}
-		all.conns = append(all.conns, conn)
+		all.conns = append(all.conns, watchdog.GRPC(conn, address.Addr))
 	}
 	return all, nil
 }
@@ -165,7 +167,8 @@ func get(ctx context.Context, page string, config *tls.Config) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: config, Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}}
+	transport := &http.Transport{TLSClientConfig: config, Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
+	client := &http.Client{Transport: &watchdog.Transport{Base: transport}}
 	resp, err := client.Do(req)
 	if err != nil {
 		return nil, err
@@ -195,14 +198,15 @@ func (f *Client) Connect(ctx context.Context) (net.Conn, error) {
 		}
 		port := cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
 		address := net.JoinHostPort(u.Hostname(), port)
-		dial := (&net.Dialer{}).DialContext
+		dialer := &net.Dialer{Timeout: watchdog.Patience}
+		dial := dialer.DialContext
 		if u.Scheme == "https" {
 			config, err := f.tls()
 			if err != nil {
 				return nil, err
 			}
 			config.NextProtos = []string{"http/1.1"}
-			dial = (&tls.Dialer{Config: config}).DialContext
+			dial = (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext
 		}
 		conn, err := dial(ctx, "tcp", address)
 		if err == nil {
@@ -243,12 +247,14 @@ func (f *Client) awsConfig(region string, keys aws.CredentialsProvider) (aws.Con
 	}
 	out := aws.Config{BaseEndpoint: aws.String(strings.TrimSuffix(f.API[0], "/")), Region: region, Credentials: keys}
 	out.AppID = outage.ExemptApp
+	transport := awshttp.NewBuildableClient().GetTransport()
 	if strings.HasPrefix(f.API[0], "https:") {
 		config, err := f.tls()
 		if err != nil {
 			return out, err
 		}
-		out.HTTPClient = &http.Client{Transport: &http.Transport{TLSClientConfig: config, Proxy: http.ProxyFromEnvironment}}
+		transport = &http.Transport{TLSClientConfig: config, Proxy: http.ProxyFromEnvironment}
 	}
+	out.HTTPClient = &http.Client{Transport: &watchdog.Transport{Base: transport}}
 	return out, nil
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/controlplane/api/rpc"
+	"github.com/posternhq/postern/internal/watchdog"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -28,7 +29,7 @@ const (
 // nodes is a connection to a cluster for which the URLs of several nodes are known. It sends calls to the
 // first node that is in contact with the leader or, if there is none, to the first node that responds.
 type nodes struct {
-	conns []*grpc.ClientConn
+	conns []*watchdog.Conn
 
 	mu sync.Mutex
 	at int
@@ -45,7 +46,7 @@ const (
 	inContact
 )
 
-func (n *nodes) choose(ctx context.Context) *grpc.ClientConn {
+func (n *nodes) choose(ctx context.Context) *watchdog.Conn {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if len(n.conns) > 1 && time.Since(n.chosen) > askAgain {

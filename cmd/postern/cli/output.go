@@ -15,6 +15,8 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/posternhq/postern/internal/watchdog"
 )
 
 // JSON writes one object on one line.
@@ -34,6 +36,12 @@ func plain(err error) string {
 		GRPCStatus() *status.Status
 	}
 	if !errors.As(err, &call) {
+		if hung, ok := errors.AsType[*watchdog.Error](err); ok {
+			if operation, ok := errors.AsType[*smithy.OperationError](err); ok {
+				return strings.Replace(err.Error(), operation.Error(), hung.Error(), 1)
+			}
+			return err.Error()
+		}
 		if send, ok := errors.AsType[*smithyhttp.RequestSendError](err); ok {
 			// Remove the AWS SDK's text about retry attempts from the message.
 			text := err.Error()

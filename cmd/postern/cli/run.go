@@ -15,6 +15,7 @@ import (
 
 	"github.com/posternhq/postern/internal/buildinfo"
 	"github.com/posternhq/postern/internal/start"
+	"github.com/posternhq/postern/internal/watchdog"
 )
 
 // application is the parser's target. It contains the global flags, and commands, which points to a struct
@@ -51,6 +52,7 @@ func Run(ctx context.Context, commands any, args []string, stdout, stderr io.Wri
 	if len(args) == 0 {
 		args = []string{"--help"}
 	}
+	ctx = watchdog.ForCommand(ctx)
 	exited := -1
 	parser, err := newParser(ctx, a, only(args), stdout, stderr, func(code int) { exited = code })
 	if err != nil {
@@ -87,6 +89,7 @@ func Run(ctx context.Context, commands any, args []string, stdout, stderr io.Wri
 		return a.fail(err, ExitUsage)
 	}
 	start.Over()
+	applyTimeLimit(ctx, parsed.Selected())
 	err = parsed.Run(&a.Globals)
 	var code ExitCode
 	var usage usageError

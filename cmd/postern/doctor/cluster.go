@@ -118,8 +118,13 @@ func (c *Command) node(ctx context.Context, url string) (all []finding, usable b
 			problem("trust", fmt.Sprintf("%s has a certificate from a CA that is not trusted", url),
 				"set AWS_CA_BUNDLE to the cluster's ca.pem, from the data directory of a node"),
 		}, false
-	case err != nil && slices.Equal(c.API, []string{local}):
+	case err != nil && !hangs(err) && slices.Equal(c.API, []string{local}):
 		return []finding{good("cluster", "none runs at "+local+": `postern dev` starts one, AWS_ENDPOINT_URL names another"), ports(ctx)}, false
+	case errors.Is(err, errNoAnswer):
+		return []finding{
+			problem("reach", fmt.Sprintf("%s: %v", url, err),
+				"the node accepts connections, but hangs: resume or restart its process, or check the proxy in front of it"),
+		}, false
 	case err != nil:
 		return []finding{
 			problem("reach", fmt.Sprintf("%s: %v", url, err),
@@ -134,6 +139,14 @@ func (c *Command) node(ctx context.Context, url string) (all []finding, usable b
 		}, true
 	}
 	return []finding{good("node", url+" answers, and has the same time")}, true
+}
+
+var errNoAnswer = errors.New("no answer")
+
+// hangs reports whether a node neither answered nor refused the connection. Unlike a refusal, that does not show that
+// no cluster runs.
+func hangs(err error) bool {
+	return errors.Is(err, errNoAnswer) || errors.Is(err, context.DeadlineExceeded) || os.IsTimeout(err)
 }
 
 // clockOf returns the time at a node.
@@ -155,7 +168,7 @@ func clockOf(ctx context.Context, client *cli.Client) (time.Time, error) {
 	}
 	resp, err := http.ReadResponse(bufio.NewReader(conn), req)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return time.Time{}, errors.New("no answer")
+		return time.Time{}, errNoAnswer
 	}
 	if err != nil {
 		return time.Time{}, fmt.Errorf("no HTTP answer (https:// may be needed, or http://): %w", err)

@@ -20,7 +20,7 @@ import (
 
 type addCmd struct {
 	cluster
-	For   *time.Duration `aliases:"duration" help:"End the fault after this time. The command returns immediately. Also spelled --duration." placeholder:"DURATION"`
+	For   *time.Duration `limit:"" aliases:"duration" help:"End the fault after this time. The command returns immediately. Also spelled --duration." placeholder:"DURATION"`
 	Words []string       `arg:"" name:"fault" help:"The fault, in the syntax above. If a program follows after --, the fault lasts while that program runs."`
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/watchdog"
 )
 
 // The baseline is the old deployment's sample from before the first step. A new deployment can harm the old one too, for
@@ -25,9 +26,10 @@ func (r *run) measureBaseline(ctx context.Context) error {
 	}
 	w := newWindow(split{deployment: r.report.Old, canary: r.report.New})
 	began := time.Now()
+	watchdog.SetLimit(ctx, min(r.Hold, maxBaselineDuration)+r.Timeout)
 	for sched.Sleep(ctx, pollEvery) {
 		answer, err := r.poll(ctx)
-		if err != nil && !transient(err) {
+		if err != nil && (!transient(err) || watchdog.Expired(ctx)) {
 			return err
 		}
 		if err == nil {

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/watchdog"
 )
 
 const (
@@ -21,21 +22,26 @@ const (
 	attemptTimeout = 10 * time.Second
 	// retryTimeout limits all attempts of a call. It is long enough for a new leader to be elected.
 	retryTimeout = time.Minute
+	// minRevertTime is the least time that a revert gets besides the watchdog's margin, even after a step's timeout.
+	minRevertTime = 2 * time.Second
 )
 
 // retry calls the control plane until the call succeeds, is refused, or has failed for retryTimeout. Each
-// attempt goes to the next node.
+// attempt goes to the next node. After the command's time limit, each node gets only one attempt.
 func (r *run) retry(ctx context.Context, call func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, retryTimeout)
 	defer cancel()
-	for {
+	for attempts := 1; ; attempts++ {
 		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
 		err := call(attempt)
 		cancel()
-		if err == nil || !transient(err) || !sched.Sleep(ctx, pollEvery) {
+		if err == nil || !transient(err) {
 			return err
 		}
 		r.failures++
+		if watchdog.Expired(ctx) && attempts >= len(r.Nodes) || !sched.Sleep(ctx, pollEvery) {
+			return err
+		}
 	}
 }
 
@@ -62,6 +68,9 @@ func transient(err error) bool {
 
 // message returns the text of an error without the SDK's or gRPC's framing.
 func message(err error) string {
+	if hung, ok := errors.AsType[*watchdog.Error](err); ok {
+		return hung.Error()
+	}
 	if refused, ok := errors.AsType[smithy.APIError](err); ok {
 		return refused.ErrorMessage()
 	}

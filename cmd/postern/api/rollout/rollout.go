@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/apigateway"
 
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/watchdog"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
@@ -244,6 +245,7 @@ func (r *run) poll(ctx context.Context) (*adminv1.GetCanaryCountsResponse, error
 // the edges then serve. It does so even if ctx is canceled.
 func (r *run) finish(ctx context.Context) {
 	ctx = context.WithoutCancel(ctx)
+	watchdog.ExtendLimit(ctx, minRevertTime)
 	var s state
 	var err error
 	if r.report.Outcome == Abandoned || r.report.Outcome == Unchanged {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/watchdog"
 )
 
 // hangTimeout is a little longer than API Gateway's default integration timeout of 29 seconds. By then, a
@@ -21,6 +22,7 @@ func (r *run) watch(ctx context.Context, percent float64, previous *sample) (Out
 	r.report.Steps = append(r.report.Steps, Step{Percent: percent})
 	step := &r.report.Steps[len(r.report.Steps)-1]
 	began := time.Now()
+	watchdog.SetLimit(ctx, r.Hold+r.Timeout)
 	for {
 		answer, err := r.poll(ctx)
 		if err != nil && !transient(err) {
@@ -85,6 +87,9 @@ func (r *run) watch(ctx context.Context, percent float64, previous *sample) (Out
 		}
 		if ctx.Err() != nil {
 			return stopped(ctx, ctx.Err())
+		}
+		if err != nil && watchdog.Expired(ctx) {
+			return Inconclusive, fmt.Sprintf("at %v%%, %s", percent, step.Waiting)
 		}
 		if outcome, reason := r.checkStage(ctx, w.split); outcome != "" {
 			return outcome, reason
