@@ -79,7 +79,7 @@ func (s *Server) buildServers() error {
 		grpc.MaxConcurrentStreams(maxCalls),
 		grpc.StaticStreamWindowSize(channel.Window), grpc.StaticConnWindowSize(channel.Window),
 	)
-	s.grpc = grpc.NewServer(append(slices.Clip(connected),
+	s.grpc = grpc.NewServer(append(slices.Concat(s.node.ServerOptions(), connected),
 		grpc.Creds(rpc.Secured()),
 		grpc.MaxConcurrentStreams(maxForwardedCalls), grpc.MaxRecvMsgSize(maxForwardedRequestBytes),
 		// Use a small read buffer. A node has thousands of connected clients, and gRPC's default of 32 KB

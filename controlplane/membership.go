@@ -95,6 +95,9 @@ func (m membership) fetchProgress(ctx context.Context, node *adminv1.Node, timeo
 	node.Reachable = err == nil
 	node.Applied = answer.GetApplied()
 	node.Problem = answer.GetProblem()
+	if refusal := m.RefusalOf(node.GetId()); err != nil && refusal != nil {
+		node.Problem = refusal.Error()
+	}
 	node.MissingContent = answer.GetMissingContent()
 	node.Divergence = answer.GetDivergence()
 }

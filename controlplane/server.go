@@ -128,6 +128,7 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cluster node %s: %w", cfg.ID, err)
 	}
+	s.peers.Options = s.node.DialOptions()
 
 	// Authentication and all services work on the state of the cluster node, so they are created after it.
 	s.sealer = &sealer{node: s.node, keys: keyring, peerSupportsSealing: s.peerSupportsSealing}

@@ -175,10 +175,17 @@ func Restore(
 }
 
 // initRestoredDir initializes the directory of a restored node. It writes the state v as the first raft snapshot, and
-// creates an empty log that stores only the term.
+// creates an empty log that stores only the term. It also stores the origin of the new cluster.
 func initRestoredDir(dir string, index uint64, voters []Server, v *state.View) error {
 	snapshots, err := openFileSnapshots(dir, hclog.NewNullLogger())
 	if err != nil {
+		return err
+	}
+	clusterID, err := openClusterFile(dir)
+	if err != nil {
+		return err
+	}
+	if err := clusterID.setUnlessIdentified(restoredIdentity(v, index, voters)); err != nil {
 		return err
 	}
 	// The snapshot store's Create method needs a transport, but only to encode the voters' addresses, so an

@@ -121,13 +121,22 @@ func (n *Node) exchangeIdentityWith(ctx context.Context, id, address string) err
 	if err != nil {
 		return err
 	}
-	if known == resp.GetInstance() && resp.GetAddress() != "" {
-		n.addresses.setAnnounced(id, resp.GetAddress())
+	if known == resp.GetInstance() {
+		n.recordIntroduction(id, resp.GetAddress(), resp.GetNode())
 	}
 	return nil
 }
 
-// sendIntroduce sends this node's Introduce request to the node at an address, and returns the response.
+// recordIntroduction records the address and the release of an admitted peer whose instance is on record.
+func (n *Node) recordIntroduction(id, address string, description *clusterv1.NodeDescription) {
+	n.admission.recordAdmitted(id, description == nil)
+	if address != "" {
+		n.addresses.setAnnounced(id, address)
+	}
+}
+
+// sendIntroduce sends this node's Introduce request to the node at an address, and returns the response. If the error
+// wraps ErrOtherCluster, it returns the response too.
 func (n *Node) sendIntroduce(ctx context.Context, address string) (*clusterv1.IntroduceResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, introduceTimeout)
 	defer cancel()
@@ -135,22 +144,27 @@ func (n *Node) sendIntroduce(ctx context.Context, address string) (*clusterv1.In
 	if err != nil {
 		return nil, err
 	}
-	return clusterv1.NewPeerClient(conn).Introduce(ctx, &clusterv1.IntroduceRequest{
-		Id: n.cfg.ID, Instance: n.identity.instanceID(), Address: n.cfg.Address,
+	response, err := clusterv1.NewPeerClient(conn).Introduce(ctx, &clusterv1.IntroduceRequest{
+		Id:       n.cfg.ID,
+		Instance: n.identity.instanceID(),
+		Address:  n.cfg.Address,
+		Node:     n.admission.describe(),
 	})
+	if err != nil {
+		return nil, err
+	}
+	return response, n.admission.checkIntroduction(response)
 }
 
 // recordPeerInstance records which data directory (instance) the node with the given ID uses, and returns the instance
 // that is on record afterward. If a current member is already known with a different instance, it keeps
 // and returns the old one, so the caller can tell that the node's directory was replaced.
 func (n *Node) recordPeerInstance(id, instance string) (known string, err error) {
-	// Until raft is running, assume that every known peer is a member.
-	member := true
-	if r := n.raft.Load(); r != nil {
-		member = inConfiguration(r.GetConfiguration().Configuration(), id)
-	}
-	return n.identity.recordPeerInstance(id, instance, !member)
+	return n.identity.recordPeerInstance(id, instance, !n.mayBeMember(id))
 }
+
+// mayBeMember reports whether a node is a member. Until raft is running, it assumes that every node is.
+func (n *Node) mayBeMember(id string) bool { return n.raft.Load() == nil || n.memberAddress(id) != "" }
 
 // runIdentityExchangeLoop keeps sending this node's address and instance (the random ID of its data directory) to the
 // members that have not exchanged them with it yet. The more members know the instance, the more likely one

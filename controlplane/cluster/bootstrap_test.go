@@ -93,7 +93,7 @@ func TestForgottenVoterIsRefused(t *testing.T) {
 	n3 := l.add("n3")
 	join := &clusterv1.JoinRequest{Id: "n3", Address: l.raft["n3"], Voter: true, Instance: n3.InstanceID()}
 	ask := func() error {
-		conn, err := l.peerConn("test")(l.raft[l.leader("n3")])
+		conn, err := l.peerConn("test", n3)(l.raft[l.leader("n3")])
 		if err != nil {
 			return err
 		}

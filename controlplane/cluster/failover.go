@@ -90,10 +90,7 @@ func (n *Node) isLeaderDown(ctx context.Context, leader string) bool {
 		// make this node query itself endlessly.
 		return true
 	}
-	if conn, err := n.gate.Dial(to, n.cfg.HeartbeatTimeout/2); err == nil {
-		// Only the result of the dial matters.
-		_ = conn.Close()
-	} else if isConnectionRefused(err) {
+	if isConnectionRefused(n.gate.probe(string(address), n.cfg.HeartbeatTimeout/2)) {
 		return true
 	}
 	// The leader's process accepts connections, but it may have cut off its raft traffic because its disk

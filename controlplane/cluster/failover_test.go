@@ -112,7 +112,9 @@ func TestLeaderLeftItsAddress(t *testing.T) {
 	l.start("n1")
 	l.ready()
 	peer := l.nodes["n1"].PeerServer()
-	if _, err := peer.Introduce(ctx(t), &clusterv1.IntroduceRequest{Id: "n2", Instance: "i2", Address: l.raft["n1"]}); err != nil {
+	description := &clusterv1.NodeDescription{Id: "n2", Instance: "i2", Empty: true}
+	request := &clusterv1.IntroduceRequest{Id: "n2", Instance: "i2", Address: l.raft["n1"], Node: description}
+	if _, err := peer.Introduce(ctx(t), request); err != nil {
 		t.Fatal(err)
 	}
 	if answer, err := peer.Witness(ctx(t), &clusterv1.WitnessRequest{Leader: "n2"}); err != nil || !answer.GetGone() {

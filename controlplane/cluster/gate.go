@@ -1,11 +1,11 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"math"
 	"net"
 	"slices"
 	"sync"
@@ -20,13 +20,11 @@ var errGateShut = errors.New("the transport is closed while the disk is not resp
 // connection and prevents new ones. This is the only way to silence a leader with a hung disk, because raft
 // keeps sending heartbeats while its main loop waits for the disk.
 //
-// Each connection begins with the ID of the intended node, and a node with another ID closes it. Raft does
-// not check which node it has reached. If an address moved from one member to another, a leader could
-// otherwise count one node's acknowledgment twice.
+// Each connection begins with a handshake (handshake.go).
 type gatedStreamLayer struct {
-	inner   raft.StreamLayer
-	self    string
-	address net.Addr
+	inner     raft.StreamLayer
+	admission *admission
+	address   net.Addr
 
 	// accepted counts the accepted connections that their handlers have not closed.
 	accepted sync.WaitGroup
@@ -39,10 +37,10 @@ type gatedStreamLayer struct {
 	conns map[*gatedConn]struct{}
 }
 
-func newGatedStreamLayer(inner raft.StreamLayer, self, advertised string) *gatedStreamLayer {
+func newGatedStreamLayer(inner raft.StreamLayer, admission *admission, advertised string) *gatedStreamLayer {
 	return &gatedStreamLayer{
 		inner:      inner,
-		self:       self,
+		admission:  admission,
 		address:    advertisedAddr(advertised),
 		peerClosed: make(chan struct{}, 1),
 		conns:      make(map[*gatedConn]struct{}),
@@ -62,29 +60,49 @@ func (g *gatedStreamLayer) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if c, err := g.trackConn(c, true); err == nil {
-			return c, nil
+		if tracked, err := g.trackConn(c, true); err == nil {
+			return tracked, nil
 		}
 	}
 }
 
-// Dial implements raft.StreamLayer. The target is a plain address or "id@address". In the second form, only
-// the node with that ID accepts the connection.
+// Dial implements raft.StreamLayer. The target has the form "id@address", and only the node with that ID
+// accepts the connection.
 func (g *gatedStreamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	if g.isShut() {
 		return nil, errGateShut
 	}
 	id, address := splitDialTarget(to)
+	if id == "" {
+		return nil, fmt.Errorf("the node at %s is not a member", address)
+	}
 	c, err := g.inner.Dial(address, timeout)
 	if err != nil {
 		return nil, err
 	}
-	if id != "" {
-		if err := writePreamble(c, id, timeout); err != nil {
-			return nil, errors.Join(err, c.Close())
-		}
+	tracked, err := g.trackConn(c, false)
+	if err != nil {
+		return nil, err
 	}
-	return g.trackConn(c, false)
+	tracked.session, err = g.admission.dialHandshake(c, id, timeout)
+	if err != nil {
+		return nil, errors.Join(err, tracked.Close())
+	}
+	return tracked, nil
+}
+
+// probe returns nil if a process accepts raft's connections at the address.
+func (g *gatedStreamLayer) probe(address string, timeout time.Duration) error {
+	if g.isShut() {
+		return errGateShut
+	}
+	c, err := g.inner.Dial(raft.ServerAddress(address), timeout)
+	if err != nil {
+		return err
+	}
+	// Only the result of the dial matters.
+	_ = c.Close()
+	return nil
 }
 
 // Close implements raft.StreamLayer.
@@ -93,7 +111,7 @@ func (g *gatedStreamLayer) Close() error { return g.inner.Close() }
 // Addr implements raft.StreamLayer.
 func (g *gatedStreamLayer) Addr() net.Addr { return g.address }
 
-func (g *gatedStreamLayer) trackConn(c net.Conn, accepted bool) (net.Conn, error) {
+func (g *gatedStreamLayer) trackConn(c net.Conn, accepted bool) (*gatedConn, error) {
 	gc := &gatedConn{Conn: c, gate: g, accepted: accepted}
 	g.mu.Lock()
 	shut := g.shut
@@ -144,9 +162,10 @@ func (g *gatedStreamLayer) waitForHandlers() { g.accepted.Wait() }
 // gatedConn is a raft connection that the gate can close. It is used by one goroutine at a time.
 type gatedConn struct {
 	net.Conn
-	gate         *gatedStreamLayer
-	accepted     bool
-	preambleRead bool
+	gate     *gatedStreamLayer
+	accepted bool
+	// session is nil until the handshake is complete.
+	session *session
 
 	// deadline is the deadline that raft set for the current request and its response.
 	deadline    time.Time
@@ -179,6 +198,11 @@ func (c *gatedConn) SetDeadline(t time.Time) error {
 
 // Write extends the deadline with each part that is written.
 func (c *gatedConn) Write(b []byte) (n int, err error) {
+	if !c.accepted {
+		if err := c.gate.admission.checkSession(c.session); err != nil {
+			return 0, err
+		}
+	}
 	if c.deadline.IsZero() {
 		return c.Conn.Write(b)
 	}
@@ -207,24 +231,49 @@ func (c *gatedConn) extendReadDeadline() error {
 	return c.Conn.SetReadDeadline(until)
 }
 
-// Read reads from the connection. On an accepted connection, the first call checks the preamble, which
-// names the node that the peer meant to reach. Accept cannot do that check, because waiting for one peer
-// would block all others.
+// Read reads a response from a dialed connection, or a request from an accepted connection.
 func (c *gatedConn) Read(b []byte) (int, error) {
-	if c.accepted && !c.preambleRead {
-		if err := readPreamble(c.Conn, c.gate.self); err != nil {
-			return 0, err
-		}
-		c.preambleRead = true
+	if c.accepted {
+		return c.readRequest(b)
 	}
 	if err := c.extendReadDeadline(); err != nil {
 		return 0, err
 	}
-	n, err := c.Conn.Read(b)
-	if err != nil && c.accepted {
-		trySignal(c.gate.peerClosed)
+	return c.Conn.Read(b)
+}
+
+// readRequest reads from an accepted connection. The first call performs the handshake. Accept cannot do that, because
+// waiting for one peer would block all others.
+func (c *gatedConn) readRequest(b []byte) (int, error) {
+	admission := c.gate.admission
+	first := c.session == nil
+	if first {
+		accepted, err := admission.acceptHandshake(c.Conn)
+		if err != nil {
+			return 0, hideRefusal(err)
+		}
+		c.session = accepted
 	}
-	return n, err
+	n, err := c.Conn.Read(b)
+	if err != nil {
+		trySignal(c.gate.peerClosed)
+		return 0, err
+	}
+	if first && c.session.peer != nil {
+		err = admission.adopt(c.session.peer)
+	}
+	if err = cmp.Or(err, admission.checkSession(c.session)); err != nil {
+		return 0, hideRefusal(err)
+	}
+	return n, nil
+}
+
+// hideRefusal replaces a refusal with io.EOF. Raft would log any other error for each connection.
+func hideRefusal(err error) error {
+	if errors.Is(err, ErrOtherCluster) || errors.Is(err, errReconnect) {
+		return io.EOF
+	}
+	return err
 }
 
 // Close closes the connection. Raft calls it; the gate closes the underlying connection directly.
@@ -237,40 +286,4 @@ func (c *gatedConn) Close() error {
 		defer c.gate.accepted.Done()
 	}
 	return c.Conn.Close()
-}
-
-const preambleVersion = 1
-
-// writePreamble writes the version, the length of the id, and the id.
-func writePreamble(c net.Conn, id string, timeout time.Duration) error {
-	if len(id) > math.MaxUint8 {
-		return fmt.Errorf("id %q is too long", id)
-	}
-	if err := c.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
-		return err
-	}
-	if _, err := c.Write(append([]byte{preambleVersion, byte(len(id))}, id...)); err != nil {
-		return err
-	}
-	return c.SetWriteDeadline(time.Time{})
-}
-
-// readPreamble checks that the connection is intended for this node.
-func readPreamble(c io.Reader, self string) error {
-	var head [2]byte
-	if _, err := io.ReadFull(c, head[:]); err != nil {
-		// The error is io.EOF if the peer was only probing the address.
-		return err
-	}
-	if head[0] != preambleVersion {
-		return fmt.Errorf("connection of unknown version %d", head[0])
-	}
-	id := make([]byte, head[1])
-	if _, err := io.ReadFull(c, id); err != nil {
-		return fmt.Errorf("read the target of a connection: %w", err)
-	}
-	if string(id) != self {
-		return fmt.Errorf("connection for node %q reached node %q", id, self)
-	}
-	return nil
 }

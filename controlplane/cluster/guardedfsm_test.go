@@ -17,7 +17,7 @@ func newGuardedFSM() (*guardedFSM, <-chan error) {
 	fail := make(chan error, 1)
 	return &guardedFSM{
 		FSM: fsm.New(state.New(), nil), fail: fail,
-		onApply: func(*raft.Log) {},
+		onApply: func(*raft.Log) error { return nil },
 	}, fail
 }
 

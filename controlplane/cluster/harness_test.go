@@ -39,7 +39,7 @@ type lab struct {
 	mu    sync.Mutex
 	raft  map[string]string // id → raft address
 	grpc  map[string]string // raft address → gRPC address
-	conns map[string]*grpc.ClientConn
+	conns map[route]*grpc.ClientConn
 	nodes map[string]*labNode
 	// cut holds the raft addresses with broken links.
 	cut map[string]bool
@@ -47,6 +47,12 @@ type lab struct {
 	between [2]string
 	// wires holds the raft addresses with slow links.
 	wires map[string]*wire
+}
+
+// route identifies a node's connection to a gRPC address.
+type route struct {
+	from *labNode
+	to   string
 }
 
 // wire is a link that all connections to an address share.
@@ -75,7 +81,7 @@ func newLab(t testing.TB, tune func(*cluster.Config)) *lab {
 	t.Helper()
 	l := &lab{
 		t: t, dir: t.TempDir(), tune: tune,
-		raft: map[string]string{}, grpc: map[string]string{}, conns: map[string]*grpc.ClientConn{},
+		raft: map[string]string{}, grpc: map[string]string{}, conns: map[route]*grpc.ClientConn{},
 		nodes: map[string]*labNode{}, cut: map[string]bool{}, wires: map[string]*wire{},
 	}
 	t.Cleanup(func() {
@@ -184,7 +190,7 @@ func (l *lab) listen(id string) net.Listener {
 	return ln
 }
 
-func (l *lab) peerConn(from string) func(string) (grpc.ClientConnInterface, error) {
+func (l *lab) peerConn(from string, n *labNode) func(string) (grpc.ClientConnInterface, error) {
 	return func(to string) (grpc.ClientConnInterface, error) {
 		if l.isCut(from, to) {
 			return nil, errCut
@@ -195,12 +201,13 @@ func (l *lab) peerConn(from string) func(string) (grpc.ClientConnInterface, erro
 		if address == "" {
 			return nil, fmt.Errorf("nobody at %s", to)
 		}
-		if c := l.conns[address]; c != nil {
+		if c := l.conns[route{n, address}]; c != nil {
 			return c, nil
 		}
-		c, err := grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+		options := append(n.DialOptions(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+		c, err := grpc.NewClient("passthrough:///"+address, options...)
 		if err == nil {
-			l.conns[address] = c
+			l.conns[route{n, address}] = c
 		}
 		return c, err
 	}
@@ -241,7 +248,7 @@ func (l *lab) open(id string, ln net.Listener, bootstrap []cluster.Server) (*lab
 	address := ln.Addr().String()
 	cfg := cluster.Config{
 		ID: id, Dir: l.folder(id), Address: address, Stream: &stream{ln, l, address}, Bootstrap: bootstrap,
-		PeerConn: l.peerConn(address), Registerer: n.registry,
+		PeerConn: l.peerConn(address, n), Registerer: n.registry,
 		HeartbeatTimeout: 150 * time.Millisecond, ElectionTimeout: 150 * time.Millisecond, LeaseTimeout: 100 * time.Millisecond,
 	}
 	if os.Getenv("POSTERN_TEST_LOG") != "" {
@@ -258,7 +265,7 @@ func (l *lab) open(id string, ln net.Listener, bootstrap []cluster.Server) (*lab
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	n.server = grpc.NewServer()
+	n.server = grpc.NewServer(n.ServerOptions()...)
 	clusterv1.RegisterPeerServer(n.server, n.PeerServer())
 	go func() { _ = n.server.Serve(front) }()
 	l.mu.Lock()

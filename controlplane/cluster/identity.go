@@ -15,8 +15,8 @@ import (
 	"github.com/posternhq/postern/internal/file/durable"
 )
 
-// identity is the content of Dir/identity.json, which records the node that a data directory belongs to.
-type identity struct {
+// nodeIdentity is the content of Dir/identity.json, which records the node that a data directory belongs to.
+type nodeIdentity struct {
 	ID string `json:"id"`
 	// Instance is a random ID of this data directory. A directory that replaces it gets a different ID.
 	Instance string `json:"instance"`
@@ -45,16 +45,16 @@ func HasData(dir string) (bool, error) {
 	return found.Started, err
 }
 
-func readIdentity(path string) (found identity, err error) {
+func readIdentity(path string) (found nodeIdentity, err error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
-		return identity{}, fmt.Errorf("read the node's identity: %w", err)
+		return nodeIdentity{}, fmt.Errorf("read the node's identity: %w", err)
 	}
 	if err = json.Unmarshal(data, &found); err == nil && (found.ID == "" || found.Instance == "") {
 		err = errors.New("id or instance is missing")
 	}
 	if err != nil {
-		return identity{}, fmt.Errorf("the node's identity %s is damaged (%w): delete this file, and the node creates another", path, err)
+		return nodeIdentity{}, fmt.Errorf("the node's identity %s is damaged (%w): delete this file, and the node creates another", path, err)
 	}
 	return found, nil
 }
@@ -65,21 +65,21 @@ type identityFile struct {
 
 	mu     sync.Mutex
 	closed bool
-	identity
+	nodeIdentity
 }
 
 // openIdentity reads the folder's identity, or creates one.
 func openIdentity(dir, id string, random io.Reader) (*identityFile, error) {
 	f := &identityFile{path: filepath.Join(dir, identityName)}
 	var err error
-	f.identity, err = readIdentity(f.path)
+	f.nodeIdentity, err = readIdentity(f.path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		var instance [16]byte
 		if _, err := io.ReadFull(random, instance[:]); err != nil {
 			return nil, fmt.Errorf("create an instance id: %w", err)
 		}
-		f.identity = identity{ID: id, Instance: hex.EncodeToString(instance[:])}
+		f.nodeIdentity = nodeIdentity{ID: id, Instance: hex.EncodeToString(instance[:])}
 		return f, f.write()
 	case err != nil:
 		return nil, err
@@ -153,6 +153,13 @@ func (f *identityFile) recordPeerInstance(id, instance string, replace bool) (kn
 	return instance, f.write()
 }
 
+// peerInstance returns the instance that is on record for a peer, or "" if there is none.
+func (f *identityFile) peerInstance(id string) string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.Peers[id]
+}
+
 // pruneRemovedPeers deletes the records of peers that are no longer cluster members.
 func (f *identityFile) pruneRemovedPeers(member func(id string) bool) error {
 	f.mu.Lock()
@@ -178,7 +185,7 @@ func (f *identityFile) write() error {
 	if f.closed {
 		return ErrStopped
 	}
-	data, err := json.MarshalIndent(&f.identity, "", "  ")
+	data, err := json.MarshalIndent(&f.nodeIdentity, "", "  ")
 	if err != nil {
 		return fmt.Errorf("encode the node's identity: %w", err)
 	}

@@ -91,31 +91,31 @@ func (n *Node) checkNewPeer(ctx context.Context, id, address string) error {
 			"%w: other nodes can't reach %s at address %q: it must be HOST:PORT, which the node sets with --advertise",
 			ErrRefused, id, address)
 	}
-	c, err := n.gate.Dial(raft.ServerAddress(address), time.Second)
-	if err != nil {
+	if err := n.gate.probe(address, time.Second); err != nil {
 		return fmt.Errorf("%w: node %s can't be reached at %s: %w", ErrUnreachable, id, address, err)
 	}
-	// Only the result of the dial matters.
-	_ = c.Close()
 	if n.cfg.PeerConn == nil {
 		return nil
 	}
 	found, err := n.sendIntroduce(ctx, address)
 	switch {
+	case errors.Is(err, ErrOtherCluster), err == nil && !n.mayBeInSameCluster(found):
+		return fmt.Errorf(
+			"%w: node %s has the data of another cluster, with %s. Stop it, delete its directory (nodes/%s in its --data), and start it with --join",
+			ErrRefused, found.GetId(), strings.Join(found.GetMembers(), ", "), found.GetId())
 	case status.Code(err) == codes.FailedPrecondition:
 		return fmt.Errorf("%w by node %s: %s", ErrRefused, id, status.Convert(err).Message())
 	case err != nil:
 		return fmt.Errorf("%w: node %s doesn't answer at %s: %w", ErrUnreachable, id, address, err)
 	case found.GetId() != id:
 		return fmt.Errorf("%w: the node at %s is %s, not %s", ErrRefused, address, found.GetId(), id)
-	case !n.mayBeInSameCluster(found):
-		return fmt.Errorf(
-			"%w: node %s has the data of another cluster, with %s. Stop it, delete its directory (nodes/%s in its --data), and start it with --join",
-			ErrRefused, id, strings.Join(found.GetMembers(), ", "), id)
 	}
 	known, err := n.recordPeerInstance(id, found.GetInstance())
 	if err == nil && known != found.GetInstance() {
 		return fmt.Errorf("%w: node %s is a member with another data directory. Remove it first", ErrRefused, id)
+	}
+	if err == nil {
+		n.admission.recordAdmitted(id, found.GetNode() == nil)
 	}
 	return err
 }
@@ -138,6 +138,19 @@ func (n *Node) MemberAddresses() (addresses []string) {
 		}
 	}
 	return addresses
+}
+
+// memberAddress returns a node's address in the newest membership that this node knows, or "" if the node is not a
+// member.
+func (n *Node) memberAddress(id string) string {
+	if r := n.raft.Load(); r != nil {
+		for _, s := range r.GetConfiguration().Configuration().Servers {
+			if string(s.ID) == id {
+				return string(s.Address)
+			}
+		}
+	}
+	return ""
 }
 
 // memberIDs returns the ids in the newest membership that this node knows.
@@ -170,8 +183,10 @@ func (n *Node) CheckSameCluster(ctx context.Context, address string) error {
 	if err := n.WaitStarted(ctx); err != nil {
 		return err
 	}
+	// If the nodes know each other's IDs, one of them has probably been restored. The restored node must not stop
+	// because the other is in its list of addresses, so both keep running and refuse each other.
 	found, err := n.sendIntroduce(ctx, address)
-	if err == nil && !n.mayBeInSameCluster(found) {
+	if found != nil && !n.mayBeInSameCluster(found) {
 		return fmt.Errorf("%w: this node has the data of another cluster, with %s. To join that of %s, delete the directory %s first",
 			ErrRefused, strings.Join(n.memberIDs(), ", "), found.GetId(), n.cfg.Dir)
 	}

@@ -19,13 +19,14 @@ import (
 
 // Node is one member of the cluster.
 type Node struct {
-	cfg      Config
-	store    *state.Store
-	fsm      *guardedFSM
-	gate     *gatedStreamLayer
-	identity *identityFile
-	metrics  *metrics
-	disk     *diskHealth
+	cfg       Config
+	store     *state.Store
+	fsm       *guardedFSM
+	gate      *gatedStreamLayer
+	identity  *identityFile
+	admission *admission
+	metrics   *metrics
+	disk      *diskHealth
 
 	proposals *proposalQueue
 	// entrySem is a semaphore of capacity 1 that allows one log entry in flight. The proposing goroutine holds
@@ -95,10 +96,13 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	clusterID, err := openClusterFile(cfg.Dir)
+	if err != nil {
+		return nil, err
+	}
 	n := &Node{
 		cfg:        cfg,
 		store:      state.NewWithKeyring(cfg.Keyring),
-		gate:       newGatedStreamLayer(cfg.Stream, cfg.ID, cfg.Address),
 		identity:   id,
 		disk:       &diskHealth{dir: cfg.Dir, space: cfg.Room},
 		proposals:  newProposalQueue(),
@@ -110,12 +114,20 @@ func New(cfg Config) (*Node, error) {
 		failed:     make(chan error, 1),
 		stopped:    make(chan struct{}),
 	}
+	n.admission = newAdmission(id, clusterID, n.hasLog, n.memberAddress, cfg.Logger)
+	n.gate = newGatedStreamLayer(cfg.Stream, n.admission, cfg.Address)
 	n.fsm = &guardedFSM{FSM: fsm.New(n.store, n.onConfigurationCommitted), fail: n.failed, store: n.store}
 	n.leadership.Store(&leadership{changed: make(chan struct{})})
 	if n.metrics, err = newMetrics(cfg.Registerer, n); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
 	return n, nil
+}
+
+// hasLog reports whether this node has a log entry or a raft snapshot.
+func (n *Node) hasLog() bool {
+	r := n.raft.Load()
+	return r != nil && r.LastIndex() > 0 || n.identity.hasStarted()
 }
 
 // Store returns the node's local state, for watchers.
@@ -143,6 +155,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	// Close raft's listener on return. The node is responsible for closing it even if raft never starts.
 	defer n.gate.close()
 	defer n.identity.close()
+	defer n.admission.cluster.close()
 
 	inner, err := n.cfg.OpenLog(n.cfg.Dir)
 	if err != nil {
@@ -193,12 +206,13 @@ func (n *Node) Run(ctx context.Context) (err error) {
 		return errors.Join(fmt.Errorf("find the last index of the log: %w", err), t.Close())
 	}
 	n.lastAtStart.Store(last)
-	n.fsm.onApply = func(log *raft.Log) {
+	n.fsm.onApply = func(log *raft.Log) error {
 		// Count only the entries that were in the log at startup toward the next snapshot. Later entries
 		// are counted when they are written.
 		if log.Index <= last {
 			bounded.countTowardSnapshot(log)
 		}
+		return n.applyIdentityEntry(ctx, log)
 	}
 	r, err := n.startRaftFromDisk(rc, bounded, log, kept, t)
 	if err != nil {
@@ -363,7 +377,7 @@ func (n *Node) Ready() error {
 	case n.DiskError() != nil:
 		return n.DiskError()
 	case id == "":
-		return ErrNoLeader
+		return n.noLeaderError()
 	case !n.caughtUp.Load():
 		return fmt.Errorf("catching up, at index %d", n.store.View().Index())
 	}

@@ -405,7 +405,6 @@ func TestExpectStop(t *testing.T) {
 func TestFollowersLearnOfCommit(t *testing.T) {
 	l := newLab(t, func(c *cluster.Config) { c.CommitTimeout = time.Minute })
 	l.start("n1", "n2", "n3")
-	l.ready()
 	poll.Until(t, "all nodes show a write", func() bool { // a message may come before the entry
 		index := l.write("a", "1").Index
 		soon, cancel := context.WithTimeout(t.Context(), time.Second)

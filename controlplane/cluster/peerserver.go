@@ -53,7 +53,7 @@ func (s *PeerServer) Join(ctx context.Context, req *clusterv1.JoinRequest) (*clu
 	if !s.node.IsLeader() {
 		return s.forwardJoinToLeader(ctx, req)
 	}
-	if err := s.checkAndRecordInstance(req.GetId(), req.GetInstance()); err != nil {
+	if err := s.checkInstance(req.GetId(), req.GetInstance()); err != nil {
 		return nil, err
 	}
 	switch err := s.node.AddPeer(ctx, req.GetId(), req.GetAddress(), !req.GetVoter()); {
@@ -81,38 +81,57 @@ func (s *PeerServer) forwardJoinToLeader(ctx context.Context, req *clusterv1.Joi
 }
 
 // Introduce records the caller's address and the random ID of its data directory (its instance), and
-// returns the same information about this node.
+// returns the same information about this node. It records nothing about a node of another cluster.
 func (s *PeerServer) Introduce(_ context.Context, req *clusterv1.IntroduceRequest) (*clusterv1.IntroduceResponse, error) {
-	if err := s.checkAndRecordInstance(req.GetId(), req.GetInstance()); err != nil {
+	n := s.node
+	response := &clusterv1.IntroduceResponse{
+		Id:       n.cfg.ID,
+		Instance: n.identity.instanceID(),
+		Address:  n.cfg.Address,
+		Members:  n.memberIDs(),
+		Node:     n.admission.describe(),
+	}
+	if req.GetNode() != nil {
+		if err := n.admission.check(req.GetNode()); err != nil {
+			response.Refusal = err.Error()
+			return response, nil
+		}
+	}
+	if err := s.checkInstance(req.GetId(), req.GetInstance()); err != nil {
 		return nil, err
 	}
-	if req.GetAddress() != "" {
-		s.node.addresses.setAnnounced(req.GetId(), req.GetAddress())
+	// A node of an older release cannot name its cluster. This node checks such a node by introducing itself in turn.
+	if req.GetNode() == nil && !n.ClusterIdentity().isZero() && n.identity.peerInstance(req.GetId()) != req.GetInstance() {
+		return nil, status.Errorf(codes.Unavailable, "node %s is in %s, which does not know this directory of node %s",
+			n.cfg.ID, n.ClusterIdentity(), req.GetId())
 	}
-	return &clusterv1.IntroduceResponse{
-		Id:       s.node.cfg.ID,
-		Instance: s.node.identity.instanceID(),
-		Address:  s.node.cfg.Address,
-		Members:  s.node.memberIDs(),
-	}, nil
+	switch known, err := n.recordPeerInstance(req.GetId(), req.GetInstance()); {
+	case errors.Is(err, ErrStopped):
+		return nil, status.Error(codes.Unavailable, err.Error())
+	case err != nil:
+		return nil, status.Error(codes.Internal, err.Error())
+	case known != req.GetInstance():
+		return nil, otherDirectoryStatus(req.GetId(), known)
+	}
+	n.recordIntroduction(req.GetId(), req.GetAddress(), req.GetNode())
+	return response, nil
 }
 
-func (s *PeerServer) checkAndRecordInstance(id, instance string) error {
+// checkInstance returns an error if a member with the ID has another data directory.
+func (s *PeerServer) checkInstance(id, instance string) error {
 	if id == "" || instance == "" {
 		return status.Error(codes.InvalidArgument, "a node must introduce itself with its id and instance")
 	}
 	if id == s.node.cfg.ID && instance != s.node.identity.instanceID() {
 		return status.Errorf(codes.FailedPrecondition, "id %s is this node's own", id)
 	}
-	switch known, err := s.node.recordPeerInstance(id, instance); {
-	case errors.Is(err, ErrStopped):
-		return status.Error(codes.Unavailable, err.Error())
-	case err != nil:
-		return status.Error(codes.Internal, err.Error())
-	case known != instance:
-		return status.Errorf(codes.FailedPrecondition,
-			"node %s is a member with another data directory (instance %s): remove it from the cluster first",
-			id, known)
+	if known := s.node.identity.peerInstance(id); known != "" && known != instance && s.node.mayBeMember(id) {
+		return otherDirectoryStatus(id, known)
 	}
 	return nil
+}
+
+func otherDirectoryStatus(id, instance string) error {
+	return status.Errorf(codes.FailedPrecondition,
+		"node %s is a member with another data directory (instance %s): remove it from the cluster first", id, instance)
 }

@@ -202,6 +202,10 @@ func (n *Node) runProposeLoop(ctx context.Context, r *raft.Raft, down <-chan str
 }
 
 func (n *Node) proposeNextBatch(r *raft.Raft, down <-chan struct{}) {
+	if err := n.ensureClusterID(down, r); err != nil {
+		n.deliverResults(n.proposals.takeBatch(), nil, err)
+		return
+	}
 	// Fail the proposals that were validated against the state of an earlier term, because another leader
 	// may have written since. If the leader changes after this check, raft itself refuses the entry.
 	batch := failProposalsOfOtherTerms(n.proposals.takeBatch(), r.CurrentTerm())

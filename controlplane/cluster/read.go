@@ -230,6 +230,9 @@ func (n *Node) leaderReadIndex(ctx context.Context, r *raft.Raft, t *transport) 
 		}
 		n.barrierTerm.Store(term)
 	}
+	if err := n.ensureClusterID(ctx.Done(), r); err != nil {
+		return 0, err
+	}
 	// The order matters: record the time, read the index, and then confirm the leadership with requests
 	// sent after that time. The index comes from the applied state (the View), because raft's own indexes
 	// do not match it: CommitIndex counts no-op entries that are never applied, and AppliedIndex advances

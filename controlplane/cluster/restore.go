@@ -217,7 +217,8 @@ type guardedFSM struct {
 	*fsm.FSM
 	store   *state.Store
 	history viewHistory
-	onApply func(*raft.Log)
+	// onApply is called before an entry is applied. An error stops the node.
+	onApply func(*raft.Log) error
 	// last is the position of the last applied entry, or nil before the first.
 	last atomic.Pointer[logPosition]
 	// fail receives the error that stops the node. It has capacity 1.
@@ -257,7 +258,9 @@ func (f *guardedFSM) Apply(log *raft.Log) (results any) {
 		unsealed.Extensions = nil
 		log = &unsealed
 	}
-	f.onApply(log)
+	if err := f.onApply(log); err != nil {
+		panic(err)
+	}
 	results = f.FSM.Apply(log)
 	f.last.Store(&logPosition{log.Index, log.Term})
 	f.history.add(f.store)

@@ -109,6 +109,10 @@ func (t *transport) AppendEntries(
 	}
 	sent := time.Now()
 	err := t.NetworkTransport.AppendEntries(id, to, req, resp)
+	// Each attempt discards one pooled connection.
+	for errors.Is(err, errReconnect) {
+		err = t.NetworkTransport.AppendEntries(id, to, req, resp)
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch up := t.down[id]; {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -61,12 +60,15 @@ func TestGate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := newGatedStreamLayer(tcp{ln}, "n1", "n1:4781")
+	admission := newTestAdmission(t, testNode{id: "n1"})
+	// The older handshake has no response, so Dial returns before the test reads the accepted connection.
+	admission.recordAdmitted("n1", true)
+	g := newGatedStreamLayer(tcp{ln}, admission, "n1:4781")
 	defer func() { _ = g.Close() }()
 	if g.Addr().String() != "n1:4781" {
 		t.Errorf("address %s", g.Addr())
 	}
-	to := raft.ServerAddress(ln.Addr().String())
+	to := dialTarget("n1", ln.Addr().String())
 	accepted := make(chan net.Conn)
 	go func() {
 		for {
@@ -96,7 +98,7 @@ func TestGate(t *testing.T) {
 		t.Errorf("dial through a shut gate: %v", err)
 	}
 	// The listener still accepts connections from others, and closes them.
-	stranger, err := net.Dial("tcp", string(to))
+	stranger, err := net.Dial("tcp", ln.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -191,57 +193,6 @@ func (s switched) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, 
 		return nil, s.down
 	}
 	return s.tcp.Dial(to, timeout)
-}
-
-// A connection that reaches a node other than the intended one is closed.
-func TestPreamble(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	g := newGatedStreamLayer(tcp{ln}, "n1", "n1:4781")
-	defer func() { _ = g.Close() }()
-	for _, test := range []struct {
-		to   string
-		want error
-		ok   bool
-	}{
-		{to: "n1@", ok: true},
-		{to: "n2@"},
-		{to: "n1x@"},
-		{to: strings.Repeat("n", 300) + "@"},
-		{to: "", want: io.EOF}, // tests the address only
-	} {
-		c, err := g.Dial(raft.ServerAddress(test.to+ln.Addr().String()), time.Second)
-		if err != nil {
-			if test.ok {
-				t.Errorf("to %q: %v", test.to, err)
-			}
-			// The listener still accepts the connection.
-			c = nil
-		}
-		in, err := g.Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if c != nil {
-			if test.want == nil {
-				_, _ = c.Write([]byte("x"))
-			}
-			_ = c.Close()
-		}
-		b := make([]byte, 1)
-		n, err := in.Read(b)
-		if (err == nil) != test.ok || test.want != nil && !errors.Is(err, test.want) {
-			t.Errorf("to %q: read %d bytes, %v", test.to, n, err)
-		}
-		_ = in.Close()
-	}
-	for _, other := range []string{"\x02\x02n1", "\x01", "\x01\x05n1"} {
-		if err := readPreamble(strings.NewReader(other), "n1"); err == nil {
-			t.Errorf("preamble %q is accepted", other)
-		}
-	}
 }
 
 // A request must never declare an entry committed that lies beyond its own end.

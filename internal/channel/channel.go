@@ -92,7 +92,7 @@ type Dialer func(ctx context.Context, address string) (net.Conn, error)
 // Between returns a connection to the process at an address ("host:port"). It does not wait for the
 // process, and reconnects within a second after the process restarts. It connects with dial, or over the
 // host's network if dial is nil; Over returns a dialer for another network.
-func Between(dial Dialer, address string, creds credentials.TransportCredentials) (*Conn, error) {
+func Between(dial Dialer, address string, creds credentials.TransportCredentials, extra ...grpc.DialOption) (*Conn, error) {
 	if dial == nil {
 		dial = Over(netx.Host())
 	}
@@ -122,7 +122,7 @@ func Between(dial Dialer, address string, creds credentials.TransportCredentials
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingAfter, Timeout: pingTimeout}),
 	}
 	var err error
-	if c.ClientConn, err = grpc.NewClient("passthrough:///"+address, options...); err != nil {
+	if c.ClientConn, err = grpc.NewClient("passthrough:///"+address, append(options, extra...)...); err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", address, err)
 	}
 	return c, nil

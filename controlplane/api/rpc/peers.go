@@ -17,8 +17,10 @@ import (
 type Peers struct {
 	// Dial connects to a node. If it is nil, the host's network is used. It must be set before the first
 	// use.
-	Dial  channel.Dialer
-	creds credentials.TransportCredentials
+	Dial channel.Dialer
+	// Options are added to each connection. They must be set before the first use.
+	Options []grpc.DialOption
+	creds   credentials.TransportCredentials
 
 	mu    sync.Mutex
 	conns map[string]*channel.Conn
@@ -38,7 +40,7 @@ func (p *Peers) Conn(address string) (grpc.ClientConnInterface, error) {
 	if c := p.conns[address]; c != nil {
 		return shared{c}, nil
 	}
-	c, err := channel.Between(p.Dial, address, p.creds)
+	c, err := channel.Between(p.Dial, address, p.creds, p.Options...)
 	if err != nil {
 		return nil, err
 	}

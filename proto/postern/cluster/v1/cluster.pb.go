@@ -1549,7 +1549,9 @@ type IntroduceRequest struct {
 	Id       string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Instance string                 `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
 	// The node's current address, which may differ from its address in the membership.
-	Address       string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
+	Address string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
+	// The caller. Releases before 1.1.0 do not set it.
+	Node          *NodeDescription `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1605,6 +1607,13 @@ func (x *IntroduceRequest) GetAddress() string {
 	return ""
 }
 
+func (x *IntroduceRequest) GetNode() *NodeDescription {
+	if x != nil {
+		return x.Node
+	}
+	return nil
+}
+
 type IntroduceResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Id       string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1612,7 +1621,11 @@ type IntroduceResponse struct {
 	// The node's current address, which may differ from its address in the membership.
 	Address string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
 	// The ids in the membership that the node knows; none if it has no data.
-	Members       []string `protobuf:"bytes,4,rep,name=members,proto3" json:"members,omitempty"`
+	Members []string `protobuf:"bytes,4,rep,name=members,proto3" json:"members,omitempty"`
+	// The node that responds. Releases before 1.1.0 do not set it.
+	Node *NodeDescription `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`
+	// Why the node does not accept the caller as a node of its cluster; empty if it does.
+	Refusal       string `protobuf:"bytes,6,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1675,6 +1688,272 @@ func (x *IntroduceResponse) GetMembers() []string {
 	return nil
 }
 
+func (x *IntroduceResponse) GetNode() *NodeDescription {
+	if x != nil {
+		return x.Node
+	}
+	return nil
+}
+
+func (x *IntroduceResponse) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
+// ClusterIdentity distinguishes a cluster from all others, including the cluster whose backup it was restored from.
+type ClusterIdentity struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A random ID that the cluster's first leader has committed. It is empty until then.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Identifies the backup and the options that the cluster was restored with. It is empty if the cluster was not
+	// restored.
+	Origin           string `protobuf:"bytes,2,opt,name=origin,proto3" json:"origin,omitempty"`
+	RestoredUnixNano int64  `protobuf:"varint,3,opt,name=restored_unix_nano,json=restoredUnixNano,proto3" json:"restored_unix_nano,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *ClusterIdentity) Reset() {
+	*x = ClusterIdentity{}
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClusterIdentity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClusterIdentity) ProtoMessage() {}
+
+func (x *ClusterIdentity) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClusterIdentity.ProtoReflect.Descriptor instead.
+func (*ClusterIdentity) Descriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *ClusterIdentity) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ClusterIdentity) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
+}
+
+func (x *ClusterIdentity) GetRestoredUnixNano() int64 {
+	if x != nil {
+		return x.RestoredUnixNano
+	}
+	return 0
+}
+
+// NodeDescription is what a node reports about itself on every Raft connection and in every call to another node.
+type NodeDescription struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Id       string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Instance string                 `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
+	Cluster  *ClusterIdentity       `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// The node has no data, and may join any cluster.
+	Empty bool `protobuf:"varint,4,opt,name=empty,proto3" json:"empty,omitempty"`
+	// The node's address in the newest membership that the node knows; empty if it is not a member.
+	MemberAddress string `protobuf:"bytes,5,opt,name=member_address,json=memberAddress,proto3" json:"member_address,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeDescription) Reset() {
+	*x = NodeDescription{}
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeDescription) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeDescription) ProtoMessage() {}
+
+func (x *NodeDescription) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeDescription.ProtoReflect.Descriptor instead.
+func (*NodeDescription) Descriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *NodeDescription) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *NodeDescription) GetInstance() string {
+	if x != nil {
+		return x.Instance
+	}
+	return ""
+}
+
+func (x *NodeDescription) GetCluster() *ClusterIdentity {
+	if x != nil {
+		return x.Cluster
+	}
+	return nil
+}
+
+func (x *NodeDescription) GetEmpty() bool {
+	if x != nil {
+		return x.Empty
+	}
+	return false
+}
+
+func (x *NodeDescription) GetMemberAddress() string {
+	if x != nil {
+		return x.MemberAddress
+	}
+	return ""
+}
+
+// Greeting is the first message in each direction of a Raft connection.
+type Greeting struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Node  *NodeDescription       `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// The id of the node that the dialing node wants to reach.
+	Target string `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
+	// Why the accepting node closes the connection; empty if it does not.
+	Refusal       string `protobuf:"bytes,3,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Greeting) Reset() {
+	*x = Greeting{}
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Greeting) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Greeting) ProtoMessage() {}
+
+func (x *Greeting) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Greeting.ProtoReflect.Descriptor instead.
+func (*Greeting) Descriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *Greeting) GetNode() *NodeDescription {
+	if x != nil {
+		return x.Node
+	}
+	return nil
+}
+
+func (x *Greeting) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *Greeting) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
+// IdentityEntry is a log entry that proposes the cluster's identity. It is encoded like a postern.state.v1.Entry
+// without transactions, so it has no effect on the state, and releases before 1.1.0 ignore it.
+type IdentityEntry struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cluster       *ClusterIdentity       `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IdentityEntry) Reset() {
+	*x = IdentityEntry{}
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IdentityEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IdentityEntry) ProtoMessage() {}
+
+func (x *IdentityEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IdentityEntry.ProtoReflect.Descriptor instead.
+func (*IdentityEntry) Descriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *IdentityEntry) GetCluster() *ClusterIdentity {
+	if x != nil {
+		return x.Cluster
+	}
+	return nil
+}
+
 type IsMemberRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1684,7 +1963,7 @@ type IsMemberRequest struct {
 
 func (x *IsMemberRequest) Reset() {
 	*x = IsMemberRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[30]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1696,7 +1975,7 @@ func (x *IsMemberRequest) String() string {
 func (*IsMemberRequest) ProtoMessage() {}
 
 func (x *IsMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[30]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1709,7 +1988,7 @@ func (x *IsMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IsMemberRequest.ProtoReflect.Descriptor instead.
 func (*IsMemberRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{30}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *IsMemberRequest) GetId() string {
@@ -1728,7 +2007,7 @@ type IsMemberResponse struct {
 
 func (x *IsMemberResponse) Reset() {
 	*x = IsMemberResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[31]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1740,7 +2019,7 @@ func (x *IsMemberResponse) String() string {
 func (*IsMemberResponse) ProtoMessage() {}
 
 func (x *IsMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[31]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1753,7 +2032,7 @@ func (x *IsMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IsMemberResponse.ProtoReflect.Descriptor instead.
 func (*IsMemberResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{31}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *IsMemberResponse) GetMember() bool {
@@ -1773,7 +2052,7 @@ type WitnessRequest struct {
 
 func (x *WitnessRequest) Reset() {
 	*x = WitnessRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[32]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1785,7 +2064,7 @@ func (x *WitnessRequest) String() string {
 func (*WitnessRequest) ProtoMessage() {}
 
 func (x *WitnessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[32]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1798,7 +2077,7 @@ func (x *WitnessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessRequest.ProtoReflect.Descriptor instead.
 func (*WitnessRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{32}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *WitnessRequest) GetLeader() string {
@@ -1823,7 +2102,7 @@ type WitnessResponse struct {
 
 func (x *WitnessResponse) Reset() {
 	*x = WitnessResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[33]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1835,7 +2114,7 @@ func (x *WitnessResponse) String() string {
 func (*WitnessResponse) ProtoMessage() {}
 
 func (x *WitnessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[33]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1848,7 +2127,7 @@ func (x *WitnessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessResponse.ProtoReflect.Descriptor instead.
 func (*WitnessResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{33}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *WitnessResponse) GetGone() bool {
@@ -1887,7 +2166,7 @@ type ProgressRequest struct {
 
 func (x *ProgressRequest) Reset() {
 	*x = ProgressRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[34]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1899,7 +2178,7 @@ func (x *ProgressRequest) String() string {
 func (*ProgressRequest) ProtoMessage() {}
 
 func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[34]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1912,7 +2191,7 @@ func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressRequest.ProtoReflect.Descriptor instead.
 func (*ProgressRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{34}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{38}
 }
 
 type ProgressResponse struct {
@@ -1934,7 +2213,7 @@ type ProgressResponse struct {
 
 func (x *ProgressResponse) Reset() {
 	*x = ProgressResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[35]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1946,7 +2225,7 @@ func (x *ProgressResponse) String() string {
 func (*ProgressResponse) ProtoMessage() {}
 
 func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[35]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1959,7 +2238,7 @@ func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressResponse.ProtoReflect.Descriptor instead.
 func (*ProgressResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{35}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ProgressResponse) GetApplied() uint64 {
@@ -2020,7 +2299,7 @@ type RecordCallRequest struct {
 
 func (x *RecordCallRequest) Reset() {
 	*x = RecordCallRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[36]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2032,7 +2311,7 @@ func (x *RecordCallRequest) String() string {
 func (*RecordCallRequest) ProtoMessage() {}
 
 func (x *RecordCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[36]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2045,7 +2324,7 @@ func (x *RecordCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordCallRequest.ProtoReflect.Descriptor instead.
 func (*RecordCallRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{36}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RecordCallRequest) GetCall() *v12.ObservedCall {
@@ -2063,7 +2342,7 @@ type RecordCallResponse struct {
 
 func (x *RecordCallResponse) Reset() {
 	*x = RecordCallResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[37]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2075,7 +2354,7 @@ func (x *RecordCallResponse) String() string {
 func (*RecordCallResponse) ProtoMessage() {}
 
 func (x *RecordCallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[37]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2088,7 +2367,7 @@ func (x *RecordCallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordCallResponse.ProtoReflect.Descriptor instead.
 func (*RecordCallResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{37}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 var File_postern_cluster_v1_cluster_proto protoreflect.FileDescriptor
@@ -2190,16 +2469,35 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\binstance\x18\x04 \x01(\tR\binstance\x12\x1c\n" +
 	"\tforwarded\x18\x05 \x01(\bR\tforwarded\x12.\n" +
 	"\x12remove_predecessor\x18\xd2\x01 \x01(\bR\x11removePredecessor\"\x0e\n" +
-	"\fJoinResponse\"X\n" +
+	"\fJoinResponse\"\x91\x01\n" +
 	"\x10IntroduceRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x18\n" +
-	"\aaddress\x18\x03 \x01(\tR\aaddress\"s\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\x127\n" +
+	"\x04node\x18\x04 \x01(\v2#.postern.cluster.v1.NodeDescriptionR\x04node\"\xc6\x01\n" +
 	"\x11IntroduceResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x18\n" +
-	"\amembers\x18\x04 \x03(\tR\amembers\"!\n" +
+	"\amembers\x18\x04 \x03(\tR\amembers\x127\n" +
+	"\x04node\x18\x05 \x01(\v2#.postern.cluster.v1.NodeDescriptionR\x04node\x12\x18\n" +
+	"\arefusal\x18\x06 \x01(\tR\arefusal\"g\n" +
+	"\x0fClusterIdentity\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
+	"\x06origin\x18\x02 \x01(\tR\x06origin\x12,\n" +
+	"\x12restored_unix_nano\x18\x03 \x01(\x03R\x10restoredUnixNano\"\xb9\x01\n" +
+	"\x0fNodeDescription\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
+	"\binstance\x18\x02 \x01(\tR\binstance\x12=\n" +
+	"\acluster\x18\x03 \x01(\v2#.postern.cluster.v1.ClusterIdentityR\acluster\x12\x14\n" +
+	"\x05empty\x18\x04 \x01(\bR\x05empty\x12%\n" +
+	"\x0emember_address\x18\x05 \x01(\tR\rmemberAddress\"u\n" +
+	"\bGreeting\x127\n" +
+	"\x04node\x18\x01 \x01(\v2#.postern.cluster.v1.NodeDescriptionR\x04node\x12\x16\n" +
+	"\x06target\x18\x02 \x01(\tR\x06target\x12\x18\n" +
+	"\arefusal\x18\x03 \x01(\tR\arefusal\"T\n" +
+	"\rIdentityEntry\x12=\n" +
+	"\acluster\x18\x02 \x01(\v2#.postern.cluster.v1.ClusterIdentityR\aclusterJ\x04\b\x01\x10\x02\"!\n" +
 	"\x0fIsMemberRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"*\n" +
 	"\x10IsMemberResponse\x12\x16\n" +
@@ -2258,7 +2556,7 @@ func file_postern_cluster_v1_cluster_proto_rawDescGZIP() []byte {
 	return file_postern_cluster_v1_cluster_proto_rawDescData
 }
 
-var file_postern_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_postern_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_postern_cluster_v1_cluster_proto_goTypes = []any{
 	(*HoldContentRequest)(nil),   // 0: postern.cluster.v1.HoldContentRequest
 	(*HoldContentResponse)(nil),  // 1: postern.cluster.v1.HoldContentResponse
@@ -2290,22 +2588,26 @@ var file_postern_cluster_v1_cluster_proto_goTypes = []any{
 	(*JoinResponse)(nil),         // 27: postern.cluster.v1.JoinResponse
 	(*IntroduceRequest)(nil),     // 28: postern.cluster.v1.IntroduceRequest
 	(*IntroduceResponse)(nil),    // 29: postern.cluster.v1.IntroduceResponse
-	(*IsMemberRequest)(nil),      // 30: postern.cluster.v1.IsMemberRequest
-	(*IsMemberResponse)(nil),     // 31: postern.cluster.v1.IsMemberResponse
-	(*WitnessRequest)(nil),       // 32: postern.cluster.v1.WitnessRequest
-	(*WitnessResponse)(nil),      // 33: postern.cluster.v1.WitnessResponse
-	(*ProgressRequest)(nil),      // 34: postern.cluster.v1.ProgressRequest
-	(*ProgressResponse)(nil),     // 35: postern.cluster.v1.ProgressResponse
-	(*RecordCallRequest)(nil),    // 36: postern.cluster.v1.RecordCallRequest
-	(*RecordCallResponse)(nil),   // 37: postern.cluster.v1.RecordCallResponse
-	(*v1.Rejection)(nil),         // 38: postern.sync.v1.Rejection
-	(*v1.Pending)(nil),           // 39: postern.sync.v1.Pending
-	(*v11.Usage)(nil),            // 40: postern.edge.v1.Usage
-	(v1.Domain)(0),               // 41: postern.sync.v1.Domain
-	(*v1.Query)(nil),             // 42: postern.sync.v1.Query
-	(*v1.Answer)(nil),            // 43: postern.sync.v1.Answer
-	(*v1.Certificate)(nil),       // 44: postern.sync.v1.Certificate
-	(*v12.ObservedCall)(nil),     // 45: postern.state.v1.ObservedCall
+	(*ClusterIdentity)(nil),      // 30: postern.cluster.v1.ClusterIdentity
+	(*NodeDescription)(nil),      // 31: postern.cluster.v1.NodeDescription
+	(*Greeting)(nil),             // 32: postern.cluster.v1.Greeting
+	(*IdentityEntry)(nil),        // 33: postern.cluster.v1.IdentityEntry
+	(*IsMemberRequest)(nil),      // 34: postern.cluster.v1.IsMemberRequest
+	(*IsMemberResponse)(nil),     // 35: postern.cluster.v1.IsMemberResponse
+	(*WitnessRequest)(nil),       // 36: postern.cluster.v1.WitnessRequest
+	(*WitnessResponse)(nil),      // 37: postern.cluster.v1.WitnessResponse
+	(*ProgressRequest)(nil),      // 38: postern.cluster.v1.ProgressRequest
+	(*ProgressResponse)(nil),     // 39: postern.cluster.v1.ProgressResponse
+	(*RecordCallRequest)(nil),    // 40: postern.cluster.v1.RecordCallRequest
+	(*RecordCallResponse)(nil),   // 41: postern.cluster.v1.RecordCallResponse
+	(*v1.Rejection)(nil),         // 42: postern.sync.v1.Rejection
+	(*v1.Pending)(nil),           // 43: postern.sync.v1.Pending
+	(*v11.Usage)(nil),            // 44: postern.edge.v1.Usage
+	(v1.Domain)(0),               // 45: postern.sync.v1.Domain
+	(*v1.Query)(nil),             // 46: postern.sync.v1.Query
+	(*v1.Answer)(nil),            // 47: postern.sync.v1.Answer
+	(*v1.Certificate)(nil),       // 48: postern.sync.v1.Certificate
+	(*v12.ObservedCall)(nil),     // 49: postern.state.v1.ObservedCall
 }
 var file_postern_cluster_v1_cluster_proto_depIdxs = []int32{
 	9,  // 0: postern.cluster.v1.ForwardRequest.calls:type_name -> postern.cluster.v1.ForwardedCall
@@ -2313,53 +2615,58 @@ var file_postern_cluster_v1_cluster_proto_depIdxs = []int32{
 	12, // 2: postern.cluster.v1.ForwardResponse.answers:type_name -> postern.cluster.v1.ForwardedAnswer
 	10, // 3: postern.cluster.v1.ForwardedAnswer.metadata:type_name -> postern.cluster.v1.Header
 	18, // 4: postern.cluster.v1.ReportPlacesRequest.reports:type_name -> postern.cluster.v1.PlaceReport
-	38, // 5: postern.cluster.v1.PlaceReport.rejections:type_name -> postern.sync.v1.Rejection
-	39, // 6: postern.cluster.v1.PlaceReport.pending:type_name -> postern.sync.v1.Pending
+	42, // 5: postern.cluster.v1.PlaceReport.rejections:type_name -> postern.sync.v1.Rejection
+	43, // 6: postern.cluster.v1.PlaceReport.pending:type_name -> postern.sync.v1.Pending
 	21, // 7: postern.cluster.v1.RecordUsageRequest.reports:type_name -> postern.cluster.v1.EdgeUsage
-	40, // 8: postern.cluster.v1.EdgeUsage.usage:type_name -> postern.edge.v1.Usage
-	41, // 9: postern.cluster.v1.AskRequest.domain:type_name -> postern.sync.v1.Domain
-	42, // 10: postern.cluster.v1.AskRequest.query:type_name -> postern.sync.v1.Query
+	44, // 8: postern.cluster.v1.EdgeUsage.usage:type_name -> postern.edge.v1.Usage
+	45, // 9: postern.cluster.v1.AskRequest.domain:type_name -> postern.sync.v1.Domain
+	46, // 10: postern.cluster.v1.AskRequest.query:type_name -> postern.sync.v1.Query
 	25, // 11: postern.cluster.v1.AskResponse.replies:type_name -> postern.cluster.v1.Reply
-	43, // 12: postern.cluster.v1.Reply.answer:type_name -> postern.sync.v1.Answer
-	44, // 13: postern.cluster.v1.ProgressResponse.certificates:type_name -> postern.sync.v1.Certificate
-	45, // 14: postern.cluster.v1.RecordCallRequest.call:type_name -> postern.state.v1.ObservedCall
-	34, // 15: postern.cluster.v1.Peer.Progress:input_type -> postern.cluster.v1.ProgressRequest
-	15, // 16: postern.cluster.v1.Peer.ReadIndex:input_type -> postern.cluster.v1.ReadIndexRequest
-	17, // 17: postern.cluster.v1.Peer.ReportPlaces:input_type -> postern.cluster.v1.ReportPlacesRequest
-	23, // 18: postern.cluster.v1.Peer.Ask:input_type -> postern.cluster.v1.AskRequest
-	26, // 19: postern.cluster.v1.Peer.Join:input_type -> postern.cluster.v1.JoinRequest
-	28, // 20: postern.cluster.v1.Peer.Introduce:input_type -> postern.cluster.v1.IntroduceRequest
-	30, // 21: postern.cluster.v1.Peer.IsMember:input_type -> postern.cluster.v1.IsMemberRequest
-	32, // 22: postern.cluster.v1.Peer.Witness:input_type -> postern.cluster.v1.WitnessRequest
-	8,  // 23: postern.cluster.v1.Peer.Forward:input_type -> postern.cluster.v1.ForwardRequest
-	13, // 24: postern.cluster.v1.Peer.Settle:input_type -> postern.cluster.v1.SettleRequest
-	20, // 25: postern.cluster.v1.Peer.RecordUsage:input_type -> postern.cluster.v1.RecordUsageRequest
-	36, // 26: postern.cluster.v1.Peer.RecordCall:input_type -> postern.cluster.v1.RecordCallRequest
-	4,  // 27: postern.cluster.v1.Peer.SaveContent:input_type -> postern.cluster.v1.SaveContentRequest
-	6,  // 28: postern.cluster.v1.Peer.ReadContent:input_type -> postern.cluster.v1.ReadContentRequest
-	0,  // 29: postern.cluster.v1.Peer.HoldContent:input_type -> postern.cluster.v1.HoldContentRequest
-	2,  // 30: postern.cluster.v1.Peer.StateHash:input_type -> postern.cluster.v1.StateHashRequest
-	35, // 31: postern.cluster.v1.Peer.Progress:output_type -> postern.cluster.v1.ProgressResponse
-	16, // 32: postern.cluster.v1.Peer.ReadIndex:output_type -> postern.cluster.v1.ReadIndexResponse
-	19, // 33: postern.cluster.v1.Peer.ReportPlaces:output_type -> postern.cluster.v1.ReportPlacesResponse
-	24, // 34: postern.cluster.v1.Peer.Ask:output_type -> postern.cluster.v1.AskResponse
-	27, // 35: postern.cluster.v1.Peer.Join:output_type -> postern.cluster.v1.JoinResponse
-	29, // 36: postern.cluster.v1.Peer.Introduce:output_type -> postern.cluster.v1.IntroduceResponse
-	31, // 37: postern.cluster.v1.Peer.IsMember:output_type -> postern.cluster.v1.IsMemberResponse
-	33, // 38: postern.cluster.v1.Peer.Witness:output_type -> postern.cluster.v1.WitnessResponse
-	11, // 39: postern.cluster.v1.Peer.Forward:output_type -> postern.cluster.v1.ForwardResponse
-	14, // 40: postern.cluster.v1.Peer.Settle:output_type -> postern.cluster.v1.SettleResponse
-	22, // 41: postern.cluster.v1.Peer.RecordUsage:output_type -> postern.cluster.v1.RecordUsageResponse
-	37, // 42: postern.cluster.v1.Peer.RecordCall:output_type -> postern.cluster.v1.RecordCallResponse
-	5,  // 43: postern.cluster.v1.Peer.SaveContent:output_type -> postern.cluster.v1.SaveContentResponse
-	7,  // 44: postern.cluster.v1.Peer.ReadContent:output_type -> postern.cluster.v1.ReadContentResponse
-	1,  // 45: postern.cluster.v1.Peer.HoldContent:output_type -> postern.cluster.v1.HoldContentResponse
-	3,  // 46: postern.cluster.v1.Peer.StateHash:output_type -> postern.cluster.v1.StateHashResponse
-	31, // [31:47] is the sub-list for method output_type
-	15, // [15:31] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	47, // 12: postern.cluster.v1.Reply.answer:type_name -> postern.sync.v1.Answer
+	31, // 13: postern.cluster.v1.IntroduceRequest.node:type_name -> postern.cluster.v1.NodeDescription
+	31, // 14: postern.cluster.v1.IntroduceResponse.node:type_name -> postern.cluster.v1.NodeDescription
+	30, // 15: postern.cluster.v1.NodeDescription.cluster:type_name -> postern.cluster.v1.ClusterIdentity
+	31, // 16: postern.cluster.v1.Greeting.node:type_name -> postern.cluster.v1.NodeDescription
+	30, // 17: postern.cluster.v1.IdentityEntry.cluster:type_name -> postern.cluster.v1.ClusterIdentity
+	48, // 18: postern.cluster.v1.ProgressResponse.certificates:type_name -> postern.sync.v1.Certificate
+	49, // 19: postern.cluster.v1.RecordCallRequest.call:type_name -> postern.state.v1.ObservedCall
+	38, // 20: postern.cluster.v1.Peer.Progress:input_type -> postern.cluster.v1.ProgressRequest
+	15, // 21: postern.cluster.v1.Peer.ReadIndex:input_type -> postern.cluster.v1.ReadIndexRequest
+	17, // 22: postern.cluster.v1.Peer.ReportPlaces:input_type -> postern.cluster.v1.ReportPlacesRequest
+	23, // 23: postern.cluster.v1.Peer.Ask:input_type -> postern.cluster.v1.AskRequest
+	26, // 24: postern.cluster.v1.Peer.Join:input_type -> postern.cluster.v1.JoinRequest
+	28, // 25: postern.cluster.v1.Peer.Introduce:input_type -> postern.cluster.v1.IntroduceRequest
+	34, // 26: postern.cluster.v1.Peer.IsMember:input_type -> postern.cluster.v1.IsMemberRequest
+	36, // 27: postern.cluster.v1.Peer.Witness:input_type -> postern.cluster.v1.WitnessRequest
+	8,  // 28: postern.cluster.v1.Peer.Forward:input_type -> postern.cluster.v1.ForwardRequest
+	13, // 29: postern.cluster.v1.Peer.Settle:input_type -> postern.cluster.v1.SettleRequest
+	20, // 30: postern.cluster.v1.Peer.RecordUsage:input_type -> postern.cluster.v1.RecordUsageRequest
+	40, // 31: postern.cluster.v1.Peer.RecordCall:input_type -> postern.cluster.v1.RecordCallRequest
+	4,  // 32: postern.cluster.v1.Peer.SaveContent:input_type -> postern.cluster.v1.SaveContentRequest
+	6,  // 33: postern.cluster.v1.Peer.ReadContent:input_type -> postern.cluster.v1.ReadContentRequest
+	0,  // 34: postern.cluster.v1.Peer.HoldContent:input_type -> postern.cluster.v1.HoldContentRequest
+	2,  // 35: postern.cluster.v1.Peer.StateHash:input_type -> postern.cluster.v1.StateHashRequest
+	39, // 36: postern.cluster.v1.Peer.Progress:output_type -> postern.cluster.v1.ProgressResponse
+	16, // 37: postern.cluster.v1.Peer.ReadIndex:output_type -> postern.cluster.v1.ReadIndexResponse
+	19, // 38: postern.cluster.v1.Peer.ReportPlaces:output_type -> postern.cluster.v1.ReportPlacesResponse
+	24, // 39: postern.cluster.v1.Peer.Ask:output_type -> postern.cluster.v1.AskResponse
+	27, // 40: postern.cluster.v1.Peer.Join:output_type -> postern.cluster.v1.JoinResponse
+	29, // 41: postern.cluster.v1.Peer.Introduce:output_type -> postern.cluster.v1.IntroduceResponse
+	35, // 42: postern.cluster.v1.Peer.IsMember:output_type -> postern.cluster.v1.IsMemberResponse
+	37, // 43: postern.cluster.v1.Peer.Witness:output_type -> postern.cluster.v1.WitnessResponse
+	11, // 44: postern.cluster.v1.Peer.Forward:output_type -> postern.cluster.v1.ForwardResponse
+	14, // 45: postern.cluster.v1.Peer.Settle:output_type -> postern.cluster.v1.SettleResponse
+	22, // 46: postern.cluster.v1.Peer.RecordUsage:output_type -> postern.cluster.v1.RecordUsageResponse
+	41, // 47: postern.cluster.v1.Peer.RecordCall:output_type -> postern.cluster.v1.RecordCallResponse
+	5,  // 48: postern.cluster.v1.Peer.SaveContent:output_type -> postern.cluster.v1.SaveContentResponse
+	7,  // 49: postern.cluster.v1.Peer.ReadContent:output_type -> postern.cluster.v1.ReadContentResponse
+	1,  // 50: postern.cluster.v1.Peer.HoldContent:output_type -> postern.cluster.v1.HoldContentResponse
+	3,  // 51: postern.cluster.v1.Peer.StateHash:output_type -> postern.cluster.v1.StateHashResponse
+	36, // [36:52] is the sub-list for method output_type
+	20, // [20:36] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_postern_cluster_v1_cluster_proto_init() }
@@ -2373,7 +2680,7 @@ func file_postern_cluster_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_cluster_v1_cluster_proto_rawDesc), len(file_postern_cluster_v1_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   38,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

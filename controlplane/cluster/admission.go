@@ -1,0 +1,208 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+
+	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
+)
+
+// ErrOtherCluster is wrapped when two nodes refuse each other because their data is from different clusters.
+var ErrOtherCluster = errors.New("the nodes have the data of different clusters")
+
+// admission decides which nodes this node communicates with. Raft connections (handshake.go), gRPC calls
+// (interceptors.go) and introductions all use its rules.
+type admission struct {
+	node    *identityFile
+	cluster *clusterFile
+	// hasLog reports whether this node has a log entry or a raft snapshot.
+	hasLog func() bool
+	// memberAddress returns a node's address in the newest membership, or "" if the node is not a member.
+	memberAddress func(id string) string
+	logger        *slog.Logger
+
+	mu sync.Mutex
+	// older contains the IDs of the admitted nodes that run a release without cluster identities.
+	older map[string]bool
+	// refusals contains the reason for each member that was refused at its last contact.
+	refusals map[string]error
+}
+
+func newAdmission(
+	node *identityFile, cluster *clusterFile, hasLog func() bool, memberAddress func(string) string, logger *slog.Logger,
+) *admission {
+	return &admission{
+		node:          node,
+		cluster:       cluster,
+		hasLog:        hasLog,
+		memberAddress: memberAddress,
+		logger:        logger,
+		older:         map[string]bool{},
+		refusals:      map[string]error{},
+	}
+}
+
+// describe returns what this node reports about itself to other nodes.
+func (a *admission) describe() *clusterv1.NodeDescription {
+	identity := a.cluster.load()
+	return &clusterv1.NodeDescription{
+		Id:       a.node.ID,
+		Instance: a.node.instanceID(),
+		Cluster:  identity.toProto(),
+		Empty:    identity.isZero() && !a.hasLog(),
+	}
+}
+
+// check returns an error that wraps ErrOtherCluster unless the peer belongs to this node's cluster, or one of the two
+// nodes has no data. Each of two nodes must check the other.
+func (a *admission) check(peer *clusterv1.NodeDescription) error {
+	if a.admits(peer) {
+		return nil
+	}
+	return a.refuse(peer.GetId(), identityFromProto(peer.GetCluster()).String())
+}
+
+func (a *admission) admits(peer *clusterv1.NodeDescription) bool {
+	own := a.cluster.load()
+	if own.ID != "" && peer.GetCluster().GetId() != "" {
+		return own.ID == peer.GetCluster().GetId()
+	}
+	recorded := a.node.peerInstance(peer.GetId())
+	switch {
+	case peer.GetEmpty(), own.isZero() && !a.hasLog():
+		return true
+	case recorded == peer.GetInstance():
+		// This node has admitted the peer's directory before.
+		return true
+	case own.Origin != peer.GetCluster().GetOrigin():
+		return false
+	case own.ID == "":
+		return true
+	}
+	// The peer has data but no ID. That is expected only of a member that this node meets for the first time.
+	return recorded == "" && a.memberAddress(peer.GetId()) != ""
+}
+
+// refuse returns the error for a node of another cluster, and logs the error if it is new.
+func (a *admission) refuse(id, cluster string) error {
+	err := fmt.Errorf("%w: node %s is in %s, and node %s is in %s. Stop the node whose data is outdated, "+
+		"delete its directory (nodes/ID in its --data), and start it with --join",
+		ErrOtherCluster, a.node.ID, a.cluster.load(), id, cluster)
+	a.recordRefusal(id, err)
+	return err
+}
+
+// recordRefusal records why this node and a member do not communicate.
+func (a *admission) recordRefusal(id string, err error) {
+	if a.memberAddress(id) == "" {
+		return
+	}
+	a.mu.Lock()
+	isNew := a.refusals[id] == nil
+	a.refusals[id] = err
+	a.mu.Unlock()
+	if isNew {
+		a.logger.Error("a node of another cluster is refused", "peer", id, "error", err)
+	}
+}
+
+// recordAdmitted records that this node and a peer have admitted each other.
+func (a *admission) recordAdmitted(id string, olderRelease bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delete(a.refusals, id)
+	delete(a.older, id)
+	if olderRelease {
+		a.older[id] = true
+	}
+}
+
+// refusal returns why a member was refused at its last contact, or nil.
+func (a *admission) refusal(id string) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.refusals[id]
+}
+
+// adopt stores the identity of an admitted peer, unless this node already has an ID. It returns an error if the two
+// nodes have got different IDs since they checked each other.
+func (a *admission) adopt(peer *clusterv1.NodeDescription) error {
+	theirs := identityFromProto(peer.GetCluster())
+	if theirs.ID != "" || a.describe().GetEmpty() {
+		if err := a.cluster.setUnlessIdentified(theirs); err != nil {
+			return err
+		}
+	}
+	if theirs.ID != "" && theirs.ID != a.cluster.load().ID {
+		return a.refuse(peer.GetId(), theirs.String())
+	}
+	a.recordAdmitted(peer.GetId(), false)
+	return nil
+}
+
+// checkIntroduction checks the response to this node's introduction.
+func (a *admission) checkIntroduction(response *clusterv1.IntroduceResponse) error {
+	if response.GetNode() == nil {
+		return a.checkOlder(response)
+	}
+	if response.GetRefusal() != "" {
+		return a.refuse(response.GetId(), identityFromProto(response.GetNode().GetCluster()).String())
+	}
+	return a.check(response.GetNode())
+}
+
+// checkOlder checks a node of an older release that has accepted this node's introduction. Such a node cannot name its
+// cluster, but would have refused the introduction if it had known another directory of this node. A restored cluster
+// does not rely on that, because it began with this release.
+func (a *admission) checkOlder(peer *clusterv1.IntroduceResponse) error {
+	recorded := a.node.peerInstance(peer.GetId()) == peer.GetInstance()
+	if recorded || len(peer.GetMembers()) == 0 || a.cluster.load().Origin == "" {
+		return nil
+	}
+	return a.refuse(peer.GetId(), olderCluster)
+}
+
+// olderCluster describes the cluster of a node that cannot name it.
+const olderCluster = "a cluster of an older release"
+
+// runsOlderRelease reports whether a node was admitted with an older release.
+func (a *admission) runsOlderRelease(id string) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.older[id]
+}
+
+// hasOlderMember reports whether a member is known to run an older release.
+func (a *admission) hasOlderMember() bool {
+	a.mu.Lock()
+	older := slices.Collect(maps.Keys(a.older))
+	a.mu.Unlock()
+	return slices.ContainsFunc(older, func(id string) bool { return a.memberAddress(id) != "" })
+}
+
+// checkAnonymous checks a connection or a call in which the peer does not describe itself, as in older releases. A
+// cluster that has an identity accepts such peers only while one of its members is known to need that.
+func (a *admission) checkAnonymous() error {
+	own := a.cluster.load()
+	if own.isZero() || a.hasOlderMember() {
+		return nil
+	}
+	return fmt.Errorf("%w: node %s is in %s, and the other node is in %s", ErrOtherCluster, a.node.ID, own, olderCluster)
+}
+
+// RefusalOf returns an error if a node of another cluster was last found in the place of the member with this ID.
+func (n *Node) RefusalOf(id string) error { return n.admission.refusal(id) }
+
+// noLeaderError returns ErrNoLeader, with the reason if a member belongs to another cluster.
+func (n *Node) noLeaderError() error {
+	for _, id := range n.memberIDs() {
+		if err := n.RefusalOf(id); err != nil {
+			return fmt.Errorf("%w, and %w", ErrNoLeader, err)
+		}
+	}
+	return ErrNoLeader
+}
