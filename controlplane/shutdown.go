@@ -14,6 +14,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/sched"
 )
 
 const (
@@ -21,6 +22,9 @@ const (
 	handOverTimeout = 3 * time.Second
 	// drainTimeout limits how long calls in flight may take at shutdown.
 	drainTimeout = 10 * time.Second
+	// relayTimeout replaces drainTimeout while the node is calling an AWS service for an edge. It covers the 29 seconds
+	// of an integration.
+	relayTimeout = 31 * time.Second
 	// closeNotice is how long a stopping node keeps serving open HTTP connections, so that it can respond
 	// with "Connection: close". Otherwise a request sent just as the connection closes would be lost, and
 	// the client could not know whether it was processed. The node waits only if a client has sent a
@@ -147,10 +151,23 @@ func (s *Server) drain() {
 	s.shutdown.begin()
 	var calls sync.WaitGroup
 	calls.Go(s.CloseAPI)
-	calls.Go(func() {
-		stop := time.AfterFunc(drainTimeout, s.grpc.Stop)
-		defer stop.Stop()
-		s.grpc.GracefulStop()
-	})
+	calls.Go(s.stopGRPC)
 	calls.Wait()
+}
+
+// stopGRPC finishes the calls of other nodes, edges and DNS servers, and cancels the calls that take too long.
+func (s *Server) stopGRPC() {
+	const pollInterval = time.Second
+	stopping, stopped := context.WithCancel(context.Background())
+	defer stopped()
+	go func() {
+		defer s.grpc.Stop()
+		deadline := time.Now().Add(relayTimeout)
+		sched.Sleep(stopping, drainTimeout-pollInterval)
+		for s.relay.InFlight() > 0 && time.Now().Before(deadline) && sched.Sleep(stopping, pollInterval) {
+		}
+		// The response of the last relayed call must still reach its edge.
+		sched.Sleep(stopping, pollInterval)
+	}()
+	s.grpc.GracefulStop()
 }

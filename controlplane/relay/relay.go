@@ -15,6 +15,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -61,6 +62,7 @@ type Relay struct {
 	syncv1.UnimplementedServiceRelayServer
 	cfg      Config
 	policies identity.Compiler
+	inFlight atomic.Int64
 }
 
 // New returns a Relay.
@@ -91,9 +93,14 @@ func (r *Relay) Check(name string) error {
 	return nil
 }
 
+// InFlight returns the number of calls that the node is making for edges.
+func (r *Relay) InFlight() int64 { return r.inFlight.Load() }
+
 // CallService makes a call for an edge. An edge may use only the credentials that the API's deployment
 // contains.
 func (r *Relay) CallService(ctx context.Context, in *syncv1.CallServiceRequest) (*syncv1.CallServiceResponse, error) {
+	r.inFlight.Add(1)
+	defer r.inFlight.Add(-1)
 	if !isDeployed(r.cfg.View(), in) {
 		return nil, misconfigured("stage %s of API %s no longer has an integration with the credentials %s",
 			in.GetStage(), in.GetApiId(), in.GetCredentials())
