@@ -6,6 +6,7 @@
 package dataplane
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -80,6 +81,8 @@ type Config struct {
 	// After that, it denies every request. Zero means no limit.
 	MaxStaleness   time.Duration
 	TrustedProxies []netip.Prefix
+	// DrainTimeout is how long requests in flight have to finish when the edge stops; 0 means edge.DefaultDrainTimeout.
+	DrainTimeout time.Duration
 	// NoPosternHeaders leaves the headers that begin with x-postern out of responses.
 	NoPosternHeaders bool
 	// Denials is how many recently denied requests the edge stores, so that it can explain them later. Zero
@@ -118,6 +121,7 @@ type Node struct {
 
 // New opens the data directory and assembles the edge. Nothing is started until Run is called.
 func New(cfg Config) (*Node, error) {
+	cfg.DrainTimeout = cmp.Or(cfg.DrainTimeout, edge.DefaultDrainTimeout)
 	n := &Node{cfg: cfg}
 	logger := cfg.Logger.With("node", cfg.ID)
 	keeper, err := listen.NewKeeper(listen.KeeperConfig{Dir: cfg.Dir, Sign: n.sign, Issuer: cfg.Identity.Issuer, Logger: logger})
@@ -141,6 +145,7 @@ func New(cfg Config) (*Node, error) {
 		ID: cfg.ID, AZs: cfg.AZs, Port: uint16(cfg.Port), PublicAddr: cfg.Public, Trusted: cfg.TrustedProxies,
 		Network: cfg.Network, Logger: cfg.Logger, Registerer: cfg.Registerer, Keeper: keeper, Backends: backends,
 		MaxStaleness: cfg.MaxStaleness,
+		DrainTimeout: cfg.DrainTimeout,
 		Freshness:    n.freshness,
 		Headers:      !cfg.NoPosternHeaders,
 		Denials:      cfg.Denials,
@@ -155,15 +160,16 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n.balancers = balancer.New(balancer.Config{
-		AZs:         cfg.AZs,
-		Port:        uint16(cfg.Port),
-		Network:     cfg.Network,
-		Reserved:    strings.Split(cfg.Public, ","),
-		Certificate: keeper.ForDomain,
-		Stale:       func() bool { return cfg.MaxStaleness > 0 && n.freshness() > cfg.MaxStaleness },
-		OutageHit:   cfg.Faults.HitOutage,
-		Journal:     journal,
-		Logger:      logger.With("component", "balancer"),
+		AZs:          cfg.AZs,
+		Port:         uint16(cfg.Port),
+		Network:      cfg.Network,
+		Reserved:     strings.Split(cfg.Public, ","),
+		Certificate:  keeper.ForDomain,
+		DrainTimeout: cfg.DrainTimeout,
+		Stale:        func() bool { return cfg.MaxStaleness > 0 && n.freshness() > cfg.MaxStaleness },
+		OutageHit:    cfg.Faults.HitOutage,
+		Journal:      journal,
+		Logger:       logger.With("component", "balancer"),
 	})
 	var forwarded []string
 	for _, l := range cfg.EndpointListeners {
@@ -317,10 +323,7 @@ func (n *Node) Run(ctx context.Context) error {
 	defer stopFollowing()
 	g.Go(func() error {
 		defer stopFollowing()
-		listeners, ctx := errgroup.WithContext(gctx)
-		listeners.Go(func() error { return n.edge.Run(ctx) })
-		listeners.Go(func() error { return n.balancers.Run(ctx) })
-		return listeners.Wait()
+		return n.serve(gctx)
 	})
 	g.Go(func() error {
 		err := n.receive.Run(following)
@@ -344,6 +347,28 @@ func (n *Node) Run(ctx context.Context) error {
 		return n.receive.Leave(context.WithoutCancel(ctx))
 	}
 	return err
+}
+
+// serve runs the listeners of APIs and load balancers until ctx is done. It then closes the listeners in the order in
+// which a request passes them, and returns when nothing is in flight.
+func (n *Node) serve(ctx context.Context) error {
+	apis, stopAPIs := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopAPIs()
+	balancers, stopBalancers := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopBalancers()
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		defer stopBalancers()
+		return n.edge.Run(apis)
+	})
+	g.Go(func() error { return n.balancers.Run(balancers) })
+
+	<-ctx.Done()
+	n.balancers.CloseFront()
+	stopAPIs()
+	n.edge.AwaitDispatch(balancers)
+	stopBalancers()
+	return g.Wait()
 }
 
 // writeLogs starts a goroutine that writes the APIs' logs to Config.APILog. The caller stops it by calling

@@ -50,6 +50,9 @@ type lab struct {
 	outages  []*outagev1.Outage
 	index    uint64
 	url      string
+	// stopServer begins the server's shutdown, and ended is closed when the server has stopped.
+	stopServer context.CancelFunc
+	ended      chan struct{}
 }
 
 func newLab(t *testing.T, protocol string, targets ...*edgev1.Target) *lab {
@@ -83,13 +86,16 @@ func newLab(t *testing.T, protocol string, targets ...*edgev1.Target) *lab {
 		}}},
 	}
 	l.install()
-	done := make(chan error)
-	go func() { done <- l.Server.Run(t.Context()) }()
-	t.Cleanup(func() {
-		if err := <-done; err != nil {
+	ctx, stop := context.WithCancel(t.Context())
+	l.stopServer = stop
+	l.ended = make(chan struct{})
+	go func() {
+		defer close(l.ended)
+		if err := l.Server.Run(ctx); err != nil {
 			t.Error(err)
 		}
-	})
+	}()
+	t.Cleanup(func() { <-l.ended })
 	poll.Until(t, "the listener is open", func() bool { return network.address.Load() != nil })
 	l.url = "http://" + *network.address.Load()
 	return l

@@ -42,6 +42,14 @@ type client struct {
 	via *flow
 }
 
+// negotiatedProtocol returns the protocol that TLS has negotiated with the client, or an empty string.
+func (c client) negotiatedProtocol() string {
+	if secured, ok := c.Conn.(*tls.Conn); ok {
+		return secured.ConnectionState().NegotiatedProtocol
+	}
+	return ""
+}
+
 func (s *Server) accept(ctx context.Context, socket net.Listener, address string) {
 	for {
 		conn, err := netx.Accept(socket)
@@ -69,7 +77,7 @@ func (s *Server) serve(ctx context.Context, conn *clientConn, socket string) {
 		return
 	}
 	peer = netip.AddrPortFrom(peer.Addr().Unmap(), peer.Port())
-	e, source := s.admit(ctx, socket, peer)
+	e, source := s.admit(socket, peer)
 	if e == nil {
 		return
 	}
@@ -98,7 +106,7 @@ func (s *Server) serveListener(ctx context.Context, e *entrance, admitted flow, 
 // admit returns the entrance of a socket and the peer's address as the load balancer sees it. If the peer
 // may not connect, admit waits without responding, as if the packets were dropped. A newer configuration
 // can still admit the peer, just as a repeated packet would then get through. Otherwise the entrance is nil.
-func (s *Server) admit(ctx context.Context, socket string, peer netip.AddrPort) (*entrance, netip.Addr) {
+func (s *Server) admit(socket string, peer netip.AddrPort) (*entrance, netip.Addr) {
 	var timeout <-chan time.Time
 	for {
 		c := s.current.Load()
@@ -120,7 +128,7 @@ func (s *Server) admit(ctx context.Context, socket string, peer netip.AddrPort) 
 		case <-c.replaced:
 		case <-timeout:
 			return nil, netip.Addr{}
-		case <-ctx.Done():
+		case <-s.stop.closed.Done():
 			return nil, netip.Addr{}
 		}
 	}
@@ -169,8 +177,8 @@ func (s *Server) serveTCP(ctx context.Context, f flow, c client) error {
 	}
 	if g.GetGroup().GetProtocol() == loadbalancer.TLS {
 		config := targetTLS()
-		if secured, ok := c.Conn.(*tls.Conn); ok && secured.ConnectionState().NegotiatedProtocol != "" {
-			config.NextProtos = []string{secured.ConnectionState().NegotiatedProtocol}
+		if protocol := c.negotiatedProtocol(); protocol != "" {
+			config.NextProtos = []string{protocol}
 		}
 		secured := tls.Client(conn, config)
 		if err := handshake(ctx, secured); err != nil {
@@ -181,7 +189,14 @@ func (s *Server) serveTCP(ctx context.Context, f flow, c client) error {
 	draw := func() outage.Effect { return s.drawForFlow(&f) }
 	recorded := s.recordFlow(&f, &degradedConn{Conn: upstream, ctx: ctx, client: c.Conn, draw: draw})
 	defer recorded.finishRequest(false)
-	relay.Both(c.Conn, c.Conn, recorded, seconds(e.listener.GetAttributes()[loadbalancer.TCPIdleTimeout], 350))
+	idle := &idleConn{Conn: recorded}
+	defer s.whileRetired(c.socket, func(elapsed time.Duration) {
+		if idle.endIfIdle(elapsed) {
+			conn.Close()
+			c.Close()
+		}
+	})()
+	relay.Both(c.Conn, c.Conn, idle, seconds(e.listener.GetAttributes()[loadbalancer.TCPIdleTimeout], 350))
 	return nil
 }
 

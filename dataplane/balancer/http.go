@@ -38,6 +38,9 @@ func (s *Server) serveHTTP(ctx context.Context, e *entrance, c client) {
 			if now == nil || now.balancer.GetArn() != e.balancer.GetArn() {
 				panic(http.ErrAbortHandler)
 			}
+			if s.isRetired(c.socket) && r.Header.Get("Upgrade") == "" {
+				w.Header().Set("Connection", "close")
+			}
 			arrived := &request{Request: r, entrance: now, client: c}
 			defer s.recordRequest(arrived)
 			if s.sufferOnArrival(w, arrived) {
@@ -56,7 +59,8 @@ func (s *Server) serveHTTP(ctx context.Context, e *entrance, c client) {
 			}
 		},
 	}
-	// Serve returns net.ErrClosed when the connection has ended, or has switched to another protocol.
+	defer s.drainHTTP(ctx, server, c)()
+	// Serve returns an error when the connection has ended, or has switched to another protocol.
 	_ = server.Serve(one)
 	requests.Wait()
 }

@@ -79,6 +79,9 @@ func closeWrite(conn io.Writer) error {
 func (s *Server) holdIfCut(c *clientConn) {
 	const pollInterval = 100 * time.Millisecond
 	for began := time.Now(); c.isCut() && s.current.Load().isDown(c.cut.Load()) && time.Since(began) < outage.Silence; {
+		if s.stop.closed.Err() != nil {
+			return
+		}
 		c.Conn.SetDeadline(time.Now().Add(pollInterval))
 		_, err := io.Copy(io.Discard, c.Conn)
 		if timeout, ok := errors.AsType[net.Error](err); !ok || !timeout.Timeout() {

@@ -31,6 +31,8 @@ type Config struct {
 	Reserved []string
 	// Certificate returns the certificate that the cluster's CA has issued to this edge for a name, or nil.
 	Certificate func(ctx context.Context, name string) *tls.Certificate
+	// DrainTimeout is how long open connections have to finish when the server stops.
+	DrainTimeout time.Duration
 	// Stale reports whether the configuration is too old to admit new connections. It may be nil.
 	Stale func() bool
 	// OutageHit, if set, is called with the text of each outage that affects a request.
@@ -48,6 +50,7 @@ type Server struct {
 	// connections and waiting count the open connections, and those among them that are not admitted.
 	connections, waiting atomic.Int64
 	work                 sync.WaitGroup
+	stop                 drainState
 
 	mu sync.Mutex
 	// spawn runs a task until Run ends. It is nil unless Run is running.
@@ -103,6 +106,8 @@ func New(cfg Config) *Server {
 	s := &Server{cfg: cfg, sockets: map[string]net.Listener{}, targets: map[targetKey]*target{}, flows: map[*flow]struct{}{}}
 	s.unbound = map[string]delivery.Pending{}
 	s.failures = map[string]string{}
+	s.stop.begun, s.stop.begin = context.WithCancel(context.Background())
+	s.stop.closed, s.stop.close = context.WithCancel(context.Background())
 	s.current.Store(&configuration{replaced: make(chan struct{})})
 	return s
 }
@@ -121,10 +126,13 @@ func (s *Server) Install(t *compile.Table) {
 // retryTime is the delay before an address that could not be bound is tried again.
 const retryTime = time.Second
 
-// Run serves until ctx is done. It then closes all connections, and returns when its goroutines have ended.
+// Run serves until ctx is done. It then closes the listeners, finishes what is in flight, and returns when its
+// goroutines have ended.
 func (s *Server) Run(ctx context.Context) error {
+	tasks, stopTasks := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopTasks()
 	s.mu.Lock()
-	s.spawn = func(task func(context.Context)) { s.work.Go(func() { task(ctx) }) }
+	s.spawn = func(task func(context.Context)) { s.work.Go(func() { task(tasks) }) }
 	s.follow()
 	s.mu.Unlock()
 
@@ -140,6 +148,8 @@ func (s *Server) Run(ctx context.Context) error {
 		}
 	}
 
+	s.drain()
+	stopTasks()
 	s.mu.Lock()
 	s.table = nil
 	s.follow()
@@ -245,6 +255,10 @@ func (s *Server) bind(c *configuration) {
 				socket.Close()
 			}
 		}
+	}
+	if s.stop.begun.Err() != nil {
+		// A stopping server opens no sockets.
+		return
 	}
 	for address, e := range c.entrances {
 		socket, tried := s.sockets[address]

@@ -209,18 +209,20 @@ func (t *Table) IsVPCLink(e *Entrance, client netip.Addr) bool {
 
 // IsServedByEdges reports whether a load balancer's target is an endpoint or another load balancer.
 func (t *Table) IsServedByEdges(e *Entrance, target *edgev1.Target) bool {
+	return t.targetIs(e, target, topology.Passive, topology.ApplicationBalancer, topology.NetworkBalancer)
+}
+
+// IsEndpoint reports whether a load balancer's target is an endpoint.
+func (t *Table) IsEndpoint(e *Entrance, target *edgev1.Target) bool {
+	return t.targetIs(e, target, topology.Passive)
+}
+
+func (t *Table) targetIs(e *Entrance, target *edgev1.Target, kinds ...edgev1.InterfaceKind) bool {
 	if t == nil {
 		return false
 	}
 	node, ok := t.network.end(e.vpc, e.address)
-	if !ok {
-		return false
-	}
-	switch t.network.Locate(node, optionalAddr(target.GetAddress())).Kind {
-	case topology.Passive, topology.ApplicationBalancer, topology.NetworkBalancer:
-		return true
-	}
-	return false
+	return ok && slices.Contains(kinds, t.network.Locate(node, optionalAddr(target.GetAddress())).Kind)
 }
 
 // PathToTarget returns the path that a client's connection takes from a node of a network load balancer to a target.

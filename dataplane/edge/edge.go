@@ -52,6 +52,8 @@ type Config struct {
 	Trusted []netip.Prefix
 	// MaxConnections bounds the open connections; 0 means DefaultMaxConnections.
 	MaxConnections int
+	// DrainTimeout is how long requests in flight have to finish when the edge stops; 0 means DefaultDrainTimeout.
+	DrainTimeout time.Duration
 
 	Network netx.Network
 	// Now returns the wall-clock time. Nil means clock.Now.
@@ -115,6 +117,8 @@ type Edge struct {
 	logs           stagelog.Logs
 	caches         *stagecache.Caches
 	memory         bodies.Memory
+	// undispatched counts the requests that may still connect to a load balancer.
+	undispatched atomic.Int64
 	// id is the value of the x-postern-edge header.
 	id []string
 }
@@ -187,6 +191,7 @@ func New(cfg Config) (*Edge, error) {
 		Public:         cfg.PublicAddr,
 		Trusted:        cfg.Trusted,
 		MaxConnections: cfg.MaxConnections,
+		DrainTimeout:   cmp.Or(cfg.DrainTimeout, DefaultDrainTimeout),
 		Network:        cfg.Network,
 		Now:            cfg.Now,
 		Logger:         e.log,

@@ -101,6 +101,7 @@ func (e *Edge) buildIntegrationCall(q *request, r *http.Request) verdict {
 		APIID:       q.stage.APIID,
 		Input:       integration.InputOf(r),
 		Servers:     q,
+		Dispatcher:  q,
 		Certificate: q.stage.ClientCertificate,
 		Trace:       q.backendTrace(),
 	}

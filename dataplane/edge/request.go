@@ -2,6 +2,7 @@ package edge
 
 import (
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/posternhq/postern/dataplane/authorizer"
@@ -92,6 +93,8 @@ type request struct {
 	decisionID string
 	// completed is true once the whole response has been written.
 	completed bool
+	// undispatched is the edge's counter that includes this request. It is nil after Dispatch.
+	undispatched *atomic.Int64
 	// pendingCanaryRequest is where the request is counted if its stage has a canary.
 	canaryTicket pendingCanaryRequest
 	// record collects the data for the stage's logs. It is nil if the stage has logging disabled.

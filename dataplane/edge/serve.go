@@ -26,7 +26,10 @@ func (e *Edge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q, began := requestPool.Get().(*request), time.Now()
 	ticket := e.feed.Begin(r)
 	var span *tracing.Span
+	e.undispatched.Add(1)
+	q.undispatched = &e.undispatched
 	defer func() {
+		q.Dispatch()
 		took := time.Since(began)
 		e.metrics.observeRequest(q.out.status, took)
 		// An endpoint refuses health checks by design, which must not look like trouble.
@@ -111,7 +114,7 @@ type responseRecorder struct {
 	status      int
 	wrote       bool
 	http1       bool
-	server      *listen.Server
+	server      *listen.Server // nil in a dry run
 	requestBody *drainableBody // nil: the request has no body
 
 	// record is the request's log record, to which the size of each write is added. It is nil if the stage
@@ -141,8 +144,8 @@ func (w *responseRecorder) WriteHeader(status int) {
 		// Close the connection after this response if the request body has not fully arrived, because
 		// net/http then responds only on a connection that it will close. Also close it if the server is
 		// shutting down. That is checked only now because a shutdown may begin while the backend is
-		// working.
-		if missing || w.http1 && w.server.Draining() {
+		// working. On an HTTP/2 connection, net/http sends GOAWAY in place of the header.
+		if missing || w.server != nil && w.server.Draining() {
 			w.Header()["Connection"] = connectionClose
 		}
 		if !w.http1 {

@@ -77,6 +77,8 @@ type Call struct {
 	IdleTimeout time.Duration
 	// Trace records the call for the logs. It may be nil.
 	Trace *Trace
+	// Dispatcher may be nil.
+	Dispatcher Dispatcher
 
 	// Sent is set if the request went to the backend, whether or not the backend responded.
 	Sent bool
@@ -89,6 +91,18 @@ type Call struct {
 	upload *upload
 	// unsent is set in a dry run.
 	unsent *unsentRequest
+}
+
+// Dispatcher learns when a call no longer depends on a load balancer's listener staying open.
+type Dispatcher interface {
+	// Dispatch is called just before the call connects to its backend.
+	Dispatch()
+}
+
+func (c *Call) dispatch() {
+	if c.Dispatcher != nil {
+		c.Dispatcher.Dispatch()
+	}
 }
 
 // InputOf converts an HTTP request to the input for mappings. It does not set the path parameters or the
@@ -107,8 +121,10 @@ func (p *Pool) Serve(w http.ResponseWriter, c *Call) (Fault, error) {
 	case c.Integration.Type == mapping.Mock:
 		return serveMock(w, c)
 	case c.Integration.Service != nil:
+		c.dispatch()
 		return p.serveService(w, c)
 	case c.Integration.Type == mapping.AWS, c.Integration.Type == mapping.AWSProxy:
+		c.dispatch()
 		return p.serveFunction(w, c)
 	}
 	return p.serveHTTP(w, c)

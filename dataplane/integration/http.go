@@ -71,6 +71,7 @@ func (p *Pool) callBackend(ctx *limited, c *Call, respond func(*http.Response) (
 	}
 	span := tracing.Call(out)
 	c.Trace.send(out)
+	c.dispatch()
 	res, err := way.RoundTrip(out)
 	c.Sent = err == nil || !isDialError(err)
 	c.Trace.receive(res)

@@ -56,11 +56,13 @@ func (s *Server) serveConn(conn *tls.Conn) {
 		s.conns.Add(-1)
 		return
 	}
-	rest := net.Conn(conn)
-	if conn.ConnectionState().NegotiatedProtocol != "h2" {
-		rest = s.plain.Serve(ctx, conn)
+	if conn.ConnectionState().NegotiatedProtocol == "h2" {
+		if !s.h2Conns.give(conn) {
+			s.conns.Add(-1)
+		}
+		return
 	}
-	if rest == nil || !s.others.give(rest) {
+	if rest := s.plain.Serve(ctx, conn); rest == nil || !s.others.give(rest) {
 		s.conns.Add(-1)
 	}
 }

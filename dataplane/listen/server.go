@@ -37,6 +37,8 @@ type Config struct {
 	Trusted []netip.Prefix
 	// MaxConnections bounds the open connections.
 	MaxConnections int
+	// DrainTimeout is how long requests in flight have to finish when the server stops.
+	DrainTimeout time.Duration
 
 	Network netx.Network
 	// Now returns the wall-clock time.
@@ -62,10 +64,6 @@ const (
 	// idleTimeout is how long an idle client connection stays open. It exceeds the 60-second idle timeout
 	// of common load balancers, so that the side that sends requests closes the connection first.
 	idleTimeout = 75 * time.Second
-	// drainTime is how long open connections have to finish when the server stops.
-	drainTime = 5 * time.Second
-	// partTime is how long a connection must be idle before a stopping server closes it.
-	partTime = 500 * time.Millisecond
 )
 
 // Server accepts and serves connections.
@@ -73,10 +71,13 @@ type Server struct {
 	cfg Config
 	// plain is the fast HTTP/1.1 server, which receives every connection first.
 	plain *http1.Server
-	// http is the net/http server that takes over the connections that the fast server can't serve, such as
-	// HTTP/2. It accepts them from the in-memory listener s.others.
-	http    *http.Server
-	others  *handover
+	// http is the net/http server that takes over the HTTP/1 connections that the fast server can't serve. It
+	// accepts them from the in-memory listener others.
+	http   *http.Server
+	others *handover
+	// h2 serves the HTTP/2 connections of h2Conns. It is separate from http, because it must shut down earlier.
+	h2      *http.Server
+	h2Conns *handover
 	tls     *tlsConfigs
 	silence vpce.Silence
 	conns   atomic.Int64
@@ -84,6 +85,7 @@ type Server struct {
 	draining atomic.Bool
 	// answered is the time of the latest response during shutdown, in Unix nanoseconds.
 	answered atomic.Int64
+	quiet    chan struct{}
 
 	mu     sync.Mutex
 	public []*listener
@@ -120,23 +122,13 @@ func New(cfg Config) (*Server, error) {
 		failed: map[netip.AddrPort]Unbound{},
 		retry:  make(chan struct{}, 1),
 		broken: make(chan error, 1),
+		quiet:  make(chan struct{}),
 	}
 	s.tls = newTLSConfigs(cfg.Table, s.certificate)
 	s.others = newHandover()
-	s.http = &http.Server{
-		Handler:           http.HandlerFunc(s.handle),
-		ConnContext:       withConn,
-		ConnState:         s.count,
-		ReadHeaderTimeout: 10 * time.Second,
-		ReadTimeout:       time.Minute,
-		WriteTimeout:      2 * time.Minute,
-		IdleTimeout:       idleTimeout,
-		MaxHeaderBytes:    readHeader,
-		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
-
-		// Pass "OPTIONS *" to the handler, which denies it, instead of letting net/http respond.
-		DisableGeneralOptionsHandler: true,
-	}
+	s.http = s.newHTTPServer()
+	s.h2Conns = newHandover()
+	s.h2 = s.newHTTPServer()
 	s.plain = &http1.Server{
 		Handler:       s.http.Handler,
 		ErrorLog:      s.http.ErrorLog,
@@ -146,6 +138,23 @@ func New(cfg Config) (*Server, error) {
 		IdleTimeout:   s.http.IdleTimeout,
 	}
 	return s, s.register(cfg.Registerer)
+}
+
+func (s *Server) newHTTPServer() *http.Server {
+	return &http.Server{
+		Handler:           http.HandlerFunc(s.handle),
+		ConnContext:       withConn,
+		ConnState:         s.count,
+		ReadHeaderTimeout: 10 * time.Second,
+		ReadTimeout:       time.Minute,
+		WriteTimeout:      2 * time.Minute,
+		IdleTimeout:       idleTimeout,
+		MaxHeaderBytes:    readHeader,
+		ErrorLog:          slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
+
+		// Pass "OPTIONS *" to the handler, which denies it, instead of letting net/http respond.
+		DisableGeneralOptionsHandler: true,
+	}
 }
 
 func (s *Server) register(reg prometheus.Registerer) error {
@@ -179,10 +188,6 @@ func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
 	}()
 	s.cfg.Handler.ServeHTTP(w, r)
 }
-
-// Draining reports whether the server is shutting down. Responses then tell their clients to close the
-// connection.
-func (s *Server) Draining() bool { return s.draining.Load() }
 
 // Ready returns nil if the server accepts connections, and otherwise the reason why it does not. A VPC
 // endpoint address that can't be bound does not make the server unready. That address is retried while the
@@ -230,33 +235,9 @@ func (s *Server) serve(ctx, own context.Context) error {
 	if err == nil {
 		err = s.watch(ctx) // returns when ctx ends
 	}
-	s.draining.Store(true)
-	s.drain()
-	s.part()
-	end, cancel := context.WithTimeout(own, drainTime)
-	defer cancel()
-	if err := s.plain.Shutdown(end); err != nil {
-		s.plain.Close()
-	}
-	if err := s.http.Shutdown(end); err != nil {
-		s.http.Close()
-	}
+	s.drain(own)
 	s.serving.Wait()
 	return err
-}
-
-// part delays the shutdown, so that each active client gets a response that announces the closing of its
-// connection. Without that notice, a client may send a request just as the connection closes, and can't
-// know whether the request took effect.
-func (s *Server) part() {
-	begin := time.Now()
-	last := begin
-	for s.conns.Load() > 0 && time.Since(last) < partTime && time.Since(begin) < drainTime {
-		time.Sleep(quietTime / 5)
-		if at := time.Unix(0, s.answered.Load()); at.After(last) {
-			last = at
-		}
-	}
 }
 
 // count is the http.Server's ConnState hook. It decrements the number of open connections when one closes;

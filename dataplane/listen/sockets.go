@@ -223,11 +223,13 @@ func (s *Server) start() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.running = true
-	s.serving.Go(func() {
-		if err := s.http.Serve(s.others); !errors.Is(err, http.ErrServerClosed) {
-			s.cfg.Logger.Error("server ended", "error", err)
-		}
-	})
+	for server, conns := range map[*http.Server]*handover{s.http: s.others, s.h2: s.h2Conns} {
+		s.serving.Go(func() {
+			if err := server.Serve(conns); !errors.Is(err, http.ErrServerClosed) {
+				s.cfg.Logger.Error("server ended", "error", err)
+			}
+		})
+	}
 	for _, l := range s.bound {
 		s.accept(l)
 	}
@@ -258,8 +260,8 @@ func (s *Server) watch(ctx context.Context) error {
 	}
 }
 
-// drain closes all listeners, each one after new connections have stopped arriving on it.
-func (s *Server) drain() {
+// closeListeners closes all listeners, each one after new connections have stopped arriving on it.
+func (s *Server) closeListeners() {
 	s.mu.Lock()
 	s.closed = true
 	var quiet sync.WaitGroup

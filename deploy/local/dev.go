@@ -81,6 +81,8 @@ type Config struct {
 
 	// MaxStaleness is the staleness beyond which edges deny requests; 0 means no limit.
 	MaxStaleness time.Duration
+	// DrainTimeout is how long requests in flight have to finish when an edge stops; 0 means edge.DefaultDrainTimeout.
+	DrainTimeout time.Duration
 	// TrustedProxies may set the source address of a connection with PROXY v2.
 	TrustedProxies []netip.Prefix
 	// BackendFaults routes the edges' connections through the code that injects faults, for SetBackendFaults.
@@ -287,6 +289,7 @@ func (c *Cluster) assembleEdges(open *listeners) error {
 			Servers:  c.addresses.GRPC,
 			Dial:     peers.Conn, Port: port, Public: c.addresses.Public, Network: fault.Network(netx.Host(), faults),
 			Credentials:  lambda.Environment(),
+			DrainTimeout: c.cfg.DrainTimeout,
 			MaxStaleness: c.cfg.MaxStaleness, TrustedProxies: c.cfg.TrustedProxies, APILog: c.cfg.APILog, Lab: lab,
 			Logger: c.cfg.Logger, Registerer: c.registerer("edge", edgeID(i)),
 		})
@@ -432,8 +435,8 @@ func (c *Cluster) notReady() error {
 	return c.dns.Ready()
 }
 
-// Run runs all roles until ctx ends. The edges and DNS stop before the nodes,
-// so that they never run with a partly stopped control plane.
+// Run runs all roles until ctx ends. The edges stop first, because their requests in flight may need everything else.
+// The nodes stop last, so that no role runs with a partly stopped control plane.
 func (c *Cluster) Run(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, c.closeData()) }()
 	inner, stopNodes := context.WithCancel(context.WithoutCancel(ctx))
@@ -446,17 +449,30 @@ func (c *Cluster) Run(ctx context.Context) (err error) {
 	// If a node fails, everything stops.
 	failed := make(chan error, 1)
 	go func() { failed <- nodes.Wait() }()
-	planes.Go(func() error { return c.admin.Run(pctx) })
-	planes.Go(func() error { return c.proxy.Run(pctx) })
+	var edges sync.WaitGroup
+	for _, e := range c.edges {
+		edges.Add(1)
+		planes.Go(func() error {
+			defer edges.Done()
+			return e.run(pctx, e.Run)
+		})
+	}
+	support, stopSupport := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopSupport()
+	planes.Go(func() error {
+		<-pctx.Done()
+		edges.Wait()
+		stopSupport()
+		return nil
+	})
+	planes.Go(func() error { return c.admin.Run(support) })
+	planes.Go(func() error { return c.proxy.Run(support) })
 	functions := ""
 	if c.functions != nil {
 		functions = c.functions.URL()
-		planes.Go(func() error { return c.functions.Run(pctx) })
+		planes.Go(func() error { return c.functions.Run(support) })
 	}
-	planes.Go(func() error { return c.dnsSupply.Run(pctx) })
-	for _, e := range c.edges {
-		planes.Go(func() error { return e.run(pctx, e.Run) })
-	}
+	planes.Go(func() error { return c.dnsSupply.Run(support) })
 	planes.Go(func() error { return c.start(pctx, functions) })
 	planes.Go(func() error {
 		select {

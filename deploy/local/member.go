@@ -159,12 +159,10 @@ func (c *Cluster) askEdge(_ context.Context, id, _ string) (edgehealth.Report, e
 		if e.id != id {
 			continue
 		}
-		select {
-		case <-e.done:
+		if e.stopped() {
 			return edgehealth.Report{}, errors.New(id + " has stopped")
-		default:
-			return e.HealthReport(), nil
 		}
+		return e.HealthReport(), nil
 	}
 	return edgehealth.Report{}, edgehealth.ErrUnknown
 }

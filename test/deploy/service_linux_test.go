@@ -80,6 +80,7 @@ type service struct {
 	User        string // a numeric user ID
 	ReadOnly    bool   `yaml:"read_only"`
 	Tmpfs       []string
+	StopGrace   string `yaml:"stop_grace_period"`
 	Ports       []string
 	Environment map[string]string
 	Volumes     []string

@@ -21,7 +21,7 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// stopPatience is the timeout for a graceful stop. The time limit for draining is lower.
+// stopPatience is the timeout for a graceful stop without long requests in flight.
 const stopPatience = 20 * time.Second
 
 // quiet checks that a process logs no warnings or errors after it was asked to stop, except about unreachable peers

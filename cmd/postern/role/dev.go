@@ -34,6 +34,7 @@ type Dev struct {
 	Proxy     string `name:"listen-proxy" default:"127.0.0.1:4790" help:"Address of the SOCKS5 and HTTP CONNECT proxy for clients inside VPCs."`
 	EdgePort  int    `name:"edge-port" default:"8443" help:"Port of the endpoints' addresses, and of public APIs on 127.0.0.1."`
 	ReadyFile string `name:"ready-file" help:"Write all addresses to this file, as JSON, when the cluster is ready. It is removed when the cluster stops." placeholder:"FILE"`
+	drainFlags
 	apiLogFlags
 	cli.OtherServicesFlags
 	cli.SecondaryFlags
@@ -68,6 +69,9 @@ func (c *Dev) Validate() error {
 		return fmt.Errorf("--accounts %d: must be 0 to %d", c.Accounts, setup.MaxAccounts)
 	case c.EdgePort < 0 || c.EdgePort > 65535:
 		return fmt.Errorf("--edge-port %d: must be 0 to 65535", c.EdgePort)
+	}
+	if err := c.checkDrainTimeout(); err != nil {
+		return err
 	}
 	return cli.CheckHost(c.Host, c.API, c.Proxy)
 }
@@ -130,7 +134,8 @@ func (c *Dev) Run(ctx context.Context, g *cli.Globals) error {
 		API: c.API, GRPC: c.GRPC, Admin: c.Admin, DNS: c.DNS, Proxy: c.Proxy, Open: cli.Opens(c.Host),
 		AuthorityPort: c.DNSPort, Notify: c.Notify, Transfer: c.AllowTransfer, Resolvers: c.Resolvers, EdgePort: c.EdgePort,
 		Settings: settings, DefaultProfile: "fast",
-		APILog: apiLog, OtherServices: c.OtherServices,
+		DrainTimeout: c.DrainTimeout,
+		APILog:       apiLog, OtherServices: c.OtherServices,
 		Logger: g.Logger(slog.LevelWarn),
 	})
 	if err != nil {
@@ -153,7 +158,7 @@ func (c *Dev) Run(ctx context.Context, g *cli.Globals) error {
 		stop()
 		return errors.Join(err, <-ended)
 	}
-	return <-ended
+	return c.awaitEnd(ctx, g, ended)
 }
 
 func (c *Dev) announce(g *cli.Globals, a setup.Addresses, took time.Duration) error {

@@ -38,6 +38,7 @@ type Edge struct {
 	Denials        int           `default:"4096" help:"Number of latest denials to keep in memory for postern policy explain --decision: 0 to 1048576."`
 	BodyMemory     int           `name:"body-memory" default:"256" help:"Memory in MiB for the bodies of signed requests in flight, at least 10. One access key can use a quarter of it. Requests beyond these limits get status 503. Buffered responses get the same amount again, and then use temporary files."`
 	Leave          bool          `help:"When this process is stopped, remove the edge from the cluster, so that postern wait no longer waits for it. To remove an edge that is not running, use postern admin places remove."`
+	drainFlags
 	apiLogFlags
 	cacheFlags
 }
@@ -65,6 +66,9 @@ func (c *Edge) Validate() error {
 	// Reject an empty address, which would listen on a random port on all interfaces.
 	if c.Public != "" && slices.Contains(strings.Split(c.Public, ","), "") {
 		return fmt.Errorf("--listen-public %q: must be HOST:PORT, or several with a comma between them", c.Public)
+	}
+	if err := c.checkDrainTimeout(); err != nil {
+		return err
 	}
 	return c.flags.Validate()
 }
@@ -134,6 +138,7 @@ func (c *Edge) Run(ctx context.Context, g *cli.Globals) error {
 		Network:          network,
 		Faults:           faults,
 		MaxStaleness:     c.MaxStaleness,
+		DrainTimeout:     c.DrainTimeout,
 		TrustedProxies:   trusted,
 		NoPosternHeaders: c.PosternHeaders == "off",
 		Denials:          c.Denials,
@@ -151,7 +156,7 @@ func (c *Edge) Run(ctx context.Context, g *cli.Globals) error {
 		return err
 	}
 	c.requests = edge.Feed()
-	c.serving = edgehealth.Handler(edge.HealthReport)
+	c.serving = silentAfter(ctx, edgehealth.Handler(edge.HealthReport))
 	return c.serve(ctx, g, identity, registry, faults, edge.Ready,
 		c.trusting(identity, network, pki.RoleEdge, c.Servers, edge.Ready, edge.Run))
 }

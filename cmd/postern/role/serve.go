@@ -107,10 +107,16 @@ func (f *flags) serve(
 		identity.OnFlaw(faults.HitCertificate)
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return admin.Run(ctx) })
+	// Probes, metrics and certificates must work for as long as the role finishes its requests in flight.
+	running, stopped := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopped()
+	group.Go(func() error { return admin.Run(running) })
 	group.Go(func() error {
-		return identity.Run(ctx, func(err error) { logger.Error("a certificate needs attention", "error", err) })
+		return identity.Run(running, func(err error) { logger.Error("a certificate needs attention", "error", err) })
 	})
-	group.Go(func() error { return run(ctx) })
+	group.Go(func() error {
+		defer stopped()
+		return run(ctx)
+	})
 	return group.Wait()
 }
