@@ -20,6 +20,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/credentials/insecure"
 
@@ -92,6 +93,8 @@ func (o Options) New() (*Cluster, error) {
 		DefaultProfile: "instant",
 		Settings:       &adminv1.Settings{Strict: &o.Strict},
 		BackendFaults:  true,
+		// A stream that a test leaves open must not hold up its cleanup for long.
+		DrainTimeout: 5 * time.Second,
 	})
 	if err != nil {
 		return nil, err

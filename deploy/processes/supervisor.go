@@ -523,23 +523,24 @@ func (s *Supervisor) list() []*member {
 	return slices.Clone(s.members)
 }
 
-// stopPatience is how long a process may take to stop before it is killed.
-const stopPatience = 20 * time.Second
+// stopPatience is how long a process may take to stop before it is killed. It exceeds an edge's --drain-timeout.
+const stopPatience = time.Minute
 
 // stopAll stops all members, starting with those that depend on the nodes.
 func (s *Supervisor) stopAll() error {
-	ctx, cancel := context.WithTimeout(context.Background(), stopPatience)
-	defer cancel()
 	members := s.list()
 	var errs []error
-	for _, nodes := range []bool{false, true} {
+	// The requests that the edges finish may still need DNS and the nodes.
+	for _, role := range []fault.Role{fault.Edge, fault.DNSServer, fault.Node} {
+		ctx, cancel := context.WithTimeout(context.Background(), stopPatience)
 		var group errgroup.Group
 		for _, m := range members {
-			if (m.role == fault.Node) == nodes {
+			if m.role == role {
 				group.Go(func() error { return m.quit(ctx) })
 			}
 		}
 		errs = append(errs, group.Wait())
+		cancel()
 	}
 	return errors.Join(errs...)
 }
