@@ -20,6 +20,9 @@ func (e *Edge) refuse(q *request, r *http.Request, v verdict) {
 		if e.cfg.Headers {
 			q.out.Header()["x-postern-decision"] = []string{q.decisionID}
 		}
+		if e.cfg.Headers && v == snapshotStale {
+			q.setWarningHeader(staleCause)
+		}
 		// Store the denial before the response is sent, because the client may look it up immediately.
 		e.denials.add(newDenial(q.decisionID, q, r, v))
 	}

@@ -107,12 +107,15 @@ type refusal struct {
 
 const (
 	bodyForbidden = `{"message":"Forbidden"}`
-	bodyInternal  = `{"message": "Internal server error"}`
+	// staleCause is part of the response, because AWS has no such state, and a bare 403 would look like a policy's.
+	staleCause   = "this edge has had no contact with the control plane for longer than its --max-staleness"
+	bodyInternal = `{"message": "Internal server error"}`
 )
 
 // Replies that several verdicts share.
 var (
 	forbidden             = reply{403, "ForbiddenException", "", bodyForbidden}
+	forbiddenAsStale      = reply{403, "ForbiddenException", "", `{"message":"Forbidden: ` + staleCause + `"}`}
 	missingAuthentication = reply{403, "MissingAuthenticationTokenException", "MISSING_AUTHENTICATION_TOKEN",
 		`{"message":"Missing Authentication Token"}`}
 	accessDenied       = reply{403, "AccessDeniedException", "ACCESS_DENIED", ""}
@@ -125,7 +128,7 @@ var refusals = [numVerdicts]refusal{
 	allowed:           {result: "allow"},
 	injectedByOutage:  {reply{503, "", "", outage.Body}, "outage", "an outage affects the request"},
 	noSnapshot:        {forbidden, "unready", "there is no snapshot"},
-	snapshotStale:     {forbidden, "stale", "the snapshot is older than max-staleness"},
+	snapshotStale:     {forbiddenAsStale, "stale", "the snapshot is older than max-staleness"},
 	unknownAPI:        {forbidden, "forbidden", "the request does not name an existing API"},
 	noBasePathMapping: {forbidden, "forbidden", "the domain name has no base path mapping for the path"},
 	wrongEndpoint:     {forbidden, "forbidden", "the API is not served at the endpoint that received the request"},
