@@ -40,6 +40,8 @@ type Config struct {
 	MaxStaleness time.Duration
 	// Ephemeral lets the registration expire once the process has been silent for longer than MaxStaleness.
 	Ephemeral bool
+	// Leave makes Run remove the server from the cluster when it stops. An ephemeral server always leaves.
+	Leave bool
 	// AnnounceStop makes Run report its end to the cluster, so that a new instance can take over the ID.
 	AnnounceStop bool
 	// Files is passed to syncclient.Config.
@@ -176,7 +178,7 @@ func (r *Receiver) Run(ctx context.Context) error {
 		})
 	}
 	g.Wait()
-	if failed == nil && r.cfg.Ephemeral {
+	if failed == nil && (r.cfg.Leave || r.cfg.Ephemeral) {
 		return r.client.Leave(context.WithoutCancel(ctx))
 	}
 	return failed

@@ -28,6 +28,7 @@ type DNS struct {
 	cli.ResolverFlags
 	cacheFlags
 	MaxStaleness time.Duration `name:"max-staleness" default:"0s" help:"Fail all queries after this long without contact with the control plane; 0 means no limit, or 1m with --ephemeral."`
+	Leave        bool          `help:"When this process is stopped, remove its servers from the cluster, so that postern wait no longer waits for them."`
 }
 
 // Help is shown by `postern dns serve --help`.
@@ -106,6 +107,7 @@ func (c *DNS) Run(ctx context.Context, g *cli.Globals) error {
 		Dir:          dir,
 		MaxStaleness: c.MaxStaleness,
 		Ephemeral:    c.Ephemeral,
+		Leave:        c.Leave,
 		AnnounceStop: true,
 		Seal:         seal,
 		Faults:       faults,

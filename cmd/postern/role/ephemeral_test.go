@@ -110,3 +110,16 @@ func TestEphemeralProcesses(t *testing.T) {
 	c.stop()
 	poll.Until(t, "the stale DNS server fails all queries", responds(dns.RcodeServerFailure))
 }
+
+// A container of the Helm chart can restart in its pod, after it has left the cluster.
+func TestLeaveAndReturn(t *testing.T) {
+	c := startKeyed(t)
+	for _, role := range []string{"edge", "dns"} {
+		data := t.TempDir()
+		log := c.start(role, "--data", data, "--leave")()
+		if status := c.await(`(?s).+`, "status")[0]; strings.Contains(status, role+"1") {
+			t.Errorf("%s1 is registered after its stop, want it gone:\n%s\n%s", role, status, log)
+		}
+		c.start(role, "--data", data, "--leave")()
+	}
+}
