@@ -33,6 +33,9 @@ type Config struct {
 	// the role server.
 	CA       *pki.CA
 	Identity *pki.Identity
+	// KeyDir is the directory of the CA's private key. If it is set and writable, the node records there which clusters
+	// have used the keys.
+	KeyDir string
 	// GRPC accepts gRPC and raft connections. The server performs the TLS handshake itself, and tells the
 	// two protocols apart by ALPN.
 	//

@@ -10,6 +10,7 @@ import (
 	"github.com/posternhq/postern/controlplane/api/auth"
 	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/controlplane/dnsfeed"
+	"github.com/posternhq/postern/controlplane/fsm"
 	"github.com/posternhq/postern/controlplane/model/delay"
 	"github.com/posternhq/postern/controlplane/publish"
 	"github.com/posternhq/postern/controlplane/service/acm"
@@ -32,6 +33,8 @@ func (s *Server) initPublisher(keyring *pki.Keyring) error {
 		Term:     s.node.Term,
 		Faults:   s.cfg.Faults,
 		Schedule: delay.Schedule{Now: clock.Now},
+
+		BeforeWait: func(ctx context.Context) error { return s.publisher.CheckKeyHistory(ctx) },
 	})
 	var err error
 	s.publisher, err = publish.New(publish.Config{
@@ -47,6 +50,8 @@ func (s *Server) initPublisher(keyring *pki.Keyring) error {
 		Signer:          s.cfg.Identity,
 		Register:        s.registerPlaces,
 		ReadView:        s.node.ReadView,
+		Cluster:         s.describeCluster,
+		KeyDir:          s.cfg.KeyDir,
 		Record:          s.recordUsage,
 		Authorize:       s.authorizeSubscription,
 		Group:           auth.GroupOf,
@@ -59,6 +64,22 @@ func (s *Server) initPublisher(keyring *pki.Keyring) error {
 		Registerer:      s.cfg.Registerer,
 	})
 	return err
+}
+
+// describeCluster returns the cluster's identity as edges and DNS servers check it.
+func (s *Server) describeCluster() *syncv1.Cluster {
+	identity := s.node.ClusterIdentity()
+	described := &syncv1.Cluster{Id: identity.ID}
+	if identity.RestoredAt.IsZero() {
+		return described
+	}
+	described.RestoredUnixNano = identity.RestoredAt.UnixNano()
+	described.FirstVersion = fsm.FirstIndex(s.node.StaleView().Index())
+	if described.GetFirstVersion() == 0 {
+		// The node is joining, and has learned the ID before it has received the state.
+		return &syncv1.Cluster{}
+	}
+	return described
 }
 
 // registerPlaces records edges or DNS servers in the replicated state, so that waits for a version include them.

@@ -217,6 +217,7 @@ func (s *Server) registerServices() {
 		Config:      cfg,
 		Ineffective: []func(proto.Message) []string{apigateway.Ineffective, ec2.Ineffective},
 		Membership:  group,
+		Identity:    s.describeCluster,
 		Places:      s.barrier,
 		Questions:   s.newClusterQuerier(),
 		Peer:        s.peers.Conn,

@@ -301,6 +301,9 @@ func (n *Node) signAt(ctx context.Context, server string, csr []byte) ([][]byte,
 	if err != nil {
 		return nil, err
 	}
+	if err := n.receive.CheckServer(ctx, server, conn); err != nil {
+		return nil, err
+	}
 	// The response may be queued behind a large snapshot on the same slow connection, so give up only when
 	// no data at all has arrived for signSilence.
 	ctx, cancel := netx.WhileHeard(ctx, signSilence, netx.HeardOf(conn), errSilent)

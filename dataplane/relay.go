@@ -21,6 +21,9 @@ func (n *Node) relay(ctx context.Context, request *syncv1.CallServiceRequest) (*
 	var errs []error
 	for _, server := range n.servers() {
 		conn, err := n.cfg.Dial(server)
+		if err == nil {
+			err = n.receive.CheckServer(ctx, server, conn)
+		}
 		if err != nil {
 			errs = append(errs, err)
 			continue

@@ -23,6 +23,10 @@ const restoreStep = 1_000_000_000
 // backup was taken.
 func RestoreIndex(saved uint64) uint64 { return (saved/restoreStep + 2) * restoreStep }
 
+// FirstIndex returns the result of RestoreIndex with which the cluster began that has now reached index. It returns 0
+// for a cluster that was never restored.
+func FirstIndex(index uint64) uint64 { return index / restoreStep * restoreStep }
+
 // Save writes a backup of the View. If content is not nil, Save calls it to write the data that follows the
 // state.
 func Save(w io.Writer, v *state.View, at time.Time, content func(io.Writer) error) error {

@@ -55,6 +55,8 @@ type BarrierConfig struct {
 	// reporting a corrupt resource until it receives an intact snapshot. The Barrier uses Faults to ignore
 	// that report once the fault has ended.
 	Faults *fault.Set
+	// BeforeWait may register further places. Wait calls it after a linearizable read, and fails if it fails. It may be nil.
+	BeforeWait func(ctx context.Context) error
 	// Schedule lists the effects that a wait must outlast. It may be nil.
 	Schedule Schedule
 	// Sched defaults to ordinary goroutines and real time.

@@ -7,66 +7,97 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/lineage"
 	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// aheadGracePeriod is how long a registered client may be ahead of the leader. It must be well below the time after
-// which a client abandons a silent stream, or the client would never receive the refusal.
+// aheadGracePeriod is how long a client may be ahead of the leader. It must be well below the time after which a client
+// abandons a silent stream, or the client would never receive the refusal.
 const aheadGracePeriod = time.Second
 
-// refuseForeignClient returns an error if the client's data comes from another cluster with the same keys, as after
-// the data of all nodes was deleted. Such a client is not registered, and has a version that this cluster has not
-// reached.
-//
-// An ephemeral client is told to stop, so that it restarts without its data. Any other client keeps serving, because
-// the operator may still restore its cluster. The client is registered, so that it blocks waits until then.
-func (p *Publisher) refuseForeignClient(ctx context.Context, h *syncv1.Hello) error {
-	if p.cfg.ReadView == nil || p.cutOff.Load() || h.GetIndex() <= p.cfg.Store.View().Index() {
+// GetCluster implements EdgeSync.
+func (p *Publisher) GetCluster(context.Context, *syncv1.GetClusterRequest) (*syncv1.GetClusterResponse, error) {
+	return &syncv1.GetClusterResponse{Cluster: p.cfg.Cluster()}, nil
+}
+
+// offerCluster sends this node's identity to a client that reads identities, and returns the offer. It returns nil if
+// the client or the cluster is of an older release.
+func (p *Publisher) offerCluster(rpc syncv1.EdgeSync_SubscribeServer, h *syncv1.Hello) (*syncv1.ClusterOffer, error) {
+	if h.GetCluster() == nil {
+		return nil, nil
+	}
+	cluster := p.cfg.Cluster()
+	if cluster.GetId() == "" {
+		return nil, nil
+	}
+	offer := &syncv1.ClusterOffer{Cluster: cluster, ListsClient: listsClient(p.cfg.Store.View(), h)}
+	return offer, rpc.Send(&syncv1.SubscribeResponse{Message: &syncv1.SubscribeResponse_Offer{Offer: offer}})
+}
+
+// awaitIdentity keeps a node that has not learned its cluster's ID yet from passing as a node of an older release.
+func (p *Publisher) awaitIdentity(ctx context.Context, h *syncv1.Hello) error {
+	if h.GetCluster().GetId() == "" || p.cfg.Cluster().GetId() != "" || p.cfg.ReadView == nil {
+		return nil
+	}
+	if p.cutOff.Load() {
+		return errCutOff
+	}
+	ctx, cancel := sched.WithTimeout(ctx, p.cfg.Sched, aheadGracePeriod, nil)
+	defer cancel()
+	if _, err := p.cfg.ReadView(ctx); err != nil {
+		return fmt.Errorf("learn the cluster's ID: %w", err)
+	}
+	return nil
+}
+
+// listsClient reports whether v contains a registration of the client's instance.
+func listsClient(v *state.View, h *syncv1.Hello) bool {
+	return slices.ContainsFunc(h.GetPlaces(), func(info *syncv1.PlaceInfo) bool {
+		return placeRecord(v, info.GetId()).GetInstance() == info.GetInstance()
+	})
+}
+
+// refuseForeignClient returns an error if the client has data of another cluster with the same keys, and cannot move to
+// this cluster. offer is the result of offerCluster.
+func (p *Publisher) refuseForeignClient(ctx context.Context, h *syncv1.Hello, offer *syncv1.ClusterOffer) error {
+	followed := lineage.Describe(h.GetCluster())
+	switch relation := lineage.Compare(h.GetCluster(), offer); {
+	case relation.IsForeign():
+		p.reportForeignClient(ctx, h)
+		return &refusedError{reason: fmt.Sprintf("%s follows %s, and this is %s",
+			h.GetCarrier(), followed, lineage.Describe(offer.GetCluster()))}
+	case relation != lineage.Later:
+		return p.refuseIfAhead(ctx, h)
+	case h.GetIndex() < offer.GetCluster().GetFirstVersion():
+		return nil
+	}
+	// It does not help that this cluster reaches the client's version. The client's acknowledgement of that version
+	// would count, although the client has the other cluster's configuration.
+	p.reportForeignClient(ctx, h)
+	reason := fmt.Sprintf("version conflict: %s has version %d of %s, and this cluster began at version %d. "+
+		"Restore the backup again with --seen %d or higher, or restart the process without its data",
+		h.GetCarrier(), h.GetIndex(), followed, offer.GetCluster().GetFirstVersion(), h.GetIndex())
+	return &refusedError{reason: reason, removed: isEphemeral(h)}
+}
+
+func isEphemeral(h *syncv1.Hello) bool {
+	return slices.ContainsFunc(h.GetPlaces(), (*syncv1.PlaceInfo).GetEphemeral)
+}
+
+// refuseIfAhead returns an error if a client stays ahead of the leader. That reveals another history where identities
+// cannot: with a client of an older release, or after the nodes' directories were replaced with older copies.
+func (p *Publisher) refuseIfAhead(ctx context.Context, h *syncv1.Hello) error {
+	caughtUp := func(v *state.View) bool { return v.Index() >= h.GetIndex() }
+	if p.cfg.ReadView == nil || p.cutOff.Load() || caughtUp(p.cfg.Store.View()) {
 		return nil
 	}
 	ctx, cancel := sched.WithTimeout(ctx, p.cfg.Sched, catchUpTimeout, nil)
 	defer cancel()
-	v, err := p.cfg.ReadView(ctx)
-	if err != nil {
-		return fmt.Errorf("compare the client's version %d with the leader's: %w", h.GetIndex(), err)
-	}
-	if h.GetIndex() <= v.Index() {
-		return nil
-	}
-	registered := slices.ContainsFunc(h.GetPlaces(), func(info *syncv1.PlaceInfo) bool {
-		return placeRecord(v, info.GetId()).GetInstance() == info.GetInstance()
-	})
-	if registered {
-		return p.refuseIfStillAhead(ctx, h)
-	}
-	reason := fmt.Sprintf("%s has version %d of another cluster, and this cluster is at version %d",
-		h.GetCarrier(), h.GetIndex(), v.Index())
-	if slices.ContainsFunc(h.GetPlaces(), (*syncv1.PlaceInfo).GetEphemeral) {
-		return NewRemovedError(reason)
-	}
-	req := &adminv1.RegisterPlacesRequest{}
-	for _, info := range h.GetPlaces() {
-		if placeRecord(v, info.GetId()) != nil {
-			return NewRemovedError(reason + ", in which another process has its id")
-		}
-		req.Places = append(req.Places, p.registrationOf(ctx, h, info))
-	}
-	if _, err := p.commitRegistration(ctx, req); err != nil {
-		return fmt.Errorf("%s: register it: %w", reason, err)
-	}
-	return &refusedError{reason: reason + ": restore the other cluster, or stop the process, remove it " +
-		"(postern admin places remove) and delete its data directory"}
-}
-
-// refuseIfStillAhead returns an error if a registered client stays ahead of the leader, as after a second restore of one
-// backup. A client can also be ahead for a moment, because a follower can apply an entry before the leader does. The
-// refusal therefore removes nothing, and the client tries again.
-func (p *Publisher) refuseIfStillAhead(ctx context.Context, h *syncv1.Hello) error {
-	caughtUp := func(v *state.View) bool { return v.Index() >= h.GetIndex() }
-	grace, cancel := sched.WithTimeout(ctx, p.cfg.Sched, aheadGracePeriod, nil)
-	defer cancel()
+	// A client can be ahead for a moment, because a follower can apply an entry before the leader does.
+	grace, cancelGrace := sched.WithTimeout(ctx, p.cfg.Sched, aheadGracePeriod, nil)
+	defer cancelGrace()
 	if _, err := waitForView(grace, p.cfg.Sched, p.cfg.Store, caughtUp); err == nil {
 		return nil
 	}
@@ -77,7 +108,54 @@ func (p *Publisher) refuseIfStillAhead(ctx context.Context, h *syncv1.Hello) err
 	if caughtUp(v) {
 		return nil
 	}
-	return &refusedError{reason: fmt.Sprintf("version conflict: %s has version %d, but the leader is at version %d. "+
+	reason := fmt.Sprintf("version conflict: %s has version %d, but the leader is at version %d. "+
 		"If this cluster's backup was restored before, restore it again with --seen %d or higher",
-		h.GetCarrier(), h.GetIndex(), v.Index(), h.GetIndex())}
+		h.GetCarrier(), h.GetIndex(), v.Index(), h.GetIndex())
+	if listsClient(v, h) {
+		// The leader may only be slow, and the client's registration blocks waits.
+		return &refusedError{reason: reason}
+	}
+	p.reportForeignClient(ctx, h)
+	// An ephemeral client restarts without its data. Any other client keeps serving, because the operator may still
+	// restore its cluster.
+	return &refusedError{reason: reason, removed: isEphemeral(h)}
+}
+
+// reportForeignClient blocks all waits, because a client has proved that processes follow another cluster. Further such
+// processes may be unable to reach this cluster.
+func (p *Publisher) reportForeignClient(ctx context.Context, h *syncv1.Hello) {
+	// The client ends its stream as soon as it has read the offer.
+	err := p.blockWaits(context.WithoutCancel(ctx), h.GetCarrier()+" follows another cluster")
+	if err != nil {
+		p.cfg.Logger.Debug("can't block waits for a process of another cluster", "carrier", h.GetCarrier(), "error", err)
+	}
+}
+
+// blockWaits registers the placeholder for the processes of other clusters, without an expiry.
+func (p *Publisher) blockWaits(ctx context.Context, cause string) error {
+	req := &adminv1.RegisterPlacesRequest{}
+	v := p.cfg.Store.View()
+	for _, place := range state.UnlistedPlaces(0) {
+		if known := placeRecord(v, place.GetId()); known != nil && known.GetMaxStalenessMs() == 0 {
+			continue
+		}
+		req.Places = append(req.Places, &adminv1.PlaceRegistration{
+			Id:            place.GetId(),
+			Kind:          place.GetKind(),
+			Carrier:       place.GetCarrier(),
+			Instance:      place.GetInstance(),
+			ReadsNetworks: place.GetReadsNetworks(),
+		})
+	}
+	if p.cfg.Register == nil || len(req.GetPlaces()) == 0 {
+		return nil
+	}
+	if p.cutOff.Load() {
+		return errCutOff
+	}
+	if _, err := p.commitRegistration(ctx, req); err != nil {
+		return err
+	}
+	p.cfg.Logger.Warn("no wait succeeds until an operator runs postern admin places confirm", "cause", cause)
+	return nil
 }

@@ -79,6 +79,9 @@ type lab struct {
 	nodes   []*node
 	leading atomic.Pointer[node]
 	record  func(*clusterv1.RecordUsageRequest) error // commits usage
+	// identity holds nil for a cluster of a release without identities.
+	identity atomic.Pointer[syncv1.Cluster]
+	keyDir   string
 }
 
 type node struct {
@@ -125,7 +128,7 @@ func (l *lab) start(id string) *node {
 			return nil, publish.ErrNotLeader
 		}
 		return n.store.View(), nil
-	}})
+	}, BeforeWait: func(ctx context.Context) error { return n.pub.CheckKeyHistory(ctx) }})
 	n.pub, err = publish.New(publish.Config{
 		Node: id, Store: n.store, Signer: identity, Barrier: n.barrier, Faults: n.faults,
 		Sources: map[syncv1.Domain]snapshot.Source{
@@ -134,6 +137,8 @@ func (l *lab) start(id string) *node {
 		},
 		Register: l.register,
 		ReadView: l.readView,
+		Cluster:  l.identity.Load,
+		KeyDir:   l.keyDir,
 		Record:   func(_ context.Context, req *clusterv1.RecordUsageRequest) error { return l.record(req) },
 		Leader: func() (grpc.ClientConnInterface, bool) {
 			leader := l.leading.Load()

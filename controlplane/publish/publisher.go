@@ -42,6 +42,11 @@ type Config struct {
 	Register func(ctx context.Context, req *adminv1.RegisterPlacesRequest) error
 	// ReadView makes a linearizable read. If it is nil, clients of other clusters are not detected.
 	ReadView func(ctx context.Context) (*state.View, error)
+	// Cluster returns the identity of this node's cluster, whose ID may be empty. If Cluster is nil, the node behaves like
+	// a node of a release without identities.
+	Cluster func() *syncv1.Cluster
+	// KeyDir is the directory of the cluster's private keys; see CheckKeyHistory. It may be empty.
+	KeyDir string
 	// Record commits the API key usage that edges have counted, through the leader. If it is nil, their
 	// usage reports get no response.
 	Record func(ctx context.Context, req *clusterv1.RecordUsageRequest) error
@@ -85,6 +90,9 @@ type Publisher struct {
 	// edges is the number of edges that share the rate limits, as last reported by the leader, or 0 if
 	// unknown.
 	edges atomic.Uint32
+	// keysChecked is true once CheckKeyHistory has finished. checkingKeys has capacity 1, and is that method's lock.
+	keysChecked  atomic.Bool
+	checkingKeys chan struct{}
 }
 
 // New returns a Publisher. It does nothing until Run is called.
@@ -98,6 +106,9 @@ func New(cfg Config) (*Publisher, error) {
 	cfg.Sched = sched.Or(cfg.Sched)
 	if cfg.Nodes == nil {
 		cfg.Nodes = func() []string { return nil }
+	}
+	if cfg.Cluster == nil {
+		cfg.Cluster = func() *syncv1.Cluster { return nil }
 	}
 	if cfg.Leader == nil {
 		cfg.Leader = func() (grpc.ClientConnInterface, bool) { return nil, true }
@@ -114,6 +125,7 @@ func New(cfg Config) (*Publisher, error) {
 		stopped: make(chan struct{}),
 	}
 	p.usage.wake = make(chan struct{}, 1)
+	p.checkingKeys = make(chan struct{}, 1)
 	for domain, source := range cfg.Sources {
 		p.feeds[domain] = newFeed(domain, source, cfg.Signer, m.sent, cfg.Sched)
 	}
@@ -123,7 +135,7 @@ func New(cfg Config) (*Publisher, error) {
 // Run follows the store and reports to the leader until ctx ends. It then
 // closes the open streams.
 func (p *Publisher) Run(ctx context.Context) error {
-	wg := sched.NewGroup(p.cfg.Sched, len(p.feeds)+3)
+	wg := sched.NewGroup(p.cfg.Sched, len(p.feeds)+4)
 	for _, domain := range slices.Sorted(maps.Keys(p.feeds)) {
 		wg.Go(func() { p.feeds[domain].run(ctx, p.cfg.Store) })
 	}
@@ -131,6 +143,9 @@ func (p *Publisher) Run(ctx context.Context) error {
 	wg.Go(func() { p.runReportLoop(ctx) })
 	if p.cfg.Record != nil {
 		wg.Go(func() { p.runUsageCommitLoop(ctx) })
+	}
+	if p.cfg.KeyDir != "" {
+		wg.Go(func() { p.runKeyHistoryLoop(ctx) })
 	}
 	p.cfg.Sched.Wait(ctx, sched.Forever)
 	close(p.stopped)

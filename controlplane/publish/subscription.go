@@ -35,6 +35,10 @@ type subscription struct {
 	// seq gives the order in which the streams were opened.
 	seq uint64
 
+	// offer is the identity that was sent to the client, or nil.
+	offer *syncv1.ClusterOffer
+	// identifying holds the parts of the client's Hello that offerCluster needs.
+	identifying *syncv1.Hello
 	// places lists the places in the client's Hello.
 	places []*syncv1.PlaceInfo
 	// acceptsCompression is true if the client accepts compressed resources.
@@ -90,10 +94,20 @@ func (p *Publisher) Subscribe(rpc syncv1.EdgeSync_SubscribeServer) error {
 	if f == nil {
 		return status.Errorf(codes.InvalidArgument, "a stream must begin with the Hello of a known domain, not %v", hello.GetDomain())
 	}
+	if err := p.awaitIdentity(rpc.Context(), hello); err != nil {
+		return err
+	}
+	var denied error
 	if p.cfg.Authorize != nil {
-		if err := p.cfg.Authorize(rpc.Context(), f.domain, hello.GetCarrier()); err != nil {
-			return p.maybeSendRefusal(rpc, hello, err)
-		}
+		denied = p.cfg.Authorize(rpc.Context(), f.domain, hello.GetCarrier())
+	}
+	// The offer precedes a refusal too, because a client accepts its removal only from its own cluster.
+	offer, err := p.offerCluster(rpc, hello)
+	if err != nil {
+		return err
+	}
+	if denied != nil {
+		return p.maybeSendRefusal(rpc, hello, denied)
 	}
 	if err := checkHello(f.domain, hello); err != nil {
 		return err
@@ -104,6 +118,8 @@ func (p *Publisher) Subscribe(rpc syncv1.EdgeSync_SubscribeServer) error {
 		rpc:                rpc,
 		wake:               make(chan struct{}, 1),
 		querySlots:         make(chan struct{}, maxPendingQueries),
+		offer:              offer,
+		identifying:        &syncv1.Hello{Cluster: hello.GetCluster(), Places: hello.GetPlaces()},
 		places:             hello.GetPlaces(),
 		acceptsCompression: hello.GetUnpacks(),
 	}
@@ -131,7 +147,7 @@ func (p *Publisher) maybeSendRefusal(rpc syncv1.EdgeSync_SubscribeServer, hello 
 
 func (s *subscription) serve(ctx context.Context, hello *syncv1.Hello) error {
 	p := s.p
-	if err := p.refuseForeignClient(ctx, hello); err != nil {
+	if err := p.refuseForeignClient(ctx, hello, s.offer); err != nil {
 		return err
 	}
 	// If the client has a newer version than this node, wait for this node to catch up, so that the client
@@ -289,6 +305,13 @@ func (s *subscription) sendLoop(ctx context.Context, hashes map[string][]byte) e
 }
 
 func (s *subscription) sendCurrent(echo uint64, cutOff bool) error {
+	if s.offer == nil {
+		// A cluster gets its ID during an upgrade, while its streams are open.
+		var err error
+		if s.offer, err = s.p.offerCluster(s.rpc, s.identifying); err != nil {
+			return err
+		}
+	}
 	m := &syncv1.Current{Index: s.sent.Load(), Echo: echo, CutOff: cutOff, Edges: s.p.edges.Load(), Nodes: s.p.cfg.Nodes()}
 	return s.rpc.Send(&syncv1.SubscribeResponse{Message: &syncv1.SubscribeResponse_Current{Current: m}})
 }

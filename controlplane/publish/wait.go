@@ -34,6 +34,11 @@ func (b *Barrier) Wait(
 	if err != nil {
 		return nil, err
 	}
+	if b.cfg.BeforeWait != nil {
+		if err := b.cfg.BeforeWait(ctx); err != nil {
+			return nil, err
+		}
+	}
 	index = cmp.Or(index, v.Index())
 	w := &waiter{b: b, election: election, index: index, kinds: counts, began: b.cfg.Sched.Now()}
 	w.resetPlaces(v)

@@ -270,6 +270,11 @@ func (r *Receiver) Server() string { return r.client.Server() }
 // Servers returns the addresses of all control-plane nodes that the edge knows.
 func (r *Receiver) Servers() []string { return r.client.Servers() }
 
+// CheckServer returns an error unless the node at the other end of conn belongs to the edge's cluster.
+func (r *Receiver) CheckServer(ctx context.Context, server string, conn grpc.ClientConnInterface) error {
+	return r.client.CheckServer(ctx, server, conn)
+}
+
 // Freshness returns the time since this edge last knew that it had the newest
 // version.
 func (r *Receiver) Freshness() time.Duration { return r.client.Freshness() }

@@ -37,7 +37,7 @@ func (c *Client) promise() error {
 }
 
 // registered saves this process's MaxStaleness to disk as the value that the cluster now has on record. It
-// is called for every message from a server other than a refusal, since any such message proves that the
+// is called for every message from a server other than a refusal or an offer, since any such message proves that the
 // registration is complete.
 func (c *Client) registered() {
 	if c.promised == c.bound() {

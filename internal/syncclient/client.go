@@ -141,7 +141,7 @@ type Client struct {
 	removed  bool
 	envelope *envelope
 
-	// Only Run's goroutine uses the following five fields.
+	// Only Run's goroutine uses the following six fields.
 	set   *set
 	cache *cache
 	// mending tracks the attempts to rebuild the cache after a disk failure. See degraded.go.
@@ -151,6 +151,11 @@ type Client struct {
 	promised time.Duration
 	// learnedUnsaved is true if the learned addresses could not be written to the data directory.
 	learnedUnsaved bool
+	// clusterUnsaved is true if the cluster's identity could not be written to the data directory.
+	clusterUnsaved bool
+
+	// cluster is the cluster that the client follows. It is empty if the client knows none, and never nil.
+	cluster atomic.Pointer[syncv1.Cluster]
 
 	// degraded describes why the disk cache is not working. It is nil while the cache works.
 	degraded atomic.Pointer[string]
@@ -232,6 +237,7 @@ func New(cfg Config) (*Client, error) {
 		return nil, fmt.Errorf("open directory of %s: %w", cfg.Carrier, err)
 	}
 	c.learned = c.loadServers()
+	c.cluster.Store(c.loadCluster())
 	return c, nil
 }
 
@@ -335,6 +341,8 @@ func (c *Client) Run(ctx context.Context) error {
 				return errors.Join(ErrRemoved, err)
 			}
 			return err
+		case c.shouldStartAfresh(err):
+			return fmt.Errorf("%w: %w", ErrRemoved, err)
 		case errors.Is(err, errResubscribe):
 			rotation.prefer(server)
 			continue
@@ -361,7 +369,7 @@ func (c *Client) Run(ctx context.Context) error {
 		if !disconnected || on.Now().Sub(logged) > c.cfg.MaxBackoff {
 			logged = on.Now()
 			level := slog.LevelInfo
-			if errors.Is(err, errRefused) {
+			if _, foreign := errors.AsType[foreignError](err); foreign || errors.Is(err, errRefused) {
 				level = slog.LevelWarn
 			}
 			c.cfg.Logger.Log(ctx, level, "stream ended", "server", server, "version", c.Index(), "error", err)

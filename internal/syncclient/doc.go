@@ -22,8 +22,10 @@
 //  5. A slow transfer is not given up: a server counts as silent only if no
 //     bytes arrive. Without contact to the cluster's leader, a server is left
 //     for one that has it, if there is any.
+//  6. The client follows one cluster, and leaves it only for a cluster that was
+//     restored later. It takes no snapshot, lease, query or removal from any other.
 //
 // The package manages the stream, reconnects, and the data folder (instance
-// number, cache, removal marker). Its callers interpret resources, supply the
+// number, cluster, cache, removal marker). Its callers interpret resources, supply the
 // functions for dialling and verification, and ensure that no other process uses the folder.
 package syncclient

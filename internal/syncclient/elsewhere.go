@@ -105,6 +105,9 @@ func (c *Client) hasContact(ctx context.Context, address string) bool {
 	if closer, ok := conn.(io.Closer); ok {
 		defer closer.Close()
 	}
+	if c.CheckServer(ctx, address, conn) != nil {
+		return false
+	}
 	answer, err := healthv1.NewHealthClient(conn).Check(ctx, &healthv1.HealthCheckRequest{Service: syncv1.EdgeSync_ServiceDesc.ServiceName})
 	// A node of an older release can't report whether it has contact with the leader. It is at least
 	// running, which is better than a node that is known to be cut off.

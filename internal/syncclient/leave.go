@@ -87,6 +87,9 @@ func (c *Client) leaveAt(ctx context.Context, server string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaveAttemptTimeout)
 	defer cancel()
+	if err := c.CheckServer(ctx, server, conn); err != nil {
+		return err
+	}
 	_, err = adminv1.NewAdminClient(conn).RemovePlace(ctx, &adminv1.RemovePlaceRequest{Id: c.cfg.Carrier, Instance: c.instance})
 	return err
 }

@@ -41,6 +41,10 @@ type stream struct {
 	wake chan struct{}
 	// server is the address of the stream's node.
 	server string
+	// offered is the cluster that the node has named, or nil. Only the method receive uses it.
+	offered *syncv1.Cluster
+	// trusted is true once the node has proved to belong to the client's cluster.
+	trusted atomic.Bool
 	// cutOff is true while the stream's node has no contact with the leader.
 	cutOff atomic.Bool
 	// lost signals that cutOff became true. Its capacity is 1.
@@ -154,6 +158,7 @@ func (c *Client) hello() *syncv1.Hello {
 	h := &syncv1.Hello{
 		Domain: c.cfg.Domain, Carrier: c.cfg.Carrier, Vpcs: c.cfg.VPCs, Kinds: c.cfg.Kinds, Unpacks: true,
 		Index: c.set.index, Hashes: make(map[string][]byte, len(c.set.hashes)), SentAt: uint64(c.cfg.Clock()),
+		Cluster: c.cluster.Load(),
 	}
 	for name, hash := range c.set.hashes {
 		if !c.mending.ask {
@@ -196,7 +201,10 @@ func (s *stream) receive(ctx context.Context, silence *netx.Silence) (spoke bool
 		if err != nil {
 			return spoke, s.cause(ctx, err)
 		}
-		if resp.GetRefused() == nil {
+		if err := s.checkCluster(resp); err != nil {
+			return false, err
+		}
+		if resp.GetRefused() == nil && resp.GetOffer() == nil {
 			s.c.registered()
 		}
 		switch m := resp.GetMessage().(type) {

@@ -34,6 +34,7 @@ type snapshotRestoreCmd struct {
 // Help is shown by `postern admin snapshot restore --help`.
 func (snapshotRestoreCmd) Help() string {
 	return fmt.Sprintf(`Starts a new cluster from a saved state, after the old cluster is lost or to undo an otherwise irreversible change.
+Stop all old nodes first, and never start them again.
 
 The new cluster cannot know which edges and DNS servers still serve the old configuration. No postern wait succeeds
 until you have checked that, and have run postern admin places confirm.
@@ -146,7 +147,7 @@ func (c *snapshotRestoreCmd) warnOfOldProcesses(g *cli.Globals, bound time.Durat
 	if c.MaxStaleness > 0 {
 		cli.Fprintf(g.Stderr, "--max-staleness has no effect, because the saved cluster was itself waiting for a confirmation.\n")
 	}
-	cli.Fprintf(g.Stderr, "No wait succeeds without your confirmation. Start the new nodes, %s\n", progress.ConfirmFix)
+	cli.Fprintf(g.Stderr, "No wait succeeds without your confirmation: %s\n", progress.ConfirmFix)
 }
 
 // load reads the backup, and stores the files of its S3 objects and functions in the directory into.

@@ -26,8 +26,9 @@ type Status struct {
 
 // Help is shown by `postern status --help`.
 func (Status) Help() string {
-	return `Shows the latest version (the Raft index of the last write) and the leader. For each place (an edge, a name server or
-a resolver), it shows the acknowledged version and the lag in versions. Faults of name servers are listed in the
+	return `Shows the latest version (the Raft index of the last write), the leader, and the cluster's ID, which is new after
+every restore. For each place (an edge, a name server or a resolver), it shows the acknowledged version and the lag in versions.
+Faults of name servers are listed in the
 syntax of postern fault add, and postern fault list shows how long they last. Under postern cluster, fault list shows
 only the faults that the supervisor has set; postern fault clear ends all faults.
 
@@ -84,6 +85,9 @@ type statusJSON struct {
 	Nodes  []nodeJSON    `json:"nodes"`
 	Places []placeJSON   `json:"places"`
 	DNS    dnsStatusJSON `json:"dns"`
+	// ClusterID is empty while a node runs a release without IDs. RestoredAt is omitted unless the cluster was restored.
+	ClusterID  string `json:"cluster_id"`
+	RestoredAt string `json:"restored_at,omitempty"`
 	// VPCAddresses says how VPC addresses are represented on this machine: loopback or sockets. It is
 	// omitted if the cluster runs on other machines.
 	VPCAddresses string `json:"vpc_addresses,omitempty"`
@@ -220,8 +224,28 @@ func noLeader(nodes []*adminv1.Node) error {
 	return fmt.Errorf("no leader: %d of %s can be reached, and an election needs %d", reachable, cli.Counted(voters, "voter"), voters/2+1)
 }
 
+// restoredAt returns the time of the cluster's restore, or "" if the cluster was not restored.
+func restoredAt(s *adminv1.StatusResponse) string {
+	if s.GetRestoredUnixNano() == 0 {
+		return ""
+	}
+	return cli.Timestamp(time.Unix(0, s.GetRestoredUnixNano()))
+}
+
+// clusterLabel returns the end of the first line of the status, which identifies the cluster.
+func clusterLabel(s *adminv1.StatusResponse) string {
+	if s.GetClusterId() == "" {
+		return ""
+	}
+	if at := restoredAt(s); at != "" {
+		return fmt.Sprintf("   cluster %s, restored %s", s.GetClusterId(), at)
+	}
+	return "   cluster " + s.GetClusterId()
+}
+
 func statusOf(s *adminv1.StatusResponse) statusJSON {
 	return statusJSON{
+		ClusterID: s.GetClusterId(), RestoredAt: restoredAt(s),
 		Index: s.GetIndex(), Leader: s.GetLeader(), Nodes: nodesJSON(s.GetNodes()), Places: placesJSON(s.GetPlaces()),
 		DNS: dnsStatusJSON{
 			cli.DNSClock{
@@ -257,8 +281,8 @@ func (c *Status) print(g *cli.Globals, s *adminv1.StatusResponse, translated boo
 	if leader == "" {
 		leader = "none"
 	}
-	cli.Fprintf(g.Stdout, "version %d   leader %s   dns profile %s, speed %g\n",
-		s.GetIndex(), leader, s.GetDns().GetProfile(), s.GetDns().GetSpeed())
+	cli.Fprintf(g.Stdout, "version %d   leader %s   dns profile %s, speed %g%s\n",
+		s.GetIndex(), leader, s.GetDns().GetProfile(), s.GetDns().GetSpeed(), clusterLabel(s))
 	if translated {
 		cli.Fprintf(g.Stdout, "addresses in VPCs: %s\n", cli.VPCAddresses())
 	}

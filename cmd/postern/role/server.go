@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -196,6 +197,7 @@ func (c *Server) Run(ctx context.Context, g *cli.Globals) error {
 	apiListener = fault.Listener(apiListener, faults)
 	cfg := controlplane.Config{
 		ID: c.ID, Dir: dir, CA: ca, Identity: identity, GRPC: grpcListener, API: apiListener, APITLS: c.APITLS, Advertise: c.Advertise,
+		KeyDir:        cmp.Or(c.Keys, filepath.Join(c.Data, "pki")),
 		Network:       network,
 		Faults:        faults,
 		Bootstrap:     voters,

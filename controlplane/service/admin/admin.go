@@ -69,6 +69,8 @@ type Config struct {
 	Membership Membership
 	Places     Places
 	Questions  Questions
+	// Identity returns the cluster's identity. It may be nil.
+	Identity func() *syncv1.Cluster
 	// Peer returns a connection to another node.
 	Peer func(address string) (grpc.ClientConnInterface, error)
 	// Ineffective holds the services' functions that describe a record's settings without effect.
@@ -161,7 +163,14 @@ func (a *server) status(ctx context.Context, req *adminv1.StatusRequest) (*admin
 			p.State, p.Reason = "unreachable", "unknown without a leader"
 		}
 	}
+	var cluster *syncv1.Cluster
+	if a.cfg.Identity != nil {
+		cluster = a.cfg.Identity()
+	}
 	return &adminv1.StatusResponse{
+		ClusterId:        cluster.GetId(),
+		RestoredUnixNano: cluster.GetRestoredUnixNano(),
+
 		Index:  v.Index(),
 		Leader: id,
 		Nodes:  nodes,

@@ -630,8 +630,12 @@ type StatusResponse struct {
 	Dns               *DnsStatus             `protobuf:"bytes,5,opt,name=dns,proto3" json:"dns,omitempty"`
 	UnservedBalancers []*UnservedBalancer    `protobuf:"bytes,20,rep,name=unserved_balancers,json=unservedBalancers,proto3" json:"unserved_balancers,omitempty"`
 	Unserved          []*UnservedResources   `protobuf:"bytes,21,rep,name=unserved,proto3" json:"unserved,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The cluster's ID, which is new after every restore. It is empty while a member runs a release without IDs.
+	ClusterId string `protobuf:"bytes,30,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// The time of the restore, or 0 if the cluster was not restored.
+	RestoredUnixNano int64 `protobuf:"varint,31,opt,name=restored_unix_nano,json=restoredUnixNano,proto3" json:"restored_unix_nano,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -711,6 +715,20 @@ func (x *StatusResponse) GetUnserved() []*UnservedResources {
 		return x.Unserved
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
+func (x *StatusResponse) GetRestoredUnixNano() int64 {
+	if x != nil {
+		return x.RestoredUnixNano
+	}
+	return 0
 }
 
 type WaitRequest struct {
@@ -7858,7 +7876,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x05speed\x18\x02 \x01(\x01R\x05speed\x12\"\n" +
 	"\rnow_unix_nano\x18\x03 \x01(\x03R\vnowUnixNano\x12\x16\n" +
 	"\x06frozen\x18\x04 \x01(\bR\x06frozen\x122\n" +
-	"\x06faults\x18\x05 \x03(\v2\x1a.postern.admin.v1.DnsFaultR\x06faults\"\xe0\x02\n" +
+	"\x06faults\x18\x05 \x03(\v2\x1a.postern.admin.v1.DnsFaultR\x06faults\"\xad\x03\n" +
 	"\x0eStatusResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12,\n" +
@@ -7866,7 +7884,10 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x06places\x18\x04 \x03(\v2\x17.postern.admin.v1.PlaceR\x06places\x12-\n" +
 	"\x03dns\x18\x05 \x01(\v2\x1b.postern.admin.v1.DnsStatusR\x03dns\x12Q\n" +
 	"\x12unserved_balancers\x18\x14 \x03(\v2\".postern.admin.v1.UnservedBalancerR\x11unservedBalancers\x12?\n" +
-	"\bunserved\x18\x15 \x03(\v2#.postern.admin.v1.UnservedResourcesR\bunserved\"X\n" +
+	"\bunserved\x18\x15 \x03(\v2#.postern.admin.v1.UnservedResourcesR\bunserved\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x1e \x01(\tR\tclusterId\x12,\n" +
+	"\x12restored_unix_nano\x18\x1f \x01(\x03R\x10restoredUnixNano\"X\n" +
 	"\vWaitRequest\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05kinds\x18\x02 \x03(\tR\x05kinds\x12\x1d\n" +

@@ -231,7 +231,10 @@ type Hello struct {
 	Unpacks bool `protobuf:"varint,8,opt,name=unpacks,proto3" json:"unpacks,omitempty"`
 	// Kinds of resources that the client knows in addition to those that all clients
 	// know, such as usageplan. It receives no others, since it would reject them.
-	Kinds         []string `protobuf:"bytes,9,rep,name=kinds,proto3" json:"kinds,omitempty"`
+	Kinds []string `protobuf:"bytes,9,rep,name=kinds,proto3" json:"kinds,omitempty"`
+	// The cluster that the client follows. It is present but empty if the client has none yet, and absent if the client
+	// is of a release that does not read ClusterOffer.
+	Cluster       *Cluster `protobuf:"bytes,10,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -329,6 +332,210 @@ func (x *Hello) GetKinds() []string {
 	return nil
 }
 
+func (x *Hello) GetCluster() *Cluster {
+	if x != nil {
+		return x.Cluster
+	}
+	return nil
+}
+
+// Cluster distinguishes a cluster from others that have the same keys.
+type Cluster struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The time of the restore, or 0 if the cluster was not restored.
+	RestoredUnixNano int64 `protobuf:"varint,2,opt,name=restored_unix_nano,json=restoredUnixNano,proto3" json:"restored_unix_nano,omitempty"`
+	// The version with which a restored cluster began, or 0 if the cluster was not restored.
+	FirstVersion  uint64 `protobuf:"varint,3,opt,name=first_version,json=firstVersion,proto3" json:"first_version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Cluster) Reset() {
+	*x = Cluster{}
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Cluster) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Cluster) ProtoMessage() {}
+
+func (x *Cluster) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
+func (*Cluster) Descriptor() ([]byte, []int) {
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Cluster) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Cluster) GetRestoredUnixNano() int64 {
+	if x != nil {
+		return x.RestoredUnixNano
+	}
+	return 0
+}
+
+func (x *Cluster) GetFirstVersion() uint64 {
+	if x != nil {
+		return x.FirstVersion
+	}
+	return 0
+}
+
+// ClusterOffer names the node's cluster. It is the stream's first message, unless the cluster gets its ID later.
+type ClusterOffer struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Cluster *Cluster               `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// The node's state contains a registration of the client's instance.
+	ListsClient   bool `protobuf:"varint,2,opt,name=lists_client,json=listsClient,proto3" json:"lists_client,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClusterOffer) Reset() {
+	*x = ClusterOffer{}
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClusterOffer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClusterOffer) ProtoMessage() {}
+
+func (x *ClusterOffer) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClusterOffer.ProtoReflect.Descriptor instead.
+func (*ClusterOffer) Descriptor() ([]byte, []int) {
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ClusterOffer) GetCluster() *Cluster {
+	if x != nil {
+		return x.Cluster
+	}
+	return nil
+}
+
+func (x *ClusterOffer) GetListsClient() bool {
+	if x != nil {
+		return x.ListsClient
+	}
+	return false
+}
+
+type GetClusterRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetClusterRequest) Reset() {
+	*x = GetClusterRequest{}
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetClusterRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetClusterRequest) ProtoMessage() {}
+
+func (x *GetClusterRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetClusterRequest.ProtoReflect.Descriptor instead.
+func (*GetClusterRequest) Descriptor() ([]byte, []int) {
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{4}
+}
+
+type GetClusterResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cluster       *Cluster               `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetClusterResponse) Reset() {
+	*x = GetClusterResponse{}
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetClusterResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetClusterResponse) ProtoMessage() {}
+
+func (x *GetClusterResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetClusterResponse.ProtoReflect.Descriptor instead.
+func (*GetClusterResponse) Descriptor() ([]byte, []int) {
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *GetClusterResponse) GetCluster() *Cluster {
+	if x != nil {
+		return x.Cluster
+	}
+	return nil
+}
+
 type PlaceInfo struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	Id                 string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -347,7 +554,7 @@ type PlaceInfo struct {
 
 func (x *PlaceInfo) Reset() {
 	*x = PlaceInfo{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[2]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -359,7 +566,7 @@ func (x *PlaceInfo) String() string {
 func (*PlaceInfo) ProtoMessage() {}
 
 func (x *PlaceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[2]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -372,7 +579,7 @@ func (x *PlaceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceInfo.ProtoReflect.Descriptor instead.
 func (*PlaceInfo) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{2}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PlaceInfo) GetId() string {
@@ -463,7 +670,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[3]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -475,7 +682,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[3]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -488,7 +695,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{3}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Ack) GetVersions() []*PlaceVersion {
@@ -540,7 +747,7 @@ type Pending struct {
 
 func (x *Pending) Reset() {
 	*x = Pending{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[4]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -552,7 +759,7 @@ func (x *Pending) String() string {
 func (*Pending) ProtoMessage() {}
 
 func (x *Pending) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[4]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -565,7 +772,7 @@ func (x *Pending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pending.ProtoReflect.Descriptor instead.
 func (*Pending) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{4}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Pending) GetResource() string {
@@ -599,7 +806,7 @@ type PlaceVersion struct {
 
 func (x *PlaceVersion) Reset() {
 	*x = PlaceVersion{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[5]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -611,7 +818,7 @@ func (x *PlaceVersion) String() string {
 func (*PlaceVersion) ProtoMessage() {}
 
 func (x *PlaceVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[5]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -624,7 +831,7 @@ func (x *PlaceVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceVersion.ProtoReflect.Descriptor instead.
 func (*PlaceVersion) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{5}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PlaceVersion) GetPlace() string {
@@ -659,7 +866,7 @@ type Nack struct {
 
 func (x *Nack) Reset() {
 	*x = Nack{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[6]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -671,7 +878,7 @@ func (x *Nack) String() string {
 func (*Nack) ProtoMessage() {}
 
 func (x *Nack) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[6]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -684,7 +891,7 @@ func (x *Nack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Nack.ProtoReflect.Descriptor instead.
 func (*Nack) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{6}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Nack) GetPlace() string {
@@ -743,7 +950,7 @@ type Rejection struct {
 
 func (x *Rejection) Reset() {
 	*x = Rejection{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[7]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -755,7 +962,7 @@ func (x *Rejection) String() string {
 func (*Rejection) ProtoMessage() {}
 
 func (x *Rejection) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[7]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -768,7 +975,7 @@ func (x *Rejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejection.ProtoReflect.Descriptor instead.
 func (*Rejection) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{7}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Rejection) GetResource() string {
@@ -819,7 +1026,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[8]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -831,7 +1038,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[8]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -844,7 +1051,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{8}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Answer) GetId() uint64 {
@@ -1086,7 +1293,7 @@ type Certificates struct {
 
 func (x *Certificates) Reset() {
 	*x = Certificates{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[9]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1098,7 +1305,7 @@ func (x *Certificates) String() string {
 func (*Certificates) ProtoMessage() {}
 
 func (x *Certificates) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[9]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1111,7 +1318,7 @@ func (x *Certificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificates.ProtoReflect.Descriptor instead.
 func (*Certificates) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{9}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Certificates) GetCertificates() []*Certificate {
@@ -1135,7 +1342,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[10]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1147,7 +1354,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[10]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1160,7 +1367,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{10}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Certificate) GetKind() string {
@@ -1207,6 +1414,7 @@ type SubscribeResponse struct {
 	//	*SubscribeResponse_Refused
 	//	*SubscribeResponse_Query
 	//	*SubscribeResponse_Recorded
+	//	*SubscribeResponse_Offer
 	Message       isSubscribeResponse_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1214,7 +1422,7 @@ type SubscribeResponse struct {
 
 func (x *SubscribeResponse) Reset() {
 	*x = SubscribeResponse{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[11]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1226,7 +1434,7 @@ func (x *SubscribeResponse) String() string {
 func (*SubscribeResponse) ProtoMessage() {}
 
 func (x *SubscribeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[11]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1239,7 +1447,7 @@ func (x *SubscribeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeResponse.ProtoReflect.Descriptor instead.
 func (*SubscribeResponse) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{11}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SubscribeResponse) GetMessage() isSubscribeResponse_Message {
@@ -1294,6 +1502,15 @@ func (x *SubscribeResponse) GetRecorded() *Recorded {
 	return nil
 }
 
+func (x *SubscribeResponse) GetOffer() *ClusterOffer {
+	if x != nil {
+		if x, ok := x.Message.(*SubscribeResponse_Offer); ok {
+			return x.Offer
+		}
+	}
+	return nil
+}
+
 type isSubscribeResponse_Message interface {
 	isSubscribeResponse_Message()
 }
@@ -1318,6 +1535,10 @@ type SubscribeResponse_Recorded struct {
 	Recorded *Recorded `protobuf:"bytes,5,opt,name=recorded,proto3,oneof"`
 }
 
+type SubscribeResponse_Offer struct {
+	Offer *ClusterOffer `protobuf:"bytes,6,opt,name=offer,proto3,oneof"`
+}
+
 func (*SubscribeResponse_Snapshot) isSubscribeResponse_Message() {}
 
 func (*SubscribeResponse_Current) isSubscribeResponse_Message() {}
@@ -1327,6 +1548,8 @@ func (*SubscribeResponse_Refused) isSubscribeResponse_Message() {}
 func (*SubscribeResponse_Query) isSubscribeResponse_Message() {}
 
 func (*SubscribeResponse_Recorded) isSubscribeResponse_Message() {}
+
+func (*SubscribeResponse_Offer) isSubscribeResponse_Message() {}
 
 // Snapshot updates the client from its version to `index`.
 type Snapshot struct {
@@ -1359,7 +1582,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[12]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1371,7 +1594,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[12]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1384,7 +1607,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{12}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Snapshot) GetIndex() uint64 {
@@ -1469,7 +1692,7 @@ type Resource struct {
 
 func (x *Resource) Reset() {
 	*x = Resource{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[13]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1481,7 +1704,7 @@ func (x *Resource) String() string {
 func (*Resource) ProtoMessage() {}
 
 func (x *Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[13]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1494,7 +1717,7 @@ func (x *Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resource.ProtoReflect.Descriptor instead.
 func (*Resource) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{13}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Resource) GetName() string {
@@ -1538,7 +1761,7 @@ type Current struct {
 
 func (x *Current) Reset() {
 	*x = Current{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[14]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1550,7 +1773,7 @@ func (x *Current) String() string {
 func (*Current) ProtoMessage() {}
 
 func (x *Current) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[14]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1563,7 +1786,7 @@ func (x *Current) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Current.ProtoReflect.Descriptor instead.
 func (*Current) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{14}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Current) GetIndex() uint64 {
@@ -1613,7 +1836,7 @@ type Recorded struct {
 
 func (x *Recorded) Reset() {
 	*x = Recorded{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[15]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1625,7 +1848,7 @@ func (x *Recorded) String() string {
 func (*Recorded) ProtoMessage() {}
 
 func (x *Recorded) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[15]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1638,7 +1861,7 @@ func (x *Recorded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recorded.ProtoReflect.Descriptor instead.
 func (*Recorded) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{15}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Recorded) GetRun() string {
@@ -1666,7 +1889,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[16]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1678,7 +1901,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[16]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1691,7 +1914,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{16}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Refused) GetReason() string {
@@ -1737,7 +1960,7 @@ type Query struct {
 
 func (x *Query) Reset() {
 	*x = Query{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[17]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1749,7 +1972,7 @@ func (x *Query) String() string {
 func (*Query) ProtoMessage() {}
 
 func (x *Query) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[17]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1762,7 +1985,7 @@ func (x *Query) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Query.ProtoReflect.Descriptor instead.
 func (*Query) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{17}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Query) GetId() uint64 {
@@ -1987,7 +2210,7 @@ type CertificateQuestion struct {
 
 func (x *CertificateQuestion) Reset() {
 	*x = CertificateQuestion{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[18]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1999,7 +2222,7 @@ func (x *CertificateQuestion) String() string {
 func (*CertificateQuestion) ProtoMessage() {}
 
 func (x *CertificateQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[18]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2012,7 +2235,7 @@ func (x *CertificateQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateQuestion.ProtoReflect.Descriptor instead.
 func (*CertificateQuestion) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{18}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{22}
 }
 
 // CachedSnapshot is one frame of a client's cache on disk. The cache contains
@@ -2031,7 +2254,7 @@ type CachedSnapshot struct {
 
 func (x *CachedSnapshot) Reset() {
 	*x = CachedSnapshot{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[19]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2043,7 +2266,7 @@ func (x *CachedSnapshot) String() string {
 func (*CachedSnapshot) ProtoMessage() {}
 
 func (x *CachedSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[19]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2056,7 +2279,7 @@ func (x *CachedSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachedSnapshot.ProtoReflect.Descriptor instead.
 func (*CachedSnapshot) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{19}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CachedSnapshot) GetDomain() Domain {
@@ -2099,7 +2322,7 @@ type SealedFrame struct {
 
 func (x *SealedFrame) Reset() {
 	*x = SealedFrame{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[20]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2111,7 +2334,7 @@ func (x *SealedFrame) String() string {
 func (*SealedFrame) ProtoMessage() {}
 
 func (x *SealedFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[20]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2124,7 +2347,7 @@ func (x *SealedFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedFrame.ProtoReflect.Descriptor instead.
 func (*SealedFrame) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{20}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SealedFrame) GetKeyId() string {
@@ -2151,7 +2374,7 @@ type SignCertificateRequest struct {
 
 func (x *SignCertificateRequest) Reset() {
 	*x = SignCertificateRequest{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[21]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2163,7 +2386,7 @@ func (x *SignCertificateRequest) String() string {
 func (*SignCertificateRequest) ProtoMessage() {}
 
 func (x *SignCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[21]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2176,7 +2399,7 @@ func (x *SignCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignCertificateRequest.ProtoReflect.Descriptor instead.
 func (*SignCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{21}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SignCertificateRequest) GetCsr() []byte {
@@ -2196,7 +2419,7 @@ type SignCertificateResponse struct {
 
 func (x *SignCertificateResponse) Reset() {
 	*x = SignCertificateResponse{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[22]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2208,7 +2431,7 @@ func (x *SignCertificateResponse) String() string {
 func (*SignCertificateResponse) ProtoMessage() {}
 
 func (x *SignCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[22]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2221,7 +2444,7 @@ func (x *SignCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignCertificateResponse.ProtoReflect.Descriptor instead.
 func (*SignCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{22}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SignCertificateResponse) GetChain() [][]byte {
@@ -2242,7 +2465,7 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\x04nack\x18\x03 \x01(\v2\x15.postern.sync.v1.NackH\x00R\x04nack\x121\n" +
 	"\x06answer\x18\x04 \x01(\v2\x17.postern.sync.v1.AnswerH\x00R\x06answer\x12.\n" +
 	"\x05usage\x18\x05 \x01(\v2\x16.postern.edge.v1.UsageH\x00R\x05usageB\t\n" +
-	"\amessage\"\xf0\x02\n" +
+	"\amessage\"\xa4\x03\n" +
 	"\x05Hello\x12/\n" +
 	"\x06domain\x18\x01 \x01(\x0e2\x17.postern.sync.v1.DomainR\x06domain\x12\x18\n" +
 	"\acarrier\x18\x02 \x01(\tR\acarrier\x122\n" +
@@ -2252,10 +2475,22 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\x04vpcs\x18\x06 \x03(\tR\x04vpcs\x12\x17\n" +
 	"\asent_at\x18\a \x01(\x04R\x06sentAt\x12\x18\n" +
 	"\aunpacks\x18\b \x01(\bR\aunpacks\x12\x14\n" +
-	"\x05kinds\x18\t \x03(\tR\x05kinds\x1a9\n" +
+	"\x05kinds\x18\t \x03(\tR\x05kinds\x122\n" +
+	"\acluster\x18\n" +
+	" \x01(\v2\x18.postern.sync.v1.ClusterR\acluster\x1a9\n" +
 	"\vHashesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xb1\x02\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"l\n" +
+	"\aCluster\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
+	"\x12restored_unix_nano\x18\x02 \x01(\x03R\x10restoredUnixNano\x12#\n" +
+	"\rfirst_version\x18\x03 \x01(\x04R\ffirstVersion\"e\n" +
+	"\fClusterOffer\x122\n" +
+	"\acluster\x18\x01 \x01(\v2\x18.postern.sync.v1.ClusterR\acluster\x12!\n" +
+	"\flists_client\x18\x02 \x01(\bR\vlistsClient\"\x13\n" +
+	"\x11GetClusterRequest\"H\n" +
+	"\x12GetClusterResponse\x122\n" +
+	"\acluster\x18\x01 \x01(\v2\x18.postern.sync.v1.ClusterR\acluster\"\xb1\x02\n" +
 	"\tPlaceInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +
@@ -2318,13 +2553,14 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x12\x12\n" +
 	"\x04ends\x18\x03 \x01(\x03R\x04ends\x12\x18\n" +
 	"\asubject\x18\x04 \x01(\tR\asubject\x12\x16\n" +
-	"\x06issuer\x18\x05 \x01(\tR\x06issuer\"\xac\x02\n" +
+	"\x06issuer\x18\x05 \x01(\tR\x06issuer\"\xe3\x02\n" +
 	"\x11SubscribeResponse\x127\n" +
 	"\bsnapshot\x18\x01 \x01(\v2\x19.postern.sync.v1.SnapshotH\x00R\bsnapshot\x124\n" +
 	"\acurrent\x18\x02 \x01(\v2\x18.postern.sync.v1.CurrentH\x00R\acurrent\x124\n" +
 	"\arefused\x18\x03 \x01(\v2\x18.postern.sync.v1.RefusedH\x00R\arefused\x12.\n" +
 	"\x05query\x18\x04 \x01(\v2\x16.postern.sync.v1.QueryH\x00R\x05query\x127\n" +
-	"\brecorded\x18\x05 \x01(\v2\x19.postern.sync.v1.RecordedH\x00R\brecordedB\t\n" +
+	"\brecorded\x18\x05 \x01(\v2\x19.postern.sync.v1.RecordedH\x00R\brecorded\x125\n" +
+	"\x05offer\x18\x06 \x01(\v2\x1d.postern.sync.v1.ClusterOfferH\x00R\x05offerB\t\n" +
 	"\amessage\"\xb0\x02\n" +
 	"\bSnapshot\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
@@ -2391,10 +2627,12 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\x12DOMAIN_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vDOMAIN_EDGE\x10\x01\x12\x0e\n" +
 	"\n" +
-	"DOMAIN_DNS\x10\x022\xc8\x01\n" +
+	"DOMAIN_DNS\x10\x022\x9f\x02\n" +
 	"\bEdgeSync\x12V\n" +
 	"\tSubscribe\x12!.postern.sync.v1.SubscribeRequest\x1a\".postern.sync.v1.SubscribeResponse(\x010\x01\x12d\n" +
-	"\x0fSignCertificate\x12'.postern.sync.v1.SignCertificateRequest\x1a(.postern.sync.v1.SignCertificateResponseB;Z9github.com/posternhq/postern/proto/postern/sync/v1;syncv1b\x06proto3"
+	"\x0fSignCertificate\x12'.postern.sync.v1.SignCertificateRequest\x1a(.postern.sync.v1.SignCertificateResponse\x12U\n" +
+	"\n" +
+	"GetCluster\x12\".postern.sync.v1.GetClusterRequest\x1a#.postern.sync.v1.GetClusterResponseB;Z9github.com/posternhq/postern/proto/postern/sync/v1;syncv1b\x06proto3"
 
 var (
 	file_postern_sync_v1_sync_proto_rawDescOnce sync.Once
@@ -2409,116 +2647,126 @@ func file_postern_sync_v1_sync_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_sync_v1_sync_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_postern_sync_v1_sync_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_postern_sync_v1_sync_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_postern_sync_v1_sync_proto_goTypes = []any{
 	(Domain)(0),                     // 0: postern.sync.v1.Domain
 	(*SubscribeRequest)(nil),        // 1: postern.sync.v1.SubscribeRequest
 	(*Hello)(nil),                   // 2: postern.sync.v1.Hello
-	(*PlaceInfo)(nil),               // 3: postern.sync.v1.PlaceInfo
-	(*Ack)(nil),                     // 4: postern.sync.v1.Ack
-	(*Pending)(nil),                 // 5: postern.sync.v1.Pending
-	(*PlaceVersion)(nil),            // 6: postern.sync.v1.PlaceVersion
-	(*Nack)(nil),                    // 7: postern.sync.v1.Nack
-	(*Rejection)(nil),               // 8: postern.sync.v1.Rejection
-	(*Answer)(nil),                  // 9: postern.sync.v1.Answer
-	(*Certificates)(nil),            // 10: postern.sync.v1.Certificates
-	(*Certificate)(nil),             // 11: postern.sync.v1.Certificate
-	(*SubscribeResponse)(nil),       // 12: postern.sync.v1.SubscribeResponse
-	(*Snapshot)(nil),                // 13: postern.sync.v1.Snapshot
-	(*Resource)(nil),                // 14: postern.sync.v1.Resource
-	(*Current)(nil),                 // 15: postern.sync.v1.Current
-	(*Recorded)(nil),                // 16: postern.sync.v1.Recorded
-	(*Refused)(nil),                 // 17: postern.sync.v1.Refused
-	(*Query)(nil),                   // 18: postern.sync.v1.Query
-	(*CertificateQuestion)(nil),     // 19: postern.sync.v1.CertificateQuestion
-	(*CachedSnapshot)(nil),          // 20: postern.sync.v1.CachedSnapshot
-	(*SealedFrame)(nil),             // 21: postern.sync.v1.SealedFrame
-	(*SignCertificateRequest)(nil),  // 22: postern.sync.v1.SignCertificateRequest
-	(*SignCertificateResponse)(nil), // 23: postern.sync.v1.SignCertificateResponse
-	nil,                             // 24: postern.sync.v1.Hello.HashesEntry
-	(*v1.Usage)(nil),                // 25: postern.edge.v1.Usage
-	(*v1.Decision)(nil),             // 26: postern.edge.v1.Decision
-	(*v1.DecisionSearch)(nil),       // 27: postern.edge.v1.DecisionSearch
-	(*v11.Explanation)(nil),         // 28: postern.dns.v1.Explanation
-	(*v11.Progress)(nil),            // 29: postern.dns.v1.Progress
-	(*v11.CheckReport)(nil),         // 30: postern.dns.v1.CheckReport
-	(*v1.LogPage)(nil),              // 31: postern.edge.v1.LogPage
-	(*v1.DecisionList)(nil),         // 32: postern.edge.v1.DecisionList
-	(*v1.TrialResult)(nil),          // 33: postern.edge.v1.TrialResult
-	(*v1.CanaryCounts)(nil),         // 34: postern.edge.v1.CanaryCounts
-	(*v1.Traffic)(nil),              // 35: postern.edge.v1.Traffic
-	(*v1.RequestPage)(nil),          // 36: postern.edge.v1.RequestPage
-	(*v1.HealthReport)(nil),         // 37: postern.edge.v1.HealthReport
-	(*v1.ProbeResult)(nil),          // 38: postern.edge.v1.ProbeResult
-	(*v11.Question)(nil),            // 39: postern.dns.v1.Question
-	(*v11.ProgressQuestion)(nil),    // 40: postern.dns.v1.ProgressQuestion
-	(*v11.CheckQuestion)(nil),       // 41: postern.dns.v1.CheckQuestion
-	(*v1.LogQuery)(nil),             // 42: postern.edge.v1.LogQuery
-	(*v1.DecisionQuery)(nil),        // 43: postern.edge.v1.DecisionQuery
-	(*v1.PolicyTrial)(nil),          // 44: postern.edge.v1.PolicyTrial
-	(*v1.CanaryQuery)(nil),          // 45: postern.edge.v1.CanaryQuery
-	(*v1.TrafficQuery)(nil),         // 46: postern.edge.v1.TrafficQuery
-	(*v1.RequestQuery)(nil),         // 47: postern.edge.v1.RequestQuery
-	(*v1.HealthQuery)(nil),          // 48: postern.edge.v1.HealthQuery
-	(*v1.Probe)(nil),                // 49: postern.edge.v1.Probe
+	(*Cluster)(nil),                 // 3: postern.sync.v1.Cluster
+	(*ClusterOffer)(nil),            // 4: postern.sync.v1.ClusterOffer
+	(*GetClusterRequest)(nil),       // 5: postern.sync.v1.GetClusterRequest
+	(*GetClusterResponse)(nil),      // 6: postern.sync.v1.GetClusterResponse
+	(*PlaceInfo)(nil),               // 7: postern.sync.v1.PlaceInfo
+	(*Ack)(nil),                     // 8: postern.sync.v1.Ack
+	(*Pending)(nil),                 // 9: postern.sync.v1.Pending
+	(*PlaceVersion)(nil),            // 10: postern.sync.v1.PlaceVersion
+	(*Nack)(nil),                    // 11: postern.sync.v1.Nack
+	(*Rejection)(nil),               // 12: postern.sync.v1.Rejection
+	(*Answer)(nil),                  // 13: postern.sync.v1.Answer
+	(*Certificates)(nil),            // 14: postern.sync.v1.Certificates
+	(*Certificate)(nil),             // 15: postern.sync.v1.Certificate
+	(*SubscribeResponse)(nil),       // 16: postern.sync.v1.SubscribeResponse
+	(*Snapshot)(nil),                // 17: postern.sync.v1.Snapshot
+	(*Resource)(nil),                // 18: postern.sync.v1.Resource
+	(*Current)(nil),                 // 19: postern.sync.v1.Current
+	(*Recorded)(nil),                // 20: postern.sync.v1.Recorded
+	(*Refused)(nil),                 // 21: postern.sync.v1.Refused
+	(*Query)(nil),                   // 22: postern.sync.v1.Query
+	(*CertificateQuestion)(nil),     // 23: postern.sync.v1.CertificateQuestion
+	(*CachedSnapshot)(nil),          // 24: postern.sync.v1.CachedSnapshot
+	(*SealedFrame)(nil),             // 25: postern.sync.v1.SealedFrame
+	(*SignCertificateRequest)(nil),  // 26: postern.sync.v1.SignCertificateRequest
+	(*SignCertificateResponse)(nil), // 27: postern.sync.v1.SignCertificateResponse
+	nil,                             // 28: postern.sync.v1.Hello.HashesEntry
+	(*v1.Usage)(nil),                // 29: postern.edge.v1.Usage
+	(*v1.Decision)(nil),             // 30: postern.edge.v1.Decision
+	(*v1.DecisionSearch)(nil),       // 31: postern.edge.v1.DecisionSearch
+	(*v11.Explanation)(nil),         // 32: postern.dns.v1.Explanation
+	(*v11.Progress)(nil),            // 33: postern.dns.v1.Progress
+	(*v11.CheckReport)(nil),         // 34: postern.dns.v1.CheckReport
+	(*v1.LogPage)(nil),              // 35: postern.edge.v1.LogPage
+	(*v1.DecisionList)(nil),         // 36: postern.edge.v1.DecisionList
+	(*v1.TrialResult)(nil),          // 37: postern.edge.v1.TrialResult
+	(*v1.CanaryCounts)(nil),         // 38: postern.edge.v1.CanaryCounts
+	(*v1.Traffic)(nil),              // 39: postern.edge.v1.Traffic
+	(*v1.RequestPage)(nil),          // 40: postern.edge.v1.RequestPage
+	(*v1.HealthReport)(nil),         // 41: postern.edge.v1.HealthReport
+	(*v1.ProbeResult)(nil),          // 42: postern.edge.v1.ProbeResult
+	(*v11.Question)(nil),            // 43: postern.dns.v1.Question
+	(*v11.ProgressQuestion)(nil),    // 44: postern.dns.v1.ProgressQuestion
+	(*v11.CheckQuestion)(nil),       // 45: postern.dns.v1.CheckQuestion
+	(*v1.LogQuery)(nil),             // 46: postern.edge.v1.LogQuery
+	(*v1.DecisionQuery)(nil),        // 47: postern.edge.v1.DecisionQuery
+	(*v1.PolicyTrial)(nil),          // 48: postern.edge.v1.PolicyTrial
+	(*v1.CanaryQuery)(nil),          // 49: postern.edge.v1.CanaryQuery
+	(*v1.TrafficQuery)(nil),         // 50: postern.edge.v1.TrafficQuery
+	(*v1.RequestQuery)(nil),         // 51: postern.edge.v1.RequestQuery
+	(*v1.HealthQuery)(nil),          // 52: postern.edge.v1.HealthQuery
+	(*v1.Probe)(nil),                // 53: postern.edge.v1.Probe
 }
 var file_postern_sync_v1_sync_proto_depIdxs = []int32{
 	2,  // 0: postern.sync.v1.SubscribeRequest.hello:type_name -> postern.sync.v1.Hello
-	4,  // 1: postern.sync.v1.SubscribeRequest.ack:type_name -> postern.sync.v1.Ack
-	7,  // 2: postern.sync.v1.SubscribeRequest.nack:type_name -> postern.sync.v1.Nack
-	9,  // 3: postern.sync.v1.SubscribeRequest.answer:type_name -> postern.sync.v1.Answer
-	25, // 4: postern.sync.v1.SubscribeRequest.usage:type_name -> postern.edge.v1.Usage
+	8,  // 1: postern.sync.v1.SubscribeRequest.ack:type_name -> postern.sync.v1.Ack
+	11, // 2: postern.sync.v1.SubscribeRequest.nack:type_name -> postern.sync.v1.Nack
+	13, // 3: postern.sync.v1.SubscribeRequest.answer:type_name -> postern.sync.v1.Answer
+	29, // 4: postern.sync.v1.SubscribeRequest.usage:type_name -> postern.edge.v1.Usage
 	0,  // 5: postern.sync.v1.Hello.domain:type_name -> postern.sync.v1.Domain
-	3,  // 6: postern.sync.v1.Hello.places:type_name -> postern.sync.v1.PlaceInfo
-	24, // 7: postern.sync.v1.Hello.hashes:type_name -> postern.sync.v1.Hello.HashesEntry
-	6,  // 8: postern.sync.v1.Ack.versions:type_name -> postern.sync.v1.PlaceVersion
-	5,  // 9: postern.sync.v1.Ack.pending:type_name -> postern.sync.v1.Pending
-	8,  // 10: postern.sync.v1.Nack.rejections:type_name -> postern.sync.v1.Rejection
-	5,  // 11: postern.sync.v1.Nack.pending:type_name -> postern.sync.v1.Pending
-	26, // 12: postern.sync.v1.Answer.decision:type_name -> postern.edge.v1.Decision
-	27, // 13: postern.sync.v1.Answer.search:type_name -> postern.edge.v1.DecisionSearch
-	28, // 14: postern.sync.v1.Answer.explanation:type_name -> postern.dns.v1.Explanation
-	29, // 15: postern.sync.v1.Answer.progress:type_name -> postern.dns.v1.Progress
-	30, // 16: postern.sync.v1.Answer.check:type_name -> postern.dns.v1.CheckReport
-	31, // 17: postern.sync.v1.Answer.logs:type_name -> postern.edge.v1.LogPage
-	32, // 18: postern.sync.v1.Answer.decisions:type_name -> postern.edge.v1.DecisionList
-	33, // 19: postern.sync.v1.Answer.trial:type_name -> postern.edge.v1.TrialResult
-	10, // 20: postern.sync.v1.Answer.certificates:type_name -> postern.sync.v1.Certificates
-	34, // 21: postern.sync.v1.Answer.canary:type_name -> postern.edge.v1.CanaryCounts
-	35, // 22: postern.sync.v1.Answer.traffic:type_name -> postern.edge.v1.Traffic
-	36, // 23: postern.sync.v1.Answer.requests:type_name -> postern.edge.v1.RequestPage
-	37, // 24: postern.sync.v1.Answer.health:type_name -> postern.edge.v1.HealthReport
-	38, // 25: postern.sync.v1.Answer.probe:type_name -> postern.edge.v1.ProbeResult
-	11, // 26: postern.sync.v1.Certificates.certificates:type_name -> postern.sync.v1.Certificate
-	13, // 27: postern.sync.v1.SubscribeResponse.snapshot:type_name -> postern.sync.v1.Snapshot
-	15, // 28: postern.sync.v1.SubscribeResponse.current:type_name -> postern.sync.v1.Current
-	17, // 29: postern.sync.v1.SubscribeResponse.refused:type_name -> postern.sync.v1.Refused
-	18, // 30: postern.sync.v1.SubscribeResponse.query:type_name -> postern.sync.v1.Query
-	16, // 31: postern.sync.v1.SubscribeResponse.recorded:type_name -> postern.sync.v1.Recorded
-	14, // 32: postern.sync.v1.Snapshot.resources:type_name -> postern.sync.v1.Resource
-	39, // 33: postern.sync.v1.Query.name:type_name -> postern.dns.v1.Question
-	40, // 34: postern.sync.v1.Query.progress:type_name -> postern.dns.v1.ProgressQuestion
-	41, // 35: postern.sync.v1.Query.check:type_name -> postern.dns.v1.CheckQuestion
-	42, // 36: postern.sync.v1.Query.logs:type_name -> postern.edge.v1.LogQuery
-	43, // 37: postern.sync.v1.Query.decisions:type_name -> postern.edge.v1.DecisionQuery
-	44, // 38: postern.sync.v1.Query.trial:type_name -> postern.edge.v1.PolicyTrial
-	19, // 39: postern.sync.v1.Query.certificates:type_name -> postern.sync.v1.CertificateQuestion
-	45, // 40: postern.sync.v1.Query.canary:type_name -> postern.edge.v1.CanaryQuery
-	46, // 41: postern.sync.v1.Query.traffic:type_name -> postern.edge.v1.TrafficQuery
-	47, // 42: postern.sync.v1.Query.requests:type_name -> postern.edge.v1.RequestQuery
-	48, // 43: postern.sync.v1.Query.health:type_name -> postern.edge.v1.HealthQuery
-	49, // 44: postern.sync.v1.Query.probe:type_name -> postern.edge.v1.Probe
-	0,  // 45: postern.sync.v1.CachedSnapshot.domain:type_name -> postern.sync.v1.Domain
-	13, // 46: postern.sync.v1.CachedSnapshot.snapshot:type_name -> postern.sync.v1.Snapshot
-	1,  // 47: postern.sync.v1.EdgeSync.Subscribe:input_type -> postern.sync.v1.SubscribeRequest
-	22, // 48: postern.sync.v1.EdgeSync.SignCertificate:input_type -> postern.sync.v1.SignCertificateRequest
-	12, // 49: postern.sync.v1.EdgeSync.Subscribe:output_type -> postern.sync.v1.SubscribeResponse
-	23, // 50: postern.sync.v1.EdgeSync.SignCertificate:output_type -> postern.sync.v1.SignCertificateResponse
-	49, // [49:51] is the sub-list for method output_type
-	47, // [47:49] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	7,  // 6: postern.sync.v1.Hello.places:type_name -> postern.sync.v1.PlaceInfo
+	28, // 7: postern.sync.v1.Hello.hashes:type_name -> postern.sync.v1.Hello.HashesEntry
+	3,  // 8: postern.sync.v1.Hello.cluster:type_name -> postern.sync.v1.Cluster
+	3,  // 9: postern.sync.v1.ClusterOffer.cluster:type_name -> postern.sync.v1.Cluster
+	3,  // 10: postern.sync.v1.GetClusterResponse.cluster:type_name -> postern.sync.v1.Cluster
+	10, // 11: postern.sync.v1.Ack.versions:type_name -> postern.sync.v1.PlaceVersion
+	9,  // 12: postern.sync.v1.Ack.pending:type_name -> postern.sync.v1.Pending
+	12, // 13: postern.sync.v1.Nack.rejections:type_name -> postern.sync.v1.Rejection
+	9,  // 14: postern.sync.v1.Nack.pending:type_name -> postern.sync.v1.Pending
+	30, // 15: postern.sync.v1.Answer.decision:type_name -> postern.edge.v1.Decision
+	31, // 16: postern.sync.v1.Answer.search:type_name -> postern.edge.v1.DecisionSearch
+	32, // 17: postern.sync.v1.Answer.explanation:type_name -> postern.dns.v1.Explanation
+	33, // 18: postern.sync.v1.Answer.progress:type_name -> postern.dns.v1.Progress
+	34, // 19: postern.sync.v1.Answer.check:type_name -> postern.dns.v1.CheckReport
+	35, // 20: postern.sync.v1.Answer.logs:type_name -> postern.edge.v1.LogPage
+	36, // 21: postern.sync.v1.Answer.decisions:type_name -> postern.edge.v1.DecisionList
+	37, // 22: postern.sync.v1.Answer.trial:type_name -> postern.edge.v1.TrialResult
+	14, // 23: postern.sync.v1.Answer.certificates:type_name -> postern.sync.v1.Certificates
+	38, // 24: postern.sync.v1.Answer.canary:type_name -> postern.edge.v1.CanaryCounts
+	39, // 25: postern.sync.v1.Answer.traffic:type_name -> postern.edge.v1.Traffic
+	40, // 26: postern.sync.v1.Answer.requests:type_name -> postern.edge.v1.RequestPage
+	41, // 27: postern.sync.v1.Answer.health:type_name -> postern.edge.v1.HealthReport
+	42, // 28: postern.sync.v1.Answer.probe:type_name -> postern.edge.v1.ProbeResult
+	15, // 29: postern.sync.v1.Certificates.certificates:type_name -> postern.sync.v1.Certificate
+	17, // 30: postern.sync.v1.SubscribeResponse.snapshot:type_name -> postern.sync.v1.Snapshot
+	19, // 31: postern.sync.v1.SubscribeResponse.current:type_name -> postern.sync.v1.Current
+	21, // 32: postern.sync.v1.SubscribeResponse.refused:type_name -> postern.sync.v1.Refused
+	22, // 33: postern.sync.v1.SubscribeResponse.query:type_name -> postern.sync.v1.Query
+	20, // 34: postern.sync.v1.SubscribeResponse.recorded:type_name -> postern.sync.v1.Recorded
+	4,  // 35: postern.sync.v1.SubscribeResponse.offer:type_name -> postern.sync.v1.ClusterOffer
+	18, // 36: postern.sync.v1.Snapshot.resources:type_name -> postern.sync.v1.Resource
+	43, // 37: postern.sync.v1.Query.name:type_name -> postern.dns.v1.Question
+	44, // 38: postern.sync.v1.Query.progress:type_name -> postern.dns.v1.ProgressQuestion
+	45, // 39: postern.sync.v1.Query.check:type_name -> postern.dns.v1.CheckQuestion
+	46, // 40: postern.sync.v1.Query.logs:type_name -> postern.edge.v1.LogQuery
+	47, // 41: postern.sync.v1.Query.decisions:type_name -> postern.edge.v1.DecisionQuery
+	48, // 42: postern.sync.v1.Query.trial:type_name -> postern.edge.v1.PolicyTrial
+	23, // 43: postern.sync.v1.Query.certificates:type_name -> postern.sync.v1.CertificateQuestion
+	49, // 44: postern.sync.v1.Query.canary:type_name -> postern.edge.v1.CanaryQuery
+	50, // 45: postern.sync.v1.Query.traffic:type_name -> postern.edge.v1.TrafficQuery
+	51, // 46: postern.sync.v1.Query.requests:type_name -> postern.edge.v1.RequestQuery
+	52, // 47: postern.sync.v1.Query.health:type_name -> postern.edge.v1.HealthQuery
+	53, // 48: postern.sync.v1.Query.probe:type_name -> postern.edge.v1.Probe
+	0,  // 49: postern.sync.v1.CachedSnapshot.domain:type_name -> postern.sync.v1.Domain
+	17, // 50: postern.sync.v1.CachedSnapshot.snapshot:type_name -> postern.sync.v1.Snapshot
+	1,  // 51: postern.sync.v1.EdgeSync.Subscribe:input_type -> postern.sync.v1.SubscribeRequest
+	26, // 52: postern.sync.v1.EdgeSync.SignCertificate:input_type -> postern.sync.v1.SignCertificateRequest
+	5,  // 53: postern.sync.v1.EdgeSync.GetCluster:input_type -> postern.sync.v1.GetClusterRequest
+	16, // 54: postern.sync.v1.EdgeSync.Subscribe:output_type -> postern.sync.v1.SubscribeResponse
+	27, // 55: postern.sync.v1.EdgeSync.SignCertificate:output_type -> postern.sync.v1.SignCertificateResponse
+	6,  // 56: postern.sync.v1.EdgeSync.GetCluster:output_type -> postern.sync.v1.GetClusterResponse
+	54, // [54:57] is the sub-list for method output_type
+	51, // [51:54] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_postern_sync_v1_sync_proto_init() }
@@ -2533,7 +2781,7 @@ func file_postern_sync_v1_sync_proto_init() {
 		(*SubscribeRequest_Answer)(nil),
 		(*SubscribeRequest_Usage)(nil),
 	}
-	file_postern_sync_v1_sync_proto_msgTypes[8].OneofWrappers = []any{
+	file_postern_sync_v1_sync_proto_msgTypes[12].OneofWrappers = []any{
 		(*Answer_Decision)(nil),
 		(*Answer_Search)(nil),
 		(*Answer_Explanation)(nil),
@@ -2549,14 +2797,15 @@ func file_postern_sync_v1_sync_proto_init() {
 		(*Answer_Health)(nil),
 		(*Answer_Probe)(nil),
 	}
-	file_postern_sync_v1_sync_proto_msgTypes[11].OneofWrappers = []any{
+	file_postern_sync_v1_sync_proto_msgTypes[15].OneofWrappers = []any{
 		(*SubscribeResponse_Snapshot)(nil),
 		(*SubscribeResponse_Current)(nil),
 		(*SubscribeResponse_Refused)(nil),
 		(*SubscribeResponse_Query)(nil),
 		(*SubscribeResponse_Recorded)(nil),
+		(*SubscribeResponse_Offer)(nil),
 	}
-	file_postern_sync_v1_sync_proto_msgTypes[17].OneofWrappers = []any{
+	file_postern_sync_v1_sync_proto_msgTypes[21].OneofWrappers = []any{
 		(*Query_Decision)(nil),
 		(*Query_Name)(nil),
 		(*Query_Progress)(nil),
@@ -2577,7 +2826,7 @@ func file_postern_sync_v1_sync_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_sync_v1_sync_proto_rawDesc), len(file_postern_sync_v1_sync_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   24,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -29,6 +29,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	EdgeSync_Subscribe_FullMethodName       = "/postern.sync.v1.EdgeSync/Subscribe"
 	EdgeSync_SignCertificate_FullMethodName = "/postern.sync.v1.EdgeSync/SignCertificate"
+	EdgeSync_GetCluster_FullMethodName      = "/postern.sync.v1.EdgeSync/GetCluster"
 )
 
 // EdgeSyncClient is the client API for EdgeSync service.
@@ -43,6 +44,9 @@ type EdgeSyncClient interface {
 	// SignCertificate issues a certificate for a place's key and the names that the
 	// place serves.
 	SignCertificate(ctx context.Context, in *SignCertificateRequest, opts ...grpc.CallOption) (*SignCertificateResponse, error)
+	// GetCluster returns the identity of the node's cluster. A client checks it before it sends other calls to a node
+	// with which it has no stream.
+	GetCluster(ctx context.Context, in *GetClusterRequest, opts ...grpc.CallOption) (*GetClusterResponse, error)
 }
 
 type edgeSyncClient struct {
@@ -76,6 +80,16 @@ func (c *edgeSyncClient) SignCertificate(ctx context.Context, in *SignCertificat
 	return out, nil
 }
 
+func (c *edgeSyncClient) GetCluster(ctx context.Context, in *GetClusterRequest, opts ...grpc.CallOption) (*GetClusterResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetClusterResponse)
+	err := c.cc.Invoke(ctx, EdgeSync_GetCluster_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // EdgeSyncServer is the server API for EdgeSync service.
 // All implementations must embed UnimplementedEdgeSyncServer
 // for forward compatibility.
@@ -88,6 +102,9 @@ type EdgeSyncServer interface {
 	// SignCertificate issues a certificate for a place's key and the names that the
 	// place serves.
 	SignCertificate(context.Context, *SignCertificateRequest) (*SignCertificateResponse, error)
+	// GetCluster returns the identity of the node's cluster. A client checks it before it sends other calls to a node
+	// with which it has no stream.
+	GetCluster(context.Context, *GetClusterRequest) (*GetClusterResponse, error)
 	mustEmbedUnimplementedEdgeSyncServer()
 }
 
@@ -103,6 +120,9 @@ func (UnimplementedEdgeSyncServer) Subscribe(grpc.BidiStreamingServer[SubscribeR
 }
 func (UnimplementedEdgeSyncServer) SignCertificate(context.Context, *SignCertificateRequest) (*SignCertificateResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SignCertificate not implemented")
+}
+func (UnimplementedEdgeSyncServer) GetCluster(context.Context, *GetClusterRequest) (*GetClusterResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetCluster not implemented")
 }
 func (UnimplementedEdgeSyncServer) mustEmbedUnimplementedEdgeSyncServer() {}
 func (UnimplementedEdgeSyncServer) testEmbeddedByValue()                  {}
@@ -150,6 +170,24 @@ func _EdgeSync_SignCertificate_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
+func _EdgeSync_GetCluster_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetClusterRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EdgeSyncServer).GetCluster(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EdgeSync_GetCluster_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EdgeSyncServer).GetCluster(ctx, req.(*GetClusterRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // EdgeSync_ServiceDesc is the grpc.ServiceDesc for EdgeSync service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -160,6 +198,10 @@ var EdgeSync_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SignCertificate",
 			Handler:    _EdgeSync_SignCertificate_Handler,
+		},
+		{
+			MethodName: "GetCluster",
+			Handler:    _EdgeSync_GetCluster_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{
