@@ -91,7 +91,6 @@ func New(cfg Config) *Checkers {
 	f := &faultTracker{
 		effective:       effectiveFaults{minDuration: cfg.Brief},
 		active:          map[string]history.Line{},
-		confirmedAt:     map[string]int64{},
 		stalenessBounds: map[string]time.Duration{},
 		lastFaultStart:  map[int]int64{},
 	}
@@ -180,10 +179,9 @@ func (c *Checkers) Verdict(guarantee int) Verdict {
 
 // faultTracker tracks the faults that are active at the current line of the history.
 type faultTracker struct {
-	effective effectiveFaults
-	active    map[string]history.Line
-	// confirmedAt contains, for each active fault, the time at which all its targets had confirmed it.
-	confirmedAt  map[string]int64
+	effective    effectiveFaults
+	active       map[string]history.Line
+	certain      certainFaults
 	lastHealedAt int64
 	sawFault     bool
 	// lastFaultStart contains, for each guarantee, the start of the last fault that could violate it.
@@ -204,6 +202,7 @@ type faultTracker struct {
 
 func (f *faultTracker) add(l history.Line) {
 	f.effective.add(l)
+	f.certain.add(l)
 	switch l.Kind {
 	case history.Fault:
 		f.active[l.Key], f.sawFault = l, true
@@ -224,10 +223,7 @@ func (f *faultTracker) add(l history.Line) {
 		}
 	case history.Bound:
 		f.stalenessBounds[l.Target] = time.Duration(l.Within) * time.Microsecond
-	case history.Imposed:
-		f.confirmedAt[l.Key] = l.Call
 	case history.Healed:
-		delete(f.confirmedAt, l.Key)
 		over := f.active[l.Key]
 		over.Return = l.Call
 		expired := func(old history.Line) bool { return old.Return < l.Call-faultRetention.Microseconds() }

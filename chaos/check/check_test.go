@@ -23,7 +23,7 @@ func line(t *testing.T, text string) history.Line {
 		t.Fatalf("parsing the times of %q failed: %v", text, err)
 	}
 	l.Call, l.Return, l.Kind = l.Call*1000, l.Return*1000, history.Kind(words[2])
-	if l.Kind < "a" || strings.Contains("fault healed name place leader state bound machine hits stale unserved", words[2]) {
+	if l.Kind < "a" || strings.Contains("fault lifted returning voters healed name place leader state bound machine hits stale unserved", words[2]) {
 		l.Outcome = ""
 	} else {
 		l.Outcome = history.OK
@@ -119,6 +119,8 @@ func TestVerdicts(t *testing.T) {
 		{6, "takes a newer version", spoiled + imposed + "1100 1101 write key=r value=b version=6\n1200 1201 invoke key=api at=edge1 version=6 values=a\n2300 2301 read key=r", Violated, 3},
 		{6, "takes it before all nodes have the fault", spoiled + "1100 1101 write key=r value=b version=6\n1200 1201 invoke key=api at=edge1 version=6 values=a\n1300 1300 imposed key=1\n2300 2301 read key=r", Held, 0},
 		{6, "takes it at the end", spoiled + imposed + "1100 1101 write key=r value=b version=6\n1200 1201 invoke key=api at=edge1 version=6 values=a\n1202 1202 healed key=1\n2300 2301 read key=r", Held, 0},
+		{6, "takes it while the fault is being ended", spoiled + imposed + "1100 1101 write key=r value=b version=6\n1150 1150 lifted key=1\n1200 1201 invoke key=api at=edge1 version=6 values=a\n2300 2301 read key=r", Held, 0},
+		{6, "takes it from a node that has just restarted", spoiled + imposed + "1100 1101 write key=r value=b version=6\n1150 1150 returning key=2 members=n1\n1160 1160 healed key=2\n1200 1201 invoke key=api at=edge1 version=6 values=a\n2300 2301 read key=r", Held, 0},
 		{6, "other faults", crash + "16 17 invoke key=api at=edge1 version=5 values=a", NotExercised, 0},
 
 		{7, "answers", crash + "16 16 leader\n17 18 invoke at=edge1 version=5\n18 19 resolve at=dns1 key=x", Held, 0},
@@ -130,6 +132,12 @@ func TestVerdicts(t *testing.T) {
 
 		{8, "denies", bounded + "4000 4001 invoke at=edge1 outcome=refused", Held, 0},
 		{8, "decides", bounded + "4000 4001 invoke at=edge1 version=5", Violated, 2},
+		{8, "serves while the fault is being ended", bounded + "3900 3900 lifted key=1\n4000 4001 invoke at=edge1 version=5\n4900 4900 healed key=1", NotExercised, 0},
+		{8, "served before the end", bounded + "4000 4001 invoke at=edge1 version=5\n4100 4100 lifted key=1", Violated, 2},
+		{8, "the fault began late", bounded + "3500 3500 imposed key=1\n4000 4001 invoke at=edge1 version=5", NotExercised, 0},
+		{8, "restarts without its fault", bounded + "3900 3900 returning key=2 members=edge1\n4000 4001 invoke at=edge1 version=5\n4100 4100 healed key=2\n4200 4201 invoke at=edge1 version=5", NotExercised, 0},
+		{8, "serves long after a restart", bounded + "3900 3900 returning key=2 members=edge1\n4100 4100 healed key=2\n7000 7001 invoke at=edge1 version=5", Violated, 2},
+		{8, "a node restarts", bounded + "3900 3900 returning key=2 members=n1\n4000 4001 invoke at=edge1 version=5", Violated, 2},
 		{8, "within the bound", bounded + "900 901 invoke at=edge1 version=5", NotExercised, 0},
 		{8, "a node is left", "1 1 state at=n3 version=1\n" + bounded + "4000 4001 invoke at=edge1 version=5", NotExercised, 0},
 		{8, "no bound", strings.ReplaceAll(bounded, "bound at=edge1", "bound at=edge2") + "4000 4001 invoke at=edge1 version=5", NotExercised, 0},

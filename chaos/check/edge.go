@@ -214,13 +214,19 @@ func (s *badSnapshotChecker) checkCorruptSnapshotRejected(f, l history.Line) {
 	if strings.HasSuffix(f.Value, " uncompilable") {
 		return
 	}
+	certain := s.faults.certain.inForce(f.Key)
+	if certain == nil {
+		delete(s.writeDuringFault, f.Key)
+		delete(s.acceptingResponse, f.Key)
+		return
+	}
 	news, written := s.writeDuringFault[f.Key]
 	took, taken := s.acceptingResponse[f.Key]
-	imposed, confirmed := s.faults.confirmedAt[f.Key]
+	settled := certain.confirmed && l.Call > certain.since+faultMargin.Microseconds()
 	switch {
 	case taken && l.Call > took.Return+faultMargin.Microseconds():
 		s.recordViolation("an edge accepted a corrupted snapshot", f, news, took)
-	case !written && l.Kind == history.Write && l.Outcome == history.OK && confirmed && l.Call > imposed+faultMargin.Microseconds():
+	case !written && l.Kind == history.Write && l.Outcome == history.OK && settled:
 		s.writeDuringFault[f.Key] = l
 	case written && !taken && isEdgeDecision(l) && f.FaultAffects(l.Target) && l.Version >= news.Version:
 		s.acceptingResponse[f.Key] = l
@@ -273,6 +279,10 @@ func (s *stalenessChecker) add(l history.Line) {
 	}
 	for _, f := range s.faults.active {
 		if !s.isolatesEdge(f, l.Target) || time.Duration(l.Call-f.Call)*time.Microsecond < bound+stalenessGrace {
+			continue
+		}
+		certain := s.faults.certain.inForce(f.Key)
+		if certain == nil || time.Duration(l.Call-certain.since)*time.Microsecond < bound+faultMargin {
 			continue
 		}
 		s.countObservation()

@@ -62,11 +62,17 @@ const (
 
 // These are the kinds of events.
 const (
-	// Fault marks the start of the fault Value on Members. Key is the fault's id.
+	// Fault marks the start of the fault Value on Members. Key is the fault's id. Starting and ending a fault takes
+	// time: the fault may be in force from Fault to Healed, and is certainly in force from Imposed to Lifted.
 	Fault Kind = "fault"
 	// Imposed means that all targets of the fault Key have confirmed it.
 	Imposed Kind = "imposed"
-	// Healed marks the end of the fault Key.
+	// Lifted means that the end of the fault Key is about to be requested.
+	Lifted Kind = "lifted"
+	// Returning means that the processes in Members may restart or resume from now until the fault Key has healed.
+	// Such a process runs without its other faults until it is told about them again.
+	Returning Kind = "returning"
+	// Healed means that the fault Key has ended everywhere.
 	Healed Kind = "healed"
 	// Name records a change of the DNS name Key at Version. Value is "added" or "removed".
 	Name Kind = "name"

@@ -15,6 +15,7 @@ import (
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/sched"
 )
 
 // Faults are leased. The supervisor ends a fault that is not renewed in time, so no fault outlives this
@@ -80,8 +81,16 @@ func (l *Lab) InjectFault(ctx context.Context, f fault.Fault, lasts time.Duratio
 		l.everStopped[name] = l.everStopped[name] || in.Kind == fault.Process || cutsPower(in)
 	}
 	l.mu.Unlock()
+	// A paused process does nothing that the fault could affect, and receives the fault when it resumes.
+	maps.DeleteFunc(a.Silent, func(_, reason string) bool { return reason == processes.SilentBecausePaused })
 	if len(a.Silent) == 0 {
 		l.recorder.AddEvent(history.Line{Kind: history.Imposed, Key: key})
+	} else {
+		// The fault is never known to be in force everywhere.
+		l.recorder.AddEvent(history.Line{Kind: history.Lifted, Key: key})
+	}
+	if in.Effect == fault.Loop || in.Effect == fault.Memory {
+		l.recordReturn(key, in.On...)
 	}
 	go l.renewUntilEnd(holding, a.Fault.ID, h)
 	if len(a.Silent) > 0 && in.Kind != fault.Process {
@@ -153,8 +162,16 @@ func (l *Lab) renewUntilEnd(ctx context.Context, id string, h *activeFault) {
 	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*leaseDuration)
 	defer cancel()
 	ended := time.Now()
+	// Record the end first, because clients notice it before the supervisor responds.
+	l.recorder.AddEvent(history.Line{Kind: history.Lifted, Key: h.key})
+	if f := h.injection.Fault; f.Kind == fault.Process || cutsPower(f) {
+		l.recordReturn(h.key, f.On...)
+	}
 	var cleared processes.Cleared
 	h.err = l.client.Call(ending, http.MethodDelete, "/faults", processes.Unwanted{IDs: []string{id}}, &cleared)
+	if h.err != nil {
+		l.awaitRemoval(context.WithoutCancel(ctx), id)
+	}
 	var hits int64
 	if h.err == nil && cutsPower(h.injection.Fault) {
 		// A process that loses power cannot report the hit.
@@ -166,6 +183,21 @@ func (l *Lab) renewUntilEnd(ctx context.Context, id string, h *activeFault) {
 	h.injection.RecordEnd(ended, hits)
 	l.recorder.AddEvent(history.Line{Kind: history.Hits, Key: h.key, Value: strconv.FormatInt(hits, 10)})
 	l.recordFaultEnd(h.key)
+}
+
+// awaitRemoval waits until the supervisor has ended a fault that it could not end at the first attempt, such as a
+// DNS fault while the cluster has no leader.
+func (l *Lab) awaitRemoval(ctx context.Context, id string) {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
+	for {
+		var listed struct{ Faults []processes.Held }
+		err := l.client.Call(ctx, http.MethodGet, "/faults", nil, &listed)
+		remains := slices.ContainsFunc(listed.Faults, func(f processes.Held) bool { return f.ID == id })
+		if err != nil || !remains || !sched.Sleep(ctx, readyPollInterval) {
+			return
+		}
+	}
 }
 
 // cutsPower reports whether a fault simulates a power failure.

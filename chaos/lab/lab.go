@@ -192,6 +192,11 @@ func (l *Lab) recordFaultEnd(key string) {
 	l.recorder.AddEvent(history.Line{Kind: history.Healed, Key: key})
 }
 
+// recordReturn records that the end of a fault restarts or resumes the named processes.
+func (l *Lab) recordReturn(key string, names ...string) {
+	l.recorder.AddEvent(history.Line{Kind: history.Returning, Key: key, Members: names})
+}
+
 // roleTimeout is how long a fault or operation that targets a role, such as "leader", waits for some
 // process to have that role, for example during an election.
 const roleTimeout = 10 * time.Second
@@ -234,6 +239,11 @@ func (l *Lab) ControlProcesses(ctx context.Context, operation string, on fault.T
 				Value:   "process " + name + " " + operation,
 				Members: []string{name},
 			})
+		}
+	}
+	if operation != "kill" && operation != "pause" {
+		for _, name := range changed.Members {
+			l.recordReturn("process "+name, name)
 		}
 	}
 	err = l.client.Call(ctx, http.MethodPost, path, map[string][]string{"targets": changed.Members}, nil)

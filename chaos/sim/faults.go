@@ -114,6 +114,7 @@ func (b *faultInjector) endFault(id int) {
 	}
 	hits := b.faultHitCount(id)
 	h.injection.RecordEnd(b.clients.Now(), hits)
+	b.recorder.addEvent(history.Line{Kind: history.Lifted, Key: fmt.Sprint(id)})
 	b.recorder.addEvent(history.Line{Kind: history.Hits, Key: fmt.Sprint(id), Value: fmt.Sprint(hits)})
 	delete(b.activeFaults, id)
 	if h.endEvent != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -26,6 +27,8 @@ type FaultsConfig struct {
 	// Endpoint returns the address and secret of a member's admin listener. running is false if the member
 	// has exited.
 	Endpoint func(name string) (admin, secret string, running bool)
+	// Paused, if set, reports whether the supervisor has paused a member.
+	Paused func(name string) bool
 	// Admin returns a client for the cluster, and a function that closes it.
 	Admin func() (adminv1.AdminClient, func(), error)
 	// Impose starts a process or certificate fault, and returns a function that ends it. After an error,
@@ -372,6 +375,8 @@ func (f *Faults) Run(ctx context.Context) error {
 	var silent map[string]string
 	for {
 		next := f.expire(&ending)
+		// A paused process is told when it resumes.
+		maps.DeleteFunc(silent, func(_, reason string) bool { return reason == SilentBecausePaused })
 		if len(silent) > 0 && next > 0 {
 			next = min(next, askAgain)
 		}
@@ -453,9 +458,14 @@ func (f *Faults) has(name string) bool {
 	return f.faulty[name] || slices.ContainsFunc(f.held, func(l *lease) bool { return concerns(l.fault, name) })
 }
 
-// tellPatience limits how long a process may take to respond, so that a paused process does not delay the
+// tellPatience limits how long a process may take to respond, so that a hung process does not delay the
 // renewals of the others.
 const tellPatience = fault.Renew
+
+// SilentBecausePaused is the reason in Added.Silent and Cleared.Silent for a paused process.
+const SilentBecausePaused = "it does not answer, because it is paused"
+
+var errPaused = errors.New(SilentBecausePaused)
 
 // tell sends the current list of faults to the running processes that the filter who selects. Each process
 // gets only the faults that concern it. tell returns the processes that confirmed their list, and the
@@ -505,6 +515,11 @@ func (f *Faults) insist(ctx context.Context, patienceMS int64, who func(name str
 }
 
 func (f *Faults) tellOne(ctx context.Context, name string, client fault.Client, addresses map[string][]string) error {
+	if f.cfg.Paused != nil && f.cfg.Paused(name) {
+		// Waiting for a response would delay the start and the end of every fault. The process would also
+		// read the outdated lists, in any order, when it resumes.
+		return errPaused
+	}
 	f.mu.Lock()
 	turn := f.turns[name]
 	if turn == nil {

@@ -215,6 +215,19 @@ func TestHalfAFault(t *testing.T) {
 	poll.Until(t, "an empty list", func() bool { return len(p.List()) == 0 })
 }
 
+// A paused process is not asked, so it cannot delay the end of a fault. It does not count as free of faults either.
+func TestClearDoesNotAskPausedMember(t *testing.T) {
+	faults := NewFaults(FaultsConfig{
+		Addresses: func() map[string][]string { return map[string][]string{"n1": nil} },
+		Endpoint:  func(string) (admin, secret string, running bool) { return "127.0.0.1:1", "", true },
+		Paused:    func(string) bool { return true },
+	})
+	cleared, err := faults.clear(t.Context(), Unwanted{})
+	if err != nil || len(cleared.Clean) > 0 || cleared.Silent["n1"] != SilentBecausePaused {
+		t.Errorf("clear = %+v, %v; want n1 silent because it is paused", cleared, err)
+	}
+}
+
 // A process that does not respond neither blocks the other processes nor counts as free of faults.
 func TestClearSilentMember(t *testing.T) {
 	p := newParty(t, "n1", "n2")

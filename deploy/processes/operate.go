@@ -108,7 +108,19 @@ func (s *Supervisor) resume(_ context.Context, m *member) error {
 		return fmt.Errorf("%s does not run: `postern cluster restart %[1]s%s` starts it", m.ID, DirFlag(s.cfg.Dir))
 	}
 	m.mark(false, false)
+	if s.faults != nil {
+		// The member was not told about faults while it was paused.
+		defer s.faults.Push()
+	}
 	return m.Resume()
+}
+
+// isPaused reports whether the named member is paused.
+func (s *Supervisor) isPaused(name string) bool {
+	return slices.ContainsFunc(s.list(), func(m *member) bool {
+		paused, _ := m.marks()
+		return m.ID == name && paused
+	})
 }
 
 // restart stops a process gracefully, if it runs, starts it, and waits until it is ready. That undoes an

@@ -128,6 +128,7 @@ func (s *Supervisor) newFaults() *Faults {
 		Members:   s.known,
 		Addresses: s.listening,
 		Endpoint:  s.endpoint,
+		Paused:    s.isPaused,
 		Admin:     s.client,
 		Impose:    s.impose,
 		Logger:    s.log,

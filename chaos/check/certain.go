@@ -1,0 +1,79 @@
+package check
+
+import (
+	"slices"
+
+	"github.com/posternhq/postern/chaos/history"
+)
+
+// certainFaults tracks when faults are certainly in force. A checker that excuses a failure may use the whole period
+// from a fault's Fault line to its Healed line. A checker that demands an effect of the fault must use this shorter
+// period, or it would blame the cluster for the time that the lab needs to start or end the fault.
+type certainFaults struct {
+	byKey map[string]*certainty
+	// returning contains the processes that may be running without their faults, by the key of the fault whose end
+	// restarts or resumes them.
+	returning map[string][]string
+}
+
+// certainty describes one active fault.
+type certainty struct {
+	line history.Line
+	// since is the time of the fault's start, of its confirmation, or of the last return of a process that
+	// applies the fault, whichever is latest.
+	since     int64
+	confirmed bool
+	lifted    bool
+}
+
+func (c *certainFaults) add(l history.Line) {
+	if c.byKey == nil {
+		c.byKey = map[string]*certainty{}
+		c.returning = map[string][]string{}
+	}
+	switch f := c.byKey[l.Key]; {
+	case l.Kind == history.Fault:
+		c.byKey[l.Key] = &certainty{line: l, since: l.Call}
+	case l.Kind == history.Imposed && f != nil:
+		f.since = l.Call
+		f.confirmed = true
+	case l.Kind == history.Lifted && f != nil:
+		f.lifted = true
+	case l.Kind == history.Returning:
+		c.returning[l.Key] = l.Members
+	case l.Kind == history.Healed:
+		for _, other := range c.byKey {
+			if appliedByAny(other.line, c.returning[l.Key]) {
+				other.since = l.Call
+			}
+		}
+		delete(c.returning, l.Key)
+		delete(c.byKey, l.Key)
+	}
+}
+
+// inForce returns the state of the fault with this key. It returns nil if the fault may have ended, or may be missing
+// in a process that has just returned.
+func (c *certainFaults) inForce(key string) *certainty {
+	f := c.byKey[key]
+	if f == nil || f.lifted {
+		return nil
+	}
+	for _, names := range c.returning {
+		if appliedByAny(f.line, names) {
+			return nil
+		}
+	}
+	return f
+}
+
+// appliedByAny reports whether one of the named processes applies a fault that a checker demands an effect of. The
+// nodes corrupt snapshots. An edge applies the faults of its links, because it is the end that dials.
+func appliedByAny(f history.Line, names []string) bool {
+	return slices.ContainsFunc(names, func(name string) bool {
+		if corruptsSnapshots(f) {
+			return clusterPartOf(name) == partNodes
+		}
+		return clusterPartOf(name) == partEdges && slices.Contains(f.Members, name)
+	})
+}
