@@ -2,7 +2,7 @@
 // load, injects the experiment's faults, checks every guarantee against the clients' observations, and
 // writes a one-page report.
 //
-// An experiment is always a file, even if it was generated from a seed (RandomExperiment, FaultPairExperiments), so every run can be
+// An experiment is always a file, even if it was generated from a seed (Random, FaultPairExperiments), so every run can be
 // repeated, edited and minimized (ShrinkExperiment). Subpackages do the work: experiment and runner implement the
 // format of Chaos Toolkit, load provides the clients, lab controls the cluster, and history, check and
 // report record and evaluate the results.
@@ -34,6 +34,7 @@ import (
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/sched"
 )
 
 // Config configures a run.
@@ -90,7 +91,16 @@ const (
 )
 
 // Bounds are the time limits that the checkers apply (docs/reference/chaos.md).
-var Bounds = check.Config{Converges: 30 * time.Second, Brief: verdict.Brief}
+var Bounds = check.Config{Converges: 30 * time.Second, Brief: verdict.Brief, Progress: 20 * time.Second}
+
+// AwaitProgress waits until the load's writes have decided guarantee 16. A run calls it after the last fault, because a
+// load that stopped at once could not tell a cluster that is electing a leader from one that is stuck.
+func AwaitProgress(ctx context.Context, clock sched.Scheduler, checkers *check.Checkers) {
+	began := clock.Now()
+	for ctx.Err() == nil && checkers.AwaitsWrite() && clock.Now().Sub(began) < 2*Bounds.Progress {
+		sched.Pause(ctx, clock, 20*time.Millisecond)
+	}
+}
 
 // warmUp is how long the client traffic runs before the experiment's first activity.
 const warmUp = time.Second
@@ -287,14 +297,18 @@ func runWithLoad(ctx, asked context.Context, cfg Config, s clusterUnderTest, sho
 		WatchTraffic:  func(ctx context.Context) func() { return s.startRecordingUserTraffic(ctx, cfg.Experiment) },
 		AwaitRecovery: s.AwaitRecovery,
 	})
+	// Skip the final checks of the cluster if the run was stopped early: by a user, by a safeguard, or at the first
+	// deviation.
+	complete := err == nil && journal.Stopped == nil && !(journal.Deviated && cfg.Experiment.Runtime.FailFast)
+	if clients != nil && complete {
+		AwaitProgress(following, sched.Goroutines{}, s.checkers)
+	}
 	stop()
 	if clients != nil {
 		if failed := <-loaded; failed != nil || err != nil {
 			return nil, errors.Join(err, failed)
 		}
-		// Skip the final checks of the cluster if the run was stopped early: by a user, by a safeguard, or
-		// at the first deviation.
-		if stopped := journal.Deviated && cfg.Experiment.Runtime.FailFast || journal.Stopped != nil; asked.Err() == nil && !stopped {
+		if complete && asked.Err() == nil {
 			recordFinalState(asked, cfg, s, clients, journal)
 		}
 	}

@@ -14,12 +14,12 @@ import (
 )
 
 func TestRandom(t *testing.T) {
-	same := RandomExperiment(7, time.Minute)
-	if !bytes.Equal(same, RandomExperiment(7, time.Minute)) || bytes.Equal(same, RandomExperiment(8, time.Minute)) {
+	same := Random{Lasts: time.Minute}.Experiment(7)
+	if !bytes.Equal(same, Random{Lasts: time.Minute}.Experiment(7)) || bytes.Equal(same, Random{Lasts: time.Minute}.Experiment(8)) {
 		t.Error("a schedule does not follow from its seed")
 	}
 	for seed := range uint64(50) {
-		e, mistakes := experiment.Parse(RandomExperiment(seed, time.Minute))
+		e, mistakes := experiment.Parse(Random{Lasts: time.Minute}.Experiment(seed))
 		if len(mistakes) > 0 {
 			t.Fatalf("seed %d: %v", seed, mistakes)
 		}
@@ -27,7 +27,7 @@ func TestRandom(t *testing.T) {
 			t.Errorf("seed %d has %d faults in a minute", seed, len(e.Method))
 		}
 		for _, lasts := range []time.Duration{time.Second, 15 * time.Second, time.Minute} {
-			short, _ := experiment.Parse(RandomExperiment(seed, lasts))
+			short, _ := experiment.Parse(Random{Lasts: lasts}.Experiment(seed))
 			pauses := 0.0
 			for _, a := range short.Method {
 				before, _ := a.Before.(float64)
@@ -44,7 +44,7 @@ func TestRandom(t *testing.T) {
 // A killed process cannot be killed again until it is running again.
 func TestRandomKillsNobodyTwice(t *testing.T) {
 	for seed := range uint64(200) {
-		e, _ := experiment.Parse(RandomExperiment(seed, time.Minute))
+		e, _ := experiment.Parse(Random{Lasts: time.Minute}.Experiment(seed))
 		now := time.Duration(0)
 		down := map[string]time.Duration{}
 		for _, a := range e.Method {
@@ -129,7 +129,7 @@ func TestShrink(t *testing.T) {
 			t.Errorf("%d steps after %d runs, want %d: %s", len(e.Method), runs, len(needed), text)
 		}
 	}
-	_, err := ShrinkExperiment(t.Context(), RandomExperiment(1, time.Minute),
+	_, err := ShrinkExperiment(t.Context(), Random{Lasts: time.Minute}.Experiment(1),
 		func(context.Context, []byte, int) (bool, error) { return false, nil })
 	if err == nil {
 		t.Error("shrank an experiment that passes")

@@ -28,12 +28,13 @@ var threatened = []struct {
 	fault      string
 	guarantees []int
 }{
-	{"links leader followers cut", []int{1, 2, 3, 5, 11}},
+	{"links leader followers cut", []int{1, 2, 3, 5, 11, 16}},
 	{"link leader followers cut", []int{1, 2}},
 	{"link followers leader blackhole", []int{1, 2}},
 	{"links nodes nodes delay 20ms 10ms", []int{2, 12}},
 	{"links nodes nodes loss 5%", []int{2}},
 	{"links nodes nodes corrupt 1%", []int{2, 12}},
+	{"links nodes nodes reset 2%", []int{1, 2, 16}},
 	{"links nodes edges rate 20KB", []int{3, 4}},
 	{"links edges nodes cut", []int{3, 4, 11}},
 	{"links clients dns1 loss 30%", []int{9}},

@@ -116,6 +116,9 @@ func unavailable(t *testing.T, file string) string {
 	if *seed != 0 && strings.Contains(string(text), "type: process") {
 		return "runs programs, which a simulation cannot"
 	}
+	if *seed != 0 && strings.Contains(string(text), "cluster: add node") {
+		return "adds a node, which a simulation cannot"
+	}
 	for _, tool := range []string{"aws", "dig"} {
 		if _, err := exec.LookPath(tool); err != nil && os.Getenv("CI") == "" && strings.Contains(string(text), "path: "+tool) {
 			return "needs " + tool

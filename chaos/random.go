@@ -6,178 +6,164 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/posternhq/postern/internal/fault"
 )
 
-// survivableFaults lists the faults that random runs choose from. Each ends within seconds, and a healthy cluster must
-// survive it without violating a guarantee.
-var survivableFaults = []string{
-	"process leader kill",
-	"process follower kill",
-	"process leader pause",
-	"process edge1 kill",
-	"process dns1 kill",
-	"links leader followers cut",
-	"link leader followers cut",
-	"link followers leader blackhole",
-	"links nodes nodes delay 30ms 20ms",
-	"links nodes nodes loss 5%",
-	edgesCut,
-	"links edge1 nodes blackhole",
-	"disk leader slow 100ms",
-	"disk leader hang",
-	"disk follower full",
-	"clock leader jump +1h",
-	"clock follower rate 1.5",
-	"snapshots edge1 corrupt",
-	"snapshots edge2 old",
-	"certificate edge1 expired",
-}
-
-// faultStep is one fault in a generated experiment, with the delay before it starts.
-type faultStep struct {
-	fault string
-	// delay is the delay since the previous step.
-	delay    time.Duration
-	duration time.Duration
-}
-
-// RandomExperiment returns the text of an experiment with random faults, all of which end within lasts. The same seed
-// and duration give the same text.
-func RandomExperiment(seed uint64, lasts time.Duration) []byte {
-	return RandomExperimentWithPauses(seed, lasts, 0)
-}
-
-// faultsPerGroup is the number of consecutive faults between two quiet periods in RandomExperimentWithPauses.
-const faultsPerGroup = 5
-
-// RandomExperimentWithPauses is like RandomExperiment, but inserts a quiet period of about apart between groups of faults.
-func RandomExperimentWithPauses(seed uint64, lasts, apart time.Duration) []byte {
-	random := rand.New(rand.NewPCG(seed, 0))
-	var steps []faultStep
-	// down contains the time at which each process fault ends.
-	down := map[string]time.Duration{}
-	for at := time.Duration(0); at < lasts; {
-		s := faultStep{
-			fault:    survivableFaults[random.IntN(len(survivableFaults))],
-			duration: time.Duration(2+random.IntN(7)) * time.Second,
-			delay:    time.Duration(random.IntN(6000)) * time.Millisecond,
-		}
-		if apart > 0 && len(steps) > 0 && len(steps)%faultsPerGroup == 0 {
-			// Add a quiet period between groups of faults. This case skips the check against the total
-			// duration, so the experiment may run longer than lasts.
-			s.delay += apart/2 + time.Duration(random.Int64N(int64(apart)))
-		} else if at+s.delay+s.duration > lasts {
-			if len(steps) > 0 {
-				break
-			}
-			s.delay, s.duration = 0, min(s.duration, lasts)
-		}
-		if until, ok := down[s.fault]; ok && at+s.delay <= until {
-			// A process that is already down cannot be killed again.
-			continue
-		}
-		if strings.HasPrefix(s.fault, "process ") {
-			down[s.fault] = at + s.delay + s.duration
-		}
-		steps = append(steps, s)
-		at += s.delay
-	}
-	return formatExperiment(fmt.Sprintf("Faults of seed %d", seed),
-		"Random faults, which may overlap. No guarantee may be violated.", steps)
-}
-
-// FaultPairExperiments returns experiments that together cover all pairs of survivableFaults. The two faults of a pair run
-// at the same time. Each experiment contains at most size pairs.
-func FaultPairExperiments(size int) [][]byte {
-	var out [][]byte
-	for some := range slices.Chunk(faultPairs(), size) {
-		title := fmt.Sprintf("Pairs of faults, part %d", len(out)+1)
-		out = append(out, formatExperiment(title, "Every fault is combined with every other fault.", slices.Concat(some...)))
-	}
-	return out
-}
-
-// RandomFaultPairExperiment returns the text of an experiment that runs pairs of faults for about lasts. The seed
-// determines their order, and no pair repeats until every pair has run.
-func RandomFaultPairExperiment(seed uint64, lasts time.Duration) []byte {
-	random := rand.New(rand.NewPCG(seed, 0))
-	var steps []faultStep
-	for at := time.Duration(0); ; {
-		all := faultPairs()
-		random.Shuffle(len(all), func(i, k int) { all[i], all[k] = all[k], all[i] })
-		for _, pair := range all {
-			takes := pair[0].delay + pair[1].delay
-			if len(steps) > 0 && at+takes+pairDuration > lasts {
-				return formatExperiment(fmt.Sprintf("Pairs of faults of seed %d", seed),
-					"Two faults at the same time, repeatedly. No guarantee may be violated.", steps)
-			}
-			steps = append(steps, pair...)
-			at += takes
-		}
-	}
-}
-
-// faultPairs returns the steps of each pair of survivableFaults.
-func faultPairs() [][]faultStep {
-	faults := slices.Clone(survivableFaults)
-	for i := range faults {
-		// Shorten the clock jump to 10 s. A DNS change made while the leader's clock is ahead is delayed by
-		// the size of the jump, so after a jump of an hour no later pair of faults would see the change
-		// arrive.
-		faults[i] = strings.Replace(faults[i], "jump +1h", "jump +10s", 1)
-	}
-	var out [][]faultStep
-	for i, a := range faults {
-		for _, b := range faults[i+1:] {
-			first := faultStep{fault: a, delay: pairGap, duration: pairDuration}
-			second := faultStep{fault: b, delay: pairDuration / 4, duration: pairDuration}
-			if b == edgesCut {
-				first.fault, second.fault = b, a
-			}
-			if first.fault == edgesCut {
-				first.duration = edgesCutDuration
-			}
-			out = append(out, []faultStep{first, second})
-		}
-	}
-	return out
+// Random describes experiments with random faults.
+//
+// Each seed uses only a random subset of the kinds of faults, of their targets and effects, and of the ways in which
+// faults overlap. A run that could draw everything would rarely repeat a combination, and one kind would often undo the
+// work of another: a kill erases the state that transfers have built up. See Groce et al., "Swarm Testing" (2012).
+type Random struct {
+	// Lasts is the time within which all faults end. Operations, such as transfers, add their own duration.
+	Lasts time.Duration
+	// Apart is the average length of a quiet period between groups of faults. 0 means no quiet periods.
+	Apart time.Duration
+	// Kinds lists the kinds that every seed uses (see RandomKinds). If it is empty, each seed chooses its own.
+	Kinds []string
+	// FixedMembers keeps a seed from choosing MembershipKind.
+	FixedMembers bool
 }
 
 const (
-	pairDuration = 3 * time.Second
-	pairGap      = 4 * time.Second
-	// edgesCutDuration is how long the fault edgesCut disconnects the edges from the nodes. An edge has time to
-	// exceed its limit for serving without the control plane, and then to receive some requests. The fault
-	// still ends before the next pair of faults begins.
-	edgesCutDuration = 2*stalenessBound + pairDuration/6
+	// faultsPerGroup is the number of consecutive draws between two quiet periods.
+	faultsPerGroup = 5
+	// A seed chooses between minKinds and maxKinds kinds.
+	minKinds = 2
+	maxKinds = 5
+	// operationTime is the time that the schedule reserves for an operation.
+	operationTime = 500 * time.Millisecond
 )
 
-// edgesCut is the fault that disconnects the edges from the nodes. Among survivableFaults, it is the
-// only one that tests the guarantee that a stale edge denies requests.
-const edgesCut = "links edges nodes cut"
-
-// formatExperiment returns the text of an experiment file that runs the given steps.
-func formatExperiment(title, description string, steps []faultStep) []byte {
-	var b strings.Builder
-	fmt.Fprintf(&b, "title: %q\ndescription: %q\nmethod:\n", title, description)
-	end, now := time.Duration(0), time.Duration(0)
-	for i, s := range steps {
-		f, err := fault.Parse(s.fault)
-		if err != nil {
-			// All faults are constants in this file, so this is a programming error.
-			panic(err)
-		}
-		now += s.delay
-		end = max(end, now+s.duration)
-		pauses := fmt.Sprintf("before: %g", s.delay.Seconds())
-		// Pause after the last step, so that the experiment keeps running until all faults have ended.
-		if i == len(steps)-1 {
-			pauses += fmt.Sprintf(", after: %g", (end - now).Seconds())
-		}
-		fmt.Fprintf(&b, "- type: action\n  name: %q\n  pauses: {%s}\n  provider: {type: postern, fault: %q, for: %v}\n",
-			f.String(), pauses, f.String(), s.duration)
+// Experiment returns the text of the experiment for a seed. The same seed gives the same text.
+func (r Random) Experiment(seed uint64) []byte {
+	d := &dice{Rand: rand.New(rand.NewPCG(seed, 0)), subsets: map[string][]string{}}
+	kinds := r.chooseKinds(d)
+	s := r.drawSchedule(d, kinds)
+	var names []string
+	for _, kind := range kinds {
+		names = append(names, kind.name)
 	}
-	return []byte(b.String())
+	if slices.Contains(names, transferKind) {
+		// A node may be damaged in a way that shows only when it leads, so every node leads once at the end.
+		s.steps = append(s.steps, faultStep{operation: "transfer nodes", delay: max(s.end-s.now, 0)})
+	}
+	description := fmt.Sprintf("Random faults of the kinds %s, which may overlap. No guarantee may be violated.",
+		strings.Join(names, ", "))
+	return formatExperiment(fmt.Sprintf("Faults of seed %d", seed), description, s.steps)
+}
+
+func (r Random) chooseKinds(d *dice) (chosen []faultKind) {
+	if len(r.Kinds) > 0 {
+		return slices.DeleteFunc(slices.Clone(faultKinds), func(k faultKind) bool { return !slices.Contains(r.Kinds, k.name) })
+	}
+	var urn []faultKind
+	for _, kind := range faultKinds {
+		urn = append(urn, slices.Repeat([]faultKind{kind}, kind.weight)...)
+	}
+	for range minKinds + d.IntN(maxKinds-minKinds+1) {
+		kind := urn[d.IntN(len(urn))]
+		// Draw from the same urn in any case, so that FixedMembers leaves the other seeds as they are.
+		if kind.name != MembershipKind || !r.FixedMembers {
+			chosen = append(chosen, kind)
+		}
+		urn = slices.DeleteFunc(urn, func(other faultKind) bool { return other.name == kind.name })
+	}
+	return chosen
+}
+
+// schedule is a list of steps under construction.
+type schedule struct {
+	steps []faultStep
+	// now is the time at which the last step in the foreground returns, and end is the time at which the last
+	// fault ends.
+	now, end time.Duration
+	// downUntil contains the time at which each fault of a process ends, by the fault's text.
+	downUntil map[string]time.Duration
+}
+
+func (r Random) drawSchedule(d *dice, kinds []faultKind) *schedule {
+	s := &schedule{downUntil: map[string]time.Duration{}}
+	for draws := 0; s.now < r.Lasts; draws++ {
+		steps := kinds[d.IntN(len(kinds))].draw(d)
+		first := &steps[0]
+		first.delay = s.drawDelay(d)
+		switch {
+		case r.Apart > 0 && draws > 0 && draws%faultsPerGroup == 0:
+			// The experiment may run longer than Lasts after a quiet period.
+			first.delay += d.between(r.Apart/2, 3*r.Apart/2)
+		case len(s.steps) == 0:
+			first.delay = 0
+			first.duration = min(first.duration, r.Lasts)
+		case s.now+first.delay+first.duration > r.Lasts:
+			// Shorten the fault to the remaining time, unless too little remains.
+			first.duration = r.Lasts - s.now - first.delay
+			if first.duration < 2*time.Second {
+				return s
+			}
+		}
+		for _, step := range steps {
+			s.add(step)
+		}
+	}
+	return s
+}
+
+// drawDelay returns the delay before the next step, which decides how the step overlaps the faults in force.
+func (s *schedule) drawDelay(d *dice) time.Duration {
+	remaining := max(s.end-s.now, 0)
+	switch d.choose("together", "during", "late", "after") {
+	case "together":
+		return d.between(0, time.Second)
+	case "during":
+		return d.between(0, remaining+time.Second)
+	case "late":
+		return d.between(remaining/3, 2*remaining/3+time.Second)
+	}
+	return d.between(remaining, remaining+time.Second)
+}
+
+func (s *schedule) add(step faultStep) {
+	begins := s.now + step.delay
+	if strings.HasPrefix(step.fault, "process ") {
+		if until, known := s.downUntil[step.fault]; known && begins <= until {
+			// A process that is already down cannot be killed again.
+			return
+		}
+		s.downUntil[step.fault] = begins + step.duration
+	}
+	s.steps = append(s.steps, step)
+	s.end = max(s.end, begins+step.duration)
+	if step.background {
+		return
+	}
+	s.now = begins
+	if step.operation != "" {
+		s.now += operationTime
+	}
+}
+
+// dice makes the random choices of one seed.
+type dice struct {
+	*rand.Rand
+	// subsets contains the alternatives that the seed uses, for each list that choose has been given.
+	subsets map[string][]string
+}
+
+// choose returns one of the alternatives. All calls with the same list choose from the same random subset of it.
+func (d *dice) choose(alternatives ...string) string {
+	key := strings.Join(alternatives, "|")
+	subset := d.subsets[key]
+	if subset == nil {
+		subset = slices.Clone(alternatives)
+		d.Shuffle(len(subset), func(i, k int) { subset[i], subset[k] = subset[k], subset[i] })
+		size := min(2, len(subset)) + d.IntN(len(subset)/2+1)
+		subset = subset[:min(size, len(subset))]
+		d.subsets[key] = subset
+	}
+	return subset[d.IntN(len(subset))]
+}
+
+// between returns a whole number of milliseconds from low to high.
+func (d *dice) between(low, high time.Duration) time.Duration {
+	return (low + time.Duration(d.Int64N(int64(high-low)+1))).Truncate(time.Millisecond)
 }

@@ -50,6 +50,8 @@ type Config struct {
 	// Brief is how long a fault must last to count as a test of a guarantee. Faults that kill a process
 	// always count.
 	Brief time.Duration
+	// Progress is the time within which a write must succeed while a majority of the voters can communicate.
+	Progress time.Duration
 }
 
 // Titles contains the short title of each guarantee, indexed by its number.
@@ -69,6 +71,7 @@ var Titles = [...]string{
 	13: "requests can't forge where they come from",
 	14: "repeated creates take effect once",
 	15: "no edge decides by an older version than a request demands",
+	16: "with a healthy majority, writes succeed",
 }
 
 // checker checks one guarantee.
@@ -82,6 +85,7 @@ type Checkers struct {
 	mu       sync.Mutex
 	faults   *faultTracker
 	checkers []checker
+	progress *progressChecker
 	warnings warningCollector
 	stale    staleEdges
 }
@@ -95,7 +99,12 @@ func New(cfg Config) *Checkers {
 		lastFaultStart:  map[int]int64{},
 	}
 	of := func(guarantee int) baseChecker { return baseChecker{faults: f, guarantee: guarantee} }
-	return &Checkers{faults: f, warnings: warningCollector{samples: map[string]int{}, overThreshold: map[string]int{}}, checkers: []checker{
+	c := &Checkers{
+		faults:   f,
+		warnings: warningCollector{samples: map[string]int{}, overThreshold: map[string]int{}},
+		progress: &progressChecker{baseChecker: of(16), bound: cfg.Progress.Microseconds()},
+	}
+	c.checkers = []checker{
 		&durabilityChecker{
 			baseChecker: of(1),
 			written:     map[string]*versionMaxima{},
@@ -127,7 +136,9 @@ func New(cfg Config) *Checkers {
 		&forgeryChecker{baseChecker: of(13)},
 		&idempotencyChecker{baseChecker: of(14), ids: map[string]history.Line{}},
 		&minVersionChecker{baseChecker: of(15)},
-	}}
+		c.progress,
+	}
+	return c
 }
 
 // Add processes the next line of the history.

@@ -262,6 +262,8 @@ func (s *staticStabilityChecker) add(l history.Line) {
 type stalenessChecker struct {
 	baseChecker
 	nodes map[string]bool
+	// listed is true if nodes comes from a Voters line. Otherwise it contains the nodes that the history mentions.
+	listed bool
 }
 
 // stalenessGrace is the grace period, beyond its staleness bound, in which an edge that is cut off may still
@@ -270,12 +272,25 @@ type stalenessChecker struct {
 const stalenessGrace = 2 * time.Second
 
 func (s *stalenessChecker) add(l history.Line) {
-	if l.Kind == history.Read || l.Kind == history.State {
+	switch {
+	case l.Kind == history.Voters:
+		s.listed = true
+		clear(s.nodes)
+		for _, node := range slices.Concat(l.Members, l.Values) {
+			s.nodes[node] = true
+		}
+	case !s.listed && (l.Kind == history.Read || l.Kind == history.State):
 		s.nodes[l.Target] = true
 	}
 	bound := s.faults.stalenessBounds[l.Target]
 	if bound == 0 || l.Kind != history.Invoke && l.Kind != history.Enter {
 		return
+	}
+	for _, f := range s.faults.active {
+		if strings.HasPrefix(f.Value, history.RaftOperation+"add ") {
+			// The edge may reach the new node before a Voters line lists it.
+			return
+		}
 	}
 	for _, f := range s.faults.active {
 		if !s.isolatesEdge(f, l.Target) || time.Duration(l.Call-f.Call)*time.Microsecond < bound+stalenessGrace {

@@ -44,6 +44,7 @@ var exerciseRequirements = [...]struct {
 	13: {partEdges, "a fault of an edge, and forged calls after it"},
 	14: {partNodes | partClients, "a fault of a node or of its clients' connections, and a repeated create after it"},
 	15: {partEdges, "a fault that keeps a deployment from an edge for more than a second, and calls to that edge meanwhile"},
+	16: {partNodes, "a fault of a node, and writes that continue until one succeeds whenever a majority of the voters is healthy"},
 }
 
 // lastedLongEnough reports whether a fault has lasted long enough to count. The argument began is the history line that
@@ -52,7 +53,7 @@ func lastedLongEnough(began, now history.Line, brief time.Duration) bool {
 	lasted := time.Duration(now.Call-began.Call) * time.Microsecond
 	switch f, err := fault.Parse(began.Value); {
 	case err != nil, f.Effect == fault.Kill:
-		// Parse fails only for a restart, which takes effect immediately.
+		// Parse fails only for an operation, such as a restart or a transfer, which takes effect immediately.
 		return true
 	case f.Effect == fault.Loop:
 		return lasted >= f.Time
@@ -80,7 +81,9 @@ func (e *effectiveFaults) add(l history.Line) {
 	missed := l.Kind == history.Hits && l.Value == "0"
 	ends := func(f history.Line) bool { return f.Key == l.Key && (missed || l.Kind == history.Healed) }
 	e.pending = slices.DeleteFunc(e.pending, func(f history.Line) bool {
-		if lastedLongEnough(f, l, e.minDuration) {
+		// An operation on the Raft cluster counts only once it is known not to have failed.
+		undecided := strings.HasPrefix(f.Value, history.RaftOperation) && !ends(f)
+		if !undecided && lastedLongEnough(f, l, e.minDuration) {
 			e.counted = append(e.counted, f)
 			return true
 		}

@@ -106,6 +106,10 @@ func (c *Checkers) Warnings() (out []string) {
 			"The endpoint %s has an address in the availability zone %s, which has no edge, so connections to that address are refused. "+
 				"To add an edge, run: postern cluster add edge --azs %[2]s", l.Key, l.Value))
 	}
+	if c.progress.unobserved {
+		out = append(out, "No write succeeded for a long time although a majority of the nodes was healthy, "+
+			"but the load sent too few writes to judge guarantee 16. Repeat the run with a higher --rate.")
+	}
 	if w.edgesOnly {
 		out = append(out, "DNS changes propagate slowly in this cluster, "+
 			"so the run did not wait for DNS servers at its end. It does not show that they converge (guarantees 9 and 11).")

@@ -17,6 +17,7 @@
 package experiment
 
 import (
+	"slices"
 	"time"
 
 	"github.com/posternhq/postern/internal/fault"
@@ -159,7 +160,7 @@ type Postern struct {
 	Fault fault.Fault
 	// For is the fault's duration. If it is 0, the fault lasts until the rollbacks have finished.
 	For time.Duration
-	// Operation is one of Operations.
+	// Operation is one of Operations or RaftOperations.
 	Operation string
 	Targets   fault.Targets
 	// Program names the program that Operation applies to, instead of Targets.
@@ -179,8 +180,29 @@ type Postern struct {
 // Operations lists the operations that an action can apply to cluster processes and to programs.
 var Operations = []string{"kill", "pause", "resume", "restart", "start"}
 
+// These operations change the leader or the members of the Raft cluster.
+const (
+	// Transfer hands the leadership to each target in turn, and fails unless the target becomes the leader.
+	Transfer = "transfer"
+	// TryTransfer asks the leader once to hand its leadership to each target, which may be unreachable.
+	TryTransfer = "try-transfer"
+	// AddNode adds one node, and has no targets.
+	AddNode = "add"
+	// RemoveNode removes the targets, which must be nodes.
+	RemoveNode = "remove"
+)
+
+// RaftOperations lists the operations that apply only to the nodes of a cluster.
+var RaftOperations = []string{Transfer, TryTransfer, AddNode, RemoveNode}
+
+// EndsWithStep reports whether the step is an operation whose disturbance is over when the step returns. A fault, a
+// kill and a pause last longer than their steps.
+func (p *Postern) EndsWithStep() bool {
+	return p.Operation == "restart" || slices.Contains(RaftOperations, p.Operation)
+}
+
 // Guarantees is the number of guarantees that docs/internals/guarantees.md lists.
-const Guarantees = 15
+const Guarantees = 16
 
 // Setting is a value of the configuration or a secret.
 type Setting struct {

@@ -192,7 +192,7 @@ runtime:
 		`25:8: no activity has the name "nobody"`,
 		`26:44: "leeder": members of a cluster are called n1, edge1 or dns1; roles are leader, followers, edges and others`,
 		"29:37: error parsing regexp: missing closing ): `(`",
-		`33:40: guarantee must be a number from 1 to 15, as docs/internals/guarantees.md lists them`,
+		`33:40: guarantee must be a number from 1 to 16, as docs/internals/guarantees.md lists them`,
 		`33:13: guarantee is for a probe, not an action`,
 		`35:3: controls are functions in Python, which Postern can't run, but for chaosaddons.controls.safeguards on the whole experiment: remove this one, leave out all by --skip-controls, or run this file with Chaos Toolkit`,
 		`36:12: the rollbacks must be a list, not a number`,

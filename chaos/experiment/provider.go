@@ -162,18 +162,7 @@ func (p *parser) parsePosternProvider(v *document.Value, a *Activity) *Postern {
 				p.errorf(v, "%v", err)
 			}
 		}),
-		"cluster": one("cluster", func(v *document.Value) {
-			operation, targets, _ := strings.Cut(strings.TrimSpace(v.Text), " ")
-			if !slices.Contains(Operations, operation) {
-				p.errorf(v, "cluster %q: must be %s, and whom, such as `kill leader`", v.Text, joinWithOr(Operations))
-				return
-			}
-			var err error
-			if out.Targets, err = fault.ParseTargets(targets); err != nil {
-				p.errorf(v, "%v", err)
-			}
-			out.Operation = operation
-		}),
+		"cluster": one("cluster", func(v *document.Value) { p.parseClusterOperation(v, out) }),
 		"program": one("program", func(v *document.Value) {
 			operation, name, _ := strings.Cut(strings.TrimSpace(v.Text), " ")
 			if !slices.Contains(Operations, operation) || name == "" {
@@ -222,6 +211,36 @@ func (p *parser) parsePosternProvider(v *document.Value, a *Activity) *Postern {
 		p.errorf(v, "a %s is an action, not a probe", fields[0])
 	}
 	return out
+}
+
+// parseClusterOperation reads the value of the key "cluster", such as "kill leader".
+func (p *parser) parseClusterOperation(v *document.Value, into *Postern) {
+	operation, targets, _ := strings.Cut(strings.TrimSpace(v.Text), " ")
+	if all := slices.Concat(Operations, RaftOperations); !slices.Contains(all, operation) {
+		p.errorf(v, "cluster %q: must be %s, and whom, such as `kill leader`", v.Text, joinWithOr(all))
+		return
+	}
+	into.Operation = operation
+	if operation == AddNode {
+		if strings.TrimSpace(targets) != string(fault.Node) {
+			p.errorf(v, "cluster %q: must be `add node`, which adds one node", v.Text)
+		}
+		return
+	}
+	var err error
+	if into.Targets, err = fault.ParseTargets(targets); err != nil {
+		p.errorf(v, "%v", err)
+	}
+	for _, target := range into.Targets {
+		if slices.Contains(RaftOperations, operation) && !selectsOnlyNodes(target) {
+			p.errorf(v, "cluster %q: %s applies only to nodes, such as n2, leader or follower", v.Text, operation)
+		}
+	}
+}
+
+func selectsOnlyNodes(target string) bool {
+	roles := []string{"leader", "follower", "followers", "majority", "minority", "nodes"}
+	return slices.Contains(roles, target) || strings.TrimRight(target, "0123456789") == "n"
 }
 
 // isRequestGroup reports whether the load sends requests to the named process or role. The names "writes" and

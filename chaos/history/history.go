@@ -82,8 +82,11 @@ const (
 	RecheckRemoved Kind = "recheck-removed"
 	// Place records that Target, an edge or a DNS server, has applied the configuration up to Version.
 	Place Kind = "place"
-	// Leader means that Target is the leader.
+	// Leader means that Target is the leader in Term. Target is empty if there is no leader.
 	Leader Kind = "leader"
+	// Voters lists the voting nodes in Members. Values lists the nodes that may be voters but cannot be relied on,
+	// because they are being added or removed, or were already faulty when the run began.
+	Voters Kind = "voters"
 	// State means that the state of Target at Version has the hash Value.
 	State Kind = "state"
 	// Bound records the staleness bound of the edge Target: the edge denies all requests once it has had no
@@ -173,6 +176,8 @@ type Line struct {
 	Members []string `json:"members,omitempty"`
 	// Version is the version in the response.
 	Version uint64 `json:"version,omitempty"`
+	// Term is the Raft term of a leader, or 0 if it is unknown.
+	Term uint64 `json:"term,omitempty"`
 	// MinVersion is the version that the request demanded in x-postern-min-index.
 	MinVersion uint64 `json:"min_version,omitempty"`
 	// Status is the HTTP status of the response to a Request, and Digest is a hash of its body.
@@ -194,6 +199,10 @@ type Line struct {
 
 // Association is the Key prefix of a write that associates an API with an endpoint, or disassociates it.
 const Association = "association/"
+
+// RaftOperation begins the Value of a Fault line that records a transfer of the leadership, or a change of the nodes.
+// The rest of the Value is the operation and its target, as in "cluster transfer n2".
+const RaftOperation = "cluster "
 
 const (
 	// Clients is the entry in Members for everything outside the cluster.

@@ -19,6 +19,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/load"
 	"github.com/posternhq/postern/chaos/runner"
@@ -46,6 +47,11 @@ type Lab struct {
 	corrupted    map[string]bool
 	lastFaultKey int
 
+	// faultyBefore contains the processes that were down or had a fault when the Lab was opened.
+	faultyBefore []string
+	// voters is the last Voters line in the history.
+	voters history.Line
+
 	// deniedBefore is the result of staleDenialsByEdge when the Lab was opened.
 	deniedBefore map[string]float64
 }
@@ -66,6 +72,7 @@ func Open(dir string, record *history.Recorder) (*Lab, error) {
 		corrupted:     map[string]bool{},
 	}
 	l.deniedBefore = l.staleDenialsByEdge(context.Background())
+	l.faultyBefore = l.faultyMembers(context.Background())
 	return l, l.reloadMembers()
 }
 
@@ -131,12 +138,14 @@ func (l *Lab) LogFiles() map[string]string {
 }
 
 func (l *Lab) reloadMembers() error {
+	// Read under the lock, so that an older list never replaces a newer one.
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	_, state, err := processes.Load(l.client.Dir)
 	if err != nil {
 		return err
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.recordVoters(state.Members)
 	l.members = nil
 	for _, m := range state.Members {
 		l.members = append(l.members, load.Member{
@@ -178,12 +187,16 @@ func (l *Lab) EdgeAdminAddresses() map[string]string {
 	return edges
 }
 
+func (l *Lab) newFaultKey() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lastFaultKey++
+	return fmt.Sprint(l.lastFaultKey)
+}
+
 // recordFaultStart records the start of a fault in the history, and returns its key.
 func (l *Lab) recordFaultStart(text string, members []string) (key string) {
-	l.mu.Lock()
-	l.lastFaultKey++
-	key = fmt.Sprint(l.lastFaultKey)
-	l.mu.Unlock()
+	key = l.newFaultKey()
 	l.recorder.AddEvent(history.Line{Kind: history.Fault, Key: key, Value: text, Members: members})
 	return key
 }
@@ -220,19 +233,25 @@ func retryDuringElection(ctx context.Context, do func() error) error {
 
 // ControlProcesses implements runner.Cluster. A killed or paused process counts as a fault until it runs again.
 func (l *Lab) ControlProcesses(ctx context.Context, operation string, on fault.Targets) ([]string, error) {
+	switch operation {
+	case experiment.Transfer, experiment.TryTransfer:
+		return l.transferToEach(ctx, operation, on)
+	case experiment.AddNode:
+		return l.addNode(ctx)
+	case experiment.RemoveNode:
+		return l.removeNodes(ctx, on)
+	}
 	path := "/" + operation
 	if operation == "start" {
 		path = "/restart"
 	}
-	targets := map[string][]string{"targets": on}
-	var changed processes.Changed
 	// Resolve roles to names first, because the leader changes as soon as it is killed.
-	err := retryDuringElection(ctx, func() error { return l.client.Call(ctx, http.MethodPost, "/resolve", targets, &changed) })
+	names, err := l.resolve(ctx, on)
 	if err != nil {
 		return nil, err
 	}
 	if IsDisruptiveOperation(operation) {
-		for _, name := range changed.Members {
+		for _, name := range names {
 			l.recorder.AddEvent(history.Line{
 				Kind:    history.Fault,
 				Key:     "process " + name,
@@ -242,14 +261,14 @@ func (l *Lab) ControlProcesses(ctx context.Context, operation string, on fault.T
 		}
 	}
 	if operation != "kill" && operation != "pause" {
-		for _, name := range changed.Members {
+		for _, name := range names {
 			l.recordReturn("process "+name, name)
 		}
 	}
-	err = l.client.Call(ctx, http.MethodPost, path, map[string][]string{"targets": changed.Members}, nil)
+	err = l.client.Call(ctx, http.MethodPost, path, map[string][]string{"targets": names}, nil)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, name := range changed.Members {
+	for _, name := range names {
 		l.everStopped[name] = true
 		switch operation {
 		case "kill", "pause":
@@ -259,7 +278,16 @@ func (l *Lab) ControlProcesses(ctx context.Context, operation string, on fault.T
 			l.recordFaultEnd("process " + name)
 		}
 	}
-	return changed.Members, err
+	return names, err
+}
+
+// resolve returns the names of the processes that the targets select. It waits for an election to end.
+func (l *Lab) resolve(ctx context.Context, targets fault.Targets) ([]string, error) {
+	var selected processes.Changed
+	err := retryDuringElection(ctx, func() error {
+		return l.client.Call(ctx, http.MethodPost, "/resolve", processes.Selection{Targets: targets}, &selected)
+	})
+	return selected.Members, err
 }
 
 // RecordEdgeProblems records the circumstances that may explain the result of the run: edges that have exceeded their

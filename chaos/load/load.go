@@ -101,7 +101,7 @@ type Load struct {
 func New(ctx context.Context, cfg Config) (*Load, error) {
 	l := &Load{
 		cfg:       cfg,
-		userAgent: fmt.Sprint(requestfeed.LoadAgent, cfg.Record.Epoch().UnixNano()),
+		userAgent: UserAgent(cfg.Record),
 		tokens:    map[string]bool{},
 		http:      &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: maxInFlight, IdleConnTimeout: 10 * time.Second}},
 	}
@@ -124,6 +124,11 @@ func (l *Load) prepare(ctx context.Context, step func(context.Context) error) er
 		return step(ctx)
 	}
 	return watchdog.Guard(ctx, nodes[0].API, preparationLimit, step)
+}
+
+// UserAgent returns the User-Agent that distinguishes the requests of a run from those of other users.
+func UserAgent(record *history.Recorder) string {
+	return fmt.Sprint(requestfeed.LoadAgent, record.Epoch().UnixNano())
 }
 
 // client is a load client that repeatedly sends operations to one process of the cluster.

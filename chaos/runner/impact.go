@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/internal/fault"
 )
 
@@ -66,7 +67,7 @@ func (j *Journal) ImpactOf(r *Run) (impact Impact, ok bool) {
 		return impact, true
 	}
 	impact = Impact{From: time.Time(r.End), Hits: int64(len(r.targets))}
-	if r.postern.Operation == "restart" {
+	if r.postern.EndsWithStep() {
 		impact.From = time.Time(r.Start)
 		impact.To = time.Time(r.End)
 		return impact, true
@@ -87,7 +88,8 @@ func (j *Journal) restartTime(name string, r *Run) time.Time {
 		if later.failedToRun || !slices.Contains(later.targets, name) || began.Before(time.Time(r.End)) {
 			continue
 		}
-		if operation := later.postern.Operation; operation != "kill" && operation != "pause" && began.Before(at) {
+		endsDowntime := []string{"start", "restart", "resume", experiment.RemoveNode}
+		if slices.Contains(endsDowntime, later.postern.Operation) && began.Before(at) {
 			at = began
 		}
 	}

@@ -48,7 +48,7 @@ func (j *Journal) MethodEnd() time.Time { return j.methodEnd }
 // experiment is running.
 func (j *Journal) FaultDuration(r *Run) (lasted, wanted time.Duration, ok bool) {
 	p := r.postern
-	if !r.disrupted || p == nil || p.Program != "" || p.Operation == "restart" || j.faultsClearedAt.IsZero() {
+	if !r.disrupted || p == nil || p.Program != "" || p.EndsWithStep() || j.faultsClearedAt.IsZero() {
 		return 0, 0, false
 	}
 	return j.faultsClearedAt.Sub(time.Time(r.End)), p.For, true

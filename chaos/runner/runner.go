@@ -29,7 +29,7 @@ import (
 type Cluster interface {
 	// InjectFault injects a fault for the given duration, or until EndAllFaults if the duration is 0.
 	InjectFault(ctx context.Context, f fault.Fault, lasts time.Duration) (*Injection, error)
-	// ControlProcesses applies an operation such as kill or pause to members, and returns their names.
+	// ControlProcesses applies an operation such as kill or transfer to members, and returns their names.
 	ControlProcesses(ctx context.Context, operation string, on fault.Targets) ([]string, error)
 	// GuaranteeHolds reports whether a guarantee has held so far, and returns the evidence.
 	GuaranteeHolds(ctx context.Context, guarantee int) (holds bool, evidence any, err error)

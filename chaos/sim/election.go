@@ -87,20 +87,25 @@ func (c *raftNode) tallyVotes() {
 	switch {
 	case !c.isMajority(len(c.votes)):
 	case c.preVoting:
-		c.preVoting, c.votes = false, map[string]bool{}
-		c.setRole(roleCandidate, "")
-		term := c.term + 1
-		c.persist(func(s *persistentState) { s.term, s.vote = term, c.id }, func() {
-			if c.role != roleCandidate || c.term != term {
-				return
-			}
-			c.votes[c.id] = true
-			c.requestVotes(false)
-			c.tallyVotes()
-		})
+		c.startElection()
 	case c.role == roleCandidate:
 		c.becomeLeader()
 	}
+}
+
+func (c *raftNode) startElection() {
+	c.preVoting = false
+	c.votes = map[string]bool{}
+	c.setRole(roleCandidate, "")
+	term := c.term + 1
+	c.persist(func(s *persistentState) { s.term, s.vote = term, c.id }, func() {
+		if c.role != roleCandidate || c.term != term {
+			return
+		}
+		c.votes[c.id] = true
+		c.requestVotes(false)
+		c.tallyVotes()
+	})
 }
 
 func (c *raftNode) becomeLeader() {

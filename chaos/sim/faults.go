@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/lab"
 	"github.com/posternhq/postern/chaos/runner"
@@ -45,7 +46,7 @@ var _ runner.Cluster = (*faultInjector)(nil)
 // supportedFaults lists the faults that can be simulated. The remaining faults need real programs, sockets or
 // machines.
 var supportedFaults = map[fault.Kind][]fault.Effect{
-	fault.Link:      {fault.Cut, fault.Blackhole, fault.Delay, fault.Loss, fault.Corrupt, fault.Rate},
+	fault.Link:      {fault.Cut, fault.Blackhole, fault.Delay, fault.Loss, fault.Corrupt, fault.Reset, fault.Rate},
 	fault.Disk:      {fault.Slow, fault.Hang, fault.Full, fault.Torn, fault.Lost},
 	fault.Process:   {fault.Kill, fault.Pause},
 	fault.Clock:     {fault.Jump, fault.Rate},
@@ -223,6 +224,9 @@ func (b *faultInjector) ControlProcesses(ctx context.Context, operation string, 
 	})
 	if err != nil {
 		return nil, err
+	}
+	if operation == experiment.Transfer || operation == experiment.TryTransfer {
+		return names, b.transferToEach(ctx, operation, names)
 	}
 	if operation == "kill" || operation == "pause" || operation == "resume" {
 		alive, err := b.filterRunning(names)

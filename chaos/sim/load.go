@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/history"
 	clients "github.com/posternhq/postern/chaos/load"
 	"github.com/posternhq/postern/controlplane/envelope"
@@ -48,6 +49,7 @@ const (
 // handlers directly instead of opening connections.
 type load struct {
 	*cluster
+	checkers *check.Checkers
 	p        *process
 	rate     float64
 	settings *adminv1.Settings
@@ -214,6 +216,10 @@ func (l *load) writeRandomRegister(ctx context.Context, c *client, n int) {
 	request := &apigatewayv1.UpdateRestApiRequest{RestApiId: key, PatchOperations: patchOperations("replace", "/description", line.Value)}
 	_, err := l.gatewayClient(c.target).UpdateRestApi(ctx, request, grpc.Header(&header))
 	answered(func(line *history.Line) { setOutcome(line, header, err) })
+	if err != nil && l.checkers.AwaitsWrite() {
+		// The clients must not rest until the next writes show whether the cluster is stuck.
+		l.keepActive(requestTimeout)
+	}
 }
 
 func (l *load) readRandomRegister(ctx context.Context, c *client, _ int) {

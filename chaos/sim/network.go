@@ -40,6 +40,7 @@ type linkFaults struct {
 	cut, blackhole bool
 	delay, jitter  time.Duration
 	loss, corrupt  float64
+	reset          float64
 	rate           int64
 }
 
@@ -70,6 +71,8 @@ func (n *network) faultsBetween(from, to string) linkFaults {
 			l.loss = 1 - (1-l.loss)*(1-f.Percent/100)
 		case fault.Corrupt:
 			l.corrupt = 1 - (1-l.corrupt)*(1-f.Percent/100)
+		case fault.Reset:
+			l.reset = 1 - (1-l.reset)*(1-f.Percent/100)
 		case fault.Rate:
 			if l.rate == 0 || f.Bytes < l.rate {
 				l.rate = f.Bytes
@@ -120,7 +123,19 @@ func (n *network) send(from, to *process, bytes int, deliver func()) {
 		n.countCutHit(from.name, to.name)
 		return
 	}
+	if n.drawReset(l) {
+		return
+	}
 	n.world.scheduleAfter(n.sampleLatency(l, bytes), to, deliver)
+}
+
+// drawReset decides whether a message is lost because a fault resets its connection.
+func (n *network) drawReset(l linkFaults) bool {
+	if l.reset == 0 || n.world.random.Float64() >= l.reset {
+		return false
+	}
+	n.countLinkHit(l.from, l.to, fault.Reset)
+	return true
 }
 
 // conn is a connection between two processes. What one end sends arrives in order.
@@ -174,6 +189,10 @@ func (c *conn) send(from, bytes int, deliver func()) {
 	if l.blackhole || len(c.blocked) > 0 && slices.ContainsFunc(c.blocked, func(p blockedMessage) bool { return p.from == from }) {
 		c.net.countLinkHit(l.from, l.to, fault.Blackhole)
 		c.blocked = append(c.blocked, blockedMessage{from, bytes, deliver})
+		return
+	}
+	if c.net.drawReset(l) {
+		c.reset()
 		return
 	}
 	w := c.net.world

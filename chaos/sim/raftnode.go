@@ -97,6 +97,8 @@ type raftNode struct {
 	writingSince time.Duration
 	// preVoting is true while the node asks for pre-votes.
 	preVoting bool
+	// transferring is true while the leader hands over its leadership, and accepts no writes.
+	transferring bool
 	// isolated is true while the node neither sends nor receives Raft messages because its disk hangs, so that
 	// the other nodes elect a new leader.
 	isolated      bool

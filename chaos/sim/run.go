@@ -82,6 +82,8 @@ func CheckSupported(e *experiment.Experiment) error {
 			why = fmt.Errorf("it runs the program %s, which is not possible in a simulation", p.Process.Path)
 		case p.HTTP != nil:
 			why = fmt.Errorf("it calls %s, which is not possible in a simulation", p.HTTP.URL)
+		case p.Postern.Operation == experiment.AddNode, p.Postern.Operation == experiment.RemoveNode:
+			why = errors.New("the simulator's model of Raft has fixed members: run the experiment without --sim")
 		case p.Postern.Fault.Kind != "":
 			why = checkFaultSupported(p.Postern.Fault)
 		}
@@ -126,6 +128,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	})
 	clients := &load{
 		cluster:  l,
+		checkers: judges,
 		p:        l.clients,
 		rate:     cfg.Rate,
 		settings: cfg.Settings,
@@ -200,6 +203,7 @@ func runWithLoad(cfg Config, b *faultInjector, clients *load, tracker *staleness
 	if err := clients.createResources(starting); err != nil {
 		return nil, fmt.Errorf("prepare the load: %w", err)
 	}
+	b.recorder.addEvent(history.Line{Kind: history.Voters, Members: b.nodes})
 	clients.keepActive(loadActiveTime)
 	working := clients.startClients(ctx, cfg.Seed)
 	b.clients.Wait(ctx, warmUp)
@@ -211,8 +215,11 @@ func runWithLoad(cfg Config, b *faultInjector, clients *load, tracker *staleness
 		Watch:      cfg.Watch,
 		Sched:      stepScheduler{b.clients, clients},
 	})
-	stop()
 	clients.keepActive(loadActiveTime)
+	if err == nil {
+		chaos.AwaitProgress(ctx, b.clients, clients.checkers)
+	}
+	stop()
 	working.Wait()
 	if err != nil {
 		return nil, err

@@ -19,7 +19,7 @@ func TestSearch(t *testing.T) {
 	}
 	began := time.Now()
 	found, err := Search{Seeds: seeds, Experiment: func(seed uint64) (*experiment.Experiment, error) {
-		e, mistakes := experiment.Parse(chaos.RandomExperiment(seed, 30*time.Second))
+		e, mistakes := experiment.Parse(chaos.Random{Lasts: 30 * time.Second, FixedMembers: true}.Experiment(seed))
 		if len(mistakes) > 0 {
 			return nil, mistakes[0]
 		}

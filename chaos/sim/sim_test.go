@@ -18,7 +18,7 @@ func (*kept) Close() error { return nil }
 
 func random(t testing.TB, seed uint64, lasts time.Duration) *experiment.Experiment {
 	t.Helper()
-	e, mistakes := experiment.Parse(chaos.RandomExperiment(seed, lasts))
+	e, mistakes := experiment.Parse(chaos.Random{Lasts: lasts, FixedMembers: true}.Experiment(seed))
 	if len(mistakes) > 0 {
 		t.Fatalf("parsing found the errors %v, want none", mistakes)
 	}

@@ -16,7 +16,7 @@ func BenchmarkRun(b *testing.B) {
 		b.Run(length.String(), func(b *testing.B) {
 			var simulated float64
 			for seed := uint64(1); b.Loop(); seed++ {
-				e, mistakes := experiment.Parse(chaos.RandomExperiment(seed, length))
+				e, mistakes := experiment.Parse(chaos.Random{Lasts: length, FixedMembers: true}.Experiment(seed))
 				if len(mistakes) > 0 {
 					b.Fatalf("parsing found %v, want no error", mistakes[0])
 				}

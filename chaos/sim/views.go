@@ -20,7 +20,7 @@ func (c *raftNode) Propose(ctx context.Context, txn *statev1.Txn) (state.Result,
 	if err := state.ValidateTxn(txn); err != nil {
 		return state.Result{}, err
 	}
-	if c.role != roleLeader {
+	if c.role != roleLeader || c.transferring {
 		return state.Result{}, rpc.ErrNotLeader
 	}
 	if c.disk.isFull() {

@@ -34,7 +34,7 @@ func (d disruption) whyIneffective(j *runner.Journal) string {
 	const advice = "a fault must last for at least a second"
 	p := d.PosternProvider()
 	switch {
-	case d.Impact.Duration() >= Brief, d.KilledProcess(), p.Operation == "restart":
+	case d.Impact.Duration() >= Brief, d.KilledProcess(), p.EndsWithStep():
 	case actsOnRequests(p.Fault) && d.Hits > 0 && slices.ContainsFunc(userCheckRuns(j), d.observedBy):
 	case p.For > 0 && p.For < Brief:
 		return fmt.Sprintf("it asks for only %v, but %s", p.For, advice)
@@ -60,6 +60,8 @@ func whyFaultHadNoHits(f fault.Fault) string {
 	switch {
 	case f.Kind == fault.Link && (f.Effect == fault.Duplicate || f.Effect == fault.Reorder):
 		return "it affected no UDP packet, and TCP hides this effect"
+	case f.Effect == fault.Reset:
+		return "it reset no TCP connection; raise the percentage, and check that the two ends talk to each other while it lasts"
 	case f.Kind == fault.Link:
 		return "it affected no traffic; check that the two ends talk to each other while it lasts"
 	case f.Kind == fault.Backend && f.Effect == fault.Cut:
@@ -200,7 +202,7 @@ func earlyMeasurementFindings(j *runner.Journal) []Finding {
 		}
 		for _, d := range disruptions(j) {
 			since := time.Time(r.Start).Sub(d.From)
-			if *r.ToleranceMet && since >= 0 && since < Brief && d.PosternProvider().Operation != "restart" {
+			if *r.ToleranceMet && since >= 0 && since < Brief && !d.PosternProvider().EndsWithStep() {
 				why := fmt.Sprintf("it measured the load right after the step %q; add pauses: {before: 5}", d.Name())
 				return []Finding{{Kind: "step", Name: r.Name(), Result: NotTested, Why: why}}
 			}

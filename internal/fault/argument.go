@@ -35,6 +35,7 @@ var forms = map[Kind]map[Effect][]argument{
 		Duplicate: {share},
 		Reorder:   {share},
 		Corrupt:   {share},
+		Reset:     {perhaps},
 		Rate:      {size},
 	},
 	Disk:        {Slow: {howLong}, Hang: nil, Full: nil, ReadError: {perhaps}, Torn: {perhaps}, Lost: {perhaps}, Flip: {perhaps}},

@@ -66,6 +66,9 @@ func (s *stream) Write(b []byte) (int, error) {
 	if s.closed.Load() || s.broken.Load() {
 		return 0, s.failed("write", net.ErrClosed)
 	}
+	if len(b) > 0 && s.maybeReset(s.path.Load().sending()) {
+		return 0, s.failed("write", net.ErrClosed)
+	}
 	if !s.path.Load().sends() && d.idle() {
 		n, err := s.Conn.Write(b)
 		return n, s.failed("write", err)

@@ -22,6 +22,8 @@ type effects struct {
 	loss, duplicate float64
 	reorder         float64
 	corrupt         float64
+	// reset is the probability that a piece of data breaks its TCP connection instead of arriving.
+	reset float64
 }
 
 func (e *effects) add(c *counter) {
@@ -52,6 +54,8 @@ func (e *effects) add(c *counter) {
 		e.reorder = either(e.reorder, p)
 	case Corrupt:
 		e.corrupt = either(e.corrupt, p)
+	case Reset:
+		e.reset = either(e.reset, p)
 	case Rate:
 		e.rate = least(e.rate, f.Bytes)
 	}

@@ -59,6 +59,7 @@ const (
 	Duplicate    Effect = "duplicate"
 	Reorder      Effect = "reorder"
 	Corrupt      Effect = "corrupt"
+	Reset        Effect = "reset"
 	Rate         Effect = "rate"
 	Slow         Effect = "slow"
 	Hang         Effect = "hang"

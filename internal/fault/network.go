@@ -19,8 +19,8 @@ import (
 // therefore applies the faults of both directions.
 //
 // As on a real link, TCP hides some effects: lost data arrives late, and nothing is duplicated or
-// reordered. Cut breaks open connections, which both ends notice, and refuses new ones. Under Blackhole,
-// data waits until the fault ends.
+// reordered. Cut breaks open connections, which both ends notice, and refuses new ones. Reset breaks a
+// connection when it carries data, but refuses none. Under Blackhole, data waits until the fault ends.
 //
 // If set is nil, Network returns inner.
 func Network(inner netx.Network, set *Set) netx.Network {

@@ -275,6 +275,36 @@ func real(t *testing.T, s *Set, dials bool) (mine, other net.Conn) {
 }
 
 // Cut breaks an open connection in both directions, and both ends notice.
+// A reset drops the data and breaks the connection at both ends. An idle connection stays open.
+func TestReset(t *testing.T) {
+	for _, text := range []string{"link n1 n2 reset", "link n2 n1 reset"} {
+		s := NewSet("n1")
+		mine, other := real(t, s, true)
+		s.Put(must(t, text)...)
+		if hits := s.Hits(); len(hits) > 0 {
+			t.Errorf("%s: an idle connection has the hits %v", text, hits)
+		}
+		from, to := mine, other
+		if text == "link n2 n1 reset" {
+			from, to = other, mine
+		}
+		// The write fails only if the sender applies the fault.
+		_, _ = from.Write([]byte("x"))
+		for _, c := range []net.Conn{to, from} {
+			if n, err := c.Read(make([]byte, 1)); n > 0 || !errors.Is(err, syscall.ECONNRESET) {
+				t.Errorf("%s: read = %d, %v; want a reset", text, n, err)
+			}
+		}
+		if hits := s.Hits(); len(hits) != 1 {
+			t.Errorf("%s: the hits are %v, want one", text, hits)
+		}
+		if err := errors.Join(mine.Close(), other.Close()); err != nil {
+			t.Error(err)
+		}
+		s.Put()
+	}
+}
+
 func TestCut(t *testing.T) {
 	for _, dials := range []bool{true, false} {
 		s := NewSet("n1")

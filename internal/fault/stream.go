@@ -59,6 +59,21 @@ func (s *stream) reset() {
 	_ = s.Conn.Close()
 }
 
+// maybeReset breaks the connection with the probability that the faults of one direction give, and reports whether
+// it did. The caller must then drop the data that it was about to deliver.
+func (s *stream) maybeReset(direction *effects) bool {
+	if direction.reset == 0 {
+		return false
+	}
+	set := s.network.set
+	dice := schedule{random: set.random(set.streams.Add(1))}
+	if !dice.happens(direction, Reset, direction.reset) {
+		return false
+	}
+	s.reset()
+	return true
+}
+
 // failed returns the error that a real connection would return.
 func (s *stream) failed(op string, err error) error {
 	switch {
@@ -90,6 +105,9 @@ func (s *stream) Read(b []byte) (int, error) {
 		return 0, s.cut()
 	}
 	n, _, err := s.in.read(&s.wire, s, b)
+	if n > 0 && s.maybeReset(s.path.Load().receiving()) {
+		return 0, s.failed("read", net.ErrClosed)
+	}
 	// Check after the read too, because the fault may have begun while it was waiting.
 	if !s.answers(n) {
 		if n = int(s.path.Load().receiving().breakAfter - s.answered.Load()); n <= 0 {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/posternhq/postern/chaos"
@@ -20,15 +22,21 @@ type randomCmd struct {
 	simulated
 	For   time.Duration `aliases:"duration" default:"1m" help:"Total duration of the faults. Starting and ending them adds a little time. Also spelled --duration." placeholder:"DURATION"`
 	Apart time.Duration `help:"Average quiet time between groups of five faults. A simulation skips this time." placeholder:"DURATION"`
+	Kinds []string      `help:"Kinds of faults to use, separated by commas. By default, each seed chooses two to five kinds." placeholder:"KIND"`
 }
 
 // Help is shown by `postern chaos random --help`.
 func (randomCmd) Help() string {
 	return `Injects random faults, which may overlap, and checks that no guarantee is violated. The same --seed selects the same
-faults.
+faults. Each seed composes its faults from a random subset of these kinds, and of their targets and effects:
+
+  partition, transfer, membership, kill, pause, reset, network, disk, power, clock, snapshots, certificate
+
+The kind membership adds and removes nodes. It cannot be simulated, and a run with --dir uses it only if --kinds names it.
 
 Examples:
   postern chaos random --for 10m --seed 42
+  postern chaos random --kinds partition,transfer
   postern chaos random --sim --seeds 1000`
 }
 
@@ -40,6 +48,14 @@ func (c *randomCmd) Validate() error {
 	if c.Apart < 0 || c.Apart > c.For {
 		return fmt.Errorf("--apart %v: must be between 0 and the value of --for", c.Apart)
 	}
+	for _, kind := range c.Kinds {
+		if all := chaos.RandomKinds(); !slices.Contains(all, kind) {
+			return fmt.Errorf("--kinds %q: must be one of %s", kind, strings.Join(all, ", "))
+		}
+		if kind == chaos.MembershipKind && c.Sim {
+			return fmt.Errorf("--kinds %s: a simulation cannot add or remove nodes; leave out --sim", kind)
+		}
+	}
 	return errors.Join(c.onCluster.Validate(), c.check(&c.onCluster))
 }
 
@@ -47,25 +63,30 @@ func (c *randomCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err := c.begin(); err != nil {
 		return err
 	}
+	random := chaos.Random{Lasts: c.For, Apart: c.Apart, Kinds: c.Kinds, FixedMembers: c.Sim || c.Dir != ""}
 	if c.Sim {
 		c.drawn = true
 		return c.simulate(ctx, g, c.simulated, drawn{
-			name: "random", text: func(seed uint64) []byte { return chaos.RandomExperimentWithPauses(seed, c.For, c.Apart) },
+			name: "random", text: random.Experiment,
 			again: func(seed uint64) string {
 				return fmt.Sprintf("postern chaos random%v --for %v%s --seed %d",
-					c.simulationFlags(c.rate(sim.DefaultRate)), c.For, c.apart(), seed)
+					c.simulationFlags(c.rate(sim.DefaultRate)), c.For, c.scheduleFlags(), seed)
 			},
 		})
 	}
-	again := fmt.Sprintf("postern chaos random --for %v%s --seed %d --rate %g", c.For, c.apart(), c.Seed, c.rate(usualRate))
-	return c.all(ctx, g, "random", [][]byte{chaos.RandomExperimentWithPauses(c.Seed, c.For, c.Apart)}, again)
+	again := fmt.Sprintf("postern chaos random --for %v%s --seed %d --rate %g", c.For, c.scheduleFlags(), c.Seed, c.rate(usualRate))
+	return c.all(ctx, g, "random", [][]byte{random.Experiment(c.Seed)}, again)
 }
 
-func (c *randomCmd) apart() string {
-	if c.Apart == 0 {
-		return ""
+// scheduleFlags returns the optional flags that determine the faults, each with a leading space.
+func (c *randomCmd) scheduleFlags() (text string) {
+	if c.Apart != 0 {
+		text += fmt.Sprintf(" --apart %v", c.Apart)
 	}
-	return fmt.Sprintf(" --apart %v", c.Apart)
+	if len(c.Kinds) > 0 {
+		text += " --kinds " + strings.Join(c.Kinds, ",")
+	}
+	return text
 }
 
 type pairsCmd struct {

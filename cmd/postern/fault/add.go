@@ -41,7 +41,8 @@ func (addCmd) Help() string {
 The remaining faults require a cluster that was started with postern cluster up:
 
   link FROM TO        what FROM sends to TO; links FROM TO are both directions:
-                      cut | blackhole | delay TIME [JITTER] | loss PERCENT | duplicate PERCENT | reorder PERCENT | corrupt PERCENT | rate SIZE
+                      cut | blackhole | reset [PERCENT] | delay TIME [JITTER] | loss PERCENT | duplicate PERCENT |
+                      reorder PERCENT | corrupt PERCENT | rate SIZE
   disk WHO            slow TIME | hang | full | read-error [PERCENT] | torn [PERCENT] | lost [PERCENT] | flip [PERCENT]
   process WHO         kill | pause | loop TIME | memory SIZE
   clock WHO           jump +TIME or -TIME | rate FACTOR
@@ -65,7 +66,8 @@ own processes: to lose your resources in a zone, use zone.
 The loop fault kills the process every TIME, and the memory fault kills it whenever it uses more than SIZE; the
 process restarts each time. With first N, only the first N requests of each edge fail, which tests whether your client
 retries. The rate of a link is in bytes per second. TCP hides some effects: lost packets arrive late, nothing arrives
-twice or out of order, and corruption breaks the TLS connection.
+twice or out of order, and corruption breaks the TLS connection. With reset, that percentage of the messages resets its
+TCP connection instead of arriving, but new connections are accepted.
 
 On a cluster that was not started with postern cluster up, --for is measured on the DNS clock, except for outages. If this
 command is killed there, the fault stays until postern fault clear.

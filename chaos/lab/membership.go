@@ -1,0 +1,96 @@
+package lab
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/internal/fault"
+)
+
+// addNode adds a node, and returns its name once it is ready.
+func (l *Lab) addNode(ctx context.Context) ([]string, error) {
+	// The new node has no name yet.
+	const newNode = "a new node"
+	key := l.recordFaultStart(history.RaftOperation+experiment.AddNode+" node", []string{newNode})
+	l.recordReturn(key, newNode)
+	var added processes.Changed
+	err := l.client.Call(ctx, http.MethodPost, "/add", processes.Addition{Role: fault.Node, Count: 1}, &added)
+	err = errors.Join(err, l.reloadMembers())
+	l.recordOperationEnd(key, err)
+	return added.Members, err
+}
+
+// removeNodes removes nodes from the cluster. The supervisor refuses a removal that would cost the majority.
+func (l *Lab) removeNodes(ctx context.Context, targets fault.Targets) ([]string, error) {
+	names, err := l.resolve(ctx, targets)
+	if err != nil {
+		return nil, err
+	}
+	key := l.recordFaultStart(history.RaftOperation+experiment.RemoveNode+" "+fault.Targets(names).String(), names)
+	err = l.client.Call(ctx, http.MethodPost, "/remove", processes.Selection{Targets: names}, nil)
+	err = errors.Join(err, l.reloadMembers())
+	for _, name := range names {
+		if _, remains := l.member(name); !remains {
+			l.forgetDowntime(name)
+		}
+	}
+	l.recordOperationEnd(key, err)
+	return names, err
+}
+
+// forgetDowntime ends the kill or pause of a node that has been removed, so that the run does not try to start it.
+func (l *Lab) forgetDowntime(name string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.down[name] {
+		delete(l.down, name)
+		l.recordFaultEnd("process " + name)
+	}
+}
+
+// recordOperationEnd records the end of an operation on the Raft cluster. A failed operation exercises no guarantee.
+func (l *Lab) recordOperationEnd(key string, err error) {
+	if err != nil {
+		l.recorder.AddEvent(history.Line{Kind: history.Hits, Key: key, Value: "0"})
+	}
+	l.recordFaultEnd(key)
+}
+
+// recordVoters records the voting nodes if they have changed. l.mu is held.
+func (l *Lab) recordVoters(members []processes.Member) {
+	line := history.Line{Kind: history.Voters}
+	for _, m := range members {
+		switch {
+		case m.Role != fault.Node:
+		case m.Unfinished != "" || slices.Contains(l.faultyBefore, m.Name):
+			line.Values = append(line.Values, m.Name)
+		default:
+			line.Members = append(line.Members, m.Name)
+		}
+	}
+	if !slices.Equal(line.Members, l.voters.Members) || !slices.Equal(line.Values, l.voters.Values) {
+		l.voters = line
+		l.recorder.AddEvent(line)
+	}
+}
+
+// faultyMembers returns the processes that do not run, or that a fault of the supervisor names.
+func (l *Lab) faultyMembers(ctx context.Context) (names []string) {
+	var status processes.Status
+	// Ignore the error. The run's own checks report a supervisor that does not respond.
+	_ = l.client.Call(ctx, http.MethodGet, "/status", nil, &status)
+	for _, m := range status.Members {
+		if m.State != processes.Running {
+			names = append(names, m.Name)
+		}
+	}
+	for _, held := range status.Faults {
+		names = slices.Concat(names, held.Fault.On, held.Fault.To)
+	}
+	return names
+}

@@ -1,0 +1,100 @@
+package sim
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/lab"
+	"github.com/posternhq/postern/controlplane/api/rpc"
+	"github.com/posternhq/postern/internal/sched"
+)
+
+// transferPollInterval is how often a leader checks whether its successor has caught up.
+const transferPollInterval = 5 * time.Millisecond
+
+var (
+	errTransferInProgress = errors.New("a transfer of the leadership is in progress")
+	errTransferTimeout    = errors.New("the transfer of the leadership timed out")
+	errOnlyVoter          = errors.New("there is no other voter")
+)
+
+// transferToEach performs the operation transfer or try-transfer.
+func (b *faultInjector) transferToEach(ctx context.Context, operation string, names []string) error {
+	transfers := lab.Transfers{
+		Sched:  b.clients,
+		Record: b.recorder.addEvent,
+		NewKey: func() string {
+			b.lastFaultID++
+			return fmt.Sprint(b.lastFaultID)
+		},
+		Leader:   func(context.Context) string { return b.leaderName() },
+		Request:  b.requestTransfer,
+		MustLead: operation == experiment.Transfer,
+	}
+	return transfers.ToEach(ctx, names)
+}
+
+// requestTransfer implements lab.Transfers.Request.
+func (b *faultInjector) requestTransfer(ctx context.Context, leader, successor string) (asked bool, err error) {
+	b.keepLoadActive(loadActiveTime)
+	m := b.byName[leader]
+	link := b.network.connect(b.clients, m.process)
+	if link == nil {
+		return false, errUnreachable
+	}
+	consensus := m.consensus
+	ctx, cancel := sched.WithTimeout(ctx, b.clients, requestTimeout, nil)
+	defer cancel()
+	var failed error
+	serve := func(ctx context.Context) {
+		asked = true
+		failed = consensus.transferLeadership(ctx, successor)
+	}
+	err = b.roundTrip(ctx, link, headerBytes, serve)
+	return asked, errors.Join(err, failed)
+}
+
+// transferLeadership follows section 3.10 of Ongaro's thesis: the leader stops accepting writes, brings its successor
+// up to date, and tells it to start an election. It gives up after an election timeout. If successor is empty, the
+// most up-to-date peer succeeds.
+func (c *raftNode) transferLeadership(ctx context.Context, successor string) error {
+	switch {
+	case c.role != roleLeader:
+		return rpc.ErrNotLeader
+	case c.transferring:
+		return errTransferInProgress
+	case len(c.peers) == 0:
+		return errOnlyVoter
+	case successor == "":
+		successor = slices.MaxFunc(c.peers, func(a, b string) int { return cmp.Compare(c.matchIndex[a], c.matchIndex[b]) })
+	}
+	c.transferring = true
+	defer func() { c.transferring = false }()
+	term := c.term
+	told := false
+	for began := c.p.world.steady; c.role == roleLeader && c.term == term; {
+		if c.p.world.steady-began > electionTimeout || ctx.Err() != nil {
+			return errTransferTimeout
+		}
+		if !told && c.matchIndex[successor] == c.lastIndex() {
+			told = true
+			c.send(successor, headerBytes, func(to *raftNode) { to.handleTimeoutNow(term) })
+		}
+		c.p.Wait(ctx, transferPollInterval)
+	}
+	return nil
+}
+
+// handleTimeoutNow starts an election without a pre-vote, because the leader of the term has asked for it.
+func (c *raftNode) handleTimeoutNow(term uint64) {
+	if term != c.term || c.role != roleFollower || c.disk.isFull() || c.diskStalled() {
+		return
+	}
+	c.resetElectionTimer(c.randomElectionTimeout())
+	c.startElection()
+}
