@@ -26,6 +26,7 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/lab"
+	"github.com/posternhq/postern/chaos/leadership"
 	"github.com/posternhq/postern/chaos/load"
 	"github.com/posternhq/postern/chaos/report"
 	"github.com/posternhq/postern/chaos/runner"
@@ -86,6 +87,7 @@ const (
 	journalFile    = "journal.json"
 	verdictsFile   = "verdicts.json"
 	stalenessFile  = "staleness.json"
+	leadershipFile = "leadership.json"
 	ExperimentFile = "experiment.yaml"
 	ReportFile     = "report.html"
 )
@@ -113,6 +115,8 @@ type Result struct {
 	Outcome  verdict.Outcome
 	// Staleness does not affect Outcome, except through the experiment's probes.
 	Staleness staleness.Summary
+	// Leadership lists the Raft terms, and the periods in which writes stopped.
+	Leadership leadership.Summary
 	// Recovery is the last measurement of the experiment's client, or nil.
 	Recovery *application.Recovery
 }
@@ -235,6 +239,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	cfg.Judged.Traffic = traffic.Coverage(record.Epoch())
 	result := JudgeRun(cfg.Experiment, journal, judges, cfg.Judged)
 	result.Staleness = shown.staleness.Summary()
+	result.Leadership = shown.leadership.Summary()
 	stop()
 	shown.sendFinalReport(ctx, result)
 	page := shown.reportInput()
@@ -371,7 +376,13 @@ func (r *Result) Write(out string, page report.Input) error {
 		*runner.Journal
 		Outcome verdict.Outcome `json:"outcome"`
 	}{r.Journal, r.Outcome}
-	for name, value := range map[string]any{journalFile: journal, verdictsFile: r.Verdicts, stalenessFile: r.Staleness} {
+	files := map[string]any{
+		journalFile:    journal,
+		verdictsFile:   r.Verdicts,
+		stalenessFile:  r.Staleness,
+		leadershipFile: r.Leadership,
+	}
+	for name, value := range files {
 		text, err := json.MarshalIndent(value, "", "  ")
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)

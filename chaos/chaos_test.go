@@ -28,16 +28,52 @@ func TestRandom(t *testing.T) {
 		}
 		for _, lasts := range []time.Duration{time.Second, 15 * time.Second, time.Minute} {
 			short, _ := experiment.Parse(Random{Lasts: lasts}.Experiment(seed))
-			pauses := 0.0
+			var now, pauses float64
 			for _, a := range short.Method {
 				before, _ := a.Before.(float64)
 				after, _ := a.After.(float64)
-				pauses += before + after
+				pauses = max(pauses, now+before+after)
+				// The pauses of a background step do not delay the next step.
+				if !a.Background {
+					now += before + after
+				}
 			}
 			if len(short.Method) == 0 || pauses > lasts.Seconds()+0.001 {
 				t.Errorf("seed %d: %d faults last %g s, not %v", seed, len(short.Method), pauses, lasts)
 			}
 		}
+	}
+}
+
+// The seeds differ in their kinds, and together use every kind and many more faults than a fixed list would have.
+func TestRandomVariety(t *testing.T) {
+	const seeds = 300
+	seedsWith := map[string]int{}
+	steps := map[string]bool{}
+	for seed := range uint64(seeds) {
+		e, mistakes := experiment.Parse(Random{Lasts: time.Minute}.Experiment(seed))
+		if len(mistakes) > 0 {
+			t.Fatalf("seed %d: %v", seed, mistakes)
+		}
+		for _, kind := range RandomKinds() {
+			if strings.Contains(e.Description, " "+kind+",") {
+				seedsWith[kind]++
+			}
+		}
+		for _, a := range e.Method {
+			steps[a.Name] = true
+		}
+		if bytes.Contains(Random{Lasts: time.Minute, FixedMembers: true}.Experiment(seed), []byte("add node")) {
+			t.Errorf("seed %d adds a node, although the members are fixed", seed)
+		}
+	}
+	for _, kind := range RandomKinds() {
+		if n := seedsWith[kind]; n == 0 || n > 3*seeds/4 {
+			t.Errorf("%d of %d seeds use the kind %s, want some but not most", n, seeds, kind)
+		}
+	}
+	if len(steps) < 150 || !steps["add node"] || !steps["remove leader"] || !steps["try-transfer follower"] {
+		t.Errorf("the seeds use only these %d steps: %v", len(steps), steps)
 	}
 }
 
@@ -49,7 +85,9 @@ func TestRandomKillsNobodyTwice(t *testing.T) {
 		down := map[string]time.Duration{}
 		for _, a := range e.Method {
 			before, _ := a.Before.(float64)
-			now += time.Duration(before * float64(time.Second))
+			if !a.Background {
+				now += time.Duration(before * float64(time.Second))
+			}
 			f := a.Provider.Postern.Fault
 			if f.Kind != fault.Process {
 				continue

@@ -10,6 +10,7 @@ import (
 
 	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/leadership"
 	"github.com/posternhq/postern/chaos/report"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/staleness"
@@ -29,11 +30,12 @@ type Now struct {
 
 // progressReporter reports the progress of a run to the terminal and to the cluster's console.
 type progressReporter struct {
-	cfg       Config
-	recorder  *history.Recorder
-	cluster   *processes.Client
-	calls     calls.Tally
-	staleness staleness.Tracker
+	cfg        Config
+	recorder   *history.Recorder
+	cluster    *processes.Client
+	calls      calls.Tally
+	staleness  staleness.Tracker
+	leadership leadership.Tracker
 
 	mu      sync.Mutex
 	journal runner.Journal
@@ -56,6 +58,7 @@ const (
 func (l *progressReporter) addLine(line history.Line) {
 	l.calls.Add(line)
 	l.staleness.Add(line)
+	l.leadership.Add(line)
 	if line.Kind == history.Leader {
 		l.mu.Lock()
 		l.leader = line.Target

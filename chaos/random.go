@@ -77,7 +77,9 @@ type schedule struct {
 	// now is the time at which the last step in the foreground returns, and end is the time at which the last
 	// fault ends.
 	now, end time.Duration
-	// downUntil contains the time at which each fault of a process ends, by the fault's text.
+	// paused is the sum of the delays in the foreground. It is the time that has passed if operations take no time.
+	paused time.Duration
+	// downUntil contains the value of paused at which each fault of a process has ended, by the fault's text.
 	downUntil map[string]time.Duration
 }
 
@@ -102,6 +104,9 @@ func (r Random) drawSchedule(d *dice, kinds []faultKind) *schedule {
 			}
 		}
 		for _, step := range steps {
+			if step.background {
+				step.delay = min(step.delay, max(r.Lasts-s.now, 0))
+			}
 			s.add(step)
 		}
 	}
@@ -125,11 +130,11 @@ func (s *schedule) drawDelay(d *dice) time.Duration {
 func (s *schedule) add(step faultStep) {
 	begins := s.now + step.delay
 	if strings.HasPrefix(step.fault, "process ") {
-		if until, known := s.downUntil[step.fault]; known && begins <= until {
+		if until, known := s.downUntil[step.fault]; known && s.paused+step.delay <= until {
 			// A process that is already down cannot be killed again.
 			return
 		}
-		s.downUntil[step.fault] = begins + step.duration
+		s.downUntil[step.fault] = s.paused + step.delay + step.duration
 	}
 	s.steps = append(s.steps, step)
 	s.end = max(s.end, begins+step.duration)
@@ -137,6 +142,7 @@ func (s *schedule) add(step faultStep) {
 		return
 	}
 	s.now = begins
+	s.paused += step.delay
 	if step.operation != "" {
 		s.now += operationTime
 	}

@@ -196,9 +196,9 @@ func TestExercises(t *testing.T) {
 		fault, members string
 		guarantees     []int
 	}{
-		{"process n1 kill", "n1", []int{1, 2, 3, 4, 5, 7, 9, 10, 11, 12, 14}},
-		{"process n1 restart", "n1", []int{1, 2, 3, 4, 5, 7, 9, 10, 11, 12, 14}},
-		{"links n1 n2,n3 cut", "n1,n2,n3", []int{1, 2, 3, 4, 5, 7, 9, 10, 11, 12, 14}},
+		{"process n1 kill", "n1", []int{1, 2, 3, 4, 5, 7, 9, 10, 11, 12, 14, 16}},
+		{"process n1 restart", "n1", []int{1, 2, 3, 4, 5, 7, 9, 10, 11, 12, 14, 16}},
+		{"links n1 n2,n3 cut", "n1,n2,n3", []int{1, 2, 3, 4, 5, 7, 9, 10, 11, 12, 14, 16}},
 		{"links edge1 n1,n2 cut", "edge1,n1,n2", []int{3, 4, 5, 6, 8, 10, 11, 13, 15}},
 		{"disk edge1 full", "edge1", []int{3, 4, 5, 6, 8, 10, 11, 13, 15}},
 		{"links dns1 n1 loss 5%", "dns1,n1", []int{5, 9, 11}},

@@ -163,7 +163,7 @@ method:
   provider: {type: process, path: x, timeout: 1}
 - type: action
   name: a guarantee
-  provider: {type: postern, guarantee: 16}
+  provider: {type: postern, guarantee: 17}
 controls:
 - name: c
 rollbacks: 5
@@ -187,7 +187,7 @@ runtime:
 		`21:20: the pause must be a number of seconds, or the name of a setting such as ${pause}`,
 		`22:36: fault "link leader cut": a link has two ends, such as n1 n2`,
 		`23:3: the activity has no type: action or probe`,
-		`24:38: cluster "explode leader": must be kill, pause, resume, restart or start, and whom, such as ` + "`kill leader`",
+		`24:38: cluster "explode leader": must be kill, pause, resume, restart, start, transfer, try-transfer, add or remove, and whom, such as ` + "`kill leader`",
 		`24:13: a provider of type postern must have one of fault, cluster, program, guarantee, latency, errors, staleness and recovery`,
 		`25:8: no activity has the name "nobody"`,
 		`26:44: "leeder": members of a cluster are called n1, edge1 or dns1; roles are leader, followers, edges and others`,
@@ -320,4 +320,16 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestRaftOperations(t *testing.T) {
+	for operation, valid := range map[string]bool{
+		"transfer n2": true, "try-transfer followers": true, "add node": true, "remove leader,n4": true,
+		"transfer": false, "transfer edge1": false, "add": false, "add edge": false, "add node 2": false, "remove all": false,
+	} {
+		text := `{title: t, method: [{type: action, name: it, provider: {type: postern, cluster: "` + operation + `"}}]}`
+		if _, mistakes := Parse([]byte(text)); (len(mistakes) == 0) != valid {
+			t.Errorf("%q has the errors %v, want valid = %v", operation, mistakes, valid)
+		}
+	}
 }

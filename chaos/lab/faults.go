@@ -23,6 +23,9 @@ import (
 const (
 	renewInterval = time.Second
 	leaseDuration = 5 * time.Second
+	// confirmationPatience is how long the supervisor keeps asking a busy process to confirm a fault. It must leave
+	// time for the first renewal.
+	confirmationPatience = 2 * time.Second
 )
 
 // activeFault is a fault that this run has injected.
@@ -42,8 +45,9 @@ type activeFault struct {
 
 // faultRequest and faultResponse are the request and the response for adding a fault at the supervisor.
 type faultRequest struct {
-	Fault fault.Fault `json:"fault,omitzero"`
-	ForMS int64       `json:"for_ms,omitempty"`
+	Fault      fault.Fault `json:"fault,omitzero"`
+	ForMS      int64       `json:"for_ms,omitempty"`
+	PatienceMS int64       `json:"patience_ms,omitempty"`
 }
 
 type faultResponse struct {
@@ -67,7 +71,8 @@ func (l *Lab) InjectFault(ctx context.Context, f fault.Fault, lasts time.Duratio
 	// Record the fault first, because clients notice it before the supervisor responds.
 	began, key := time.Now(), l.recordFaultStart(in.String(), affectedMembers(in))
 	var a faultResponse
-	if err := l.client.Call(ctx, http.MethodPost, "/faults", faultRequest{in, leaseDuration.Milliseconds()}, &a); err != nil {
+	request := faultRequest{Fault: in, ForMS: leaseDuration.Milliseconds(), PatienceMS: confirmationPatience.Milliseconds()}
+	if err := l.client.Call(ctx, http.MethodPost, "/faults", request, &a); err != nil {
 		l.recordFaultEnd(key)
 		return nil, err
 	}

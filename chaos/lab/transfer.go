@@ -99,7 +99,7 @@ type Transfers struct {
 
 const (
 	// successionTimeout is how long a successor may take to be known as the leader.
-	successionTimeout = 2 * time.Second
+	successionTimeout = 3 * time.Second
 	// retryPause is the pause after a failed transfer, in which the leader accepts writes.
 	retryPause = 500 * time.Millisecond
 )
@@ -118,30 +118,32 @@ func (t Transfers) ToEach(ctx context.Context, names []string) error {
 
 func (t Transfers) to(ctx context.Context, target string) error {
 	began := t.Sched.Now()
+	// requested is true once a leader has been asked to hand over to the target.
+	requested := false
+	var failure error
 	for {
 		leader := t.awaitLeader(ctx, roleTimeout, "")
-		if leader == "" {
-			return errNoLeader
-		}
 		successor := target
-		if leader == target {
+		switch {
+		case leader == "":
+			return errNoLeader
+		case leader == target && requested:
+			// The transfer took effect after its request had failed.
+			return nil
+		case failure != nil && t.Sched.Now().Sub(began) > roleTimeout:
+			return failure
+		case leader == target:
 			// A transfer to the leader itself would test nothing, so move the leadership away first.
 			successor = ""
 		}
-		asked, err := t.attempt(ctx, leader, successor)
+		var asked bool
+		asked, failure = t.attempt(ctx, leader, successor)
+		requested = requested || asked && successor == target
 		switch {
-		case asked && !t.MustLead && (successor == target || err != nil):
+		case failure == nil && successor == target, failure != nil && asked && !t.MustLead:
 			return nil
-		case err == nil && successor == target:
-			return nil
-		case err != nil && (ctx.Err() != nil || t.Sched.Now().Sub(began) > roleTimeout):
-			return err
-		case err != nil:
+		case failure != nil:
 			sched.Pause(ctx, t.Sched, retryPause)
-			if successor == target && t.Leader(ctx) == target {
-				// The transfer took effect after its request had failed.
-				return nil
-			}
 		}
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/pace"
 	"github.com/posternhq/postern/internal/requestfeed"
+	"github.com/posternhq/postern/internal/sched"
 	"github.com/posternhq/postern/internal/watchdog"
 )
 
@@ -137,6 +138,8 @@ type client struct {
 	target Member
 	random *rand.Rand
 	do     func(ctx context.Context, c *client, n int)
+	// scattered delays each operation by a random part of the interval.
+	scattered bool
 }
 
 // Run runs the clients until ctx ends. Operations that have begun may finish.
@@ -200,6 +203,8 @@ func (l *Load) newClientsFor(m Member) []*client {
 	}
 	if m.API != "" {
 		add("writer", l.writeRandomRegister)
+		// If writes kept step with the requests to edges, no request would show what happens right after a commit.
+		out[len(out)-1].scattered = true
 		add("reader", l.readRandomRegister)
 		add("creator", l.createAPIAndRetry)
 		add("uploader", l.uploadObject)
@@ -226,6 +231,9 @@ func (l *Load) newClientsFor(m Member) []*client {
 func (l *Load) runClient(ctx context.Context, c *client) {
 	schedule := pace.Schedule{Every: pace.IntervalForRate(l.cfg.Rate), InFlight: maxInFlight}
 	schedule.Run(ctx, func(n int, _ time.Time) {
+		if c.scattered && !sched.Sleep(ctx, rand.N(schedule.Every)) {
+			return
+		}
 		one, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 		defer cancel()
 		c.do(one, c, n)

@@ -69,11 +69,12 @@ type observer struct {
 	load *Load
 	// lastAuditID identifies the last audit event that was examined in the search for writes by other users of
 	// the cluster (see observer.recordForeignWrites).
-	lastAuditID    string
-	leader         string
-	leaderRecorded bool
-	versions       map[string]uint64
-	conns          map[string]*grpc.ClientConn
+	lastAuditID string
+	// leader is the last Leader line, and termReadAt is the time at which the leader last reported its term.
+	leader     history.Line
+	termReadAt time.Time
+	versions   map[string]uint64
+	conns      map[string]*grpc.ClientConn
 }
 
 func (o *observer) close() {
@@ -140,10 +141,7 @@ func (o *observer) recordStatus(ctx context.Context) {
 		}
 		break
 	}
-	if leader != o.leader || !o.leaderRecorded {
-		o.leader, o.leaderRecorded = leader, true
-		o.load.cfg.Record.AddEvent(history.Line{Kind: history.Leader, Target: leader})
-	}
+	o.recordLeader(ctx, leader)
 }
 
 func (o *observer) recordStateHashes(ctx context.Context) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/leadership"
 )
 
 // cellCount is the number of intervals on the time axis. For a run of an hour, each is 12 seconds long.
@@ -41,10 +42,10 @@ type processStats struct {
 
 // historySummary contains the data from a history that the page shows.
 type historySummary struct {
-	length    int64
-	faults    []span
-	leaders   []span
-	endpoints map[string]*processStats
+	length     int64
+	faults     []span
+	leadership leadership.Summary
+	endpoints  map[string]*processStats
 	// roles contains the request statistics of each role (nodes, edges, DNS servers) for each interval of
 	// the time axis.
 	roles map[string]*[cellCount]calls.Stats
@@ -76,12 +77,15 @@ func summarizeHistory(lines func() iter.Seq2[history.Line, error], until time.Du
 		c.length = max(c.length, l.Return)
 	}
 	open := map[string]int{}
+	var leaders leadership.Tracker
 	for l, err := range lines() {
 		if err != nil {
 			return nil, err
 		}
 		c.addLine(l, open)
+		leaders.Add(l)
 	}
+	c.leadership = leaders.Summary()
 	for _, e := range c.endpoints {
 		e.endOutage(e.lastAt)
 	}
@@ -104,14 +108,6 @@ func (c *historySummary) addLine(l history.Line, open map[string]int) {
 		if i, ok := open[l.Key]; ok {
 			c.faults[i].to = l.Call
 		}
-	case history.Leader:
-		if n := len(c.leaders); n > 0 {
-			if c.leaders[n-1].text == l.Target {
-				break
-			}
-			c.leaders[n-1].to = l.Call
-		}
-		c.leaders = append(c.leaders, span{from: l.Call, to: c.length, text: l.Target})
 	case history.Place:
 		c.places[l.Target] = append(c.places[l.Target], versionChange{l.Call, l.Version})
 	case history.Machine:

@@ -24,6 +24,7 @@ import (
 	"github.com/posternhq/postern/chaos/application"
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/leadership"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/staleness"
 	"github.com/posternhq/postern/chaos/verdict"
@@ -94,6 +95,10 @@ type page struct {
 	Availability   *availabilityChart
 	Timeline       *timeline
 	Visibility     *visibilityChart
+	Leadership     leadership.Summary
+	// Terms contains the last rows of Leadership, and MoreTerms counts the earlier rows.
+	Terms          []leadership.Row
+	MoreTerms      int
 	Faults         []faultRow
 	Endpoints      []endpointRow
 	Activities     []*activity
@@ -148,6 +153,10 @@ func renderTemplate(w io.Writer, part string, in Input) error {
 	p.Activities, p.MoreActivities = selectShownActivities(all)
 	p.Availability = newAvailabilityChart(c, in.Recovery, in.DNSSpeed)
 	p.groupFindings(c)
+	p.Leadership = c.leadership
+	terms := c.leadership.Rows()
+	p.MoreTerms = max(len(terms)-maxBars, 0)
+	p.Terms = terms[p.MoreTerms:]
 	p.Visibility = newVisibilityChart(in.Staleness)
 	for _, f := range c.faults[:min(len(c.faults), maxBars)] {
 		when := formatOffset(f.from) + " to " + formatOffset(f.to)

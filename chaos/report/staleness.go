@@ -38,7 +38,7 @@ func newVisibilityChart(s staleness.Summary) *visibilityChart {
 	for _, p := range s.Places[:min(len(s.Places), maxBars)] {
 		var points []string
 		for _, point := range p.FreshnessCurve() {
-			if at := decade(point.After); at <= decades {
+			if at := max(decade(point.After), 0); at <= decades {
 				// Leave a margin, so that the line is visible at 0 % and at 100 %.
 				points = append(points, fmt.Sprintf("%.1f %.1f", cellCount*at/decades, 96-92*point.Fresh))
 			}

@@ -260,57 +260,6 @@ func (t *timeline) faultKindRows(c *historySummary) (rows []row) {
 	return rows
 }
 
-// dominantLeaders reduces a list of leadership periods to the resolution of the time axis. Each interval shows the
-// node that was the leader for most of it.
-func dominantLeaders(leaders []span, length int64) []span {
-	var out []span
-	at := 0
-	for i := range int64(cellCount) {
-		from, to := length*i/cellCount, length*(i+1)/cellCount
-		for at+1 < len(leaders) && leaders[at].to <= from {
-			at++
-		}
-		led := map[string]int64{}
-		longest := leaders[at].text
-		for k := at; k < len(leaders) && leaders[k].from < to; k++ {
-			l := leaders[k]
-			if led[l.text] += min(l.to, to) - max(l.from, from); led[l.text] > led[longest] {
-				longest = l.text
-			}
-		}
-		if n := len(out); n > 0 && out[n-1].text == longest {
-			out[n-1].to = to
-		} else {
-			out = append(out, span{from: from, to: to, text: longest})
-		}
-	}
-	return out
-}
-
-func (t *timeline) drawLeaders(c *historySummary) {
-	if len(c.leaders) == 0 {
-		return
-	}
-	r, leaders := row{Label: "leader"}, c.leaders
-	if len(leaders) > maxBars {
-		leaders, r.Label = dominantLeaders(leaders, c.length), "mostly leader"
-	}
-	names := map[string]int{}
-	for _, l := range leaders {
-		if l.text == "" {
-			r.Bars = append(r.Bars, t.newBar(l, "none", "no leader"))
-			continue
-		}
-		if _, known := names[l.text]; !known {
-			names[l.text] = len(names)
-		}
-		b := t.newBar(l, fmt.Sprintf("node%d", names[l.text]%5), l.text+" leads")
-		t.setLabelIfFits(&b, l, l.text)
-		r.Bars = append(r.Bars, b)
-	}
-	t.addGroup("Leader", r)
-}
-
 func (t *timeline) drawDNSNames(c *historySummary) {
 	var rows []row
 	for _, name := range sortedNames(c.names) {

@@ -209,6 +209,8 @@ func patchOperations(op, path, value string) []*awsv1.PatchOperation {
 }
 
 func (l *load) writeRandomRegister(ctx context.Context, c *client, n int) {
+	// If writes kept step with the requests to edges, no request would show what happens right after a commit.
+	l.p.Wait(ctx, time.Duration(c.random.Float64()*float64(time.Second)/max(l.rate, 1)))
 	key := l.registers[c.random.IntN(registerCount)]
 	line := history.Line{Kind: history.Write, Client: c.name, Target: c.target.name, Key: key, Value: fmt.Sprintf("%s-%d", c.name, n)}
 	answered := l.recorder.BeginCall(line)

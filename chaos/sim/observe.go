@@ -32,13 +32,18 @@ func (l *load) observeCluster(ctx context.Context) {
 			l.recorder.addEvent(history.Line{Kind: history.Bound, Target: m.name, Within: bound.Microseconds()})
 		}
 	}
-	leader, known := "", false
+	var recorded history.Line
 	versions := map[string]uint64{}
 	hashed := l.world.now()
 	for ctx.Err() == nil {
-		if now := l.leaderName(); now != leader || !known {
-			leader, known = now, true
-			l.recorder.addEvent(history.Line{Kind: history.Leader, Target: leader})
+		leader := l.leaderName()
+		line := history.Line{Kind: history.Leader, Target: leader}
+		if leader != "" {
+			line.Term = l.byName[leader].consensus.term
+		}
+		if recorded.Kind == "" || line.Target != recorded.Target || line.Term != recorded.Term {
+			recorded = line
+			l.recorder.addEvent(line)
 		}
 		if m := l.runningMember(leader); m != nil {
 			for _, p := range m.node.barrier.Places(m.consensus.store.View()) {

@@ -14,6 +14,7 @@ import (
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/leadership"
 	realload "github.com/posternhq/postern/chaos/load"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/staleness"
@@ -120,10 +121,12 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	judges := check.New(chaos.Bounds)
 	l.recorder = &recorder{world: w, logs: cfg.Log}
 	var tally calls.Tally
+	var leaders leadership.Tracker
 	tracker := &staleness.Tracker{}
 	l.recorder.Recorder = history.New(cfg.History, l.recorder.now, func(l history.Line) {
 		judges.Add(l)
 		tally.Add(l)
+		leaders.Add(l)
 		tracker.Add(l)
 	})
 	clients := &load{
@@ -173,6 +176,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	}
 	result := chaos.JudgeRun(cfg.Experiment, journal, judges, cfg.Judged)
 	result.Staleness = tracker.Summary()
+	result.Leadership = leaders.Summary()
 	return &Result{Result: *result, Lasted: w.now(), Skipped: w.skipped}, nil
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/leadership"
 	"github.com/posternhq/postern/chaos/staleness"
 	"github.com/posternhq/postern/internal/evidence"
 )
@@ -41,6 +42,9 @@ type SearchResult struct {
 	Results [experiment.Guarantees + 1]map[check.Result]int
 	// Staleness combines the observations of all runs.
 	Staleness staleness.Summary
+	// LongestStop is the longest time for which writes stopped in any run, and LongestStopSeed is that run's seed.
+	LongestStop     leadership.Offset
+	LongestStopSeed uint64
 	// Failed is sorted by seed.
 	Failed []Failure
 }
@@ -138,6 +142,11 @@ func (f *SearchResult) add(seed uint64, r *Result) {
 	f.Lasted += r.Lasted
 	f.Skipped += r.Skipped
 	f.Staleness.Merge(r.Staleness)
+	// Prefer the lower seed, so that the result does not depend on the order in which the runs end.
+	if stop := r.Leadership.Longest; f.Seeds == 1 || stop > f.LongestStop || stop == f.LongestStop && seed < f.LongestStopSeed {
+		f.LongestStop = stop
+		f.LongestStopSeed = seed
+	}
 	failure := Failure{Seed: seed, Deviated: r.Journal.Deviated, ExitCode: r.Outcome.ExitCode, Status: r.Outcome.Evidence.Status()}
 	for _, v := range r.Verdicts {
 		f.Results[v.Guarantee][v.Result]++

@@ -65,6 +65,8 @@ func TestRefused(t *testing.T) {
 		"a program":     "{type: process, path: ls}",
 		"a call":        "{type: http, url: 'http://127.0.0.1:1/'}",
 		"of a machine":  "{type: postern, fault: process leader memory 1GB, for: 1s}",
+		"a new node":    "{type: postern, cluster: add node}",
+		"one node less": "{type: postern, cluster: remove follower}",
 		"damaged files": "{type: postern, fault: disk leader flip 10%, for: 1s}",
 	} {
 		e, mistakes := experiment.Parse([]byte("title: t\nmethod:\n- {type: action, name: " + name + ", provider: " + provider + "}\n"))
@@ -73,6 +75,36 @@ func TestRefused(t *testing.T) {
 		}
 		if _, err := Run(t.Context(), Config{Experiment: e}); err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("Run with %s = %v, want an error that names it", name, err)
+		}
+	}
+}
+
+// A transfer must make its target the leader. An attempt may fail, and then leaves the leader in place.
+func TestTransfers(t *testing.T) {
+	const cut = "{type: action, name: cut, pauses: {after: 1}, provider: {type: postern, fault: links n2 nodes cut}}, "
+	for _, c := range []struct {
+		before, operation, leader string
+		code                      int
+	}{
+		{"", "transfer n2", "n2", 0},
+		{"", "transfer n1", "n1", 0},
+		{"", "try-transfer n3", "n3", 0},
+		{cut, "try-transfer n2", "n1", 0},
+		{cut, "transfer n2", "n1", 2},
+	} {
+		e, mistakes := experiment.Parse([]byte("title: t\nmethod: [" +
+			"{type: action, name: prepare, provider: {type: postern, cluster: transfer n1}}, " + c.before +
+			"{type: action, name: it, pauses: {after: 1}, provider: {type: postern, cluster: " + c.operation + "}}]"))
+		if len(mistakes) > 0 {
+			t.Fatalf("parsing found the errors %v, want none", mistakes)
+		}
+		r, err := Run(t.Context(), Config{Experiment: e, Seed: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		last := r.Leadership.Terms[len(r.Leadership.Terms)-1]
+		if r.Outcome.ExitCode != c.code || last.Leader != c.leader || last.Number < 2 || r.Verdicts[15].Result != check.Held {
+			t.Errorf("%+v: the last term is %+v, guarantee 16 is %s; %s", c, last, r.Verdicts[15].Result, r.Outcome.Sentence)
 		}
 	}
 }

@@ -23,7 +23,8 @@ type Place struct {
 	Name string
 	DNS  bool
 	// Visible is the distribution of the time from a commit until the place first gave a fresh answer, and
-	// kept giving fresh answers. Each value can be too long by up to Interval, the time between two requests.
+	// kept giving fresh answers. Each value can be too long by up to Interval, the time between two requests. Probes
+	// use these upper bounds, so that an estimate never decides a pass. Reports use Quantile.
 	Visible  calls.Durations
 	Interval Duration
 	// Overwritten counts the changes of DNS names that the next change replaced before they became visible.
@@ -36,9 +37,9 @@ type Place struct {
 	Revoked     Duration
 	Revocations int
 
-	// longestOpen is the largest value in Visible that is only a lower bound.
-	longestOpen time.Duration
-	curve       curve
+	brackets brackets
+	// estimated caches the estimate from brackets, or is nil.
+	estimated *distribution
 }
 
 // ensurePlace returns the place with a name, and adds it if it is new.
@@ -72,22 +73,43 @@ func (p *Place) merge(other *Place) {
 	p.Interval = max(p.Interval, other.Interval)
 	p.Overwritten += other.Overwritten
 	p.Pending += other.Pending
-	p.longestOpen = max(p.longestOpen, other.longestOpen)
 	p.Revoked = max(p.Revoked, other.Revoked)
 	p.Revocations += other.Revocations
-	for i, count := range other.curve {
-		p.curve[i].fresh += count.fresh
-		p.curve[i].all += count.all
+	if p.brackets == nil {
+		p.brackets = brackets{}
 	}
+	for b, commits := range other.brackets {
+		p.brackets[b] += commits
+	}
+	p.estimated = nil
 }
 
-// Quantile returns the commit-to-visible time that the given fraction of the commits did not exceed.
-func (p *Place) Quantile(fraction float64) Duration { return Duration(p.Visible.Quantile(fraction)) }
+func (p *Place) distribution() distribution {
+	if p.estimated == nil {
+		p.estimated = new(p.brackets.estimate())
+	}
+	return *p.estimated
+}
 
-// IsLowerBound reports whether the place's true times are longer than those in Visible, because the load stopped
+// Quantile estimates the commit-to-visible time that the given fraction of the commits did not exceed. It is the time
+// at which FreshnessCurve reaches that fraction.
+func (p *Place) Quantile(fraction float64) Duration {
+	return Duration(p.distribution().quantile(fraction))
+}
+
+// UpperBound returns a time that no commit exceeded, including the commits that no request followed closely. It returns
+// nil if there is no such time.
+func (p *Place) UpperBound() *Duration {
+	if p.Visible.Count() == 0 || p.IsLowerBound() {
+		return nil
+	}
+	return new(max(Duration(p.Visible.Quantile(1)), p.Quantile(1)))
+}
+
+// IsLowerBound reports whether the place's true times are longer than those of Quantile, because the load stopped
 // asking before a slow change had become visible.
 func (p *Place) IsLowerBound() bool {
-	return p.Overwritten > 0 || p.longestOpen > 0 && p.longestOpen == p.Visible.Quantile(1)
+	return p.Overwritten > 0 || p.distribution().isOpen()
 }
 
 // SlowestToRevoke returns the edge at which revoked access kept working for the longest time. It returns nil if no
@@ -143,6 +165,7 @@ func (s Summary) MarshalJSON() ([]byte, error) {
 		P90         Duration  `json:"p90_ms"`
 		P99         Duration  `json:"p99_ms"`
 		Max         Duration  `json:"max_ms"`
+		UpperBound  *Duration `json:"upper_bound_ms,omitempty"`
 		Interval    Duration  `json:"resolution_ms"`
 		Overwritten int       `json:"overwritten,omitempty"`
 		LowerBound  bool      `json:"lower_bound"`
@@ -164,6 +187,7 @@ func (s Summary) MarshalJSON() ([]byte, error) {
 			P90:         p.Quantile(0.9),
 			P99:         p.Quantile(0.99),
 			Max:         p.Quantile(1),
+			UpperBound:  p.UpperBound(),
 			Interval:    p.Interval,
 			Overwritten: p.Overwritten,
 			LowerBound:  p.IsLowerBound(),

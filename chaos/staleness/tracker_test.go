@@ -37,8 +37,49 @@ func TestKnownDelay(t *testing.T) {
 	}
 	for _, point := range p.FreshnessCurve() {
 		switch after := time.Duration(point.After); {
-		case after <= 300*time.Millisecond && point.Fresh != 0, after > 400*time.Millisecond && point.Fresh != 1:
+		case after < 300*time.Millisecond && point.Fresh != 0, after >= 300*time.Millisecond && point.Fresh != 1:
 			t.Errorf("after %v, the probability of a fresh answer is %v", after, point.Fresh)
+		}
+	}
+}
+
+// TestDelayBelowSamplingInterval asks an edge every 500 ms, although most commits take far less. The table and the curve
+// must both show the true delays.
+func TestDelayBelowSamplingInterval(t *testing.T) {
+	const commits, commitEvery, askEvery = 20_000, 1009, 500
+	// One commit in five takes 200 ms, and the others take 20 ms. Requests are answered at once.
+	delayOf := func(commit int64) int64 {
+		if commit%5 == 0 {
+			return 200
+		}
+		return 20
+	}
+	var tracker Tracker
+	for n := int64(1); n <= commits; n++ {
+		tracker.Add(event(n*commitEvery, history.Line{Kind: history.Write, Outcome: history.OK, Version: uint64(n + 1)}))
+	}
+	for ms := int64(0); ms < (commits+1)*commitEvery; ms += askEvery {
+		visible := ms / commitEvery
+		if visible > 0 && ms-visible*commitEvery < delayOf(visible) {
+			visible--
+		}
+		tracker.Add(event(ms, history.Line{Kind: history.Invoke, Target: "edge1", Outcome: history.OK, Version: uint64(visible + 1)}))
+	}
+	summary := tracker.Summary()
+	p := summary.Places[0]
+	for fraction, want := range map[float64]time.Duration{0.5: 20 * time.Millisecond, 0.9: 200 * time.Millisecond, 1: 200 * time.Millisecond} {
+		got := p.Quantile(fraction)
+		if (time.Duration(got) - want).Abs() > want/10 {
+			t.Errorf("quantile %v is %v, want %v", fraction, got, want)
+		}
+		for _, point := range p.FreshnessCurve() {
+			if point.After >= got != (point.Fresh >= fraction) {
+				t.Errorf("quantile %v is %v, but the curve shows %v after %v", fraction, got, point.Fresh, point.After)
+			}
+		}
+		bound, _, err := summary.ProbeValue(experiment.Staleness{Of: "edges", Quantile: fraction})
+		if err != nil || bound < want {
+			t.Errorf("a probe of quantile %v returns %v, %v; want at least the true delay of %v", fraction, bound, err, want)
 		}
 	}
 }

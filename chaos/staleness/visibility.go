@@ -13,8 +13,8 @@ import (
 // simulator rests its clients during quiet periods. Such a pause says nothing about the place.
 const minIdlePause = 3 * time.Second
 
-// recordVisibility adds the commit-to-visible time of each commit to the place, and adds the responses to the place's
-// curve. The commits are in order, and so are the requests in seen. All times are multiplied by speed.
+// recordVisibility adds to the place what the requests reveal about the commit-to-visible time of each commit.
+// The commits are in order, and so are the requests in seen. All times are multiplied by speed.
 // It returns the number of commits that no response has shown yet.
 func (p *Place) recordVisibility(commits []commit, seen []observation, speed float64) (unseen int) {
 	scaled := func(us int64) time.Duration { return time.Duration(float64(fromMicroseconds(us)) * speed) }
@@ -42,18 +42,14 @@ func (p *Place) recordVisibility(commits []commit, seen []observation, speed flo
 		switch {
 		case first < len(seen) && seen[first].sent-c.at-max(waited, 0) <= pause:
 			p.Visible.Add(scaled(seen[first].received - c.at))
+			p.brackets.add(scaled(waited), scaled(seen[first].received-c.at))
 		case waited >= 0:
 			// The requests ended or rested before the commit was seen, so this is a lower bound.
 			p.Visible.Add(scaled(waited))
-			p.longestOpen = max(p.longestOpen, scaled(waited))
+			p.brackets.add(scaled(waited), notSeen)
 		}
 		if first == len(seen) {
 			unseen++
-		}
-	}
-	for _, o := range seen {
-		if o.answered {
-			p.curve.add(commits, o, speed)
 		}
 	}
 	return unseen
@@ -98,57 +94,4 @@ func (p *Place) recordNameVisibility(writes []history.Line, seen []observation, 
 // countCommitsUpTo returns the number of commits that a version contains.
 func countCommitsUpTo(commits []commit, version uint64) int {
 	return sort.Search(len(commits), func(i int) bool { return commits[i].version > version })
-}
-
-// The curve divides the time since a commit into intervals. The first interval ends at one millisecond, and
-// each tenfold increase after that has intervalsPerDecade intervals.
-const (
-	intervalsPerDecade = 8
-	intervalCount      = 8*intervalsPerDecade + 1
-)
-
-// intervalEnd returns the time since a commit at which an interval of the curve ends.
-func intervalEnd(i int) time.Duration {
-	return time.Duration(float64(time.Millisecond) * math.Pow(10, float64(i)/intervalsPerDecade))
-}
-
-// curve is the t-visibility of a place: the probability that a request gets a fresh answer, by the time since
-// the commit. See Bailis et al., "Probabilistically Bounded Staleness for Practical Partial Quorums" (2012).
-// Every response is counted once for each earlier commit.
-type curve [intervalCount]struct{ fresh, all int }
-
-func (c *curve) add(commits []commit, o observation, speed float64) {
-	contained := countCommitsUpTo(commits, o.version)
-	// olderThan returns the number of commits that happened at least this long before the request.
-	olderThan := func(age time.Duration) int {
-		limit := o.sent - int64(float64(age.Microseconds())/speed)
-		return sort.Search(len(commits), func(i int) bool { return commits[i].at > limit })
-	}
-	to := olderThan(0)
-	for i := 0; i < intervalCount && to > 0; i++ {
-		from := olderThan(intervalEnd(i))
-		c[i].all += to - from
-		c[i].fresh += max(min(to, contained)-from, 0)
-		to = from
-	}
-}
-
-// Point is a point of a place's t-visibility curve.
-type Point struct {
-	// After is the end of an interval of time since the commit. The previous interval ends at about 75% of After.
-	After Duration `json:"after_ms"`
-	// Fresh is the fraction of the responses in the interval that were fresh.
-	Fresh   float64 `json:"fresh"`
-	Samples int     `json:"samples"`
-}
-
-// FreshnessCurve returns the probability of a fresh answer against the time since the commit.
-func (p *Place) FreshnessCurve() []Point {
-	points := []Point{}
-	for i, count := range p.curve {
-		if count.all > 0 {
-			points = append(points, Point{Duration(intervalEnd(i)), float64(count.fresh) / float64(count.all), count.all})
-		}
-	}
-	return points
 }

@@ -375,9 +375,7 @@ func (f *Faults) Run(ctx context.Context) error {
 	var silent map[string]string
 	for {
 		next := f.expire(&ending)
-		// A paused process is told when it resumes.
-		maps.DeleteFunc(silent, func(_, reason string) bool { return reason == SilentBecausePaused })
-		if len(silent) > 0 && next > 0 {
+		if mayStillAnswer(silent) && next > 0 {
 			next = min(next, askAgain)
 		}
 		var timer <-chan time.Time
@@ -467,6 +465,12 @@ const SilentBecausePaused = "it does not answer, because it is paused"
 
 var errPaused = errors.New(SilentBecausePaused)
 
+// mayStillAnswer reports whether it is worth asking one of the silent processes again. A paused process is told when
+// it resumes.
+func mayStillAnswer(silent map[string]string) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(silent)), func(reason string) bool { return reason != SilentBecausePaused })
+}
+
 // tell sends the current list of faults to the running processes that the filter who selects. Each process
 // gets only the faults that concern it. tell returns the processes that confirmed their list, and the
 // reason for each process that did not.
@@ -508,7 +512,7 @@ func (f *Faults) insist(ctx context.Context, patienceMS int64, who func(name str
 	began := time.Now()
 	for {
 		confirmed, silent = f.tell(ctx, who)
-		if len(silent) == 0 || time.Since(began).Milliseconds() >= patienceMS || !sched.Sleep(ctx, askAgain) {
+		if !mayStillAnswer(silent) || time.Since(began).Milliseconds() >= patienceMS || !sched.Sleep(ctx, askAgain) {
 			return confirmed, silent
 		}
 	}

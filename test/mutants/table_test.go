@@ -46,6 +46,7 @@ var mutations = []mutation{
 	{"ack-before-quorum", "acknowledges a write that no majority has", 1, leaderCut, processes},
 	{"restart-forgets-entries", "loses the end of its log when it starts", 1, allKilled, processes},
 	{"restart-forgets-content", "acknowledges objects whose content does not outlast a restart", 1, allKilled, processes},
+	{"stuck-after-failover", "refuses all writes under every leader but the first", 16, leaderCut, processes},
 	{"members-without-entry", "goes on with members that its disk has refused", 12, "TestMembersOnFullDisk", disks},
 	{"follow-without-end", "goes on after its disk has refused what replaces the end of its log", 11, "TestReplacedEndOnFullDisk", disks},
 	{"drop-from-batch", "acknowledges all writes that share a log entry, and drops the last", 1, slowDisk, ""},

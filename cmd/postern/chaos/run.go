@@ -253,15 +253,16 @@ func (c *onCluster) tell(g *cli.Globals, e *experiment.Experiment, result *chaos
 	}
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, map[string]any{
-			"status":    result.Journal.Status,
-			"deviated":  result.Journal.Deviated,
-			"outcome":   result.Outcome,
-			"evidence":  result.Outcome.Evidence,
-			"verdicts":  result.Verdicts,
-			"staleness": result.Staleness,
-			"recovery":  result.Recovery,
-			"ignored":   notes("", e.Notes),
-			"report":    page,
+			"status":     result.Journal.Status,
+			"deviated":   result.Journal.Deviated,
+			"outcome":    result.Outcome,
+			"evidence":   result.Outcome.Evidence,
+			"verdicts":   result.Verdicts,
+			"staleness":  result.Staleness,
+			"leadership": result.Leadership,
+			"recovery":   result.Recovery,
+			"ignored":    notes("", e.Notes),
+			"report":     page,
 		})
 		return nil
 	}
@@ -283,6 +284,7 @@ func (c *onCluster) tell(g *cli.Globals, e *experiment.Experiment, result *chaos
 			}
 		}
 	}
+	printLeadership(g.Stdout, result.Leadership)
 	printStaleness(g.Stdout, result.Staleness)
 	cli.Fprintln(g.Stdout)
 	cli.PrintEvidence(g.Stdout, withoutDetails(result.Outcome.Evidence))

@@ -154,6 +154,9 @@ func search(ctx context.Context, g *cli.Globals, s sim.Search, again func(seed u
 		})
 	}
 	cli.Table(g.Stdout, rows)
+	if found.LongestStop > 0 {
+		cli.Fprintf(g.Stdout, "\nWrites stopped for %v at most, with seed %d.\n", found.LongestStop, found.LongestStopSeed)
+	}
 	printStaleness(g.Stdout, found.Staleness)
 	cli.Fprintf(g.Stdout, "\n%s, %s simulated in %s, %s of it quiet and skipped\n",
 		cli.Counted(found.Seeds, "seed"), found.Lasted.Round(time.Second), took.Round(100*time.Millisecond),
@@ -182,13 +185,14 @@ func searched(f sim.SearchResult, result evidence.Result, took time.Duration, ag
 		})
 	}
 	return map[string]any{
-		"seeds":             f.Seeds,
-		"simulated_seconds": f.Lasted.Seconds(),
-		"skipped_seconds":   f.Skipped.Seconds(),
-		"seconds":           took.Seconds(),
-		"results":           f.Results[1:],
-		"staleness":         f.Staleness,
-		"failed":            failed,
-		"evidence":          result,
+		"seeds":                 f.Seeds,
+		"simulated_seconds":     f.Lasted.Seconds(),
+		"skipped_seconds":       f.Skipped.Seconds(),
+		"seconds":               took.Seconds(),
+		"results":               f.Results[1:],
+		"staleness":             f.Staleness,
+		"longest_write_stop_ms": f.LongestStop,
+		"failed":                failed,
+		"evidence":              result,
 	}
 }

@@ -15,12 +15,15 @@ func printStaleness(w io.Writer, s staleness.Summary) {
 	if len(s.Places) == 0 {
 		return
 	}
-	rows := [][]string{{"COMMIT TO VISIBLE", "COMMITS", "P50", "P99", "MAX", "SAMPLED EVERY"}}
+	rows := [][]string{{"COMMIT TO VISIBLE", "COMMITS", "P50", "P99", "MAX", "UPPER BOUND", "SAMPLED EVERY"}}
 	var open []string
 	for _, p := range s.Places {
-		row := []string{p.Name, strconv.Itoa(p.Visible.Count()), "-", "-", "-", p.Interval.String()}
+		row := []string{p.Name, strconv.Itoa(p.Visible.Count()), "-", "-", "-", "-", p.Interval.String()}
 		if p.Visible.Count() > 0 {
 			copy(row[2:], []string{p.Quantile(0.5).String(), p.Quantile(0.99).String(), p.Quantile(1).String()})
+		}
+		if bound := p.UpperBound(); bound != nil {
+			row[5] = bound.String()
 		}
 		rows = append(rows, row)
 		if p.IsLowerBound() {
