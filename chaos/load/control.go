@@ -10,8 +10,10 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/watchdog"
 )
 
 // statusError is the error for an HTTP response with a status of 400 or above.
@@ -152,12 +154,16 @@ func (l *Load) nodes() []Member {
 func (l *Load) RecordFinalState(ctx context.Context) error {
 	err := errors.New("no node runs")
 	for _, m := range l.nodes() {
-		if err = l.recordFinalStateAt(ctx, m); err == nil {
+		err = watchdog.Guard(ctx, m.API, finalStateLimit, func(ctx context.Context) error { return l.recordFinalStateAt(ctx, m) })
+		if err == nil {
 			return nil
 		}
 	}
 	return fmt.Errorf("list what was created: %w", err)
 }
+
+// finalStateLimit is how long a node that responds may take to return everything that the load has written.
+const finalStateLimit = 30 * time.Minute
 
 func (l *Load) recordFinalStateAt(ctx context.Context, node Member) error {
 	for _, key := range l.registers {

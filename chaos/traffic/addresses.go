@@ -64,6 +64,13 @@ func (c *Client) watchAddress(ctx, loading context.Context, address string) Addr
 			check.add(line)
 		}
 	}
+	// Send the final request while the last handshakes end, so that an edge that hangs costs only one timeout.
+	single := c.forAddress(address)
+	defer single.Close()
+	final := make(chan history.Line, 1)
+	sending, stop := context.WithCancel(ctx)
+	defer stop()
+	context.AfterFunc(loading, func() { final <- single.Send(sending, AnyEdge) })
 	if !c.cfg.Request.Plain {
 		schedule := pace.Schedule{
 			Every:    probeInterval,
@@ -74,12 +81,12 @@ func (c *Client) watchAddress(ctx, loading context.Context, address string) Addr
 	}
 	<-loading.Done()
 	if check.Attempts > 0 && check.Failures == check.Attempts {
-		// The address is dead, so a request would only wait for another timeout.
+		// The address is dead, so the request would only wait for another timeout.
+		stop()
+		<-final
 		return check
 	}
-	single := c.forAddress(address)
-	defer single.Close()
-	line := single.Send(ctx, AnyEdge)
+	line := <-final
 	record(line)
 	check.Denied = line.Value == history.Denied
 	return check

@@ -130,6 +130,7 @@ func (b *benchRun) runLane(ctx context.Context, l lane, schedule pace.Schedule, 
 	defer l.close()
 	sending, stop := context.WithTimeout(ctx, limit)
 	defer stop()
+	began := time.Now()
 	sent := 0
 	var stalls stallTimer
 	schedule.Run(sending, func(n int, due time.Time) {
@@ -138,6 +139,10 @@ func (b *benchRun) runLane(ctx context.Context, l lane, schedule pace.Schedule, 
 		line := l.send(context.WithoutCancel(ctx))
 		service := time.Since(started)
 		stall := stalls.end()
+		if service >= l.client.cfg.Timeout && time.Since(began) >= b.For {
+			// The edge hangs, so each queued request would only delay the end by another timeout.
+			stop()
+		}
 		line.Call = due.Sub(b.Record.Epoch()).Microseconds()
 		line.Return = b.Record.Now()
 		b.Record.Add(line)
