@@ -28,6 +28,12 @@ export CGO_ENABLED ?= 0
 # these builds share the cache with a plain go build.
 FAST_TOOLS := -toolexec 'env GOGC=400'
 
+# The binary reports this commit. The linker sets it, because GOFLAGS may turn off the go command's own record.
+BUILD_COMMIT = $(shell git describe --always --abbrev=40 --exclude '*' --dirty=+dirty 2>/dev/null)
+# A flag replaces the -ldflags of GOFLAGS, so it repeats them.
+STAMP = $(patsubst -ldflags=%,%,$(filter -ldflags=%,$(GOFLAGS))) \
+	-X github.com/posternhq/postern/internal/buildinfo.stampedCommit=$(BUILD_COMMIT)
+
 .DEFAULT_GOAL := help
 
 .PHONY: help
@@ -37,7 +43,7 @@ help: ## list the targets
 .PHONY: build
 build: ## bin/postern
 	@test -e bin/postern || echo "building bin/postern: the first time this takes some minutes"
-	$(GO) build $(FAST_TOOLS) -o bin/postern ./cmd/postern
+	$(GO) build $(FAST_TOOLS) -ldflags "$(STAMP)" -o bin/postern ./cmd/postern
 
 .PHONY: demo
 demo: build ## a tour of a private API on a temporary cluster
@@ -162,6 +168,7 @@ pre-release: ## what CI leaves out: fuzzing, the benchmarks and the comparisons 
 	$(MAKE) reference
 	$(MAKE) agreement
 	$(MAKE) chaos
+	$(GO) test -count=1 -timeout 30m -run TestUpgradeFromHashes ./test/release -all-releases
 	cd test/bench/policy && $(GO) test ./...
 	cd test/bench/dns && $(GO) test ./...
 	cd test/bench/cluster && $(GO) test ./...
@@ -186,7 +193,7 @@ $(TOOLS)/nfpm: tools/packages/go.mod tools/packages/go.sum
 
 .PHONY: packages
 packages: $(TOOLS)/nfpm ## the archives and packages of a release, in bin/packages; PLATFORMS="linux/amd64" builds fewer
-	SOURCE_DATE_EPOCH=$${SOURCE_DATE_EPOCH:-$$(git log -1 --format=%ct)} $(GO) run ./deploy/packages
+	BUILD_COMMIT=$(BUILD_COMMIT) SOURCE_DATE_EPOCH=$${SOURCE_DATE_EPOCH:-$$(git log -1 --format=%ct)} $(GO) run ./deploy/packages
 
 .PHONY: generate
 generate: $(TOOLS)/buf ## generate Go code from proto/, with the pinned plugins
@@ -223,7 +230,7 @@ vet-systems: ## type-check all code and tests for macOS and Windows
 	$(GO) test -count=1 ./test/systems -systems darwin,windows
 
 .PHONY: release
-release: $(TOOLS)/buf ## describe COMMIT as the release that later versions are compared with
+release: $(TOOLS)/buf ## record COMMIT as a release that later versions are compared with
 	$(GO) test -count=1 -v -timeout 30m -run TestRecord ./test/release -commit $(or $(COMMIT),HEAD)
 
 .PHONY: clean

@@ -2,7 +2,9 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -114,14 +116,20 @@ func TestVersionAndHelp(t *testing.T) {
 		}
 		return out.String()
 	}
-	if a, b := say("version"), say("--version"); a != b || a != buildinfo.Version+"\n" {
+	want := fmt.Sprintf("%s\ncommit %s\ndata format %d\n", buildinfo.Version, cmp.Or(buildinfo.Commit(), "unknown"), buildinfo.DataFormat)
+	if a, b := say("version"), say("--version"); a != want || b != buildinfo.Version+"\n" {
 		t.Errorf("version %q, --version %q", a, b)
 	}
-	var facts map[string]string
+	var facts struct {
+		Version, Go, Platform string
+		Commit                *string
+		DataFormat            int `json:"data_format"`
+	}
 	if err := json.Unmarshal([]byte(say("version", "-o", "json")), &facts); err != nil {
 		t.Fatal(err)
 	}
-	if facts["version"] != buildinfo.Version || !strings.HasPrefix(facts["go"], "go") || facts["platform"] == "" {
+	if facts.Version != buildinfo.Version || !strings.HasPrefix(facts.Go, "go") || facts.Platform == "" ||
+		facts.Commit == nil || facts.DataFormat != buildinfo.DataFormat {
 		t.Errorf("version -o json: %v", facts)
 	}
 	for _, pair := range [][2][]string{

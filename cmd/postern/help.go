@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"runtime"
 	"slices"
 	"strings"
@@ -13,20 +14,28 @@ type versionCmd struct{}
 
 // Help is shown by `postern version --help`.
 func (versionCmd) Help() string {
-	return "With -o json, the output also contains the commit, if the build recorded it.\n\nExamples:\n  postern version\n  postern version -o json"
+	return `Prints the version, the commit that the binary was built from, and the format of the data that it writes.
+postern --version prints only the version.
+
+Examples:
+  postern version
+  postern version -o json`
 }
 
 func (versionCmd) Run(g *cli.Globals) error {
 	if g.Output == "json" {
-		cli.JSON(g.Stdout, map[string]string{
-			"version":  buildinfo.Version,
-			"commit":   buildinfo.Commit(),
-			"go":       runtime.Version(),
-			"platform": runtime.GOOS + "/" + runtime.GOARCH,
+		cli.JSON(g.Stdout, map[string]any{
+			"data_format": buildinfo.DataFormat,
+			"version":     buildinfo.Version,
+			"commit":      buildinfo.Commit(),
+			"go":          runtime.Version(),
+			"platform":    runtime.GOOS + "/" + runtime.GOARCH,
 		})
 		return nil
 	}
 	cli.Fprintln(g.Stdout, buildinfo.Version)
+	cli.Fprintf(g.Stdout, "commit %s\n", cmp.Or(buildinfo.Commit(), "unknown"))
+	cli.Fprintf(g.Stdout, "data format %d\n", buildinfo.DataFormat)
 	return nil
 }
 

@@ -68,7 +68,7 @@ type commands struct {
 	Edge   role.Edge      `group:"operate" longrunning:"" help:"Run an edge, which serves API requests."`
 	Admin  admin.Commands `group:"operate" help:"Manage nodes, accounts, certificates and backups, and read the audit log."`
 
-	Version    versionCmd    `group:"other" help:"Print the version."`
+	Version    versionCmd    `group:"other" help:"Print the version, the commit and the data format."`
 	Explain    helpCmd       `group:"other" name:"help" help:"Show the help of a command."`
 	Completion completionCmd `group:"other" help:"Print a shell completion script."`
 }

@@ -1,4 +1,4 @@
-# docker build -f deploy/container/Dockerfile -t postern .
+# docker build -f deploy/container/Dockerfile --build-arg COMMIT="$(git rev-parse HEAD)" -t postern .
 #
 # The program deploy/packages makes the same image without a container engine.
 #
@@ -18,7 +18,12 @@ COPY . .
 # Any user may write to both folders, so that the container runs with --user, too.
 RUN mkdir -p /image/tmp /image/data
 RUN chmod 1777 /image/tmp /image/data
-RUN CGO_ENABLED=0 go build -trimpath -ldflags="-s -w" -o /image/postern ./cmd/postern
+RUN mkdir /image/licenses
+RUN cp LICENSE /image/licenses/
+RUN go run ./deploy/notices /image/licenses/THIRD_PARTY_NOTICES
+# The build has no git repository, so `postern version` prints this commit.
+ARG COMMIT
+RUN CGO_ENABLED=0 go build -trimpath -ldflags="-s -w -X github.com/posternhq/postern/internal/buildinfo.stampedCommit=$COMMIT" -o /image/postern ./cmd/postern
 
 FROM scratch
 COPY --from=build /image/ /

@@ -14,13 +14,9 @@ import (
 	"time"
 )
 
-// archive writes a folder with the binary and the licence: name.zip for Windows, else name.tar.gz.
-func archive(name, binary string, made time.Time) error {
+// archive writes a folder with the binary and the licences: name.zip for Windows, else name.tar.gz.
+func archive(name, binary string, licences fstest.MapFS, made time.Time) error {
 	program, err := os.ReadFile(binary)
-	if err != nil {
-		return err
-	}
-	licence, err := os.ReadFile("LICENSE")
 	if err != nil {
 		return err
 	}
@@ -28,7 +24,9 @@ func archive(name, binary string, made time.Time) error {
 	files := fstest.MapFS{
 		folder:                               {Mode: fs.ModeDir | 0o755, ModTime: made},
 		folder + "/" + filepath.Base(binary): {Data: program, Mode: 0o755, ModTime: made},
-		folder + "/LICENSE":                  {Data: licence, Mode: 0o644, ModTime: made},
+	}
+	for name, file := range licences {
+		files[folder+"/"+name] = file
 	}
 	if strings.HasSuffix(binary, ".exe") {
 		var data bytes.Buffer

@@ -14,13 +14,22 @@ import (
 
 // image writes the image that deploy/container/Dockerfile describes, without a container engine,
 // in the format of `docker save`. `docker load` and `podman load` read it.
-func image(name, binary, arch string, made time.Time) error {
+func image(name, binary, arch string, licences fstest.MapFS, made time.Time) error {
 	program, err := os.ReadFile(binary)
 	if err != nil {
 		return err
 	}
 	folder := &fstest.MapFile{Mode: fs.ModeDir | fs.ModeSticky | 0o777, ModTime: made}
-	layer, err := tarball(fstest.MapFS{"postern": {Data: program, Mode: 0o755, ModTime: made}, "data": folder, "tmp": folder})
+	files := fstest.MapFS{
+		"postern":  {Data: program, Mode: 0o755, ModTime: made},
+		"licenses": {Mode: fs.ModeDir | 0o755, ModTime: made},
+		"data":     folder,
+		"tmp":      folder,
+	}
+	for name, file := range licences {
+		files["licenses/"+name] = file
+	}
+	layer, err := tarball(files)
 	if err != nil {
 		return err
 	}

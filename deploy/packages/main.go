@@ -1,6 +1,6 @@
 // Command packages builds the artifacts of a release in bin/packages. For each platform it builds an
 // archive and an SBOM in CycloneDX format; for Linux, also Debian and Red Hat packages and a container
-// image. It then writes the checksums of all files.
+// image. Each contains the licences of the binary's dependencies. It then writes the checksums of all files.
 //
 // It needs only Go, on any system, and produces the same bytes everywhere from the same commit.
 package main
@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"testing/fstest"
 	"time"
 
 	"github.com/posternhq/postern/internal/buildinfo"
@@ -70,7 +71,9 @@ func pack(system, arch string, made time.Time) error {
 	if system == "windows" {
 		binary += ".exe"
 	}
-	env := append(os.Environ(), "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+arch, "VERSION="+buildinfo.Version, "BINARY="+binary)
+	notices := filepath.Join(dir, "THIRD_PARTY_NOTICES")
+	env := append(os.Environ(), "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+arch,
+		"VERSION="+buildinfo.Version, "BINARY="+binary, "NOTICES="+notices)
 	command := func(name string, args ...string) error {
 		cmd := exec.Command(name, args...)
 		cmd.Env, cmd.Stderr = env, os.Stderr
@@ -79,11 +82,24 @@ func pack(system, arch string, made time.Time) error {
 		}
 		return nil
 	}
-	if err := command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", binary, "./cmd/postern"); err != nil {
+	ldflags := "-ldflags=-s -w -X github.com/posternhq/postern/internal/buildinfo.stampedCommit=" + os.Getenv("BUILD_COMMIT")
+	if err := command("go", "build", "-trimpath", ldflags, "-o", binary, "./cmd/postern"); err != nil {
+		return err
+	}
+	// The generator is built for this machine, and the environment tells it the target platform.
+	generator := filepath.Join(dir, "notices.exe")
+	if out, err := exec.Command("go", "build", "-o", generator, "./deploy/notices").CombinedOutput(); err != nil {
+		return fmt.Errorf("build deploy/notices: %w\n%s", err, out)
+	}
+	if err := command(generator, notices); err != nil {
+		return err
+	}
+	licences, err := readLicences(notices, made)
+	if err != nil {
 		return err
 	}
 	name := filepath.Join(out, fmt.Sprintf("postern-%s-%s-%s", buildinfo.Version, system, arch))
-	if err := archive(name, binary, made); err != nil {
+	if err := archive(name, binary, licences, made); err != nil {
 		return err
 	}
 	err = command(filepath.Join(tools, "cyclonedx-gomod"), "bin", "-json", "-std", "-noserial", "-notimestamp",
@@ -98,7 +114,20 @@ func pack(system, arch string, made time.Time) error {
 			return err
 		}
 	}
-	return image(name+".image.tar", binary, arch, made)
+	return image(name+".image.tar", binary, arch, licences, made)
+}
+
+// readLicences returns Postern's licence and the notices of its dependencies, which every package contains.
+func readLicences(notices string, made time.Time) (fstest.MapFS, error) {
+	files := fstest.MapFS{}
+	for _, name := range []string{"LICENSE", notices} {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			return nil, err
+		}
+		files[filepath.Base(name)] = &fstest.MapFile{Data: text, Mode: 0o644, ModTime: made}
+	}
+	return files, nil
 }
 
 // sums writes the checksums of all files, as sha256sum -c reads them.

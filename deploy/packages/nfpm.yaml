@@ -17,6 +17,7 @@ contents:
   - {src: deploy/systemd/*.service, dst: /usr/lib/systemd/system/}
   - {src: deploy/systemd/*.yaml, dst: /etc/postern/, type: config|noreplace}
   - {src: LICENSE, dst: /usr/share/doc/postern/copyright}
+  - {src: "${NOTICES}", dst: /usr/share/doc/postern/THIRD_PARTY_NOTICES, expand: true, file_info: {mode: 0644}}
   # rpm removes only folders that a package names.
   - {dst: /etc/postern, type: dir}
   - {dst: /usr/share/doc/postern, type: dir}

@@ -37,6 +37,7 @@ removed
 
 : the same data with the package for Red Hat, whose dependencies dpkg has
 rpm --install --nodeps /packages/postern.rpm
+cmp /packages/THIRD_PARTY_NOTICES /usr/share/doc/postern/THIRD_PARTY_NOTICES
 systemctl enable --now postern-server
 ready
 rpm --erase postern

@@ -75,6 +75,7 @@ func TestPackages(t *testing.T) {
 	if len(first) != 6 {
 		t.Errorf("got %v, want an archive, two packages, an image, an SBOM, and checksums", slices.Sorted(maps.Keys(first)))
 	}
+	t.Run("contents", contents)
 	t.Run("image", image)
 	t.Run("installed", installed)
 }
@@ -148,6 +149,7 @@ func image(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, line := range []string{
+		"RUN cp LICENSE /image/licenses/", "RUN go run ./deploy/notices /image/licenses/" + noticesName,
 		"USER " + c.User, "ENTRYPOINT " + list(c.Entrypoint), "CMD " + list(c.Cmd),
 		fmt.Sprintf("HEALTHCHECK --interval=%v --timeout=%v --start-period=%v CMD %s", check.Interval, check.Timeout, check.StartPeriod, list(check.Test[1:])),
 	} {
@@ -178,7 +180,7 @@ func one(t *testing.T, pattern string) string {
 func installed(t *testing.T) {
 	dir := t.TempDir()
 	run(t, nil, "tar", "-xzf", one(t, "*.tar.gz"), "-C", dir, "--strip-components=1")
-	env := []string{"GOARCH=" + runtime.GOARCH, "VERSION=0.9.0", "BINARY=" + dir + "/postern"}
+	env := []string{"GOARCH=" + runtime.GOARCH, "VERSION=0.9.0", "BINARY=" + dir + "/postern", "NOTICES=" + dir + "/" + noticesName}
 	run(t, env, ".tools/bin/nfpm", "package", "--config", "deploy/packages/nfpm.yaml", "--packager", "deb", "--target", dir+"/earlier.deb")
 	run(t, nil, "cp", one(t, "*.deb"), dir+"/postern.deb")
 	run(t, nil, "cp", one(t, "*.rpm"), dir+"/postern.rpm")
