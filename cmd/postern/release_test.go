@@ -12,7 +12,7 @@ import (
 var describe = flag.String("describe", "", "write the description of all commands to this file")
 
 // TestReleasedCommands checks that every command, flag and environment variable of the
-// last release works as it did.
+// releases works as it did.
 func TestReleasedCommands(t *testing.T) {
 	parser, err := cli.Parser(&commands{})
 	if err != nil {
@@ -25,9 +25,11 @@ func TestReleasedCommands(t *testing.T) {
 		}
 		return
 	}
-	released, err := release.ReadCommands(release.File("cmd/postern", "commands.jsonl"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	release.Check(t, release.File("cmd/postern", "accepted.txt"), release.CompareCommands(released, current))
+	release.ForEach(t, "cmd/postern", "commands.jsonl", func(t *testing.T, file string) {
+		released, err := release.ReadCommands(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		release.Check(t, release.File("cmd/postern", "accepted.txt"), release.CompareCommands(released, current))
+	})
 }

@@ -139,6 +139,9 @@ func checkBackup(t *testing.T, binary, release string) {
 			t.Fatal(err)
 		}
 		checkNode(ctx, t, node, was)
+		if was.Records != nil {
+			checkRecords(t, binary, node, release)
+		}
 		return node
 	}
 	online := filepath.Join(t.TempDir(), "online")

@@ -41,6 +41,8 @@ type stored struct {
 	// Objects maps the paths of objects to their content. If it is not empty, the directory also contains the function
 	// with a layer and the stack that storeContent creates.
 	Objects map[string]string `json:",omitempty"`
+	// Records is set for the releases whose data has records of every type.
+	Records *inventory `json:",omitempty"`
 }
 
 // answer is a request and its response, both as JSON.
@@ -106,6 +108,9 @@ func checkData(t *testing.T, binary, release string) {
 		t.Fatal(err)
 	}
 	checkNode(ctx, t, c.Nodes[0], was)
+	if was.Records != nil {
+		checkRecords(t, binary, c.Nodes[0], release)
+	}
 	version, err := was.Tenant.Touch(ctx, c.Nodes[0], "again")
 	if err != nil {
 		t.Fatalf("write: %v", err)

@@ -1,10 +1,10 @@
-// Package release records the interfaces that users of the last release rely on, and compares the current code with
-// them.
+// Package release records the interfaces that users of the releases rely on, and compares the current code with them.
 //
-// The testdata directory describes the release: every command with its flags, the protocols, and the exported names of
-// the Go packages that the documentation offers. `make release` writes the description for a commit, using the code of
-// that commit. The tests read only this directory, so they need no git history. testdata/data contains a data directory
-// and a backup from every release, because the current code must be able to open all of them.
+// testdata/interfaces describes releases: every command with its flags, the members of JSON output, the protocols, the
+// metrics, and the exported names of the Go packages that the documentation offers. testdata/data contains a data
+// directory and a backup from every release, because the current code must be able to open all of them.
+// testdata/releases.txt lists the versions. `make release` adds all three for a commit, using the code of that commit.
+// Only the tests of upgrades need the git history.
 //
 // The comparison reports changes that would break a user: anything that was removed, no longer accepts the same values,
 // or changed its meaning. Additions are allowed. A deliberate change is listed with its reason in
@@ -26,6 +26,19 @@ import (
 func File(dir, name string) string {
 	up := strings.Repeat("../", strings.Count(dir, "/")+1)
 	return filepath.Join(up, "test/release/testdata", name)
+}
+
+// ForEach runs a subtest for each described release, with the path of the named file in its description. dir is as for
+// File.
+func ForEach(t *testing.T, dir, name string, test func(t *testing.T, file string)) {
+	t.Helper()
+	files, err := filepath.Glob(File(dir, "interfaces/*/"+name))
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no release has the file %s: %v", name, err)
+	}
+	for _, file := range files {
+		t.Run(filepath.Base(filepath.Dir(file)), func(t *testing.T) { test(t, file) })
+	}
 }
 
 // Check fails the test for each difference that is not accepted.

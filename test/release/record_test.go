@@ -37,18 +37,24 @@ func TestRecord(t *testing.T) {
 	}
 	id := strings.TrimSpace(run(t, root, "git", "rev-parse", *commit+"^{commit}"))
 	tree := checkout(t, id)
+	recordVersion(t, id[:8], tree)
+	described := filepath.Join(testdata, "interfaces", id[:8])
+	if err := os.MkdirAll(described, 0o755); err != nil {
+		t.Fatal(err)
+	}
 
 	buf, err := filepath.Abs(filepath.Join(root, ".tools/bin/buf"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	run(t, tree, buf, "build", "--exclude-source-info", "-o", filepath.Join(testdata, "protocols.binpb.gz"))
-	lines, err := API(tree, Packages...)
+	run(t, tree, buf, "build", "--exclude-source-info", "-o", filepath.Join(described, "protocols.binpb.gz"))
+	api, err := API(tree, Packages...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	write(t, filepath.Join(testdata, "api.txt"), []byte(strings.Join(lines, "\n")+"\n"))
-	write(t, filepath.Join(testdata, "metrics.txt"), []byte(strings.Join(metrics(t, tree), "\n")+"\n"))
+	write(t, filepath.Join(described, "api.txt"), []byte(strings.Join(api, "\n")+"\n"))
+	write(t, filepath.Join(described, "metrics.txt"), []byte(strings.Join(metrics(t, tree), "\n")+"\n"))
+	write(t, filepath.Join(described, "json.txt"), []byte(strings.Join(jsonMembers(t, tree), "\n")+"\n"))
 
 	// The data is small because the nodes take raft snapshots early.
 	config := filepath.Join(tree, "controlplane/cluster/config.go")
@@ -57,6 +63,7 @@ func TestRecord(t *testing.T) {
 	binary := filepath.Join(t.TempDir(), "postern")
 	run(t, tree, "go", "build", "-o", binary, "./cmd/postern")
 	recordData(t, id, binary, filepath.Join(testdata, "data", id[:8]))
+	checkEveryRecordType(t, id[:8])
 
 	for _, file := range []string{"test/release/doc.go", "test/release/commands.go", "cmd/postern/release_test.go"} {
 		text, err := os.ReadFile(filepath.Join(root, file))
@@ -65,13 +72,17 @@ func TestRecord(t *testing.T) {
 		}
 		write(t, filepath.Join(tree, file), text)
 	}
-	run(t, tree, "go", "test", "-count=1", "-run", "TestReleasedCommands", "./cmd/postern", "-describe", filepath.Join(testdata, "commands.jsonl"))
+	run(t, tree, "go", "test", "-count=1", "-run", "TestReleasedCommands", "./cmd/postern", "-describe", filepath.Join(described, "commands.jsonl"))
 }
 
 // recordData fills a cluster, and saves its data directory and its responses.
 func recordData(t *testing.T, id, binary, testdata string) {
 	dir := t.TempDir()
-	c := oneOfEach(t, clusters.Config{Binary: binary, Dir: dir})
+	secret := filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(secret, []byte(faultSecret), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c := oneOfEach(t, clusters.Config{Binary: binary, Dir: dir, NodeArgs: []string{"--faults", secret}})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	if err := c.Start(ctx); err != nil {
@@ -106,7 +117,9 @@ func recordData(t *testing.T, id, binary, testdata string) {
 			t.Fatalf("%s: %v", line, err)
 		}
 	}
+	storeSigningDay(ctx, t, binary, c.Nodes[0])
 	keep.Objects = storeContent(ctx, t, c.Nodes[0])
+	storeShortLived := storeEverything(ctx, t, c.Nodes[0], api.API)
 	// Write enough to trigger a raft snapshot, plus some writes that are only in the log.
 	snapshots := func() int {
 		found, err := filepath.Glob(filepath.Join(c.Nodes[0].Dir, "snapshots/*/state.bin"))
@@ -133,11 +146,18 @@ func recordData(t *testing.T, id, binary, testdata string) {
 	if err := os.MkdirAll(testdata, 0o755); err != nil {
 		t.Fatal(err)
 	}
+	storeShortLived()
 	run(t, testdata, binary, "admin", "snapshot", "save", backupName, "--api", "http://"+c.Nodes[0].API)
 	for _, p := range []*processes.Process{c.Edges[0], c.DNS, c.Nodes[0]} {
 		if exit, err := p.Stop(ctx); err != nil || exit != 0 {
 			t.Fatalf("stop %s: %d, %v", p.ID, exit, err)
 		}
+	}
+	offline := filepath.Join(t.TempDir(), "offline")
+	run(t, ".", binary, "admin", "snapshot", "save", offline, "--data", c.Dir)
+	keep.Records = &inventory{
+		Backup:    countRecords(t, binary, filepath.Join(testdata, backupName)),
+		Directory: countRecords(t, binary, offline),
 	}
 	text, err := json.MarshalIndent(keep, "", " ")
 	if err != nil {
