@@ -11,6 +11,7 @@ type peersCmd struct {
 	List   peersListCmd   `cmd:"" default:"withargs" help:"List the control-plane nodes."`
 	Add    peersAddCmd    `cmd:"" help:"Add a node that runs with --join."`
 	Remove peersRemoveCmd `cmd:"" help:"Remove a node permanently."`
+	Check  peersCheckCmd  `cmd:"" help:"Fail if a voter is not among the given nodes."`
 }
 
 type peersListCmd struct{ cli.Client }

@@ -25,6 +25,7 @@ import (
 
 type snapshotCmd struct {
 	Save    snapshotSaveCmd    `cmd:"" help:"Save the state of a running cluster, or of a stopped node's data directory."`
+	Rotate  snapshotRotateCmd  `cmd:"" help:"Save a backup into a directory, and delete the oldest backups there."`
 	Inspect snapshotInspectCmd `cmd:"" help:"Verify a saved state, and summarize its contents."`
 	Restore snapshotRestoreCmd `cmd:"" help:"Create the data of a new cluster from a saved state."`
 }
