@@ -34,6 +34,10 @@ paths:
         requestTemplates: {application/json: '{"statusCode": 200}'}
         responses:
           default: {statusCode: "200", responseTemplates: {application/json: $context.identity.sourceIp}}
+  /slow:
+    get:
+      responses: {"200": {description: a slow response}}
+      x-amazon-apigateway-integration: {type: http_proxy, httpMethod: GET, uri: "http://10.96.1.1/"}
 `
 
 func (s *scenario) url() string {

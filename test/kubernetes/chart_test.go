@@ -36,6 +36,7 @@ type scenario struct {
 	secrets map[string]map[string][]byte
 	config  aws.Config
 	gateway *apigateway.Client
+	dialer  dialer
 
 	api           string
 	mainEndpoint  string
@@ -65,9 +66,13 @@ func TestChart(t *testing.T) {
 		{"delete the leader", s.underLoad(graceful, deleteLeader)},
 		{"kill the leader", s.underLoad(abrupt, killLeader)},
 		{"replace a volume", s.underLoad(graceful, replaceVolume)},
+		{"upgrade", s.underLoad(withSlowCalls, upgrade)},
 		{"scale the edges", s.underLoad(graceful, s.scaleEdges)},
-		{"upgrade", s.underLoad(graceful, upgrade)},
+		{"guard the voters", guardVoters},
+		{"back up", s.backUp},
+		{"restore", s.restore},
 		{"secrets", s.checkSecrets},
+		{"retries", s.dialer.checkRetries},
 	}
 	for _, step := range steps {
 		if !t.Run(step.name, step.run) {
@@ -83,10 +88,21 @@ func (s *scenario) httpClient(keepAlive bool) *http.Client {
 	return &http.Client{
 		Timeout: 30 * time.Second,
 		Transport: &http.Transport{
-			DialContext:       dialFromNewPort,
+			DialContext:       s.dialer.dial,
 			TLSClientConfig:   &tls.Config{RootCAs: roots},
 			DisableKeepAlives: !keepAlive,
 		},
+	}
+}
+
+func installCommand() []string {
+	// No CronJob may run by its schedule during the test.
+	never := fmt.Sprintf("0 0 1 %d *", time.Now().AddDate(0, 6, 0).Month())
+	return []string{
+		"helm", "install", "postern", chart, "-n", "postern", "--wait",
+		"--set", "image.repository=postern,dns.clusterIP=10.96.0.53",
+		"--set", "endpoints={" + mainAddress + "," + otherAddress + "}",
+		"--set", "backup.claim=postern-backups,backup.schedule=" + never + ",keys.renewSchedule=" + never,
 	}
 }
 
@@ -94,10 +110,9 @@ func (s *scenario) install(t *testing.T) {
 	run(t, "ctr", "images", "import", *image)
 	kubectl(t, "create", "namespace", "postern")
 	kubectl(t, "label", "namespace", "postern", "pod-security.kubernetes.io/enforce=restricted")
-	run(t, "helm", "install", "postern", chart, "-n", "postern", "--wait", "--set", "image.repository=postern",
-		"--set", "endpoints={"+mainAddress+","+otherAddress+"}", "--set", "dns.clusterIP=10.96.0.53",
-		// A scheduled renewal must not change the Secrets during the test.
-		"--set", fmt.Sprintf("keys.renewSchedule=0 0 1 %d *", time.Now().AddDate(0, 6, 0).Month()))
+	_, err := try(backupClaim+"---"+slowService, "kubectl", "create", "-f", "-")
+	check(t, err)
+	run(t, installCommand()...)
 
 	s.secrets = map[string]map[string][]byte{}
 	for _, role := range []string{"node", "edge", "dns", "client"} {
@@ -213,10 +228,12 @@ func (s *scenario) scaleEdges(t *testing.T) {
 }
 
 // upgrade replaces every pod by choosing the image's other tag. It also swaps the endpoints, so that old and new edges
-// serve each endpoint on different ports.
+// serve each endpoint on different ports. The later steps run with the chart's optional objects, and with edges and DNS
+// servers that keep serving without a control plane.
 func upgrade(t *testing.T) {
 	run(t, "helm", "upgrade", "postern", chart, "-n", "postern", "--wait", "--reset-then-reuse-values",
-		"--set", "image.tag=latest", "--set", "endpoints={"+otherAddress+","+mainAddress+"}")
+		"--set", "image.tag=latest", "--set", "endpoints={"+otherAddress+","+mainAddress+"}",
+		"--set", "withoutControlPlane=serve,networkPolicy.enabled=true,node.admissionPolicy=always,commonLabels.team=a")
 	kubectl(t, "rollout", "status", "statefulset/postern-node")
 	settle(t, 2)
 	for _, role := range []string{"node", "edge", "dns"} {
@@ -232,7 +249,7 @@ func (s *scenario) checkSecrets(t *testing.T) {
 	caKey := strings.Split(string(s.secrets["node"]["ca.key"]), "\n")[1]
 	for role, before := range s.secrets {
 		if !maps.EqualFunc(secret(t, role), before, bytes.Equal) {
-			t.Errorf("the Secret postern-%s has changed, want it to survive the upgrade", role)
+			t.Errorf("the Secret postern-%s has changed, want it to survive the upgrade and the restore", role)
 		}
 		for name, content := range before {
 			if role != "node" && strings.Contains(string(content), caKey) {

@@ -12,20 +12,24 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/apigateway"
+
+	"github.com/posternhq/postern/internal/sched"
 )
 
 // A stream repeats one kind of request until it is stopped.
 type stream struct {
-	name     string
-	pause    time.Duration
-	mayFail  bool
-	request  func() error
-	sent     int
-	failures []error
+	name string
+	// delay precedes the first request, and pause follows each request.
+	delay, pause time.Duration
+	mayFail      bool
+	request      func() error
+	sent         int
+	failures     []error
 }
 
 func (s *stream) run(ctx context.Context) {
-	for ctx.Err() == nil {
+	sched.Sleep(ctx, s.delay)
+	for ctx.Err() == nil || s.sent == 0 {
 		s.sent++
 		if err := s.request(); err != nil {
 			s.failures = append(s.failures, fmt.Errorf("%s: %w", time.Now().Format(time.StampMilli), err))
@@ -46,8 +50,9 @@ func (s *stream) report(t *testing.T) {
 type disruption int
 
 const (
-	graceful disruption = iota // No request may fail.
-	abrupt                     // Writes may fail.
+	graceful      disruption = iota // No request may fail.
+	abrupt                          // Writes may fail.
+	withSlowCalls                   // No request may fail, and some calls are slow.
 )
 
 // underLoad runs a step while clients call the private API and write to the control plane, all through Services.
@@ -58,6 +63,9 @@ func (s *scenario) underLoad(kind disruption, step func(*testing.T)) func(*testi
 			{name: "calls on new connections", pause: 50 * time.Millisecond, request: s.caller(s.httpClient(false))},
 			{name: "calls on an open connection", pause: 20 * time.Millisecond, request: s.caller(s.httpClient(true))},
 			{name: "writes", pause: 100 * time.Millisecond, request: s.write, mayFail: kind == abrupt},
+		}
+		if kind == withSlowCalls {
+			streams = append(streams, s.slowStreams(t)...)
 		}
 		var running sync.WaitGroup
 		for _, stream := range streams {

@@ -5,8 +5,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ $.Release.Name }}-{{ . }}
-  labels:
-    {{- include "postern.labels" $role | nindent 4 }}
+  {{- include "postern.metadata" $role | nindent 2 }}
 spec:
   maxUnavailable: 1
   selector:

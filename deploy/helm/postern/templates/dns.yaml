@@ -3,8 +3,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ $.Release.Name }}-dns
-  labels:
-    {{- include "postern.labels" $role | nindent 4 }}
+  {{- include "postern.metadata" $role | nindent 2 }}
 spec:
   replicas: {{ .Values.dns.replicas }}
   strategy:
@@ -25,8 +24,7 @@ spec:
             - --id=$(POD_NAME)
             - --keys=/keys
             - --listen-admin=0.0.0.0:4782
-            - --ephemeral
-            - --max-staleness={{ .Values.maxStaleness }}
+            {{- include "postern.cacheArgs" . | nindent 12 }}
             - --servers={{ include "postern.servers" . }}
             - --listen-dns=$(POD_IP):4753
             {{- range .Values.dns.extraArgs }}
@@ -38,13 +36,15 @@ spec:
             - {name: dns-tcp, containerPort: 4753, protocol: TCP}
           volumeMounts:
             - {name: keys, mountPath: /keys, readOnly: true}
+            {{- if include "postern.keepsServing" . }}
+            - {name: data, mountPath: /data}
+            {{- end }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $.Release.Name }}-dns
-  labels:
-    {{- include "postern.labels" $role | nindent 4 }}
+  {{- include "postern.metadata" (append $role .Values.dns.serviceAnnotations) | nindent 2 }}
 spec:
   selector:
     {{- include "postern.selector" $role | nindent 4 }}

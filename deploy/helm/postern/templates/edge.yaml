@@ -1,10 +1,14 @@
+{{- range .Values.edge.extraArgs }}
+{{- if hasPrefix "--drain-timeout" (toString .) }}
+{{- fail "set edge.drainTimeoutSeconds instead of --drain-timeout, so that the pod's grace period allows that time" }}
+{{- end }}
+{{- end }}
 {{- $role := list . "edge" -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ $.Release.Name }}-edge
-  labels:
-    {{- include "postern.labels" $role | nindent 4 }}
+  {{- include "postern.metadata" $role | nindent 2 }}
 spec:
   {{- if not (kindIs "invalid" .Values.edge.replicas) }}
   replicas: {{ .Values.edge.replicas }}
@@ -27,8 +31,7 @@ spec:
             - --id=$(POD_NAME)
             - --keys=/keys
             - --listen-admin=0.0.0.0:4782
-            - --ephemeral
-            - --max-staleness={{ .Values.maxStaleness }}
+            {{- include "postern.cacheArgs" . | nindent 12 }}
             - --servers={{ include "postern.servers" . }}
             - --az=none
             # The edge reports this port of the Services to the cluster, and does not bind it.
@@ -48,14 +51,16 @@ spec:
             {{- end }}
           volumeMounts:
             - {name: keys, mountPath: /keys, readOnly: true}
+            {{- if include "postern.keepsServing" . }}
+            - {name: data, mountPath: /data}
+            {{- end }}
             - {name: scratch, mountPath: /tmp}
 ---
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $.Release.Name }}-public
-  labels:
-    {{- include "postern.labels" $role | nindent 4 }}
+  {{- include "postern.metadata" (append $role .Values.edge.serviceAnnotations) | nindent 2 }}
 spec:
   selector:
     {{- include "postern.selector" $role | nindent 4 }}
@@ -72,8 +77,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $.Release.Name }}-endpoint-{{ replace "." "-" . }}
-  labels:
-    {{- include "postern.labels" $role | nindent 4 }}
+  {{- include "postern.metadata" $role | nindent 2 }}
 spec:
   selector:
     {{- include "postern.selector" $role | nindent 4 }}

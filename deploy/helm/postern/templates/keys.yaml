@@ -4,11 +4,8 @@ Helm deletes the Job and its permissions when the Job has succeeded.
 */}}
 {{- define "postern.hookMetadata" -}}
 name: {{ .Release.Name }}-keys-create
-labels:
-  {{- include "postern.labels" (list . "keys") | nindent 2 }}
-annotations:
-  helm.sh/hook: pre-install
-  helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+{{- $hook := dict "helm.sh/hook" "pre-install" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{ include "postern.metadata" (list . "keys" $hook) }}
 {{- end }}
 
 {{- if .Values.keys.create }}

@@ -6,10 +6,9 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $.Release.Name }}-node
-  labels:
-    {{- include "postern.labels" $role | nindent 4 }}
+  {{- include "postern.metadata" (append $role (include "postern.voterAnnotations" . | fromYaml)) | nindent 2 }}
 spec:
-  replicas: {{ .Values.node.replicas }}
+  replicas: {{ include "postern.nodeCount" . }}
   serviceName: {{ .Release.Name }}-node
   # No node is ready before a majority runs.
   podManagementPolicy: Parallel
@@ -21,6 +20,31 @@ spec:
       {{- include "postern.roleMetadata" $role | nindent 6 }}
     spec:
       {{- include "postern.rolePod" $role | nindent 6 }}
+      {{- if include "postern.restoring" . }}
+      {{- if .Release.IsUpgrade }}
+      {{- fail "restore.file works only in helm install. To finish a restore, upgrade with --set restore.file=" }}
+      {{- end }}
+      # The other nodes join this node later, so the claim needs to be mounted on only one machine. The restore fails
+      # if the volume already contains data.
+      initContainers:
+        - name: restore
+          {{- include "postern.container" . | nindent 10 }}
+          args:
+            - admin
+            - snapshot
+            - restore
+            - {{ print "/backups/" .Values.restore.file | quote }}
+            - --data=/data
+            - --id={{ .Release.Name }}-node-0
+            - --peers={{ include "postern.peers" . | splitList "," | first }}
+            {{- range .Values.restore.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          resources: {{ toJson .Values.node.resources }}
+          volumeMounts:
+            - {name: backups, mountPath: /backups, readOnly: true}
+            - {name: data, mountPath: /data}
+      {{- end }}
       containers:
         - name: node
           {{- include "postern.roleContainer" $role | nindent 10 }}
@@ -63,8 +87,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $.Release.Name }}-node
-  labels:
-    {{- include "postern.labels" $role | nindent 4 }}
+  {{- include "postern.metadata" $role | nindent 2 }}
 spec:
   selector:
     {{- include "postern.selector" $role | nindent 4 }}
@@ -77,8 +100,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $.Release.Name }}-api
-  labels:
-    {{- include "postern.labels" $role | nindent 4 }}
+  {{- include "postern.metadata" (append $role .Values.node.serviceAnnotations) | nindent 2 }}
 spec:
   selector:
     {{- include "postern.selector" $role | nindent 4 }}

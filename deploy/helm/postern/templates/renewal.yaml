@@ -4,15 +4,13 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ $name }}
-  labels:
-    {{- include "postern.labels" (list . "keys") | nindent 4 }}
+  {{- include "postern.metadata" (list . "keys") | nindent 2 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ $name }}
-  labels:
-    {{- include "postern.labels" (list . "keys") | nindent 4 }}
+  {{- include "postern.metadata" (list . "keys") | nindent 2 }}
 rules:
   - apiGroups: [""]
     resources: [secrets]
@@ -27,8 +25,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ $name }}
-  labels:
-    {{- include "postern.labels" (list . "keys") | nindent 4 }}
+  {{- include "postern.metadata" (list . "keys") | nindent 2 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote .Release.Namespace }}}
@@ -37,8 +34,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: {{ $name }}
-  labels:
-    {{- include "postern.labels" (list . "keys") | nindent 4 }}
+  {{- include "postern.metadata" (list . "keys") | nindent 2 }}
 spec:
   schedule: {{ quote .Values.keys.renewSchedule }}
   concurrencyPolicy: Replace
