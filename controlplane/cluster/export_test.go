@@ -4,9 +4,6 @@ import (
 	"context"
 )
 
-// OpenLog opens the log as a node does.
-func OpenLog(dir string) (LogStore, error) { return openLog(dir, nil) }
-
 // Succeeds reports whether the node would start an election because the leader is gone.
 func (n *Node) Succeeds(ctx context.Context, leader string) bool {
 	return n.isLeaderDown(ctx, leader) && n.shouldCampaign(ctx, n.raft.Load(), leader, false)

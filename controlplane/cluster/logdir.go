@@ -53,6 +53,9 @@ func openWithDirLock(dir string, open func() (LogStore, error)) (LogStore, error
 	return &lockedLog{log, unlock}, nil
 }
 
+// OpenLog is the default of Config.OpenLog, for callers that wrap the log.
+func OpenLog(dir string) (LogStore, error) { return openLog(dir, nil) }
+
 // openLog opens the log in a node's folder, or creates it. It converts the log of an earlier version.
 func openLog(dir string, disk *fault.Set) (LogStore, error) {
 	return openWithDirLock(dir, func() (LogStore, error) {

@@ -1,0 +1,196 @@
+package search
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// kind is a kind of step.
+type kind struct {
+	// text describes a step. FIRST, SECOND and LENGTH stand for the step's values.
+	text  string
+	apply func(*action)
+}
+
+var kinds = []*kind{
+	{"transfer the leadership to FIRST (to any node if that is the leader)", (*action).transfer},
+	{"add a node", (*action).addNode},
+	{"remove FIRST", (*action).removeNode},
+	{"isolate FIRST for LENGTH", func(a *action) { a.breakLinks(dropPackets, true) }},
+	{"drop all packets from FIRST for LENGTH", func(a *action) { a.breakLinks(dropPackets, false) }},
+	{"stall replication from FIRST for LENGTH", func(a *action) { a.breakLinks(dropLargePackets, false) }},
+	{"cut the link between FIRST and SECOND for LENGTH", (*action).cutLink},
+	{"drop packets from FIRST to SECOND for LENGTH", func(a *action) { a.breakLink(dropPackets) }},
+	{"block connections from FIRST to SECOND for LENGTH", func(a *action) { a.breakLink(dropConnections) }},
+	{"stall replication from FIRST to SECOND for LENGTH", func(a *action) { a.breakLink(dropLargePackets) }},
+	{"delay packets from FIRST to SECOND for LENGTH", func(a *action) { a.breakLink(delayPackets) }},
+	{"reset the connections of FIRST", func(a *action) { a.network.reset(a.first.address) }},
+	{"hang the disk of FIRST for LENGTH", func(a *action) { a.breakDisk(hangWrites) }},
+	{"fail the writes of FIRST for LENGTH", func(a *action) { a.breakDisk(failWrites) }},
+	{"slow the disk of FIRST for LENGTH", func(a *action) { a.breakDisk(delayWrites) }},
+	{"stop FIRST for LENGTH", (*action).stopNode},
+	{"crash FIRST for LENGTH", func(a *action) { a.crashFor(a.first) }},
+	{"crash all nodes for up to LENGTH", (*action).crashAll},
+	{"restore a backup; old nodes may return after up to LENGTH", (*action).restore},
+	{"repair a majority, and wait for a write", (*action).repairMajority},
+}
+
+// action is a step whose roles have been assigned to machines.
+type action struct {
+	*world
+	first, second *machine
+	length        time.Duration
+	choices       *rand.Rand
+}
+
+func (w *world) apply(st step) {
+	w.pass(st.pause, w.events[st.trigger])
+	machines := w.current()
+	if i := slices.Index(machines, w.leader()); i >= 0 {
+		machines[0], machines[i] = machines[i], machines[0]
+	}
+	a := &action{
+		world:   w,
+		first:   machines[int(st.first)%len(machines)],
+		second:  machines[int(st.second)%len(machines)],
+		length:  st.length,
+		choices: rand.New(rand.NewPCG(st.choices, 0)),
+	}
+	w.log.Info("SEARCH: "+st.String(), "first", a.first, "second", a.second)
+	st.kind.apply(a)
+}
+
+// operate runs an operator's command on the leader, without waiting for the result.
+func (a *action) operate(command func(context.Context, *process)) {
+	leader := a.leader()
+	if leader == nil {
+		return
+	}
+	p := leader.process
+	a.operations.Go(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		defer cancel()
+		command(ctx, p)
+	})
+}
+
+func (a *action) transfer() {
+	a.operate(func(ctx context.Context, leader *process) {
+		target := a.first.id
+		if target == leader.ID() {
+			target = ""
+		}
+		err := leader.TransferLeader(ctx, target)
+		a.log.Info("SEARCH: transfer ended", "error", err)
+	})
+}
+
+// maxNodes limits the growth of a cluster.
+const maxNodes = 5
+
+// addNode starts a node that asks to join. The node may reuse the ID of a removed node, and its address too.
+func (a *action) addNode() {
+	if len(a.current()) >= maxNodes {
+		return
+	}
+	id := a.newID()
+	address := a.newAddress()
+	if old := a.chooseRemoved(); old != nil && a.choices.IntN(2) == 0 {
+		id = old.id
+		address = pick(a.choices, address, old.address)
+	}
+	m := a.newMachine(id, address)
+	m.joins = true
+	a.start(m)
+}
+
+// chooseRemoved returns a removed machine of the current cluster whose ID and address are free, or nil.
+func (a *action) chooseRemoved() *machine {
+	for _, i := range a.choices.Perm(len(a.machines)) {
+		old := a.machines[i]
+		inUse := slices.ContainsFunc(a.current(), func(m *machine) bool { return m.id == old.id || m.address == old.address })
+		if old.era == a.era && !inUse {
+			return old
+		}
+	}
+	return nil
+}
+
+// removeNode removes a member. Voters that were never restored go first, as otherwise no majority might remain.
+func (a *action) removeNode() {
+	machines := a.current()
+	a.operate(func(ctx context.Context, leader *process) {
+		for _, id := range leader.voters() {
+			if !slices.ContainsFunc(machines, func(m *machine) bool { return m.id == id }) {
+				_ = leader.RemovePeer(ctx, id)
+				return
+			}
+		}
+		err := leader.RemovePeer(ctx, a.first.id)
+		a.log.Info("SEARCH: removal ended", "error", err)
+		if err == nil && !leader.crashed.Load() {
+			a.first.retired.Store(true)
+		}
+	})
+}
+
+func (a *action) breakLink(fault linkFault) {
+	if a.first != a.second {
+		a.network.inject(route{a.first.address, a.second.address}, fault, a.length)
+	}
+}
+
+func (a *action) cutLink() {
+	a.breakLink(dropPackets)
+	a.first, a.second = a.second, a.first
+	a.breakLink(dropPackets)
+}
+
+// breakLinks breaks the routes from the first node to all others, and if bothWays is true also the routes back.
+func (a *action) breakLinks(fault linkFault, bothWays bool) {
+	for _, m := range a.machines {
+		if m.address == a.first.address {
+			continue
+		}
+		a.network.inject(route{a.first.address, m.address}, fault, a.length)
+		if bothWays {
+			a.network.inject(route{m.address, a.first.address}, fault, a.length)
+		}
+	}
+}
+
+func (a *action) breakDisk(fault diskFault) {
+	if a.first.process.isRunning() {
+		a.first.process.disk.inject(fault, a.length)
+	}
+}
+
+func (a *action) stopNode() {
+	if a.first.process.isRunning() {
+		a.first.process.stop()
+		a.first.restartAt = time.Now().Add(a.length)
+	}
+}
+
+func (a *action) crashFor(m *machine) {
+	a.crash(m, a.choices.IntN(2) == 0)
+	m.restartAt = time.Now().Add(a.length)
+}
+
+func (a *action) crashAll() {
+	for _, m := range a.current() {
+		a.crashFor(m)
+		m.restartAt = time.Now().Add(a.upToLength())
+	}
+}
+
+func (a *action) upToLength() time.Duration { return time.Duration(a.choices.Int64N(int64(a.length))) }
+
+// repairMajority checks progress while the faults of the other nodes continue.
+func (a *action) repairMajority() {
+	machines := a.current()
+	a.choices.Shuffle(len(machines), func(i, j int) { machines[i], machines[j] = machines[j], machines[i] })
+	a.checkProgress(machines[:len(machines)/2+1])
+}
