@@ -67,7 +67,7 @@ func ReadStoppedNodeState(dir string) (*state.View, error) {
 // none. newest is the index of the newest snapshot, intact or not. unusable explains why any newer
 // snapshots could not be restored.
 func restoreNewestSnapshot(dir string, f *fsm.FSM) (at, newest uint64, unusable, err error) {
-	snapshots, err := openFileSnapshots(dir, hclog.NewNullLogger())
+	snapshots, err := OpenSnapshots(dir, hclog.NewNullLogger())
 	if err != nil {
 		return 0, 0, nil, err
 	}
@@ -111,7 +111,7 @@ func replayEntry(log LogStore, f *fsm.FSM, index uint64) (err error) {
 	return nil
 }
 
-// firstTerm is the term in which a restored cluster begins.
+// firstTerm is the term in which a new or restored cluster begins.
 const firstTerm = 1
 
 // RestoreOptions describes what happened after a backup was saved.
@@ -177,7 +177,7 @@ func Restore(
 // initRestoredDir initializes the directory of a restored node. It writes the state v as the first raft snapshot, and
 // creates an empty log that stores only the term. It also stores the origin of the new cluster.
 func initRestoredDir(dir string, index uint64, voters []Server, v *state.View) error {
-	snapshots, err := openFileSnapshots(dir, hclog.NewNullLogger())
+	snapshots, err := OpenSnapshots(dir, hclog.NewNullLogger())
 	if err != nil {
 		return err
 	}

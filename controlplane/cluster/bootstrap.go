@@ -45,6 +45,9 @@ func (n *Node) bootstrap(ctx context.Context, log LogStore, snapshots raft.Snaps
 	// term. A raft snapshot is not enough: it lacks the node's votes and the entries acknowledged after the
 	// snapshot.
 	term, err := log.GetUint64([]byte(keyCurrentTerm))
+	if err == nil && term == firstTerm && n.wasFoundingInterrupted(snapshots) {
+		return n.found(log)
+	}
 	if exists && err == nil && term > 0 {
 		return n.identity.setStarted()
 	}
@@ -59,12 +62,31 @@ func (n *Node) bootstrap(ctx context.Context, log LogStore, snapshots raft.Snaps
 		n.startedEmpty.Store(true)
 		return nil
 	}
-	// Every initial voter bootstraps itself. That is safe because they all write the same first log entry,
-	// whichever of them is then elected.
-	err = raft.BootstrapCluster(n.cfg.raftConfig(newRaftLogger(n.cfg.Logger, func() bool {
-		return ctx.Err() != nil
-	})), log, log, snapshots, nil, initialConfiguration(n.cfg.Bootstrap))
-	if err != nil {
+	return n.found(log)
+}
+
+// wasFoundingInterrupted reports whether a node in the first term has not finished found. No leader has that term, so
+// only found and Restore store it, and Restore also writes a snapshot.
+func (n *Node) wasFoundingInterrupted(snapshots raft.SnapshotStore) bool {
+	kept, err := snapshots.List()
+	return err == nil && len(kept) == 0 && len(n.cfg.Bootstrap) > 0 && !n.identity.hasStarted()
+}
+
+// found writes the first term and the first entry of a new cluster. Every initial voter does so itself. That is safe
+// because they all write the same entry, whichever of them is then elected.
+//
+// Unlike raft.BootstrapCluster, found can be repeated after a crash between the two writes.
+func (n *Node) found(log LogStore) error {
+	if err := log.SetUint64([]byte(keyCurrentTerm), firstTerm); err != nil {
+		return fmt.Errorf("write the first term: %w", err)
+	}
+	entry := &raft.Log{
+		Index: 1,
+		Term:  firstTerm,
+		Type:  raft.LogConfiguration,
+		Data:  raft.EncodeConfiguration(initialConfiguration(n.cfg.Bootstrap)),
+	}
+	if err := log.StoreLog(entry); err != nil {
 		return fmt.Errorf("write the first entry: %w", err)
 	}
 	return n.identity.setFounded()

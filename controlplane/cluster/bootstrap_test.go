@@ -304,3 +304,23 @@ func TestMovedNodes(t *testing.T) {
 		}
 	}
 }
+
+// A crash can interrupt a new node after it has stored its first term, but before its first entry.
+func TestInterruptedFounding(t *testing.T) {
+	l := newLab(t, nil)
+	if err := os.MkdirAll(l.folder("n1"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	log, err := cluster.OpenLog(l.folder("n1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(log.SetUint64([]byte("CurrentTerm"), 1), log.Close()); err != nil {
+		t.Fatal(err)
+	}
+	l.start("n1")
+	l.write("a", "1")
+	if !l.nodes["n1"].IsFounder() {
+		t.Error("the node does not count as a founder")
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -126,7 +127,10 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if len(c.Bootstrap) > 0 {
 		self := false
-		for _, s := range c.Bootstrap {
+		for i, s := range c.Bootstrap {
+			if slices.ContainsFunc(c.Bootstrap[:i], func(other Server) bool { return other.ID == s.ID || other.Address == s.Address }) {
+				return c, fmt.Errorf("the ID or the address of %s=%s is in the list of initial voters twice", s.ID, s.Address)
+			}
 			if s.ID == c.ID {
 				self = true
 				if s.Address != c.Address {
@@ -155,10 +159,10 @@ func (c Config) withDefaults() (Config, error) {
 		c.OpenLog = func(dir string) (LogStore, error) { return openLog(dir, c.Disk) }
 	}
 	if c.OpenSnapshots == nil {
-		c.OpenSnapshots = openFileSnapshots
+		c.OpenSnapshots = OpenSnapshots
 		if c.Disk != nil {
 			c.OpenSnapshots = func(dir string, logger hclog.Logger) (raft.SnapshotStore, error) {
-				store, err := openFileSnapshots(dir, logger)
+				store, err := OpenSnapshots(dir, logger)
 				return faultySnapshots{store, c.Disk}, err
 			}
 		}
@@ -185,15 +189,15 @@ func (c Config) raftConfig(logger hclog.Logger) *raft.Config {
 	// decided in boundedLog.DeleteRange, which keeps more entries.
 	rc.TrailingLogs = 1
 	rc.MaxAppendEntries = maxAppendEntries
-	// Keep raft running after this node is removed from the cluster. A leader that removes itself must
-	// still respond to the removal request. CheckNotRemoved stops the node later.
+	// Keep raft running after this node is removed from the cluster. CheckNotRemoved stops the node.
 	rc.ShutdownOnRemove = false
 	rc.NoLegacyTelemetry = true
 	rc.Logger = logger
 	return rc
 }
 
-func openFileSnapshots(dir string, logger hclog.Logger) (raft.SnapshotStore, error) {
+// OpenSnapshots is the default of Config.OpenSnapshots, for callers that wrap the store.
+func OpenSnapshots(dir string, logger hclog.Logger) (raft.SnapshotStore, error) {
 	// The store creates the folder "snapshots" in dir.
 	store, err := raft.NewFileSnapshotStoreWithLogger(dir, retainedSnapshots, logger)
 	if err != nil {
