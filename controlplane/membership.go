@@ -104,7 +104,7 @@ func (m membership) fetchProgress(ctx context.Context, node *adminv1.Node, timeo
 
 // writeProblem returns the reason why a node cannot accept writes, or "" if it can.
 func writeProblem(n *cluster.Node) string {
-	if err := cmp.Or(n.DiscoveryError(), n.DiskError()); err != nil {
+	if err := cmp.Or(n.DiscoveryError(), n.DiskError(), n.CommitError()); err != nil {
 		return err.Error()
 	}
 	return ""

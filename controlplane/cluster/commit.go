@@ -35,7 +35,7 @@ func (n *Node) announceCommits(ctx context.Context, r *raft.Raft, t *transport) 
 		}
 		for _, s := range r.GetConfiguration().Configuration().Servers {
 			if s.ID != raft.ServerID(n.cfg.ID) && !t.isDown(s.ID) {
-				messages.maybeSend(s, func() { _ = t.AppendEntries(s.ID, s.Address, request, &raft.AppendEntriesResponse{}) })
+				messages.maybeSend(s, func() error { return t.AppendEntries(s.ID, s.Address, request, &raft.AppendEntriesResponse{}) })
 			}
 		}
 	}

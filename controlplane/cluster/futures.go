@@ -14,17 +14,23 @@ type futureWaiter struct {
 	group  sync.WaitGroup
 }
 
+// start calls f in a goroutine, and returns a channel that receives its result.
+func (c *futureWaiter) start(f func() error) <-chan error {
+	result := make(chan error, 1)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed {
+		result <- raft.ErrRaftShutdown
+	} else {
+		c.group.Go(func() { result <- f() })
+	}
+	return result
+}
+
 // await calls f and waits until f returns or done is closed. If done is closed first, f keeps running in
 // the background until raft responds.
 func (c *futureWaiter) await(done <-chan struct{}, f func() error) error {
-	result := make(chan error, 1)
-	c.mu.Lock()
-	if c.closed {
-		c.mu.Unlock()
-		return raft.ErrRaftShutdown
-	}
-	c.group.Go(func() { result <- f() })
-	c.mu.Unlock()
+	result := c.start(f)
 	select {
 	case err := <-result:
 		return err

@@ -166,6 +166,8 @@ type gatedConn struct {
 	accepted bool
 	// session is nil until the handshake is complete.
 	session *session
+	// receiving is true on an accepted connection from the first byte of a request until its response.
+	receiving bool
 
 	// deadline is the deadline that raft set for the current request and its response.
 	deadline    time.Time
@@ -185,6 +187,9 @@ const (
 	// maxIdleTimeout limits how long the transfer of a raft snapshot may make no progress. Raft's own
 	// deadline for a large snapshot is an hour.
 	maxIdleTimeout = 20 * time.Second
+	// requestIdleTimeout limits how long a request that has begun to arrive may make no progress. Raft's main loop reads
+	// a snapshot from the connection, so a sender that vanishes would keep the node from voting.
+	requestIdleTimeout = 8 * time.Second
 )
 
 // SetDeadline is called by raft at the start of an exchange. Raft's deadline for log entries does not
@@ -198,10 +203,10 @@ func (c *gatedConn) SetDeadline(t time.Time) error {
 
 // Write extends the deadline with each part that is written.
 func (c *gatedConn) Write(b []byte) (n int, err error) {
-	if !c.accepted {
-		if err := c.gate.admission.checkSession(c.session); err != nil {
-			return 0, err
-		}
+	if c.accepted {
+		c.receiving = false
+	} else if err := c.gate.admission.checkSession(c.session); err != nil {
+		return 0, err
 	}
 	if c.deadline.IsZero() {
 		return c.Conn.Write(b)
@@ -254,8 +259,18 @@ func (c *gatedConn) readRequest(b []byte) (int, error) {
 		}
 		c.session = accepted
 	}
+	var deadline time.Time
+	if c.receiving {
+		deadline = time.Now().Add(requestIdleTimeout)
+	}
+	if err := c.Conn.SetReadDeadline(deadline); err != nil {
+		return 0, err
+	}
+	c.receiving = true
 	n, err := c.Conn.Read(b)
 	if err != nil {
+		// Close the connection, because raft reads from it again after an error.
+		_ = c.Conn.Close()
 		trySignal(c.gate.peerClosed)
 		return 0, err
 	}

@@ -27,8 +27,8 @@ func entryBytes(log *raft.Log) int { return len(log.Data) + entryOverhead }
 // still contain everything.
 type boundedLog struct {
 	LogStore
-	// olderSnapshot returns the index up to which entries may be deleted.
-	olderSnapshot func() (uint64, error)
+	// listSnapshots returns the raft snapshots, the newest first.
+	listSnapshots func() ([]*raft.SnapshotMeta, error)
 	// bytesSinceSnapshot is the number of bytes written since the last raft snapshot, and snapshotThreshold is the
 	// number at which the next snapshot is due. The channel snapshotDue, of capacity 1, signals that the limit was
 	// reached.
@@ -48,7 +48,11 @@ type boundedLog struct {
 const maxRecentBytes = 1 << 20
 
 func newBoundedLog(inner LogStore) *boundedLog {
-	return &boundedLog{LogStore: inner, snapshotDue: make(chan struct{}, 1)}
+	return &boundedLog{
+		LogStore:      inner,
+		listSnapshots: func() ([]*raft.SnapshotMeta, error) { return nil, nil },
+		snapshotDue:   make(chan struct{}, 1),
+	}
 }
 
 // StoreLog implements raft.LogStore.
@@ -88,6 +92,13 @@ func (l *boundedLog) GetLog(index uint64, log *raft.Log) error {
 		return nil
 	}
 	if err := l.LogStore.GetLog(index, log); err != nil {
+		if errors.Is(err, raft.ErrLogNotFound) && l.isAfterInstalledSnapshot(index) {
+			// Raft v1.7.3 deletes the log when it installs a snapshot, but remembers the log's last index. If that index
+			// lies after the snapshot, raft would reject the leader's next entry forever, because it cannot compare the
+			// entry with its own. No leader has an entry of term 0, so raft replaces this one.
+			*log = raft.Log{Index: index, Type: raft.LogNoop}
+			return nil
+		}
 		if errors.Is(err, raft.ErrLogNotFound) {
 			// Do not wrap the error, because raft compares it directly.
 			return err
@@ -96,6 +107,42 @@ func (l *boundedLog) GetLog(index uint64, log *raft.Log) error {
 	}
 	if log.Index != index || !isEntryIntact(log) {
 		return l.recordDamage(fmt.Errorf("entry %d of the log has changed since it was written", index))
+	}
+	return nil
+}
+
+// isAfterInstalledSnapshot reports whether the log is empty, and the index lies after the newest snapshot.
+func (l *boundedLog) isAfterInstalledSnapshot(index uint64) bool {
+	if last, err := l.LastIndex(); err != nil || last > 0 {
+		return false
+	}
+	snapshots, err := l.listSnapshots()
+	return err == nil && len(snapshots) > 0 && index > snapshots[0].Index
+}
+
+// finishSnapshotInstall deletes the log if it does not lead to the newest snapshot. A node is in that state if it has
+// crashed after storing a leader's snapshot. Its entries may never have been committed, so it must not send them to
+// other nodes.
+func (l *boundedLog) finishSnapshotInstall() error {
+	snapshots, err := l.listSnapshots()
+	if err != nil || len(snapshots) == 0 {
+		return err
+	}
+	first, firstErr := l.FirstIndex()
+	last, lastErr := l.LastIndex()
+	if err := errors.Join(firstErr, lastErr); err != nil || last == 0 {
+		return err
+	}
+	newest := snapshots[0]
+	if last >= newest.Index {
+		// An entry that cannot be read is either compacted, or damaged and reported when raft needs it.
+		var entry raft.Log
+		if l.GetLog(newest.Index, &entry) != nil || entry.Term == newest.Term {
+			return nil
+		}
+	}
+	if err := l.DeleteRange(first, last); err != nil {
+		return fmt.Errorf("delete the entries that raft snapshot %s replaces: %w", newest.ID, err)
 	}
 	return nil
 }
@@ -117,11 +164,11 @@ func (l *boundedLog) DeleteRange(from, to uint64) error {
 		return err
 	}
 	if to < last {
-		older, err := l.olderSnapshot()
-		if err != nil {
+		snapshots, err := l.listSnapshots()
+		if err != nil || len(snapshots) < 2 {
 			return err
 		}
-		if to = min(to, older); to < from {
+		if to = min(to, snapshots[1].Index); to < from {
 			return nil
 		}
 	}

@@ -203,8 +203,11 @@ func (n *Node) addOrUpdateMember(ctx context.Context, r *raft.Raft, id raft.Serv
 	})
 }
 
-// RemovePeer removes a member, which may be the leader itself. It must be called on the leader. A node with
-// a new data directory may then reuse the ID.
+// RemovePeer removes a member. It must be called on the leader. A node with a new data directory may then reuse the ID.
+//
+// To remove itself, the leader transfers the leadership and returns ErrNotLeader, so that the caller repeats the request
+// on the next leader. If a leader appended its own removal and then lost its office, it would have the longest log but
+// never campaign, which can prevent every election.
 func (n *Node) RemovePeer(ctx context.Context, id string) error {
 	r := n.raft.Load()
 	if !n.IsLeader() {
@@ -215,6 +218,12 @@ func (n *Node) RemovePeer(ctx context.Context, id string) error {
 		return fmt.Errorf("node %s is %w, which has %s", id, ErrNoMember, strings.Join(members, ", "))
 	case id == n.cfg.ID && n.isOnlyVoter():
 		return fmt.Errorf("%w: node %s is the only voter", ErrRefused, id)
+	case id == n.cfg.ID:
+		if err := n.TransferLeader(ctx, ""); err != nil {
+			return err
+		}
+		n.waitForLeader(ctx, n.cfg.ElectionTimeout)
+		return ErrNotLeader
 	}
 	return n.commitMembershipChange(ctx, func(timeout time.Duration) raft.Future {
 		return r.RemoveServer(raft.ServerID(id), 0, timeout)
@@ -250,39 +259,4 @@ func (n *Node) commitMembershipChange(ctx context.Context, change func(timeout t
 		return fmt.Errorf("%w: %w", err, ctx.Err())
 	}
 	return err
-}
-
-// TransferLeader hands the leadership to the voter with this id, or to the most
-// up-to-date one if id is empty. Leader only. Writes are refused during the transfer.
-func (n *Node) TransferLeader(ctx context.Context, id string) error {
-	r := n.raft.Load()
-	if !n.IsLeader() {
-		return ErrNotLeader
-	}
-	transfer := r.LeadershipTransfer
-	if id == "" && n.isOnlyVoter() {
-		return fmt.Errorf("%w: there is no other voter", ErrRefused)
-	}
-	if id != "" {
-		address := raft.ServerAddress("")
-		for _, s := range r.GetConfiguration().Configuration().Servers {
-			if string(s.ID) == id && s.Suffrage == raft.Voter {
-				address = s.Address
-			}
-		}
-		switch {
-		case address == "":
-			if slices.Contains(n.memberIDs(), id) {
-				return fmt.Errorf("%w: node %s is not a voter", ErrRefused, id)
-			}
-			return fmt.Errorf("node %s is %w, which has %s", id, ErrNoMember, strings.Join(n.memberIDs(), ", "))
-		case id == n.cfg.ID:
-			return nil
-		}
-		transfer = func() raft.Future { return r.LeadershipTransferToServer(raft.ServerID(id), address) }
-	}
-	if err := n.futures.await(ctx.Done(), func() error { return transfer().Error() }); err != nil {
-		return fmt.Errorf("transfer the leadership: %w", errors.Join(err, ctx.Err()))
-	}
-	return nil
 }

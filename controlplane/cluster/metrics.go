@@ -63,6 +63,12 @@ func newMetrics(reg prometheus.Registerer, n *Node) (*metrics, error) {
 				}
 				return 0
 			}),
+		gauge("postern_cluster_commit_stalled_state", "1 while this node leads but cannot commit, otherwise 0.", func() float64 {
+			if n.CommitError() != nil {
+				return 1
+			}
+			return 0
+		}),
 		gauge("postern_cluster_disk_free_bytes",
 			"Free space on the file system of this node's directory, or 0 if unknown.", n.disk.freeBytes),
 		gauge("postern_cluster_leader_state", "1 while this node is the leader, otherwise 0.", func() float64 {

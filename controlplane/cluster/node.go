@@ -30,7 +30,7 @@ type Node struct {
 
 	proposals *proposalQueue
 	// entrySem is a semaphore of capacity 1 that allows one log entry in flight. The proposing goroutine holds
-	// it while an entry is being committed. HandOverLeadership holds it to block new entries during a leadership
+	// it while an entry is being committed. TransferLeader holds it to block new entries during a leadership
 	// transfer.
 	entrySem   chan struct{}
 	reads      *readBatcher
@@ -54,6 +54,10 @@ type Node struct {
 	// caughtUp is true once a linearizable read has succeeded, which shows that this node is up to date. It
 	// is reset whenever the node knows no leader.
 	caughtUp atomic.Bool
+	// entryFailed is true if raft has refused or lost an entry since runCommitWatchLoop last looked.
+	entryFailed atomic.Bool
+	// cannotCommitIn is the term in which this node leads but commits nothing, or 0.
+	cannotCommitIn atomic.Uint64
 	// diskFailed is true once checkDiskAndLogChange has logged that the disk accepts no writes.
 	diskFailed atomic.Bool
 	// divergence describes how the state differs from the leader's. It is nil if they are equal.
@@ -183,6 +187,9 @@ func (n *Node) Run(ctx context.Context) (err error) {
 		}
 		return errors.Join(err, n.gate.Close())
 	}
+	if err := bounded.finishSnapshotInstall(); err != nil {
+		return errors.Join(err, n.gate.Close())
+	}
 
 	t := newTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:                n.gate,
@@ -226,6 +233,10 @@ func (n *Node) Run(ctx context.Context) (err error) {
 		func(ctx context.Context) { n.isolateLeaderWhileDiskHangs(ctx, r, log) },
 		func(ctx context.Context) { n.runSnapshotLoop(ctx, r, bounded) },
 		func(ctx context.Context) { n.runPurgeLoop(ctx, r, inner, kept) },
+		func(ctx context.Context) { n.runCommitWatchLoop(ctx, r, t) },
+		func(ctx context.Context) {
+			inbox{raft: r, log: bounded, to: t.requests}.run(ctx, t.NetworkTransport.Consumer())
+		},
 		n.runDivergenceCheckLoop,
 	}
 	atEnd := func() { n.maybeSnapshotOnShutdown(r, bounded) }
@@ -295,30 +306,6 @@ func (n *Node) runUntilShutdown(
 	return err
 }
 
-// HandOverLeadership transfers the leadership to another node before this node stops. Otherwise the other nodes would
-// elect a leader only after noticing that this node is gone. HandOverLeadership does nothing if this node is not the
-// leader or Config.KeepLeadership is set.
-//
-// The entry in flight is committed first, because raft would leave its outcome unknown. Later writes get
-// ErrNotLeader, so they can be retried on the next leader.
-func (n *Node) HandOverLeadership(ctx context.Context) error {
-	if n.cfg.KeepLeadership || !n.IsLeader() {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout)
-	defer cancel()
-	select {
-	case n.entrySem <- struct{}{}:
-		defer func() { <-n.entrySem }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	if err := n.TransferLeader(ctx, ""); !errors.Is(err, ErrNotLeader) {
-		return err
-	}
-	return nil
-}
-
 // runWithTimeout waits for f, but no longer than d.
 func runWithTimeout(d time.Duration, f func()) {
 	done := make(chan struct{})
@@ -376,6 +363,8 @@ func (n *Node) Ready() error {
 		return cmp.Or(n.DiscoveryError(), errors.New("the node has not started"))
 	case n.DiskError() != nil:
 		return n.DiskError()
+	case n.CommitError() != nil:
+		return n.CommitError()
 	case id == "":
 		return n.noLeaderError()
 	case !n.caughtUp.Load():

@@ -259,6 +259,8 @@ func (n *Node) deliverResults(batch []*proposal, results []state.Result, err err
 	if err == nil {
 		n.metrics.entries.Inc()
 		n.metrics.txns.Add(float64(len(results)))
+	} else {
+		n.entryFailed.Store(true)
 	}
 	for i, p := range batch {
 		a := proposalResult{err: err}

@@ -223,6 +223,7 @@ func (n *Node) leaderReadIndex(ctx context.Context, r *raft.Raft, t *transport) 
 	term := r.CurrentTerm()
 	if n.barrierTerm.Load() != term {
 		if err := n.futures.await(ctx.Done(), func() error { return r.Barrier(n.cfg.ElectionTimeout).Error() }); err != nil {
+			n.entryFailed.Store(true)
 			return 0, fmt.Errorf("%w: barrier of term %d: %w", ErrNotLeader, term, err)
 		}
 		if r.CurrentTerm() != term {
@@ -266,7 +267,7 @@ func (n *Node) confirmLeadership(ctx context.Context, r *raft.Raft, t *transport
 		}
 		for _, s := range servers {
 			if s.Suffrage == raft.Voter && s.ID != raft.ServerID(n.cfg.ID) && !t.lastContact(s.ID).sentInTermAfter(term, start) {
-				n.heartbeats.maybeSend(s, func() { n.sendHeartbeat(t, s, term) })
+				n.heartbeats.maybeSend(s, func() error { return n.sendHeartbeat(t, s, term) })
 			}
 		}
 		select {
@@ -279,14 +280,14 @@ func (n *Node) confirmLeadership(ctx context.Context, r *raft.Raft, t *transport
 	}
 }
 
-func (n *Node) sendHeartbeat(t *transport, to raft.Server, term uint64) {
+func (n *Node) sendHeartbeat(t *transport, to raft.Server, term uint64) error {
 	request := &raft.AppendEntriesRequest{
 		RPCHeader: n.rpcHeader(),
 		Term:      term,
 	}
-	// The result can be ignored here, because the transport itself records whether the peer accepted the
+	// The response can be ignored here, because the transport itself records whether the peer accepted the
 	// heartbeat.
-	_ = t.AppendEntries(to.ID, to.Address, request, &raft.AppendEntriesResponse{})
+	return t.AppendEntries(to.ID, to.Address, request, &raft.AppendEntriesResponse{})
 }
 
 // rpcHeader returns the header of this node's raft messages.

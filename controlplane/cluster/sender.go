@@ -9,7 +9,8 @@ import (
 // peerSender sends messages of one kind to the peers, at most one at a time to
 // each. A hanging peer neither delays the others nor accumulates messages.
 type peerSender struct {
-	// answered has capacity 1 and signals that a message was answered or failed.
+	// answered has capacity 1 and signals that a message was answered. A failure is not signaled, because the
+	// receiver would repeat the message at once, and spin while the failure is immediate.
 	answered chan struct{}
 
 	group sync.WaitGroup
@@ -23,7 +24,7 @@ func newPeerSender() *peerSender {
 
 // maybeSend calls f in a goroutine. It returns false without calling f if a message
 // to this peer is in flight.
-func (s *peerSender) maybeSend(to raft.Server, f func()) bool {
+func (s *peerSender) maybeSend(to raft.Server, f func() error) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.busy[to.ID] {
@@ -31,11 +32,13 @@ func (s *peerSender) maybeSend(to raft.Server, f func()) bool {
 	}
 	s.busy[to.ID] = true
 	s.group.Go(func() {
-		f()
+		err := f()
 		s.mu.Lock()
 		delete(s.busy, to.ID)
 		s.mu.Unlock()
-		trySignal(s.answered)
+		if err == nil {
+			trySignal(s.answered)
+		}
 	})
 	return true
 }

@@ -22,7 +22,7 @@ type trackedSnapshotStore struct {
 
 func newTrackedSnapshotStore(inner raft.SnapshotStore, log *boundedLog, least int64, fault func(error)) (*trackedSnapshotStore, error) {
 	s := &trackedSnapshotStore{SnapshotStore: inner, log: log, minThreshold: least, onWriteError: fault}
-	log.olderSnapshot = s.secondNewestIndex
+	log.listSnapshots = s.List
 	kept, err := s.List()
 	if err != nil {
 		return nil, fmt.Errorf("list the raft snapshots: %w", err)
@@ -38,15 +38,6 @@ func newTrackedSnapshotStore(inner raft.SnapshotStore, log *boundedLog, least in
 // snapshot. A large state takes longer to write, so it is written less often.
 func (s *trackedSnapshotStore) updateThreshold(newest int64) {
 	s.log.snapshotThreshold.Store(min(max(newest, s.minThreshold), 2*s.minThreshold))
-}
-
-// secondNewestIndex returns the index of the second newest snapshot, 0 if there is none.
-func (s *trackedSnapshotStore) secondNewestIndex() (uint64, error) {
-	kept, err := s.List()
-	if err != nil || len(kept) < 2 {
-		return 0, err
-	}
-	return kept[1].Index, nil
 }
 
 // Create implements raft.SnapshotStore.

@@ -25,12 +25,16 @@ type transport struct {
 	isReplicatingTo func(term uint64, id raft.ServerID, at raft.ServerAddress) bool
 	// stateAndTerm returns raft's state and term.
 	stateAndTerm func() (raft.RaftState, uint64)
+	// requests carries the requests that the inbox has checked.
+	requests chan raft.RPC
 
 	mu       sync.Mutex
 	contacts map[raft.ServerID]contact
 	// down holds the peers whose last request failed. The channel is closed when
 	// the peer answers again.
 	down map[raft.ServerID]chan struct{}
+	// entriesFailed is true for the peers that did not respond to the last request with entries.
+	entriesFailed map[raft.ServerID]bool
 }
 
 // contact records the latest AppendEntries request that a peer accepted from this node as leader.
@@ -39,6 +43,8 @@ type contact struct {
 	// sentAt is the time just before the request was sent.
 	sentAt     time.Time
 	answeredAt time.Time
+	// lastLog is the index of the peer's last entry when it received the request.
+	lastLog uint64
 }
 
 func (c contact) sentInTermAfter(term uint64, instant time.Time) bool {
@@ -54,10 +60,15 @@ func newTransport(
 		NetworkTransport: inner,
 		isReplicatingTo:  replicating,
 		stateAndTerm:     stateAndTerm,
+		requests:         make(chan raft.RPC),
 		contacts:         make(map[raft.ServerID]contact),
 		down:             make(map[raft.ServerID]chan struct{}),
+		entriesFailed:    make(map[raft.ServerID]bool),
 	}
 }
+
+// Consumer implements raft.Transport.
+func (t *transport) Consumer() <-chan raft.RPC { return t.requests }
 
 // EncodePeer encodes a node's address for messages to other nodes. It strips the "id@" prefix that
 // addressProvider adds for dialing.
@@ -115,6 +126,9 @@ func (t *transport) AppendEntries(
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if len(req.Entries) > 0 {
+		t.entriesFailed[id] = err != nil
+	}
 	switch up := t.down[id]; {
 	case err != nil && up == nil:
 		t.down[id] = make(chan struct{})
@@ -126,7 +140,7 @@ func (t *transport) AppendEntries(
 	// the request that was answered last.
 	if err == nil && resp.Success && resp.Term == req.Term {
 		if old := t.contacts[id]; req.Term > old.term || req.Term == old.term && sent.After(old.sentAt) {
-			t.contacts[id] = contact{term: req.Term, sentAt: sent, answeredAt: time.Now()}
+			t.contacts[id] = contact{term: req.Term, sentAt: sent, answeredAt: time.Now(), lastLog: resp.LastLog}
 		}
 	}
 	return err
@@ -161,6 +175,13 @@ func (t *transport) isDown(id raft.ServerID) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.down[id] != nil
+}
+
+// lastEntriesFailed reports whether a peer is down, or did not respond to the last request with entries.
+func (t *transport) lastEntriesFailed(id raft.ServerID) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.entriesFailed[id] || t.down[id] != nil
 }
 
 func (t *transport) lastContact(id raft.ServerID) contact {

@@ -57,6 +57,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} accepts no writes, because its disk doesn't"
+      - alert: PosternCannotCommit
+        expr: postern_cluster_commit_stalled_state == 1
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: "the leader {{ $labels.instance }} cannot commit writes"
       - alert: PosternStateDiverged
         expr: postern_cluster_diverged_state == 1
         labels: {severity: critical}

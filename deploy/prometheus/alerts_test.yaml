@@ -132,6 +132,18 @@ tests:
           - exp_labels: {severity: critical, instance: n3}
             exp_annotations: {summary: "n3 accepts no writes, because its disk doesn't"}
 
+  - name: the leader cannot commit
+    interval: 15s
+    input_series:
+      - {series: 'postern_cluster_commit_stalled_state{instance="n1"}', values: '0x4 1x20'}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: PosternCannotCommit}
+      - eval_time: 3m
+        alertname: PosternCannotCommit
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: n1}
+            exp_annotations: {summary: "the leader n1 cannot commit writes"}
+
   - name: a state diverges and content is missing
     interval: 1m
     input_series:
