@@ -1,11 +1,15 @@
 package search
 
 import (
+	"bytes"
+	"errors"
 	"math/rand/v2"
+	"runtime/debug"
 	"sync"
 	"syscall"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/posternhq/postern/controlplane/cluster"
@@ -17,8 +21,9 @@ type diskFault int
 const (
 	hangWrites diskFault = iota
 	failWrites
-	// delayWrites adds up to maxDelay to each write.
-	delayWrites
+	failReads
+	// delayOperations adds up to maxDelay to each read and write.
+	delayOperations
 	diskFaults
 )
 
@@ -26,9 +31,9 @@ const (
 // time. A crash before then loses the write, and a later crash keeps a write that raft never saw succeed.
 type disk struct {
 	cluster.LogStore
-	latency time.Duration
-	// onWrite is called when a write begins.
-	onWrite func()
+	settings settings
+	// signal is called when a write begins, and when it has become durable.
+	signal func(trigger)
 
 	mu     sync.Mutex
 	random *rand.Rand
@@ -39,6 +44,45 @@ type disk struct {
 func (d *disk) open(dir string) (log cluster.LogStore, err error) {
 	d.LogStore, err = cluster.OpenLog(dir)
 	return d, err
+}
+
+func (d *disk) openSnapshots(dir string, logger hclog.Logger) (raft.SnapshotStore, error) {
+	store, err := cluster.OpenSnapshots(dir, logger)
+	return snapshotStore{store, d}, err
+}
+
+// snapshotStore makes the completion of a raft snapshot a write to the disk.
+type snapshotStore struct {
+	raft.SnapshotStore
+	disk *disk
+}
+
+func (s snapshotStore) Create(
+	version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, t raft.Transport,
+) (raft.SnapshotSink, error) {
+	sink, err := s.SnapshotStore.Create(version, index, term, members, membersIndex, t)
+	if err != nil {
+		return nil, err
+	}
+	return &snapshotSink{SnapshotSink: sink, disk: s.disk}, nil
+}
+
+type snapshotSink struct {
+	raft.SnapshotSink
+	disk   *disk
+	closed bool
+}
+
+// Close completes the snapshot. Raft may call it twice.
+func (s *snapshotSink) Close() error {
+	if s.closed {
+		return nil
+	}
+	s.closed = true
+	if err := s.disk.write(s.SnapshotSink.Close); err != nil {
+		return errors.Join(err, s.Cancel())
+	}
+	return nil
 }
 
 func (d *disk) inject(fault diskFault, length time.Duration) {
@@ -59,20 +103,50 @@ func (d *disk) has(fault diskFault) bool {
 	return time.Now().Before(d.faults[fault])
 }
 
-func (d *disk) writeTime() time.Duration {
-	delayed := d.has(delayWrites)
+// maxStall limits a stall. Goroutines are never preempted in virtual time, so stalls also stand in for the pauses of a
+// busy machine.
+const maxStall = 300 * time.Millisecond
+
+// operationTime returns a random duration with the given mean, plus any stall and delay.
+func (d *disk) operationTime(mean time.Duration, stallRate float64) time.Duration {
+	delayed := d.has(delayOperations)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	took := time.Duration(d.random.ExpFloat64() * float64(d.latency))
+	took := time.Duration(d.random.ExpFloat64() * float64(mean))
+	if d.random.Float64() < stallRate {
+		took += time.Duration(d.random.Int64N(int64(maxStall)))
+	}
 	if delayed {
 		took += time.Duration(d.random.Int64N(int64(maxDelay)))
 	}
 	return took
 }
 
+func (d *disk) GetLog(index uint64, log *raft.Log) error {
+	// Only the last few entries stall, or replaying a log would take minutes.
+	const stallingEntries = 3
+	if last, err := d.LastIndex(); err == nil && index+stallingEntries > last {
+		time.Sleep(d.operationTime(0, d.settings.readStallRate))
+	}
+	if d.has(failReads) && isReplicating() {
+		return syscall.EIO
+	}
+	return d.LogStore.GetLog(index, log)
+}
+
+// isReplicating reports whether raft reads an entry to send it, or to compare it with a leader's. If other reads fail,
+// raft panics or does not start. That amounts to a crash, which has its own step.
+func isReplicating() bool {
+	stack := debug.Stack()
+	if bytes.Contains(stack, []byte("(*Raft).processLogs")) {
+		return false
+	}
+	return bytes.Contains(stack, []byte("(*Raft).appendEntries")) || bytes.Contains(stack, []byte("(*Raft).replicateTo"))
+}
+
 func (d *disk) write(store func() error) error {
-	d.onWrite()
-	took := d.writeTime()
+	d.signal(writeBegins)
+	took := d.operationTime(d.settings.diskLatency, d.settings.writeStallRate)
 	time.Sleep(took / 2)
 	for d.has(hangWrites) {
 		time.Sleep(50 * time.Millisecond)
@@ -80,8 +154,10 @@ func (d *disk) write(store func() error) error {
 	if d.has(failWrites) {
 		return syscall.EIO
 	}
-	defer time.Sleep(took / 2)
-	return store()
+	err := store()
+	d.signal(writeIsDurable)
+	time.Sleep(took / 2)
+	return err
 }
 
 func (d *disk) StoreLog(log *raft.Log) error { return d.StoreLogs([]*raft.Log{log}) }

@@ -29,7 +29,9 @@ const (
 type era struct {
 	number int
 	// backup is the backup that the cluster was restored from, or nil.
-	backup   *backup
+	backup *backup
+	// absent lists the IDs of the initial voters that were never restored.
+	absent   []string
 	recorder *linearize.Recorder
 
 	mu     sync.Mutex

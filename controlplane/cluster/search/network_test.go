@@ -254,10 +254,12 @@ type hostAddr string
 func (hostAddr) Network() string  { return "tcp" }
 func (a hostAddr) String() string { return string(a) }
 
-// packet is the data of one write. A packet without data closes the connection.
+// packet is all or half of one write. A packet without data closes the connection.
 type packet struct {
 	data    []byte
 	arrival time.Time
+	// large is true for the second half of a write of more than largePacketBytes.
+	large bool
 }
 
 // conn is one end of a connection. The network's mutex guards its fields. Writes never block.
@@ -295,7 +297,15 @@ func (c *conn) err() error {
 
 func (c *conn) send(data []byte) {
 	transit := c.host.network.transitTime(route{c.host.address, c.peer.host.address})
-	c.peer.incoming = append(c.peer.incoming, packet{data: data, arrival: time.Now().Add(transit)})
+	arrival := time.Now().Add(transit)
+	large := len(data) > largePacketBytes
+	if large {
+		half := len(data) / 2
+		c.peer.incoming = append(c.peer.incoming, packet{data: data[:half], arrival: arrival})
+		data = data[half:]
+		arrival = arrival.Add(transit / 2)
+	}
+	c.peer.incoming = append(c.peer.incoming, packet{data: data, arrival: arrival, large: large})
 	c.peer.notify()
 }
 
@@ -365,7 +375,7 @@ func (c *conn) arrivalOf(p *packet) time.Time {
 	faults := c.host.network.faults
 	ends := faults[route{c.peer.host.address, c.host.address}]
 	arrival := latest(p.arrival, ends[dropPackets], faults[c.opened][dropConnections])
-	if c.port == raftPort && len(p.data) > largePacketBytes {
+	if c.port == raftPort && p.large {
 		return latest(arrival, ends[dropLargePackets])
 	}
 	return arrival

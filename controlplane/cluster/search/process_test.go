@@ -111,10 +111,14 @@ func (p *process) join(ctx context.Context, addresses []string) {
 		attempt, cancel := context.WithTimeout(ctx, 5*time.Second)
 		_, err = clusterv1.NewPeerClient(conn).Join(attempt, request)
 		cancel()
-		if err == nil || !sleep(ctx, 500*time.Millisecond) {
+		if err == nil {
+			break
+		}
+		if !sleep(ctx, 500*time.Millisecond) {
 			return
 		}
 	}
+	p.machine.joining.Store(false)
 }
 
 // isRunning reports whether the process exists and has neither crashed nor exited.

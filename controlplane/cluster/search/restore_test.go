@@ -36,6 +36,9 @@ func (a *action) restore() {
 	}
 
 	a.beginEra(from)
+	for _, m := range listed[len(replaced):] {
+		a.era.absent = append(a.era.absent, m.id)
+	}
 	// The manual requires --seen for a second restore.
 	options := cluster.RestoreOptions{Seen: a.restoredIndex}
 	for _, m := range replaced {

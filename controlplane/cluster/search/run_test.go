@@ -18,6 +18,9 @@ import (
 // runs counts the runs, so that the goroutines of each run have their own label.
 var runs atomic.Int64
 
+// stuckAfter is about a thousand times the real time that a run takes.
+const stuckAfter = 3 * time.Minute
+
 // run runs a schedule once, and returns its first failure or nil. If raft panics, the stack trace shows the seed.
 func run(t *testing.T, s schedule, log *slog.Logger) (f *failure) {
 	t.Helper()
@@ -27,6 +30,9 @@ func run(t *testing.T, s schedule, log *slog.Logger) (f *failure) {
 	}
 	defer os.RemoveAll(root)
 	label := fmt.Sprintf("seed %d, run %d", s.seed, runs.Add(1))
+	// Virtual time stands still while a goroutine spins or waits for a mutex, so the run would never end.
+	watchdog := time.AfterFunc(stuckAfter, func() { panic(label + " does not end:\n" + stacksOf(label)) })
+	defer watchdog.Stop()
 	var w *world
 	defer func() {
 		// synctest panics if goroutines remain, or if all goroutines are blocked.

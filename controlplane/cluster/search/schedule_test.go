@@ -21,10 +21,18 @@ type settings struct {
 	nodes          int
 	networkLatency time.Duration
 	diskLatency    time.Duration
+	// readStallRate and writeStallRate are the shares of a disk's operations that stall.
+	readStallRate, writeStallRate float64
 	// clientPause is the mean pause between two requests of a client.
 	clientPause time.Duration
 	// snapshotBytes is the growth of the log that causes a raft snapshot.
 	snapshotBytes int64
+}
+
+func (s settings) String() string {
+	return fmt.Sprintf("nodes: %d, network latency: %v, disk latency: %v, stalled reads: %.0f %%, stalled writes: %.0f %%, "+
+		"raft snapshots: every %d KB",
+		s.nodes, s.networkLatency, s.diskLatency, 100*s.readStallRate, 100*s.writeStallRate, s.snapshotBytes>>10)
 }
 
 // trigger is an event that starts a step before its pause is over. Faults that strike during a change are rare at random
@@ -33,7 +41,8 @@ type trigger int
 
 const (
 	noTrigger trigger = iota
-	diskWrite
+	writeBegins
+	writeIsDurable
 	leaderChange
 	triggers
 )
@@ -72,22 +81,30 @@ func generate(seed uint64) schedule {
 		nodes:          pick(random, 1, 3, 3, 3, 3, 3, 5),
 		networkLatency: between(random, 100*time.Microsecond, 30*time.Millisecond),
 		diskLatency:    between(random, 100*time.Microsecond, 100*time.Millisecond),
+		readStallRate:  pick(random, 0, 0.1, 0.5, 0.5),
+		writeStallRate: pick(random, 0, 0, 0.03, 0.3),
 		clientPause:    between(random, 100*time.Millisecond, time.Second),
 		snapshotBytes:  pick[int64](random, 1<<10, 8<<10, 32<<20),
 	}}
 	var subset []*kind
-	for _, i := range random.Perm(len(kinds))[:2+random.IntN(5)] {
-		subset = append(subset, kinds[i])
+	for len(subset) < 2 {
+		subset = slices.Concat(sample(random, operations), sample(random, networkFaults), sample(random, machineFaults))
+	}
+	// Each kind prefers one role, so that its steps often strike the same node.
+	preferred := map[*kind]role{}
+	for _, k := range subset {
+		preferred[k] = pickRole(random)
 	}
 	longestPause := between(random, 500*time.Millisecond, 4*time.Second)
-	longestFault := between(random, 2*time.Second, 40*time.Second)
+	longestFault := between(random, 2*time.Second, 30*time.Second)
 	for number := range 10 + random.IntN(50) {
+		k := pick(random, subset...)
 		s.steps = append(s.steps, step{
 			number:  number + 1,
-			kind:    pick(random, subset...),
-			pause:   between(random, longestPause/30, longestPause),
-			trigger: pick(random, noTrigger, noTrigger, diskWrite, leaderChange),
-			first:   pick[role](random, 0, 0, 0, 1, 1, 2, 3),
+			kind:    k,
+			pause:   between(random, longestPause/10, longestPause),
+			trigger: pick(random, noTrigger, noTrigger, writeBegins, writeIsDurable, writeIsDurable, leaderChange),
+			first:   pick(random, preferred[k], pickRole(random)),
 			second:  pick[role](random, 0, 1, 1, 2, 3),
 			length:  between(random, longestFault/20, longestFault),
 			choices: random.Uint64(),
@@ -95,6 +112,16 @@ func generate(seed uint64) schedule {
 	}
 	return s
 }
+
+// sample returns up to three of the kinds.
+func sample(random *rand.Rand, kinds []*kind) (subset []*kind) {
+	for _, i := range random.Perm(len(kinds))[:pick(random, 0, 1, 1, 2, 2, 3)] {
+		subset = append(subset, kinds[i])
+	}
+	return subset
+}
+
+func pickRole(random *rand.Rand) role { return pick[role](random, 0, 0, 0, 1, 1, 2, 3) }
 
 func pick[T any](random *rand.Rand, values ...T) T { return values[random.IntN(len(values))] }
 
@@ -121,8 +148,7 @@ func (s schedule) numbers() (numbers []int) {
 }
 
 func (s schedule) String() string {
-	lines := []string{fmt.Sprintf("%d nodes, network latency %v, disk latency %v, a raft snapshot every %d KB",
-		s.settings.nodes, s.settings.networkLatency, s.settings.diskLatency, s.settings.snapshotBytes>>10)}
+	lines := []string{s.settings.String()}
 	for _, st := range s.steps {
 		lines = append(lines, st.String())
 	}
@@ -130,7 +156,11 @@ func (s schedule) String() string {
 }
 
 func (st step) String() string {
-	when := [triggers]string{"", ", or at the next disk write", ", or at the next change of leader"}[st.trigger]
+	when := [triggers]string{
+		writeBegins:    ", or when a disk write begins",
+		writeIsDurable: ", or when a disk write is durable",
+		leaderChange:   ", or when the leader changes",
+	}[st.trigger]
 	what := strings.NewReplacer("FIRST", st.first.String(), "SECOND", st.second.String(), "LENGTH", st.length.String())
 	return fmt.Sprintf("%4d. after %v%s: %s", st.number, st.pause, when, what.Replace(st.kind.text))
 }

@@ -2,9 +2,12 @@ package search
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/posternhq/postern/controlplane/cluster"
 )
 
 // kind is a kind of step.
@@ -14,10 +17,15 @@ type kind struct {
 	apply func(*action)
 }
 
-var kinds = []*kind{
+var operations = []*kind{
 	{"transfer the leadership to FIRST (to any node if that is the leader)", (*action).transfer},
 	{"add a node", (*action).addNode},
 	{"remove FIRST", (*action).removeNode},
+	{"restore a backup; old nodes may return after up to LENGTH", (*action).restore},
+	{"repair a majority, and wait for a write", (*action).repairMajority},
+}
+
+var networkFaults = []*kind{
 	{"isolate FIRST for LENGTH", func(a *action) { a.breakLinks(dropPackets, true) }},
 	{"drop all packets from FIRST for LENGTH", func(a *action) { a.breakLinks(dropPackets, false) }},
 	{"stall replication from FIRST for LENGTH", func(a *action) { a.breakLinks(dropLargePackets, false) }},
@@ -27,14 +35,16 @@ var kinds = []*kind{
 	{"stall replication from FIRST to SECOND for LENGTH", func(a *action) { a.breakLink(dropLargePackets) }},
 	{"delay packets from FIRST to SECOND for LENGTH", func(a *action) { a.breakLink(delayPackets) }},
 	{"reset the connections of FIRST", func(a *action) { a.network.reset(a.first.address) }},
+}
+
+var machineFaults = []*kind{
 	{"hang the disk of FIRST for LENGTH", func(a *action) { a.breakDisk(hangWrites) }},
 	{"fail the writes of FIRST for LENGTH", func(a *action) { a.breakDisk(failWrites) }},
-	{"slow the disk of FIRST for LENGTH", func(a *action) { a.breakDisk(delayWrites) }},
+	{"fail the reads of FIRST for LENGTH", func(a *action) { a.breakDisk(failReads) }},
+	{"slow the disk of FIRST for LENGTH", func(a *action) { a.breakDisk(delayOperations) }},
 	{"stop FIRST for LENGTH", (*action).stopNode},
 	{"crash FIRST for LENGTH", func(a *action) { a.crashFor(a.first) }},
 	{"crash all nodes for up to LENGTH", (*action).crashAll},
-	{"restore a backup; old nodes may return after up to LENGTH", (*action).restore},
-	{"repair a majority, and wait for a write", (*action).repairMajority},
 }
 
 // action is a step whose roles have been assigned to machines.
@@ -62,29 +72,38 @@ func (w *world) apply(st step) {
 	st.kind.apply(a)
 }
 
-// operate runs an operator's command on the leader, without waiting for the result.
-func (a *action) operate(command func(context.Context, *process)) {
-	leader := a.leader()
-	if leader == nil {
-		return
-	}
-	p := leader.process
+// operate runs an operator's command on the leader, without waiting for the result. As on a real node, the command is
+// repeated on the next leader after ErrNotLeader. After other errors, the operator tries again up to twice.
+func (a *action) operate(command func(context.Context, *process) error) {
+	e := a.era
+	retries := a.choices.IntN(3)
 	a.operations.Go(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
-		command(ctx, p)
+		for ; ctx.Err() == nil; sleep(ctx, 100*time.Millisecond) {
+			for _, p := range *a.processes.Load() {
+				if p.machine.era != e || !p.isRunning() || !p.IsLeader() {
+					continue
+				}
+				err := command(ctx, p)
+				a.log.Info("SEARCH: a command has ended", "node", p.ID(), "error", err)
+				if errors.Is(err, cluster.ErrNotLeader) {
+					continue
+				}
+				if retries--; err == nil || retries < 0 {
+					return
+				}
+			}
+		}
 	})
 }
 
 func (a *action) transfer() {
-	a.operate(func(ctx context.Context, leader *process) {
-		target := a.first.id
-		if target == leader.ID() {
-			target = ""
-		}
-		err := leader.TransferLeader(ctx, target)
-		a.log.Info("SEARCH: transfer ended", "error", err)
-	})
+	target := a.first.id
+	if a.first == a.leader() {
+		target = ""
+	}
+	a.operate(func(ctx context.Context, leader *process) error { return leader.TransferLeader(ctx, target) })
 }
 
 // maxNodes limits the growth of a cluster.
@@ -102,7 +121,7 @@ func (a *action) addNode() {
 		address = pick(a.choices, address, old.address)
 	}
 	m := a.newMachine(id, address)
-	m.joins = true
+	m.joining.Store(true)
 	a.start(m)
 }
 
@@ -120,19 +139,23 @@ func (a *action) chooseRemoved() *machine {
 
 // removeNode removes a member. Voters that were never restored go first, as otherwise no majority might remain.
 func (a *action) removeNode() {
-	machines := a.current()
-	a.operate(func(ctx context.Context, leader *process) {
+	a.operate(func(ctx context.Context, leader *process) error {
 		for _, id := range leader.voters() {
-			if !slices.ContainsFunc(machines, func(m *machine) bool { return m.id == id }) {
-				_ = leader.RemovePeer(ctx, id)
-				return
+			if slices.Contains(leader.machine.era.absent, id) {
+				return leader.RemovePeer(ctx, id)
 			}
 		}
+		if a.first.retired.Load() {
+			// Another node may have the ID by now.
+			return nil
+		}
+		// A node that is still joining may be added again after its removal.
+		mayRejoin := a.first.joining.Load()
 		err := leader.RemovePeer(ctx, a.first.id)
-		a.log.Info("SEARCH: removal ended", "error", err)
-		if err == nil && !leader.crashed.Load() {
+		if err == nil && !mayRejoin && !leader.crashed.Load() {
 			a.first.retired.Store(true)
 		}
+		return err
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing/synctest"
 	"time"
 
@@ -26,8 +27,8 @@ type machine struct {
 	// era is the cluster that the directory belongs to.
 	era       *era
 	bootstrap []cluster.Server
-	// joins is true if the node asks the other nodes to add it.
-	joins bool
+	// joining is true while the node asks the other nodes to add it.
+	joining atomic.Bool
 	// retired is true once the node's removal is confirmed.
 	retired atomic.Bool
 	process *process
@@ -35,7 +36,9 @@ type machine struct {
 	restartAt time.Time
 }
 
-func (m *machine) String() string { return fmt.Sprintf("%s at %s of cluster %d", m.id, m.address, m.era.number) }
+func (m *machine) String() string {
+	return fmt.Sprintf("%s at %s of cluster %d", m.id, m.address, m.era.number)
+}
 
 // world is the state of one run of a schedule.
 type world struct {
@@ -153,7 +156,7 @@ func (w *world) start(m *machine) {
 	p := &process{
 		machine: m,
 		host:    w.network.attach(m.address),
-		disk:    &disk{latency: w.settings.diskLatency, random: w.newRandom(), onWrite: func() { w.signal(diskWrite) }},
+		disk:    &disk{settings: w.settings, random: w.newRandom(), signal: w.signal},
 		stop:    stop,
 		exited:  make(chan struct{}),
 		conns:   map[string]*channel.Conn{},
@@ -166,7 +169,7 @@ func (w *world) start(m *machine) {
 		return
 	}
 	var join []string
-	if m.joins && !m.retired.Load() && m.era == w.era {
+	if m.joining.Load() && m.era == w.era {
 		join = slices.DeleteFunc(addressesOf(w.current()), func(address string) bool { return address == m.address })
 	}
 	m.process = p
@@ -194,6 +197,7 @@ func (w *world) nodeConfig(p *process) cluster.Config {
 		HeartbeatTimeout: heartbeatTimeout,
 		SnapshotBytes:    w.settings.snapshotBytes,
 		OpenLog:          p.disk.open,
+		OpenSnapshots:    p.disk.openSnapshots,
 		Room:             func(string) (free, total uint64, err error) { return 1 << 40, 1 << 40, nil },
 	}
 }
@@ -215,6 +219,8 @@ func (w *world) checkExit(p *process, err error) {
 	case errors.Is(err, cluster.ErrRemoved):
 		w.log.Info("SEARCH: removed " + p.machine.String())
 		p.machine.retired.Store(true)
+	case errors.Is(err, syscall.EIO):
+		// A node does not start on a failing disk. The next repair starts it again.
 	case errors.Is(err, cluster.ErrDiverged):
 		w.fail(equalStates, "%v: %v", p.machine, err)
 	default:
