@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/controlplane/cluster"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -85,7 +86,7 @@ func nodeProblems(n *adminv1.Node) (all []finding) {
 	name := "node " + n.GetId()
 	switch {
 	case n.GetProblem() != "":
-		all = append(all, problem(name, n.GetProblem(), "make room on its disk, or replace it"))
+		all = append(all, problem(name, n.GetProblem(), nodeFix(n.GetProblem())))
 	case !n.GetReachable():
 		all = append(
 			all,
@@ -104,6 +105,17 @@ func nodeProblems(n *adminv1.Node) (all []finding) {
 				"upload the same objects and code again, or delete them; the node's log names them"))
 	}
 	return all
+}
+
+// nodeFix returns the fix for the reason why a node accepts no writes.
+func nodeFix(reason string) string {
+	switch {
+	case strings.HasPrefix(reason, cluster.ErrCannotCommit.Error()):
+		return "check the disks of the other nodes, and that large packets from the leader reach them"
+	case strings.HasPrefix(reason, cluster.ErrOtherCluster.Error()):
+		return "replace the node whose data is outdated; a restored cluster never accepts a node of the old one"
+	}
+	return "make room on its disk, or replace it"
 }
 
 // node checks whether a node answers and is trusted, and compares clocks.
