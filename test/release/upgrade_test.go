@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"github.com/posternhq/postern/test/callers"
 	"github.com/posternhq/postern/test/clusters"
 	"github.com/posternhq/postern/test/optional"
+	"github.com/posternhq/postern/test/poll"
 	"github.com/posternhq/postern/test/tenant"
 )
 
@@ -25,6 +27,8 @@ const (
 	sessions = "804235002a392f286e93dc6139a7e9941899d316"
 	// The release named objects has stacks, functions and objects. Its checksums cover only the data of an entry.
 	objects = "b6cf573f811e878b9751a430c52de8eabef3c564"
+	// The release named anonymous is the last one whose clusters have no identity.
+	anonymous = "94930147a83e41416d56b84daacb87a36685cdc6"
 )
 
 // TestUpgrade upgrades a cluster of an earlier version process by process while it is in use. After
@@ -35,9 +39,10 @@ func TestUpgrade(t *testing.T) {
 	t.Run("first", func(t *testing.T) { upgrade(t, first, false) })
 	t.Run("sessions", func(t *testing.T) { upgrade(t, sessions, true) })
 	t.Run("objects", func(t *testing.T) { upgrade(t, objects, true) })
+	t.Run("anonymous", func(t *testing.T) { upgrade(t, anonymous, true) })
 }
 
-// upgrade upgrades a cluster. If smoothly is true, no request may fail. A cluster of format 3 is also rolled
+// upgrade upgrades a cluster. If smoothly is true, no request may fail. A cluster of format 3 or 4 is also rolled
 // back to the old version once before the final upgrade. Versions that write format 2 cannot read the checksum
 // that follows the term, so they cannot be rolled back to.
 func upgrade(t *testing.T, commit string, smoothly bool) {
@@ -50,7 +55,7 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 	dir := t.TempDir()
 	old := filepath.Join(dir, "postern-old")
 	run(t, checkout(t, commit), "go", "build", "-o", old, "./cmd/postern")
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
 	defer cancel()
 	current, err := clusters.Build(ctx, dir)
 	if err != nil {
@@ -86,6 +91,10 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 		}
 	}
 	check("start")
+	if commit == anonymous {
+		// These commands read every API, so they run before the load has created thousands.
+		compareOutput(ctx, t, old, current, c.Nodes[0], []string{"warnings", "api list"})
+	}
 	var fronts []string
 	for _, node := range c.Nodes {
 		fronts = append(fronts, node.API)
@@ -107,9 +116,10 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 	// Upgrade an edge first, because new edges must also understand old nodes.
 	order := append([]*processes.Process{c.Edges[0]}, append(c.Nodes, c.Edges[1], c.DNS)...)
 	binaries := []string{current}
-	if commit == objects {
+	if commit == objects || commit == anonymous {
 		binaries = []string{current, old, current}
 	}
+	firstID := ""
 	for i, binary := range binaries {
 		for _, p := range order {
 			if _, err := p.Stop(ctx); err != nil {
@@ -120,6 +130,17 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 				t.Fatal(err)
 			}
 			check(fmt.Sprintf("change-%d-of-%s", i+1, p.ID))
+			if i == 0 && p == c.Nodes[1] {
+				if id := clusterID(t, current, p); id != "" {
+					t.Errorf("the cluster has the ID %s while %s runs the older release", id, c.Nodes[2].ID)
+				}
+			}
+		}
+		if binary == current {
+			id := awaitClusterID(t, current, c)
+			if firstID = cmp.Or(firstID, id); id != firstID {
+				t.Errorf("the cluster had the ID %s before the rollback, and now has %s", firstID, id)
+			}
 		}
 	}
 	if calls.Stop(); smoothly {
@@ -129,16 +150,48 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 	if r, err := c.Command(ctx, "admin", "account", "create", "team-a"); err != nil || r.Exit != 0 {
 		t.Fatalf("%+v, %v", r, err)
 	}
-	compareOutput(ctx, t, old, current, c.Nodes[0], api)
+	commands := []string{
+		"status", "wait --latest", "dns clock", "dns explain " + api.Name,
+		"admin peers", "admin places", "admin account list", "admin audit",
+	}
+	if commit == anonymous {
+		commands = append(commands, "admin settings", "admin certificates", "console")
+	}
+	compareOutput(ctx, t, old, current, c.Nodes[0], commands)
+}
+
+// clusterID returns the cluster's ID as `postern status` shows it at a node.
+func clusterID(t *testing.T, binary string, node *processes.Process) string {
+	t.Helper()
+	var status struct {
+		ID string `json:"cluster_id"`
+	}
+	if err := json.Unmarshal([]byte(run(t, ".", binary, "status", "-o", "json", "--api", "http://"+node.API)), &status); err != nil {
+		t.Fatal(err)
+	}
+	return status.ID
+}
+
+// awaitClusterID waits until every node shows an ID, and checks that the IDs are equal.
+func awaitClusterID(t *testing.T, binary string, c *clusters.Cluster) (id string) {
+	t.Helper()
+	for _, node := range c.Nodes {
+		shown := ""
+		poll.Until(t, node.ID+" shows the cluster's ID", func() bool {
+			shown = clusterID(t, binary, node)
+			return shown != ""
+		})
+		if id = cmp.Or(id, shown); shown != id {
+			t.Errorf("%s shows the cluster ID %s, and %s shows %s", node.ID, shown, c.Nodes[0].ID, id)
+		}
+	}
+	return id
 }
 
 // compareOutput checks that the output of commands still contains every member, with the same type, that scripts found
 // there in the release.
-func compareOutput(ctx context.Context, t *testing.T, old, current string, node *processes.Process, api *tenant.Tenant) {
-	for _, command := range []string{
-		"status", "wait --latest", "dns clock", "dns explain " + api.Name,
-		"admin peers", "admin places", "admin account list", "admin audit",
-	} {
+func compareOutput(ctx context.Context, t *testing.T, old, current string, node *processes.Process, commands []string) {
+	for _, command := range commands {
 		args := append(strings.Fields(command), "-o", "json", "--api", "http://"+node.API)
 		was, oldErr := clusters.Run(ctx, old, args...)
 		is, err := clusters.Run(ctx, current, args...)
