@@ -14,6 +14,8 @@ type certainFaults struct {
 	// returning contains the processes that may be running without their faults, by the key of the fault whose end
 	// restarts or resumes them.
 	returning map[string][]string
+	// lapsed contains the keys of the faults that turned out not to have been in force all the time.
+	lapsed []string
 }
 
 // certainty describes one active fault.
@@ -39,6 +41,8 @@ func (c *certainFaults) add(l history.Line) {
 		f.confirmed = true
 	case l.Kind == history.Lifted && f != nil:
 		f.lifted = true
+	case l.Kind == history.Lapsed && f != nil && (len(l.Members) == 0 || appliedByAny(f.line, l.Members)):
+		c.lapsed = append(c.lapsed, l.Key)
 	case l.Kind == history.Returning:
 		c.returning[l.Key] = l.Members
 	case l.Kind == history.Healed:
@@ -76,4 +80,31 @@ func appliedByAny(f history.Line, names []string) bool {
 		}
 		return clusterPartOf(name) == partEdges && slices.Contains(f.Members, name)
 	})
+}
+
+// suspicion is a violation that stands only if the fault in its first line of evidence did not lapse.
+type suspicion struct {
+	why      string
+	evidence []history.Line
+}
+
+// recordMissingEffect records a violation that consists in a fault's having had no effect.
+func (f *baseChecker) recordMissingEffect(why string, fault history.Line, evidence ...history.Line) {
+	if !slices.ContainsFunc(f.suspicions, func(s suspicion) bool { return s.evidence[0].Key == fault.Key }) {
+		f.suspicions = append(f.suspicions, suspicion{why, append([]history.Line{fault}, evidence...)})
+	}
+}
+
+// withSuspicions adds the suspicions to a verdict. If a lapse explains them all, the guarantee is not known to have
+// held either.
+func (f *baseChecker) withSuspicions(v Verdict) Verdict {
+	if v.Why != "" || len(f.suspicions) == 0 {
+		return v
+	}
+	for _, s := range f.suspicions {
+		if !slices.Contains(f.faults.certain.lapsed, s.evidence[0].Key) {
+			return Verdict{Checked: v.Checked, Why: s.why, Evidence: s.evidence}
+		}
+	}
+	return Verdict{}
 }

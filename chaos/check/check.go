@@ -296,11 +296,12 @@ const (
 // baseChecker records the first violation of a guarantee, and counts the observations that were checked. Checkers
 // embed it.
 type baseChecker struct {
-	faults    *faultTracker
-	guarantee int
-	checked   int
-	why       string
-	evidence  []history.Line
+	faults     *faultTracker
+	guarantee  int
+	checked    int
+	why        string
+	evidence   []history.Line
+	suspicions []suspicion
 }
 
 // countObservation counts an observation that was checked against the guarantee, for Verdict.Checked. Observations count
@@ -318,7 +319,7 @@ func (f *baseChecker) recordViolation(why string, evidence ...history.Line) {
 }
 
 func (f *baseChecker) verdict() Verdict {
-	return Verdict{Checked: f.checked, Why: f.why, Evidence: f.evidence}
+	return f.withSuspicions(Verdict{Checked: f.checked, Why: f.why, Evidence: f.evidence})
 }
 
 // versionMaxima stores, in order, each history line that reported a higher configuration version than all earlier

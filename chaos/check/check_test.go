@@ -23,7 +23,7 @@ func line(t *testing.T, text string) history.Line {
 		t.Fatalf("parsing the times of %q failed: %v", text, err)
 	}
 	l.Call, l.Return, l.Kind = l.Call*1000, l.Return*1000, history.Kind(words[2])
-	if l.Kind < "a" || strings.Contains("fault lifted returning voters healed name place leader state bound machine hits stale unserved", words[2]) {
+	if l.Kind < "a" || strings.Contains("fault lifted lapsed returning voters healed name place leader state bound machine hits stale unserved", words[2]) {
 		l.Outcome = ""
 	} else {
 		l.Outcome = history.OK
@@ -134,6 +134,8 @@ func TestVerdicts(t *testing.T) {
 		{8, "decides", bounded + "4000 4001 invoke at=edge1 version=5", Violated, 2},
 		{8, "serves while the fault is being ended", bounded + "3900 3900 lifted key=1\n4000 4001 invoke at=edge1 version=5\n4900 4900 healed key=1", NotExercised, 0},
 		{8, "served before the end", bounded + "4000 4001 invoke at=edge1 version=5\n4100 4100 lifted key=1", Violated, 2},
+		{8, "the fault was not renewed in time", bounded + "3500 3501 invoke at=edge1 outcome=refused\n4000 4001 invoke at=edge1 version=5\n4100 4100 lapsed key=1 members=edge1", NotExercised, 0},
+		{8, "a node's copy was not renewed in time", bounded + "4000 4001 invoke at=edge1 version=5\n4100 4100 lapsed key=1 members=n1", Violated, 2},
 		{8, "the fault began late", bounded + "3500 3500 imposed key=1\n4000 4001 invoke at=edge1 version=5", NotExercised, 0},
 		{8, "restarts without its fault", bounded + "3900 3900 returning key=2 members=edge1\n4000 4001 invoke at=edge1 version=5\n4100 4100 healed key=2\n4200 4201 invoke at=edge1 version=5", NotExercised, 0},
 		{8, "serves long after a restart", bounded + "3900 3900 returning key=2 members=edge1\n4100 4100 healed key=2\n7000 7001 invoke at=edge1 version=5", Violated, 2},

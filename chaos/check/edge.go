@@ -225,7 +225,7 @@ func (s *badSnapshotChecker) checkCorruptSnapshotRejected(f, l history.Line) {
 	settled := certain.confirmed && l.Call > certain.since+faultMargin.Microseconds()
 	switch {
 	case taken && l.Call > took.Return+faultMargin.Microseconds():
-		s.recordViolation("an edge accepted a corrupted snapshot", f, news, took)
+		s.recordMissingEffect("an edge accepted a corrupted snapshot", f, news, took)
 	case !written && l.Kind == history.Write && l.Outcome == history.OK && settled:
 		s.writeDuringFault[f.Key] = l
 	case written && !taken && isEdgeDecision(l) && f.FaultAffects(l.Target) && l.Version >= news.Version:
@@ -302,7 +302,8 @@ func (s *stalenessChecker) add(l history.Line) {
 		}
 		s.countObservation()
 		if l.Outcome == history.OK && l.Value != history.Denied {
-			s.recordViolation(fmt.Sprintf("%s has been cut off for longer than %v, but still serves requests", l.Target, bound), f, l)
+			why := fmt.Sprintf("%s has been cut off for longer than %v, but still serves requests", l.Target, bound)
+			s.recordMissingEffect(why, f, l)
 		}
 	}
 }

@@ -106,6 +106,10 @@ func (c *Checkers) Warnings() (out []string) {
 			"The endpoint %s has an address in the availability zone %s, which has no edge, so connections to that address are refused. "+
 				"To add an edge, run: postern cluster add edge --azs %[2]s", l.Key, l.Value))
 	}
+	if len(c.faults.certain.lapsed) > 0 {
+		out = append(out, "A fault may have been interrupted, because it was not renewed in time. "+
+			"The run does not blame the cluster if that fault had no effect.")
+	}
 	if c.progress.unobserved {
 		out = append(out, "No write succeeded for a long time although a majority of the nodes was healthy, "+
 			"but the load sent too few writes to judge guarantee 16. Repeat the run with a higher --rate.")

@@ -72,6 +72,9 @@ const (
 	// Returning means that the processes in Members may restart or resume from now until the fault Key has healed.
 	// Such a process runs without its other faults until it is told about them again.
 	Returning Kind = "returning"
+	// Lapsed means that the fault Key may have expired early in Members, because a renewal came too late. If Members is
+	// empty, that applies to all processes. The time of the lapse is unknown.
+	Lapsed Kind = "lapsed"
 	// Healed means that the fault Key has ended everywhere.
 	Healed Kind = "healed"
 	// Name records a change of the DNS name Key at Version. Value is "added" or "removed".

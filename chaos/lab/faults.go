@@ -174,6 +174,10 @@ func (l *Lab) renewUntilEnd(ctx context.Context, id string, h *activeFault) {
 	}
 	var cleared processes.Cleared
 	h.err = l.client.Call(ending, http.MethodDelete, "/faults", processes.Unwanted{IDs: []string{id}}, &cleared)
+	// After an error, the supervisor may already have ended the fault because this process did not renew it in time.
+	if h.err != nil || len(cleared.Lapsed) > 0 {
+		l.recorder.AddEvent(history.Line{Kind: history.Lapsed, Key: h.key, Members: cleared.Lapsed})
+	}
 	if h.err != nil {
 		l.awaitRemoval(context.WithoutCancel(ctx), id)
 	}

@@ -107,6 +107,8 @@ type lease struct {
 	tried bool
 	// hits holds the number of hits in each process, by its name. Faults.mu guards it.
 	hits map[string]int64
+	// renewals records how regularly the processes have received the fault. Faults.mu guards it.
+	renewals renewals
 
 	ending sync.Mutex
 	ended  bool
@@ -179,6 +181,8 @@ type Cleared struct {
 	// fault.Lease.
 	Clean  []string          `json:"clean"`
 	Silent map[string]string `json:"silent,omitempty"`
+	// Lapsed lists the processes in which one of the faults may have expired early, because a renewal came too late.
+	Lapsed []string `json:"lapsed,omitempty"`
 }
 
 // Add activates a fault with no expiry, and returns it with its role selectors resolved to member names.
@@ -307,6 +311,7 @@ func (f *Faults) clear(ctx context.Context, u Unwanted) (Cleared, error) {
 		if len(ids) == 0 || slices.Contains(ids, l.id) {
 			ending = append(ending, l)
 			out.Cleared = append(out.Cleared, l.held())
+			out.Lapsed = append(out.Lapsed, l.renewals.lapsedBy(time.Now())...)
 		}
 	}
 	f.mu.Unlock()
@@ -482,11 +487,20 @@ func (f *Faults) tell(ctx context.Context, who func(name string) bool) (confirme
 	var mu sync.Mutex
 	for name := range addresses {
 		admin, secret, running := f.cfg.Endpoint(name)
+		paused := f.cfg.Paused != nil && f.cfg.Paused(name)
+		if !running || paused {
+			f.forgetRenewals(name)
+		}
 		if !running || !who(name) {
 			continue
 		}
 		asking.Go(func() {
-			err := f.tellOne(ctx, name, fault.Client{Address: admin, Secret: secret}, addresses)
+			// Waiting for a paused process would delay the start and the end of every fault. The process would also
+			// read the outdated lists, in any order, when it resumes.
+			err := errPaused
+			if !paused {
+				err = f.tellOne(ctx, name, fault.Client{Address: admin, Secret: secret}, addresses)
+			}
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil {
@@ -519,11 +533,6 @@ func (f *Faults) insist(ctx context.Context, patienceMS int64, who func(name str
 }
 
 func (f *Faults) tellOne(ctx context.Context, name string, client fault.Client, addresses map[string][]string) error {
-	if f.cfg.Paused != nil && f.cfg.Paused(name) {
-		// Waiting for a response would delay the start and the end of every fault. The process would also
-		// read the outdated lists, in any order, when it resumes.
-		return errPaused
-	}
 	f.mu.Lock()
 	turn := f.turns[name]
 	if turn == nil {
@@ -541,6 +550,7 @@ func (f *Faults) tellOne(ctx context.Context, name string, client fault.Client, 
 		}
 	}
 	f.mu.Unlock()
+	sent := time.Now()
 	got, err := client.Put(ctx, want, addresses)
 	if err != nil {
 		return err
@@ -550,6 +560,9 @@ func (f *Faults) tellOne(ctx context.Context, name string, client fault.Client, 
 	for _, l := range slices.Concat(f.held, f.clearing) {
 		// Keep the larger count, because a restarted process counts from 0 again.
 		l.hits[name] = max(l.hits[name], got.Hits[l.id])
+		if slices.ContainsFunc(want, func(w fault.Leased) bool { return w.ID == l.id }) {
+			l.renewals.add(name, sent, time.Now())
+		}
 	}
 	if len(got.Faults) > 0 {
 		f.faulty[name] = true
