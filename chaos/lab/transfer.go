@@ -100,15 +100,18 @@ type Transfers struct {
 const (
 	// successionTimeout is how long a successor may take to be known as the leader.
 	successionTimeout = 3 * time.Second
-	// retryPause is the pause after a failed transfer, in which the leader accepts writes.
-	retryPause = 500 * time.Millisecond
+	// transferPause is the pause between two transfers, in which the load sees the leader and sends it writes.
+	transferPause = 500 * time.Millisecond
 )
 
 var errNoLeader = errors.New("there is no leader")
 
 // ToEach transfers the leadership to each of the named nodes in turn.
 func (t Transfers) ToEach(ctx context.Context, names []string) error {
-	for _, name := range names {
+	for i, name := range names {
+		if i > 0 {
+			sched.Pause(ctx, t.Sched, transferPause)
+		}
 		if err := t.to(ctx, name); err != nil {
 			return fmt.Errorf("transfer the leadership to %s: %w", name, err)
 		}
@@ -143,7 +146,7 @@ func (t Transfers) to(ctx context.Context, target string) error {
 		case failure == nil && successor == target, failure != nil && asked && !t.MustLead:
 			return nil
 		case failure != nil:
-			sched.Pause(ctx, t.Sched, retryPause)
+			sched.Pause(ctx, t.Sched, transferPause)
 		}
 	}
 }
