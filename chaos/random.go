@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -30,6 +31,8 @@ const (
 	// A seed chooses between minKinds and maxKinds kinds.
 	minKinds = 2
 	maxKinds = 5
+	// minFaultTime is the time that must remain for another step.
+	minFaultTime = 2 * time.Second
 	// operationTime is the time that the schedule reserves for an operation.
 	operationTime = 500 * time.Millisecond
 )
@@ -87,26 +90,22 @@ func (r Random) drawSchedule(d *dice, kinds []faultKind) *schedule {
 	s := &schedule{downUntil: map[string]time.Duration{}}
 	for draws := 0; s.now < r.Lasts; draws++ {
 		steps := kinds[d.IntN(len(kinds))].draw(d)
-		first := &steps[0]
-		first.delay = s.drawDelay(d)
+		limit := r.Lasts
 		switch {
-		case r.Apart > 0 && draws > 0 && draws%faultsPerGroup == 0:
+		case draws == 0:
+		case r.Apart > 0 && draws%faultsPerGroup == 0:
 			// The experiment may run longer than Lasts after a quiet period.
-			first.delay += d.between(r.Apart/2, 3*r.Apart/2)
-		case len(s.steps) == 0:
-			first.delay = 0
-			first.duration = min(first.duration, r.Lasts)
-		case s.now+first.delay+first.duration > r.Lasts:
-			// Shorten the fault to the remaining time, unless too little remains.
-			first.duration = r.Lasts - s.now - first.delay
-			if first.duration < 2*time.Second {
-				return s
-			}
+			steps[0].delay = s.drawDelay(d) + d.between(r.Apart/2, 3*r.Apart/2)
+			limit = math.MaxInt64
+		default:
+			steps[0].delay = s.drawDelay(d)
 		}
 		for _, step := range steps {
-			if step.background {
-				step.delay = min(step.delay, max(r.Lasts-s.now, 0))
+			remaining := limit - s.now - step.delay
+			if remaining < min(minFaultTime, r.Lasts) {
+				return s
 			}
+			step.duration = min(step.duration, remaining)
 			s.add(step)
 		}
 	}

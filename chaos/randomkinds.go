@@ -71,11 +71,24 @@ func composed(parts ...[]string) func(*dice) []faultStep {
 }
 
 // drawTransfers returns a transfer of the leadership, which may be repeated at once, as an operator would after a
-// failure. The target may be unreachable because of an earlier fault.
+// failure. A fault may first keep the successor from catching up, and another fault may interrupt the transfer.
 func drawTransfers(d *dice) []faultStep {
-	step := faultStep{operation: "try-transfer " + d.choose("follower", "followers", "leader")}
-	steps := slices.Repeat([]faultStep{step}, 1+d.IntN(3))
-	steps[len(steps)-1].background = len(steps) > 1 && d.IntN(2) == 0
+	const none = ""
+	attempt := faultStep{operation: "try-transfer " + d.choose("follower", "followers", "leader")}
+	steps := slices.Repeat([]faultStep{attempt}, 1+d.IntN(3))
+	obstacle := d.choose(none, "links leader follower cut", "links follower nodes cut", "link leader follower blackhole",
+		"disk follower hang")
+	if obstacle != none {
+		steps[0].delay = d.between(0, 5*time.Second)
+		duration := steps[0].delay + d.between(2*time.Second, 6*time.Second)
+		steps = slices.Insert(steps, 0, faultStep{fault: obstacle, duration: duration})
+	}
+	interruption := d.choose(none, "links leader followers cut", "links leader followers blackhole", "process leader pause")
+	if interruption != none {
+		steps[len(steps)-1].background = d.IntN(2) == 0
+		delay := d.between(0, time.Second)
+		steps = append(steps, faultStep{fault: interruption, delay: delay, duration: d.between(2*time.Second, 4*time.Second)})
+	}
 	return steps
 }
 

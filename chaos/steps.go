@@ -29,10 +29,10 @@ func formatExperiment(title, description string, steps []faultStep) []byte {
 		if !s.background {
 			now = begins
 		}
-		pauses := fmt.Sprintf("before: %g", s.delay.Seconds())
+		pauses := fmt.Sprintf("before: %g", seconds(s.delay))
 		// Pause after the last step, so that the experiment keeps running until all faults have ended.
 		if i == len(steps)-1 {
-			pauses += fmt.Sprintf(", after: %g", (end - begins).Seconds())
+			pauses += fmt.Sprintf(", after: %g", seconds(end-begins))
 		}
 		fmt.Fprintf(&b, "- type: action\n  name: %q\n  pauses: {%s}\n", s.fault+s.operation, pauses)
 		if s.background {
@@ -46,3 +46,6 @@ func formatExperiment(title, description string, steps []faultStep) []byte {
 	}
 	return []byte(b.String())
 }
+
+// seconds converts a pause for an experiment file. Unlike Duration.Seconds, it yields no long tail of decimals.
+func seconds(d time.Duration) float64 { return float64(d.Milliseconds()) / 1000 }

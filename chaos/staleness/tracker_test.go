@@ -117,6 +117,21 @@ func TestEdgeThatNeverCatchesUp(t *testing.T) {
 	}
 }
 
+// A paused edge gives no stale answer, but its late answers must not be taken for prompt ones.
+func TestHangingEdge(t *testing.T) {
+	var tracker Tracker
+	for _, c := range []struct{ commit, answer int64 }{{1000, 1002}, {2000, 6000}} {
+		version := uint64(c.commit)
+		tracker.Add(event(c.commit, history.Line{Kind: history.Write, Outcome: history.OK, Version: version}))
+		request := event(c.commit+1, history.Line{Kind: history.Invoke, Target: "edge1", Outcome: history.OK, Version: version})
+		request.Return = 1000 * c.answer
+		tracker.Add(request)
+	}
+	if got := tracker.Summary().Places[0].Quantile(1); !near(got, 4*time.Second) {
+		t.Errorf("the longest time is %v, want 4s", got)
+	}
+}
+
 func TestRestingLoadIsNotStaleness(t *testing.T) {
 	var tracker Tracker
 	tracker.Add(event(1950, history.Line{Kind: history.Write, Outcome: history.OK, Version: 2}))
