@@ -9,17 +9,18 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/posternhq/postern/internal/pattern"
 )
 
 // notices maps a title, such as "github.com/miekg/dns v1.1.68: LICENSE", to a text.
 type notices map[string]string
 
 var (
-	licenceName = regexp.MustCompile(`(?i)^(un)?(licen[cs]e|copying)`)
-	noticeName  = regexp.MustCompile(`(?i)^(notice|patents|copyright|third.?party)`)
+	licenceName = pattern.Lazy(`(?i)^(un)?(licen[cs]e|copying)`)
+	noticeName  = pattern.Lazy(`(?i)^(notice|patents|copyright|third.?party)`)
 )
 
 // embeddedByDependencies holds the notices for data that a dependency embeds without a licence file, by import path.
@@ -65,8 +66,8 @@ func (n notices) addDependency(name, root, dir string) error {
 			return err
 		}
 		for _, file := range files {
-			isLicence := licenceName.MatchString(file.Name())
-			if file.IsDir() || path.Ext(file.Name()) == ".go" || !isLicence && !noticeName.MatchString(file.Name()) {
+			isLicence := licenceName().MatchString(file.Name())
+			if file.IsDir() || path.Ext(file.Name()) == ".go" || !isLicence && !noticeName().MatchString(file.Name()) {
 				continue
 			}
 			licensed = licensed || isLicence
