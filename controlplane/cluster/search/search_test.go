@@ -9,6 +9,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -22,6 +23,7 @@ var (
 	duration    = flag.Duration("for", 0, "search for this long instead, from a random seed unless -from is set")
 	firstSeed   = flag.Uint64("from", 0, "the first seed of the search")
 	shortenTime = flag.Duration("shorten", time.Minute, "shorten a failing schedule for up to this long")
+	focus       = flag.String("with", "", "search only schedules that have a step with each of these comma-separated words")
 	keepGoing   = flag.Bool("keep-going", false, "continue the search after a failure")
 
 	replaySeed  = flag.Uint64("seed", 0, "replay the schedule of this seed until it fails")
@@ -92,6 +94,9 @@ func (s *search) work(t *testing.T) {
 	const progressInterval = 500
 	for seed, ok := s.next(); ok; seed, ok = s.next() {
 		full := generate(seed)
+		if !mentionsAll(full, *focus) {
+			continue
+		}
 		f := run(t, full, discard)
 		finished := s.finished.Add(1)
 		if finished%progressInterval == 0 {
@@ -105,6 +110,11 @@ func (s *search) work(t *testing.T) {
 		short := shorten(t, full, f.check, *shortenTime)
 		t.Logf("%d of its %d steps suffice:\n%v\nReplay them with:\n\t%s", len(short.steps), len(full.steps), short, replayCommand(short))
 	}
+}
+
+func mentionsAll(s schedule, words string) bool {
+	text := s.String()
+	return !slices.ContainsFunc(strings.Split(words, ","), func(word string) bool { return !strings.Contains(text, word) })
 }
 
 func replayCommand(s schedule) string {

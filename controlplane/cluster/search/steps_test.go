@@ -22,7 +22,8 @@ var operations = []*kind{
 	{"add a node", (*action).addNode},
 	{"remove FIRST", (*action).removeNode},
 	{"restore a backup; old nodes may return after up to LENGTH", (*action).restore},
-	{"repair a majority, and wait for a write", (*action).repairMajority},
+	{"repair a majority without FIRST, and wait for a write", (*action).repairMajority},
+	{"crash a minority with FIRST, repair the rest, and wait for a write", (*action).loseMinority},
 }
 
 var networkFaults = []*kind{
@@ -211,9 +212,31 @@ func (a *action) crashAll() {
 
 func (a *action) upToLength() time.Duration { return time.Duration(a.choices.Int64N(int64(a.length))) }
 
+// split divides the machines into a random majority and a minority. The minority contains the first machine, unless it is
+// empty.
+func (a *action) split() (majority, minority []*machine) {
+	machines := slices.DeleteFunc(a.current(), func(m *machine) bool { return m == a.first })
+	a.choices.Shuffle(len(machines), func(i, j int) { machines[i], machines[j] = machines[j], machines[i] })
+	machines = append(machines, a.first)
+	size := len(machines)/2 + 1
+	return machines[:size], machines[size:]
+}
+
 // repairMajority checks progress while the faults of the other nodes continue.
 func (a *action) repairMajority() {
-	machines := a.current()
-	a.choices.Shuffle(len(machines), func(i, j int) { machines[i], machines[j] = machines[j], machines[i] })
-	a.checkProgress(machines[:len(machines)/2+1])
+	majority, _ := a.split()
+	a.checkProgress(majority)
+}
+
+// loseMinority checks progress while the other nodes are down.
+func (a *action) loseMinority() {
+	majority, minority := a.split()
+	for _, m := range minority {
+		a.crash(m, a.choices.IntN(2) == 0)
+		m.restartAt = time.Time{}
+	}
+	a.checkProgress(majority)
+	for _, m := range minority {
+		m.restartAt = time.Now()
+	}
 }
