@@ -15,44 +15,42 @@ import (
 // the membership applies.
 type addressBook struct {
 	mu        sync.Mutex
-	announced map[string]string
-	committed map[string]string
+	announced map[string]announcement
 }
 
-func (a *addressBook) setAnnounced(id, address string) {
+// announcement is the address at which a member runs.
+type announcement struct {
+	address string
+	// replaces is the member's address in the membership, or "" if that was not known. The announcement ends when the
+	// membership lists another address, because a new node may then have the ID.
+	replaces string
+}
+
+func (a *addressBook) set(id string, announced announcement) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.announced == nil {
-		a.announced = make(map[string]string)
+		a.announced = make(map[string]announcement)
 	}
-	a.announced[id] = address
+	a.announced[id] = announced
 }
 
-func (a *addressBook) getAnnounced(id string) string {
+// get returns the address that a member has announced, or "".
+func (a *addressBook) get(member raft.Server) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.announced[id]
+	announced := a.announced[string(member.ID)]
+	if announced.replaces != "" && announced.replaces != string(member.Address) {
+		return ""
+	}
+	return announced.address
 }
 
-// applyConfiguration updates the addresses from a committed raft configuration. If the configuration changes a member's
-// address, the new address replaces the one that the member announced itself. That happens only if news is
-// true. news is false while the node replays log entries from before its start, whose addresses may be
-// older than the announcements.
-func (a *addressBook) applyConfiguration(c raft.Configuration, news bool) {
+// prune deletes the announcements of the nodes that are not in a membership.
+func (a *addressBook) prune(c raft.Configuration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	committed := make(map[string]string, len(c.Servers))
-	for _, s := range c.Servers {
-		id, address := string(s.ID), string(s.Address)
-		committed[id] = address
-		if before, known := a.committed[id]; news && known && before != address {
-			delete(a.announced, id)
-		}
-	}
-	if news {
-		maps.DeleteFunc(a.announced, func(id, _ string) bool { return committed[id] == "" })
-	}
-	a.committed = committed
+	maps.DeleteFunc(a.announced, func(id string, _ announcement) bool { return !inConfiguration(c, id) })
 }
 
 // addressOf returns the address at which a member is reached.
@@ -60,7 +58,7 @@ func (n *Node) addressOf(s raft.Server) string {
 	if string(s.ID) == n.cfg.ID {
 		return n.cfg.Address
 	}
-	if announced := n.addresses.getAnnounced(string(s.ID)); announced != "" {
+	if announced := n.addresses.get(s); announced != "" {
 		return announced
 	}
 	return string(s.Address)
@@ -77,23 +75,16 @@ func (p addressProvider) ServerAddr(id raft.ServerID) (raft.ServerAddress, error
 	if string(id) == p.node.cfg.ID {
 		return dialTarget(string(id), p.node.cfg.Address), nil
 	}
-	if announced := p.node.addresses.getAnnounced(string(id)); announced != "" {
-		return dialTarget(string(id), announced), nil
-	}
-	if r := p.node.raft.Load(); r != nil {
-		for _, s := range r.GetConfiguration().Configuration().Servers {
-			if s.ID == id {
-				return dialTarget(string(id), string(s.Address)), nil
-			}
-		}
+	if address := p.node.memberAddress(string(id)); address != "" {
+		return dialTarget(string(id), p.node.addressOf(raft.Server{ID: id, Address: raft.ServerAddress(address)})), nil
 	}
 	return "", fmt.Errorf("node %s is not a member", id)
 }
 
 func dialTarget(id, address string) raft.ServerAddress { return raft.ServerAddress(id + "@" + address) }
 
-// splitDialTarget splits "id@address" into the node ID and the address. If there is no ID, the connection
-// may go to any node at the address.
+// splitDialTarget splits "id@address" into the node ID and the address. Raft passes a plain address for a node that
+// is no longer a member.
 func splitDialTarget(to raft.ServerAddress) (id string, address raft.ServerAddress) {
 	if i := strings.LastIndexByte(string(to), '@'); i >= 0 {
 		return string(to[:i]), to[i+1:]

@@ -50,10 +50,11 @@ func newAdmission(
 func (a *admission) describe() *clusterv1.NodeDescription {
 	identity := a.cluster.load()
 	return &clusterv1.NodeDescription{
-		Id:       a.node.ID,
-		Instance: a.node.instanceID(),
-		Cluster:  identity.toProto(),
-		Empty:    identity.isZero() && !a.hasLog(),
+		Id:            a.node.ID,
+		Instance:      a.node.instanceID(),
+		Cluster:       identity.toProto(),
+		Empty:         identity.isZero() && !a.hasLog(),
+		MemberAddress: a.memberAddress(a.node.ID),
 	}
 }
 

@@ -6,21 +6,10 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/hashicorp/raft"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-
-	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
-)
-
-const (
-	// introduceTimeout limits one Introduce call, in which two nodes exchange their IDs and addresses. A
-	// slower peer counts as unreachable.
-	introduceTimeout = time.Second
-	// maxIntroduceInterval is the retry interval for peers that have not answered yet.
-	maxIntroduceInterval = 2 * time.Second
 )
 
 // bootstrap decides whether and how a node may start, given the data in its directory.
@@ -124,132 +113,6 @@ func (n *Node) checkPeersForLostData(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// exchangeIdentityWith sends a peer this node's address and the random ID of its data directory (its instance ID),
-// and receives the peer's in return. It fails if a different node responds at the address.
-func (n *Node) exchangeIdentityWith(ctx context.Context, id, address string) error {
-	if n.cfg.PeerConn == nil {
-		return nil
-	}
-	resp, err := n.sendIntroduce(ctx, address)
-	if err != nil {
-		return err
-	}
-	if resp.GetId() != id {
-		return fmt.Errorf("node %s is at %s, not %s", resp.GetId(), address, id)
-	}
-	known, err := n.recordPeerInstance(id, resp.GetInstance())
-	if err != nil {
-		return err
-	}
-	if known == resp.GetInstance() {
-		n.recordIntroduction(id, resp.GetAddress(), resp.GetNode())
-	}
-	return nil
-}
-
-// recordIntroduction records the address and the release of an admitted peer whose instance is on record.
-func (n *Node) recordIntroduction(id, address string, description *clusterv1.NodeDescription) {
-	n.admission.recordAdmitted(id, description == nil)
-	if address != "" {
-		n.addresses.setAnnounced(id, address)
-	}
-}
-
-// sendIntroduce sends this node's Introduce request to the node at an address, and returns the response. If the error
-// wraps ErrOtherCluster, it returns the response too.
-func (n *Node) sendIntroduce(ctx context.Context, address string) (*clusterv1.IntroduceResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, introduceTimeout)
-	defer cancel()
-	conn, err := n.cfg.PeerConn(address)
-	if err != nil {
-		return nil, err
-	}
-	response, err := clusterv1.NewPeerClient(conn).Introduce(ctx, &clusterv1.IntroduceRequest{
-		Id:       n.cfg.ID,
-		Instance: n.identity.instanceID(),
-		Address:  n.cfg.Address,
-		Node:     n.admission.describe(),
-	})
-	if err != nil {
-		return nil, err
-	}
-	return response, n.admission.checkIntroduction(response)
-}
-
-// recordPeerInstance records which data directory (instance) the node with the given ID uses, and returns the instance
-// that is on record afterward. If a current member is already known with a different instance, it keeps
-// and returns the old one, so the caller can tell that the node's directory was replaced.
-func (n *Node) recordPeerInstance(id, instance string) (known string, err error) {
-	return n.identity.recordPeerInstance(id, instance, !n.mayBeMember(id))
-}
-
-// mayBeMember reports whether a node is a member. Until raft is running, it assumes that every node is.
-func (n *Node) mayBeMember(id string) bool { return n.raft.Load() == nil || n.memberAddress(id) != "" }
-
-// runIdentityExchangeLoop keeps sending this node's address and instance (the random ID of its data directory) to the
-// members that have not exchanged them with it yet. The more members know the instance, the more likely one
-// of them is to notice if this node returns with an empty disk. Members that know the address can reach a
-// node that has moved.
-func (n *Node) runIdentityExchangeLoop(ctx context.Context, r *raft.Raft) {
-	var mu sync.Mutex
-	refused := make(map[raft.ServerID]bool)
-	for pause := 20 * time.Millisecond; ; pause = min(2*pause, maxIntroduceInterval) {
-		var group sync.WaitGroup
-		for _, s := range r.GetConfiguration().Configuration().Servers {
-			mu.Lock()
-			skip := refused[s.ID] || s.ID == raft.ServerID(n.cfg.ID) || n.addresses.getAnnounced(string(s.ID)) != ""
-			mu.Unlock()
-			if skip {
-				continue
-			}
-			group.Go(func() {
-				if n.exchangeIdentityAtKnownAddresses(ctx, s) {
-					mu.Lock()
-					defer mu.Unlock()
-					refused[s.ID] = true
-				}
-			})
-		}
-		group.Wait()
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pause):
-		}
-	}
-}
-
-// exchangeIdentityAtKnownAddresses introduces this node to a peer, trying both its address in the membership and its
-// address in the Bootstrap list. It reports whether the peer refused.
-func (n *Node) exchangeIdentityAtKnownAddresses(ctx context.Context, s raft.Server) (refused bool) {
-	try := []string{string(s.Address)}
-	for _, f := range n.cfg.Bootstrap {
-		if f.ID == string(s.ID) && f.Address != try[0] {
-			try = append(try, f.Address)
-		}
-	}
-	for _, address := range try {
-		switch err := n.exchangeIdentityWith(ctx, string(s.ID), address); {
-		case status.Code(err) == codes.FailedPrecondition:
-			// The peer remembers a different data directory for this node's ID. This node does have its
-			// data, so the peer's record is the outdated one.
-			n.cfg.Logger.Warn("a peer expects this node to have another data directory", "peer", s.ID, "error", err)
-			return true
-		case err == nil:
-			return false
-		}
-	}
-	return false
-}
-
-// onConfigurationCommitted is called with each committed membership, in log order.
-func (n *Node) onConfigurationCommitted(index uint64, c raft.Configuration) {
-	n.addresses.applyConfiguration(c, index > n.lastAtStart.Load())
-	if err := n.identity.pruneRemovedPeers(func(id string) bool { return inConfiguration(c, id) }); err != nil {
-		n.cfg.Logger.Warn("can't write the node's identity", "error", err)
-	}
 }
 
 func inConfiguration(c raft.Configuration, id string) bool {

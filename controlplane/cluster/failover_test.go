@@ -109,11 +109,13 @@ func TestRefusedFollower(t *testing.T) {
 // the leader, because that request would recurse.
 func TestLeaderLeftItsAddress(t *testing.T) {
 	l := newLab(t, nil)
-	l.start("n1")
+	l.start("n1", "n2")
 	l.ready()
+	instance := l.nodes["n2"].InstanceID()
+	l.stop("n2")
 	peer := l.nodes["n1"].PeerServer()
-	description := &clusterv1.NodeDescription{Id: "n2", Instance: "i2", Empty: true}
-	request := &clusterv1.IntroduceRequest{Id: "n2", Instance: "i2", Address: l.raft["n1"], Node: description}
+	description := &clusterv1.NodeDescription{Id: "n2", Instance: instance, MemberAddress: l.raft["n2"]}
+	request := &clusterv1.IntroduceRequest{Id: "n2", Instance: instance, Node: description, Address: l.raft["n1"]}
 	if _, err := peer.Introduce(ctx(t), request); err != nil {
 		t.Fatal(err)
 	}

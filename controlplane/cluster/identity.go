@@ -138,12 +138,12 @@ func (f *identityFile) setFounded() error {
 }
 
 // recordPeerInstance records the instance (the random ID of the data directory) of a peer, and returns the instance that
-// is on record afterward. A different, existing instance is overwritten only if replace is true.
-func (f *identityFile) recordPeerInstance(id, instance string, replace bool) (known string, err error) {
+// is on record afterward. It does not overwrite a different instance.
+func (f *identityFile) recordPeerInstance(id, instance string) (known string, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	known = f.Peers[id]
-	if known == instance || known != "" && !replace {
+	if known != "" {
 		return known, nil
 	}
 	if f.Peers == nil {
@@ -160,12 +160,12 @@ func (f *identityFile) peerInstance(id string) string {
 	return f.Peers[id]
 }
 
-// pruneRemovedPeers deletes the records of peers that are no longer cluster members.
-func (f *identityFile) pruneRemovedPeers(member func(id string) bool) error {
+// retainPeers deletes the records of the peers for which retain returns false.
+func (f *identityFile) retainPeers(retain func(id string) bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	before := len(f.Peers)
-	maps.DeleteFunc(f.Peers, func(id, _ string) bool { return !member(id) })
+	maps.DeleteFunc(f.Peers, func(id, _ string) bool { return !retain(id) })
 	if len(f.Peers) == before {
 		return nil
 	}

@@ -10,7 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// inbox passes the requests of other nodes to raft's main loop, and removes from them what this node already has.
+// inbox passes the requests of other nodes to raft's main loop, and corrects those that raft would mishandle.
+// Above all, it removes from them what this node already has.
 //
 // Hazard: a leader takes every rejection for a mismatch of the logs, even if a disk error caused it. The leader then goes
 // back through its log, and finally sends its snapshot. Raft v1.7.3 installs any snapshot: the state returns to an
@@ -37,6 +38,10 @@ func (in inbox) run(ctx context.Context, from <-chan raft.RPC) {
 		switch request := rpc.Command.(type) {
 		case *raft.AppendEntriesRequest:
 			skipAppliedEntries(request, in.raft.AppliedIndex())
+		case *raft.RequestPreVoteRequest:
+			in.acceptAsVoter(&request.RPCHeader)
+		case *raft.RequestVoteRequest:
+			in.acceptAsVoter(&request.RPCHeader)
 		case *raft.InstallSnapshotRequest:
 			if covered, err := in.hasLastEntryOf(ctx, request); covered || err != nil {
 				discarding.Go(func() { in.discardSnapshot(rpc, request, err) })
@@ -51,6 +56,29 @@ func (in inbox) forward(ctx context.Context, rpc raft.RPC) {
 	select {
 	case in.to <- rpc:
 	case <-ctx.Done():
+	}
+}
+
+// acceptAsVoter makes raft consider a candidate that is not a voter in this node's membership.
+//
+// Hazard: raft v1.7.3 refuses such a candidate. If the candidate was added recently and has the longest log, it is the only
+// node that can win, so the cluster never elects a leader. The algorithm needs no such check (Ongaro's thesis, 4.1), and
+// pre-votes keep removed nodes from disrupting the cluster. Raft uses the ID for nothing else, and stores the vote under
+// the candidate's address.
+func (in inbox) acceptAsVoter(candidate *raft.RPCHeader) {
+	members := in.raft.GetConfiguration().Configuration().Servers
+	var anyVoter raft.ServerID
+	for _, s := range members {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		if s.ID == raft.ServerID(candidate.ID) {
+			return
+		}
+		anyVoter = s.ID
+	}
+	if anyVoter != "" {
+		candidate.ID = []byte(anyVoter)
 	}
 }
 

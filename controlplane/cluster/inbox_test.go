@@ -74,3 +74,28 @@ func TestEntriesAfterInstalledSnapshot(t *testing.T) {
 		t.Errorf("an entry of the snapshot gave %v, want ErrLogNotFound", err)
 	}
 }
+
+func TestRemovedNodeIsNotSentItsRemoval(t *testing.T) {
+	membership := func(index uint64, servers ...Server) *raft.Log {
+		return &raft.Log{Index: index, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(initialConfiguration(servers))}
+	}
+	a := Server{ID: "a", Address: "a:1"}
+	b := Server{ID: "b", Address: "b:1"}
+	for _, test := range []struct {
+		name     string
+		entry    *raft.Log
+		isMember bool
+		want     bool
+	}{
+		{"the removal, before raft has updated its membership", membership(9, a), true, true},
+		{"the removal, with later entries", membership(8, a), false, true},
+		{"a membership from before the node was added", membership(8, a), true, false},
+		{"a membership with the node", membership(9, a, b), true, false},
+	} {
+		isReplicatingTo := func(uint64, raft.ServerID, raft.ServerAddress) bool { return test.isMember }
+		tr := newTransport(nil, isReplicatingTo, nil, func() uint64 { return 9 })
+		if got := tr.announcesRemoval("b", "b:1", &raft.AppendEntriesRequest{Entries: []*raft.Log{test.entry}}); got != test.want {
+			t.Errorf("%s: announcesRemoval = %v, want %v", test.name, got, test.want)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,48 +77,58 @@ func (n *Node) AddPeer(ctx context.Context, id, address string, nonvoter bool) e
 	// Check that the new node responds at its address before adding it. An unreachable voter still counts
 	// toward the size of the majority, so adding one would immediately stop a single-node cluster. The same
 	// happens if a different node responds at the address.
-	if err := n.checkNewPeer(ctx, id, address); err != nil {
+	found, err := n.checkNewPeer(ctx, id, address)
+	if err != nil {
 		return err
 	}
-	n.addresses.setAnnounced(id, address)
-	return n.addOrUpdateMember(ctx, r, raft.ServerID(id), address, nonvoter)
+	if found == nil {
+		return n.addOrUpdateMember(ctx, r, raft.ServerID(id), address, nonvoter)
+	}
+	// The change may need the node's acknowledgment, so the leader must already know how to reach it. A record of an
+	// earlier node with this ID is outdated if that node is not a member.
+	n.admission.recordAdmitted(id, found.GetNode() == nil)
+	n.addresses.set(id, announcement{address: address, replaces: cmp.Or(n.memberAddress(id), address)})
+	if err := n.identity.retainPeers(n.mayBeMember); err != nil {
+		return err
+	}
+	if err := n.addOrUpdateMember(ctx, r, raft.ServerID(id), address, nonvoter); err != nil {
+		return err
+	}
+	return n.recordIntroduction(found)
 }
 
 // checkNewPeer contacts the node at the address and checks that it can be added as a member with the given ID.
-func (n *Node) checkNewPeer(ctx context.Context, id, address string) error {
+// It returns the node's introduction, or nil if Config.PeerConn is nil.
+func (n *Node) checkNewPeer(ctx context.Context, id, address string) (*clusterv1.IntroduceResponse, error) {
 	host, _, err := net.SplitHostPort(address)
 	if ip := net.ParseIP(host); err != nil || host == "" || ip != nil && ip.IsUnspecified() {
-		return fmt.Errorf(
+		return nil, fmt.Errorf(
 			"%w: other nodes can't reach %s at address %q: it must be HOST:PORT, which the node sets with --advertise",
 			ErrRefused, id, address)
 	}
 	if err := n.gate.probe(address, time.Second); err != nil {
-		return fmt.Errorf("%w: node %s can't be reached at %s: %w", ErrUnreachable, id, address, err)
+		return nil, fmt.Errorf("%w: node %s can't be reached at %s: %w", ErrUnreachable, id, address, err)
 	}
 	if n.cfg.PeerConn == nil {
-		return nil
+		return nil, nil
 	}
 	found, err := n.sendIntroduce(ctx, address)
 	switch {
 	case errors.Is(err, ErrOtherCluster), err == nil && !n.mayBeInSameCluster(found):
-		return fmt.Errorf(
+		return nil, fmt.Errorf(
 			"%w: node %s has the data of another cluster, with %s. Stop it, delete its directory (nodes/%s in its --data), and start it with --join",
 			ErrRefused, found.GetId(), strings.Join(found.GetMembers(), ", "), found.GetId())
 	case status.Code(err) == codes.FailedPrecondition:
-		return fmt.Errorf("%w by node %s: %s", ErrRefused, id, status.Convert(err).Message())
+		return nil, fmt.Errorf("%w by node %s: %s", ErrRefused, id, status.Convert(err).Message())
 	case err != nil:
-		return fmt.Errorf("%w: node %s doesn't answer at %s: %w", ErrUnreachable, id, address, err)
+		return nil, fmt.Errorf("%w: node %s doesn't answer at %s: %w", ErrUnreachable, id, address, err)
 	case found.GetId() != id:
-		return fmt.Errorf("%w: the node at %s is %s, not %s", ErrRefused, address, found.GetId(), id)
+		return nil, fmt.Errorf("%w: the node at %s is %s, not %s", ErrRefused, address, found.GetId(), id)
 	}
-	known, err := n.recordPeerInstance(id, found.GetInstance())
-	if err == nil && known != found.GetInstance() {
-		return fmt.Errorf("%w: node %s is a member with another data directory. Remove it first", ErrRefused, id)
+	if known := n.identity.peerInstance(id); known != "" && known != found.GetInstance() && n.mayBeMember(id) {
+		return nil, fmt.Errorf("%w: node %s is a member with another data directory. Remove it first", ErrRefused, id)
 	}
-	if err == nil {
-		n.admission.recordAdmitted(id, found.GetNode() == nil)
-	}
-	return err
+	return found, nil
 }
 
 // mayBeInSameCluster reports whether a responding node can belong to the same cluster as this node. That is the case

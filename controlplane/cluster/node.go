@@ -121,6 +121,7 @@ func New(cfg Config) (*Node, error) {
 	n.admission = newAdmission(id, clusterID, n.hasLog, n.memberAddress, cfg.Logger)
 	n.gate = newGatedStreamLayer(cfg.Stream, n.admission, cfg.Address)
 	n.fsm = &guardedFSM{FSM: fsm.New(n.store, n.onConfigurationCommitted), fail: n.failed, store: n.store}
+	n.fsm.onRestore = n.onSnapshotRestored
 	n.leadership.Store(&leadership{changed: make(chan struct{})})
 	if n.metrics, err = newMetrics(cfg.Registerer, n); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
@@ -129,9 +130,14 @@ func New(cfg Config) (*Node, error) {
 }
 
 // hasLog reports whether this node has a log entry or a raft snapshot.
-func (n *Node) hasLog() bool {
-	r := n.raft.Load()
-	return r != nil && r.LastIndex() > 0 || n.identity.hasStarted()
+func (n *Node) hasLog() bool { return n.lastIndex() > 0 || n.identity.hasStarted() }
+
+// lastIndex returns the index of this node's last entry, or 0 before raft has started.
+func (n *Node) lastIndex() uint64 {
+	if r := n.raft.Load(); r != nil {
+		return r.LastIndex()
+	}
+	return 0
 }
 
 // Store returns the node's local state, for watchers.
@@ -204,7 +210,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 		// and no slower on a local network.
 		MaxRPCsInFlight: 1,
 		Logger:          logger,
-	}), n.isReplicatingTo, n.stateAndTerm)
+	}), n.isReplicatingTo, n.stateAndTerm, n.lastIndex)
 	changes := make(chan bool, 16)
 	rc := n.cfg.raftConfig(logger)
 	rc.NotifyCh = changes

@@ -105,15 +105,12 @@ func (s *PeerServer) Introduce(_ context.Context, req *clusterv1.IntroduceReques
 		return nil, status.Errorf(codes.Unavailable, "node %s is in %s, which does not know this directory of node %s",
 			n.cfg.ID, n.ClusterIdentity(), req.GetId())
 	}
-	switch known, err := n.recordPeerInstance(req.GetId(), req.GetInstance()); {
+	switch err := n.recordIntroduction(req); {
 	case errors.Is(err, ErrStopped):
 		return nil, status.Error(codes.Unavailable, err.Error())
 	case err != nil:
 		return nil, status.Error(codes.Internal, err.Error())
-	case known != req.GetInstance():
-		return nil, otherDirectoryStatus(req.GetId(), known)
 	}
-	n.recordIntroduction(req.GetId(), req.GetAddress(), req.GetNode())
 	return response, nil
 }
 
@@ -126,12 +123,8 @@ func (s *PeerServer) checkInstance(id, instance string) error {
 		return status.Errorf(codes.FailedPrecondition, "id %s is this node's own", id)
 	}
 	if known := s.node.identity.peerInstance(id); known != "" && known != instance && s.node.mayBeMember(id) {
-		return otherDirectoryStatus(id, known)
+		return status.Errorf(codes.FailedPrecondition,
+			"node %s is a member with another data directory (instance %s): remove it from the cluster first", id, known)
 	}
 	return nil
-}
-
-func otherDirectoryStatus(id, instance string) error {
-	return status.Errorf(codes.FailedPrecondition,
-		"node %s is a member with another data directory (instance %s): remove it from the cluster first", id, instance)
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -25,6 +26,8 @@ type transport struct {
 	isReplicatingTo func(term uint64, id raft.ServerID, at raft.ServerAddress) bool
 	// stateAndTerm returns raft's state and term.
 	stateAndTerm func() (raft.RaftState, uint64)
+	// lastIndex returns the index of this node's last entry.
+	lastIndex func() uint64
 	// requests carries the requests that the inbox has checked.
 	requests chan raft.RPC
 
@@ -55,11 +58,13 @@ func newTransport(
 	inner *raft.NetworkTransport,
 	replicating func(uint64, raft.ServerID, raft.ServerAddress) bool,
 	stateAndTerm func() (raft.RaftState, uint64),
+	lastIndex func() uint64,
 ) *transport {
 	return &transport{
 		NetworkTransport: inner,
 		isReplicatingTo:  replicating,
 		stateAndTerm:     stateAndTerm,
+		lastIndex:        lastIndex,
 		requests:         make(chan raft.RPC),
 		contacts:         make(map[raft.ServerID]contact),
 		down:             make(map[raft.ServerID]chan struct{}),
@@ -115,6 +120,9 @@ func (t *transport) AppendEntries(
 		if err := t.waitForPeerUp(id, to, req.Term); err != nil {
 			return err
 		}
+		if t.announcesRemoval(id, to, req) {
+			return errNotReplicating
+		}
 		limitEntriesSize(req)
 		limitCommitIndex(req)
 	}
@@ -144,6 +152,21 @@ func (t *transport) AppendEntries(
 		}
 	}
 	return err
+}
+
+// announcesRemoval reports whether a request contains the entry that removes its receiver from the cluster.
+//
+// Hazard: a node that has stored its own removal never campaigns. If the leader then fails, that node may have the longest
+// log, and refuse the vote that the others need under the old membership.
+func (t *transport) announcesRemoval(id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest) bool {
+	return slices.ContainsFunc(req.Entries, func(entry *raft.Log) bool {
+		if entry.Type != raft.LogConfiguration || inConfiguration(raft.DecodeConfiguration(entry.Data), string(id)) {
+			return false
+		}
+		// A new member also receives the memberships from before it was added. Raft starts to send an entry just before
+		// it updates its own membership, and appends nothing in between.
+		return entry.Index == t.lastIndex() || !t.isReplicatingTo(req.Term, id, at)
+	})
 }
 
 var errNotReplicating = errors.New("this node no longer replicates to the peer")

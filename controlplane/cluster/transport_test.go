@@ -153,7 +153,7 @@ func TestEntriesWaitForHeartbeat(t *testing.T) {
 		inner.CloseStreams() // Close leaves them open, and the peer would wait for more
 		_ = inner.Close()
 	}()
-	tr := newTransport(inner, func(uint64, raft.ServerID, raft.ServerAddress) bool { return replicates.Load() }, nil)
+	tr := newTransport(inner, func(uint64, raft.ServerID, raft.ServerAddress) bool { return replicates.Load() }, nil, nil)
 	send := func(entries ...*raft.Log) error {
 		return tr.AppendEntries("b", raft.ServerAddress(ln.Addr().String()), &raft.AppendEntriesRequest{Term: 7, Entries: entries}, &raft.AppendEntriesResponse{})
 	}

@@ -77,14 +77,17 @@ func (w *world) repair(machines []*machine) {
 	w.pass(pollInterval, nil)
 }
 
-// isMajority reports whether the machines contain a majority of every membership that a running node knows. The
-// memberships differ while a change is not committed, or has not reached a node.
+// isMajority reports whether the machines contain a majority of every membership that a node knows. The
+// memberships differ while a change is not committed, or has not reached a node. One of the machines must know a
+// membership, because new nodes without a log cannot hold an election.
 func (w *world) isMajority(machines []*machine) bool {
+	known := false
 	for _, m := range w.current() {
-		if !m.process.isRunning() {
+		if m.process == nil {
 			continue
 		}
 		voters := m.process.voters()
+		known = known || len(voters) > 0 && slices.Contains(machines, m)
 		present := slices.DeleteFunc(slices.Clone(voters), func(id string) bool {
 			return !slices.ContainsFunc(machines, func(m *machine) bool { return m.id == id && !m.retired.Load() })
 		})
@@ -92,7 +95,7 @@ func (w *world) isMajority(machines []*machine) bool {
 			return false
 		}
 	}
-	return true
+	return known
 }
 
 // checkProgress repairs some machines, and checks that a write succeeds in time. If those machines are no majority, it
@@ -102,7 +105,8 @@ func (w *world) checkProgress(machines []*machine) {
 	w.repair(machines)
 	began := time.Now()
 	for !w.era.acknowledgedSince(began) && w.failure.Load() == nil {
-		if len(machines) < len(w.current()) && !w.isMajority(machines) {
+		incomplete := slices.ContainsFunc(w.current(), func(m *machine) bool { return !slices.Contains(machines, m) })
+		if incomplete && !w.isMajority(machines) {
 			w.checkProgress(w.current())
 			return
 		}

@@ -1,0 +1,172 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
+)
+
+const (
+	// introduceTimeout limits one Introduce call, in which two nodes exchange their IDs and addresses. A
+	// slower peer counts as unreachable.
+	introduceTimeout = time.Second
+	// maxIntroduceInterval is the retry interval for peers that have not answered yet.
+	maxIntroduceInterval = 2 * time.Second
+)
+
+// exchangeIdentityWith sends a peer this node's address and the random ID of its data directory (its instance ID),
+// and receives the peer's in return. It fails if a different node responds at the address.
+func (n *Node) exchangeIdentityWith(ctx context.Context, id, address string) error {
+	if n.cfg.PeerConn == nil {
+		return nil
+	}
+	resp, err := n.sendIntroduce(ctx, address)
+	if err != nil {
+		return err
+	}
+	if resp.GetId() != id {
+		return fmt.Errorf("node %s is at %s, not %s", resp.GetId(), address, id)
+	}
+	return n.recordIntroduction(resp)
+}
+
+// introduction is a request or a response of Introduce.
+type introduction interface {
+	GetId() string
+	GetInstance() string
+	GetAddress() string
+	GetNode() *clusterv1.NodeDescription
+}
+
+// recordIntroduction records the instance, the address and the release of an admitted member. It ignores any other node,
+// including a removed node whose ID a new member has taken. Such records would stand in the new member's way.
+func (n *Node) recordIntroduction(peer introduction) error {
+	id := peer.GetId()
+	listed := n.memberAddress(id)
+	claimed := peer.GetNode().GetMemberAddress()
+	if peer.GetNode() == nil || peer.GetNode().GetEmpty() || peer.GetAddress() == listed {
+		claimed = listed
+	}
+	if n.raft.Load() != nil && (listed == "" || listed != claimed) {
+		return nil
+	}
+	known, err := n.identity.recordPeerInstance(id, peer.GetInstance())
+	if err != nil || known != peer.GetInstance() {
+		return err
+	}
+	n.admission.recordAdmitted(id, peer.GetNode() == nil)
+	if peer.GetAddress() != "" {
+		n.addresses.set(id, announcement{address: peer.GetAddress(), replaces: claimed})
+	}
+	return nil
+}
+
+// sendIntroduce sends this node's Introduce request to the node at an address, and returns the response. If the error
+// wraps ErrOtherCluster, it returns the response too.
+func (n *Node) sendIntroduce(ctx context.Context, address string) (*clusterv1.IntroduceResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, introduceTimeout)
+	defer cancel()
+	conn, err := n.cfg.PeerConn(address)
+	if err != nil {
+		return nil, err
+	}
+	response, err := clusterv1.NewPeerClient(conn).Introduce(ctx, &clusterv1.IntroduceRequest{
+		Id:       n.cfg.ID,
+		Instance: n.identity.instanceID(),
+		Address:  n.cfg.Address,
+		Node:     n.admission.describe(),
+	})
+	if err != nil {
+		return nil, err
+	}
+	return response, n.admission.checkIntroduction(response)
+}
+
+// mayBeMember reports whether a node is a member. Until raft is running, it assumes that every node is.
+func (n *Node) mayBeMember(id string) bool { return n.raft.Load() == nil || n.memberAddress(id) != "" }
+
+// runIdentityExchangeLoop keeps sending this node's address and instance (the random ID of its data directory) to the
+// members that have not exchanged them with it yet. The more members know the instance, the more likely one
+// of them is to notice if this node returns with an empty disk. Members that know the address can reach a
+// node that has moved.
+func (n *Node) runIdentityExchangeLoop(ctx context.Context, r *raft.Raft) {
+	var mu sync.Mutex
+	refused := make(map[raft.ServerID]bool)
+	for pause := 20 * time.Millisecond; ; pause = min(2*pause, maxIntroduceInterval) {
+		var group sync.WaitGroup
+		for _, s := range r.GetConfiguration().Configuration().Servers {
+			mu.Lock()
+			introduced := n.addresses.get(s) != "" && n.identity.peerInstance(string(s.ID)) != ""
+			skip := refused[s.ID] || s.ID == raft.ServerID(n.cfg.ID) || introduced
+			mu.Unlock()
+			if skip {
+				continue
+			}
+			group.Go(func() {
+				if n.exchangeIdentityAtKnownAddresses(ctx, s) {
+					mu.Lock()
+					defer mu.Unlock()
+					refused[s.ID] = true
+				}
+			})
+		}
+		group.Wait()
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+	}
+}
+
+// exchangeIdentityAtKnownAddresses introduces this node to a peer, trying both its address in the membership and its
+// address in the Bootstrap list. It reports whether the peer refused.
+func (n *Node) exchangeIdentityAtKnownAddresses(ctx context.Context, s raft.Server) (refused bool) {
+	try := []string{string(s.Address)}
+	for _, f := range n.cfg.Bootstrap {
+		if f.ID == string(s.ID) && f.Address != try[0] {
+			try = append(try, f.Address)
+		}
+	}
+	for _, address := range try {
+		switch err := n.exchangeIdentityWith(ctx, string(s.ID), address); {
+		case status.Code(err) == codes.FailedPrecondition:
+			// The peer remembers a different data directory for this node's ID. This node does have its
+			// data, so the peer's record is the outdated one.
+			n.cfg.Logger.Warn("a peer expects this node to have another data directory", "peer", s.ID, "error", err)
+			return true
+		case err == nil:
+			return false
+		}
+	}
+	return false
+}
+
+// onConfigurationCommitted is called with each committed membership, in log order.
+func (n *Node) onConfigurationCommitted(index uint64, c raft.Configuration) {
+	// A membership from before the start may be older than the announcements.
+	if index > n.lastAtStart.Load() {
+		n.addresses.prune(c)
+	}
+	if err := n.identity.retainPeers(func(id string) bool { return inConfiguration(c, id) }); err != nil {
+		n.cfg.Logger.Warn("can't write the node's identity", "error", err)
+	}
+}
+
+// onSnapshotRestored is called after a raft snapshot has replaced the state. A leader's snapshot can hide that a member
+// was replaced, so the node exchanges instances with all members again.
+func (n *Node) onSnapshotRestored() {
+	if n.raft.Load() == nil {
+		return
+	}
+	if err := n.identity.retainPeers(n.admission.runsOlderRelease); err != nil {
+		n.cfg.Logger.Warn("can't write the node's identity", "error", err)
+	}
+}
