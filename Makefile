@@ -20,6 +20,8 @@ BENCHCLUSTER ?=
 MUTANTS ?=
 # Flags for make chaos.
 CHAOS ?=
+# Flags for make search.
+SEARCH ?= -for 30m
 # Flags for make agreement.
 AGREEMENT ?=
 # The product and its tests are pure Go; only the race detector needs C.
@@ -83,7 +85,7 @@ test-one-address: ## `make test` where 127.0.0.1 is the only address on loopback
 
 # The race detector needs its own build of every package, so it runs only where it can find something: in packages
 # whose code or tests start goroutines. RACE_EXCLUDED lists those whose tests start processes or run on one goroutine.
-RACE_EXCLUDED := test/.*|chaos|chaos/sim|cmd/postern|dataplane/policy(/.+)?
+RACE_EXCLUDED := test/.*|chaos|chaos/sim|controlplane/cluster/search|cmd/postern|dataplane/policy(/.+)?
 RACE_EXCLUDED := $(RACE_EXCLUDED)|controlplane/service/(apigateway|ec2|iam|resolver|route53)(/.+)?
 RACE_EXCLUDED := $(RACE_EXCLUDED)|controlplane/emulator/(cloudformation|lambda)(/.+)?
 CONCURRENT = $(shell git grep -lE '^\s+go [a-z]|\.Go\b|AfterFunc|RunParallel|httptest\.New(TLS|Unstarted)?Server' -- '*.go' ':!:*/testdata/*' | xargs -n 1 dirname | sort -u | \
@@ -115,6 +117,11 @@ mutants: ## check that the guarantee checkers find deliberate bugs; MUTANTS="-on
 	$(GO) build -overlay bin/_mutants/overlay.json -o bin/postern-mutant ./cmd/postern
 	$(GO) test -overlay bin/_mutants/overlay.json -c -o bin/nodes-mutant ./controlplane/cluster
 	$(GO) test -overlay bin/_mutants/overlay.json -count=1 -v -timeout 20m -run 'TestMutants' ./test/mutants -mutants $(CURDIR)/bin/postern-mutant -nodes $(CURDIR)/bin/nodes-mutant $(MUTANTS)
+
+.PHONY: search
+search: ## search the real Raft for lost writes and stuck clusters, for 30 minutes; SEARCH="-for 5m" is shorter
+	$(GO) test -c -o bin/search.test ./controlplane/cluster/search
+	bin/search.test -test.v $(SEARCH)
 
 .PHONY: agreement
 agreement: ## 5,000 explanations beside real requests, then dry runs that lack a step; AGREEMENT="-seed 7" repeats a run
@@ -167,6 +174,7 @@ pre-release: ## what CI leaves out: fuzzing, the benchmarks and the comparisons 
 	$(MAKE) fuzz FUZZTIME=10s
 	$(MAKE) reference
 	$(MAKE) agreement
+	$(MAKE) search
 	$(MAKE) chaos
 	$(GO) test -count=1 -timeout 30m -run TestUpgradeFromHashes ./test/release -all-releases
 	cd test/bench/policy && $(GO) test ./...

@@ -47,7 +47,11 @@ func TestRestoredFolder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if back.Index() != index || strings.Join(content(back), " ") != strings.Join(content(v), " ") {
+	want, err := v.WithUnknownLeases(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if back.Index() != index || strings.Join(content(back), " ") != strings.Join(content(want), " ") {
 		t.Errorf("the directory has version %d with %v", back.Index(), content(back))
 	}
 

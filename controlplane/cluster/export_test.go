@@ -8,3 +8,10 @@ import (
 func (n *Node) Succeeds(ctx context.Context, leader string) bool {
 	return n.isLeaderDown(ctx, leader) && n.shouldCampaign(ctx, n.raft.Load(), leader, false)
 }
+
+// RecordedPeers returns the number of nodes whose instance this node has recorded.
+func (n *Node) RecordedPeers() int {
+	n.identity.mu.Lock()
+	defer n.identity.mu.Unlock()
+	return len(n.identity.Peers)
+}
