@@ -204,7 +204,7 @@ func (n *Node) applyIdentityEntry(ctx context.Context, log *raft.Log) error {
 		if err == nil {
 			return nil
 		}
-		n.disk.recordWriteError(err)
+		n.disk.recordFileError(err)
 		if !sched.Sleep(ctx, 50*time.Millisecond) {
 			return err
 		}

@@ -28,7 +28,7 @@ func (n *Node) CommitError() error {
 
 // runCommitWatchLoop notices a leader that cannot commit. Raft only requires that a leader's heartbeats arrive, so such a
 // leader would keep its office, and look healthy. An idle leader is not tested, because that would cost an fsync each time.
-func (n *Node) runCommitWatchLoop(ctx context.Context, r *raft.Raft, t *transport) {
+func (n *Node) runCommitWatchLoop(ctx context.Context, r *raft.Raft, t *transport, log *boundedLog) {
 	for {
 		committed := r.CommitIndex()
 		waiting := r.LastIndex() > committed
@@ -37,16 +37,18 @@ func (n *Node) runCommitWatchLoop(ctx context.Context, r *raft.Raft, t *transpor
 		}
 		stalled := waiting && r.CommitIndex() == committed
 		if failed := n.entryFailed.Swap(false); (stalled || failed) && n.IsLeader() {
-			n.watchUntilCommit(ctx, r, t)
+			n.watchUntilCommit(ctx, r, t, log)
 		}
 	}
 }
 
 // watchUntilCommit commits a barrier entry. While that is overdue, it reports the problem, and gives the leadership to
-// another node if the entries do not get through to a majority.
-func (n *Node) watchUntilCommit(ctx context.Context, r *raft.Raft, t *transport) {
+// another node if this node cannot read its entries, or if they do not get through to a majority. A slow link or a slow disk
+// is no reason to yield.
+func (n *Node) watchUntilCommit(ctx context.Context, r *raft.Raft, t *transport, log *boundedLog) {
 	defer n.cannotCommitIn.Store(0)
 	term := r.CurrentTerm()
+	earlierDamage := log.damage.Load()
 	timeout := commitTimeoutFactor * n.cfg.ElectionTimeout
 	// The barrier is repeated only after it has failed, so that the log does not grow while nothing is committed.
 	barrier := func() error { return r.Barrier(timeout).Error() }
@@ -66,26 +68,28 @@ func (n *Node) watchUntilCommit(ctx context.Context, r *raft.Raft, t *transport)
 		if n.cannotCommitIn.Swap(term) != term {
 			n.cfg.Logger.Warn("the leader cannot commit; check the disks of the other nodes and the network", "term", term)
 		}
-		n.yieldIfEntriesAreLost(ctx, r, t, term)
+		followers, err := n.successors(r, "")
+		if err == nil && (log.damage.Load() != earlierDamage || entriesMissMajority(t, followers)) {
+			n.yieldToLongestLog(ctx, t, term, followers)
+		}
 	}
 }
 
-// yieldIfEntriesAreLost gives up the leadership if messages with entries have failed for so many followers that the others
-// are no majority. The followers may still reach each other. A slow link or a slow disk is no reason to yield.
-func (n *Node) yieldIfEntriesAreLost(ctx context.Context, r *raft.Raft, t *transport, term uint64) {
-	followers, err := n.successors(r, "")
-	if err != nil {
-		return
-	}
+// entriesMissMajority reports whether messages with entries have failed for so many of the other voters that the rest is no
+// majority. Those voters may still reach each other.
+func entriesMissMajority(t *transport, followers []raft.Server) bool {
 	working := 1
 	for _, s := range followers {
 		if !t.lastEntriesFailed(s.ID) {
 			working++
 		}
 	}
-	if voters := len(followers) + 1; working > voters/2 {
-		return
-	}
+	voters := len(followers) + 1
+	return working <= voters/2
+}
+
+// yieldToLongestLog tells the responsive follower with the longest log to start an election.
+func (n *Node) yieldToLongestLog(ctx context.Context, t *transport, term uint64, followers []raft.Server) {
 	recently := time.Now().Add(-n.cfg.HeartbeatTimeout)
 	followers = slices.DeleteFunc(followers, func(s raft.Server) bool { return !t.lastContact(s.ID).sentInTermAfter(term, recently) })
 	if len(followers) == 0 {

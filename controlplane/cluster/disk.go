@@ -220,12 +220,15 @@ type diskHealth struct {
 	mu sync.Mutex
 	// writeErr is the error of the last log write, or nil if it succeeded.
 	writeErr error
-	free     uint64
+	// fileErr is the error of a failed write to another file, and fileErrAt is its time.
+	fileErr   error
+	fileErrAt time.Time
+	free      uint64
 	// fullErr is set while there is too little free space to accept writes.
 	fullErr error
 }
 
-// recordWriteError records a failed write.
+// recordWriteError records a failed write to the log.
 func (d *diskHealth) recordWriteError(err error) {
 	d.errors.Inc()
 	d.mu.Lock()
@@ -233,10 +236,24 @@ func (d *diskHealth) recordWriteError(err error) {
 	d.writeErr = err
 }
 
+// fileErrorDuration is how long a node refuses writes after a failed write to a file other than the log. Such an error
+// must expire, because a node that refuses writes may never write that file again.
+const fileErrorDuration = 5 * time.Second
+
+// recordFileError records a failed write to a file other than the log, such as a raft snapshot.
+func (d *diskHealth) recordFileError(err error) {
+	d.errors.Inc()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.fileErr = err
+	d.fileErrAt = time.Now()
+}
+
 func (d *diskHealth) clearWriteError() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.writeErr = nil
+	d.fileErr = nil
 }
 
 // err returns why the node accepts no writes, wrapping ErrDisk, or nil.
@@ -248,6 +265,8 @@ func (d *diskHealth) err() error {
 		return d.fullErr
 	case d.writeErr != nil:
 		return fmt.Errorf("%w: directory %s: %w", ErrDisk, d.dir, d.writeErr)
+	case d.fileErr != nil && time.Since(d.fileErrAt) < fileErrorDuration:
+		return fmt.Errorf("%w: directory %s: %w", ErrDisk, d.dir, d.fileErr)
 	}
 	return nil
 }

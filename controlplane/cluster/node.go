@@ -183,7 +183,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 		return errors.Join(err, n.gate.Close())
 	}
 	bounded := newBoundedLog(log)
-	kept, err := newTrackedSnapshotStore(store, bounded, n.cfg.SnapshotBytes, n.disk.recordWriteError)
+	kept, err := newTrackedSnapshotStore(store, bounded, n.cfg.SnapshotBytes, n.disk.recordFileError)
 	if err != nil {
 		return errors.Join(err, n.gate.Close())
 	}
@@ -239,7 +239,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 		func(ctx context.Context) { n.isolateLeaderWhileDiskHangs(ctx, r, log) },
 		func(ctx context.Context) { n.runSnapshotLoop(ctx, r, bounded) },
 		func(ctx context.Context) { n.runPurgeLoop(ctx, r, inner, kept) },
-		func(ctx context.Context) { n.runCommitWatchLoop(ctx, r, t) },
+		func(ctx context.Context) { n.runCommitWatchLoop(ctx, r, t, bounded) },
 		func(ctx context.Context) {
 			inbox{raft: r, log: bounded, to: t.requests}.run(ctx, t.NetworkTransport.Consumer())
 		},
