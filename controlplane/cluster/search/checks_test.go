@@ -66,6 +66,7 @@ func (w *world) checkRegisters(p *process) {
 func (w *world) repair(machines []*machine) {
 	w.network.repair(addressesOf(machines))
 	for _, m := range machines {
+		clear(m.diskFaults[:])
 		if m.process.isRunning() {
 			m.process.disk.repair()
 		}

@@ -63,11 +63,20 @@ type step struct {
 	choices uint64
 }
 
-// role is the leader if it is 0, and otherwise the follower with that number.
+// role selects a node. A positive role is the follower with that number.
 type role int
 
+const (
+	// sameNode is the first node of the previous step, so that faults compound.
+	sameNode   role = -1
+	leaderNode role = 0
+)
+
 func (r role) String() string {
-	if r == 0 {
+	switch r {
+	case sameNode:
+		return "the same node"
+	case leaderNode:
 		return "the leader"
 	}
 	return fmt.Sprintf("follower %d", int(r))
@@ -105,7 +114,7 @@ func generate(seed uint64) schedule {
 			pause:   between(random, longestPause/10, longestPause),
 			trigger: pick(random, noTrigger, noTrigger, writeBegins, writeIsDurable, writeIsDurable, leaderChange),
 			first:   pick(random, preferred[k], pickRole(random)),
-			second:  pick[role](random, 0, 1, 1, 2, 3),
+			second:  pick(random, leaderNode, 1, 1, 2, 3),
 			length:  between(random, longestFault/20, longestFault),
 			choices: random.Uint64(),
 		})
@@ -121,7 +130,9 @@ func sample(random *rand.Rand, kinds []*kind) (subset []*kind) {
 	return subset
 }
 
-func pickRole(random *rand.Rand) role { return pick[role](random, 0, 0, 0, 1, 1, 2, 3) }
+func pickRole(random *rand.Rand) role {
+	return pick(random, leaderNode, leaderNode, leaderNode, sameNode, sameNode, 1, 1, 2, 3)
+}
 
 func pick[T any](random *rand.Rand, values ...T) T { return values[random.IntN(len(values))] }
 

@@ -58,19 +58,28 @@ type action struct {
 
 func (w *world) apply(st step) {
 	w.pass(st.pause, w.events[st.trigger])
-	machines := w.current()
-	if i := slices.Index(machines, w.leader()); i >= 0 {
-		machines[0], machines[i] = machines[i], machines[0]
-	}
 	a := &action{
 		world:   w,
-		first:   machines[int(st.first)%len(machines)],
-		second:  machines[int(st.second)%len(machines)],
+		first:   w.assign(st.first),
+		second:  w.assign(st.second),
 		length:  st.length,
 		choices: rand.New(rand.NewPCG(st.choices, 0)),
 	}
 	w.log.Info("SEARCH: "+st.String(), "first", a.first, "second", a.second)
+	w.struck = a.first
 	st.kind.apply(a)
+}
+
+// assign returns the machine that has a role now.
+func (w *world) assign(r role) *machine {
+	machines := w.current()
+	if r == sameNode && slices.Contains(machines, w.struck) {
+		return w.struck
+	}
+	if i := slices.Index(machines, w.leader()); i >= 0 {
+		machines[0], machines[i] = machines[i], machines[0]
+	}
+	return machines[max(int(r), 0)%len(machines)]
 }
 
 // operate runs an operator's command on the leader, without waiting for the result. As on a real node, the command is
@@ -186,6 +195,7 @@ func (a *action) breakLinks(fault linkFault, bothWays bool) {
 }
 
 func (a *action) breakDisk(fault diskFault) {
+	a.first.diskFaults[fault] = time.Now().Add(a.length)
 	if a.first.process.isRunning() {
 		a.first.process.disk.inject(fault, a.length)
 	}

@@ -32,6 +32,8 @@ type machine struct {
 	// retired is true once the node's removal is confirmed.
 	retired atomic.Bool
 	process *process
+	// diskFaults holds the time at which each kind of fault ends. The faults outlast a restart.
+	diskFaults [diskFaults]time.Time
 	// restartAt is the time at which a service manager starts the stopped node, or the zero time.
 	restartAt time.Time
 }
@@ -51,6 +53,8 @@ type world struct {
 	// era is the current cluster, and eras lists all clusters since the start.
 	era  *era
 	eras []*era
+	// struck is the first machine of the previous step.
+	struck *machine
 	// backups lists the backups that can be restored.
 	backups []*backup
 	// restoredIndex is the first version of the latest restored cluster, or 0.
@@ -156,7 +160,7 @@ func (w *world) start(m *machine) {
 	p := &process{
 		machine: m,
 		host:    w.network.attach(m.address),
-		disk:    &disk{settings: w.settings, random: w.newRandom(), signal: w.signal},
+		disk:    &disk{settings: w.settings, random: w.newRandom(), signal: w.signal, faults: m.diskFaults},
 		stop:    stop,
 		exited:  make(chan struct{}),
 		conns:   map[string]*channel.Conn{},
