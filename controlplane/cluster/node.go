@@ -15,6 +15,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/fsm"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/sched"
 )
 
 // Node is one member of the cluster.
@@ -389,6 +390,8 @@ func (n *Node) runCatchUpLoop(ctx context.Context) {
 		} else if !n.caughtUp.Load() {
 			_, err := n.ReadView(ctx)
 			if err != nil && ctx.Err() == nil && !errors.Is(err, ErrStopped) {
+				// Pause, because ReadView fails at once while the disk of a single node is full.
+				sched.Sleep(ctx, n.cfg.ElectionTimeout/20)
 				continue
 			}
 			n.caughtUp.Store(err == nil)
