@@ -123,6 +123,12 @@ search: ## search the real Raft for lost writes and stuck clusters, for 30 minut
 	$(GO) test -c -o bin/search.test ./controlplane/cluster/search
 	bin/search.test -test.v $(SEARCH)
 
+.PHONY: search-mutants
+search-mutants: ## check that the search finds three known faults without their guards, and print the schedules needed
+	$(GO) test -count=1 -run TestOverlay ./test/mutants -patched $(CURDIR)/bin/_mutants
+	$(GO) test -overlay bin/_mutants/overlay.json -c -o bin/search-mutant.test ./controlplane/cluster/search
+	$(GO) test -count=1 -v -timeout 100m -run TestSearchFindsMutants ./test/mutants -search $(CURDIR)/bin/search-mutant.test
+
 .PHONY: agreement
 agreement: ## 5,000 explanations beside real requests, then dry runs that lack a step; AGREEMENT="-seed 7" repeats a run
 	$(GO) test -count=1 -v -timeout 60m ./test/agreement -comparisons 5000 -remove-steps $(AGREEMENT)
@@ -175,6 +181,7 @@ pre-release: ## what CI leaves out: fuzzing, the benchmarks and the comparisons 
 	$(MAKE) reference
 	$(MAKE) agreement
 	$(MAKE) search
+	$(MAKE) search-mutants
 	$(MAKE) chaos
 	$(GO) test -count=1 -timeout 30m -run TestUpgradeFromHashes ./test/release -all-releases
 	cd test/bench/policy && $(GO) test ./...

@@ -22,11 +22,18 @@ func TestTable(t *testing.T) {
 	for _, match := range asked.FindAllSubmatch(diff, -1) {
 		found[string(match[1])] = true
 	}
+	var names []string
 	for _, m := range mutations {
-		if !found[m.name] {
-			t.Errorf("%s is not in faults.diff", m.name)
+		names = append(names, m.name)
+	}
+	for _, m := range searchMutants {
+		names = append(names, m.name)
+	}
+	for _, name := range names {
+		if !found[name] {
+			t.Errorf("%s is not in faults.diff", name)
 		}
-		delete(found, m.name)
+		delete(found, name)
 	}
 	for name := range found {
 		t.Errorf("%s is not in the table", name)
