@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+
+	"github.com/hashicorp/raft"
 )
 
 // Succeeds reports whether the node would start an election because the leader is gone.
@@ -15,3 +17,6 @@ func (n *Node) RecordedPeers() int {
 	defer n.identity.mu.Unlock()
 	return len(n.identity.Peers)
 }
+
+// Transport returns the transport of a running node, with which a test can send raft's messages.
+func (n *Node) Transport() *raft.NetworkTransport { return n.transport.Load().NetworkTransport }
