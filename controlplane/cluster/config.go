@@ -108,6 +108,9 @@ type Config struct {
 	// Dir/raft.db and Dir/snapshots.
 	OpenLog       func(dir string) (LogStore, error)
 	OpenSnapshots func(dir string, logger hclog.Logger) (raft.SnapshotStore, error)
+	// Preempt, if it is not nil, is called when raft builds a request or reads an entry. No time passes while a goroutine
+	// is preempted in virtual time, so the search pauses goroutines here.
+	Preempt func()
 	// Disk holds the faults injected into the disk that contains Dir. It may be nil.
 	Disk *fault.Set
 	// Room returns the free and total bytes of the file system that contains dir. The default asks the

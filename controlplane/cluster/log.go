@@ -37,6 +37,8 @@ type boundedLog struct {
 	// damage is the error for the last damaged entry that was read. It is recorded here because raft
 	// discards the error's type.
 	damage atomic.Pointer[error]
+	// preempt is Config.Preempt.
+	preempt func()
 	// recent caches the latest log entries, so that raft can send and apply them without reading the disk.
 	// Without the cache, a leader whose disk fails only on reads would stop replicating. Its heartbeats
 	// would continue, so no other node would replace it.
@@ -87,6 +89,9 @@ func (l *boundedLog) countTowardSnapshot(log *raft.Log) {
 
 // GetLog implements raft.LogStore.
 func (l *boundedLog) GetLog(index uint64, log *raft.Log) error {
+	if l.preempt != nil {
+		l.preempt()
+	}
 	if recent := l.recent[index%maxAppendEntries].Load(); recent != nil && recent.Index == index {
 		*log = *recent
 		return nil

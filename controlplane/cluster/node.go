@@ -184,6 +184,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 		return errors.Join(err, n.gate.Close())
 	}
 	bounded := newBoundedLog(log)
+	bounded.preempt = n.cfg.Preempt
 	kept, err := newTrackedSnapshotStore(store, bounded, n.cfg.SnapshotBytes, n.disk.recordFileError)
 	if err != nil {
 		return errors.Join(err, n.gate.Close())
@@ -212,6 +213,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 		MaxRPCsInFlight: 1,
 		Logger:          logger,
 	}), n.isReplicatingTo, n.stateAndTerm, n.lastIndex)
+	t.preempt = n.cfg.Preempt
 	changes := make(chan bool, 16)
 	rc := n.cfg.raftConfig(logger)
 	rc.NotifyCh = changes

@@ -28,6 +28,8 @@ type transport struct {
 	stateAndTerm func() (raft.RaftState, uint64)
 	// lastIndex returns the index of this node's last entry.
 	lastIndex func() uint64
+	// preempt is Config.Preempt.
+	preempt func()
 	// requests carries the requests that the inbox has checked.
 	requests chan raft.RPC
 
@@ -78,6 +80,9 @@ func (t *transport) Consumer() <-chan raft.RPC { return t.requests }
 // EncodePeer encodes a node's address for messages to other nodes. It strips the "id@" prefix that
 // addressProvider adds for dialing.
 func (t *transport) EncodePeer(_ raft.ServerID, address raft.ServerAddress) []byte {
+	if t.preempt != nil {
+		t.preempt()
+	}
 	return []byte(address)
 }
 

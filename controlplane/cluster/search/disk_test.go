@@ -22,8 +22,8 @@ const (
 	hangWrites diskFault = iota
 	failWrites
 	failReads
-	// delayOperations adds up to maxDelay to each read and write.
-	delayOperations
+	// delayWrites adds up to maxDelay to each write.
+	delayWrites
 	diskFaults
 )
 
@@ -39,6 +39,8 @@ type disk struct {
 	random *rand.Rand
 	// faults holds the time at which each kind of fault ends.
 	faults [diskFaults]time.Time
+	// nextPreemption is the earliest time of the next preemption.
+	nextPreemption time.Time
 }
 
 func (d *disk) open(dir string) (log cluster.LogStore, err error) {
@@ -103,17 +105,15 @@ func (d *disk) has(fault diskFault) bool {
 	return time.Now().Before(d.faults[fault])
 }
 
-// maxStall limits a stall. Goroutines are never preempted in virtual time, so stalls also stand in for the pauses of a
-// busy machine.
+// maxStall limits the pause of a stalled write or a preempted goroutine.
 const maxStall = 300 * time.Millisecond
 
-// operationTime returns a random duration with the given mean, plus any stall and delay.
-func (d *disk) operationTime(mean time.Duration, stallRate float64) time.Duration {
-	delayed := d.has(delayOperations)
+func (d *disk) writeTime() time.Duration {
+	delayed := d.has(delayWrites)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	took := time.Duration(d.random.ExpFloat64() * float64(mean))
-	if d.random.Float64() < stallRate {
+	took := time.Duration(d.random.ExpFloat64() * float64(d.settings.diskLatency))
+	if d.random.Float64() < d.settings.stallRate {
 		took += time.Duration(d.random.Int64N(int64(maxStall)))
 	}
 	if delayed {
@@ -122,12 +122,22 @@ func (d *disk) operationTime(mean time.Duration, stallRate float64) time.Duratio
 	return took
 }
 
-func (d *disk) GetLog(index uint64, log *raft.Log) error {
-	// Only the last few entries stall, or replaying a log would take minutes.
-	const stallingEntries = 3
-	if last, err := d.LastIndex(); err == nil && index+stallingEntries > last {
-		time.Sleep(d.operationTime(0, d.settings.readStallRate))
+// preempt pauses one of raft's goroutines, as a busy machine would.
+func (d *disk) preempt() { time.Sleep(d.preemptionTime()) }
+
+func (d *disk) preemptionTime() time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if time.Now().Before(d.nextPreemption) || d.random.Float64() >= d.settings.preemptionRate {
+		return 0
 	}
+	// Pauses take at most a fifth of the time, or a node would never catch up.
+	pause := time.Duration(d.random.Int64N(int64(maxStall)))
+	d.nextPreemption = time.Now().Add(5 * pause)
+	return pause
+}
+
+func (d *disk) GetLog(index uint64, log *raft.Log) error {
 	if d.has(failReads) && isReplicating() {
 		return syscall.EIO
 	}
@@ -146,7 +156,7 @@ func isReplicating() bool {
 
 func (d *disk) write(store func() error) error {
 	d.signal(writeBegins)
-	took := d.operationTime(d.settings.diskLatency, d.settings.writeStallRate)
+	took := d.writeTime()
 	time.Sleep(took / 2)
 	for d.has(hangWrites) {
 		time.Sleep(50 * time.Millisecond)

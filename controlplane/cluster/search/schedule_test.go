@@ -21,8 +21,10 @@ type settings struct {
 	nodes          int
 	networkLatency time.Duration
 	diskLatency    time.Duration
-	// readStallRate and writeStallRate are the shares of a disk's operations that stall.
-	readStallRate, writeStallRate float64
+	// stallRate is the share of disk writes that stall.
+	stallRate float64
+	// preemptionRate is the probability that a goroutine is paused at cluster.Config.Preempt.
+	preemptionRate float64
 	// clientPause is the mean pause between two requests of a client.
 	clientPause time.Duration
 	// snapshotBytes is the growth of the log that causes a raft snapshot.
@@ -30,9 +32,9 @@ type settings struct {
 }
 
 func (s settings) String() string {
-	return fmt.Sprintf("nodes: %d, network latency: %v, disk latency: %v, stalled reads: %.0f %%, stalled writes: %.0f %%, "+
+	return fmt.Sprintf("nodes: %d, network latency: %v, disk latency: %v, preemptions: %.0f %%, stalled writes: %.0f %%, "+
 		"raft snapshots: every %d KB",
-		s.nodes, s.networkLatency, s.diskLatency, 100*s.readStallRate, 100*s.writeStallRate, s.snapshotBytes>>10)
+		s.nodes, s.networkLatency, s.diskLatency, 100*s.preemptionRate, 100*s.stallRate, s.snapshotBytes>>10)
 }
 
 // trigger is an event that starts a step before its pause is over. Faults that strike during a change are rare at random
@@ -90,8 +92,8 @@ func generate(seed uint64) schedule {
 		nodes:          pick(random, 1, 3, 3, 3, 3, 3, 5),
 		networkLatency: between(random, 100*time.Microsecond, 30*time.Millisecond),
 		diskLatency:    between(random, 100*time.Microsecond, 100*time.Millisecond),
-		readStallRate:  pick(random, 0, 0.1, 0.5, 0.5),
-		writeStallRate: pick(random, 0, 0, 0.03, 0.3),
+		preemptionRate: pick(random, 0, 0.1, 0.5, 0.5),
+		stallRate:      pick(random, 0, 0, 0.03, 0.3),
 		clientPause:    between(random, 100*time.Millisecond, time.Second),
 		snapshotBytes:  pick[int64](random, 1<<10, 8<<10, 32<<20),
 	}}

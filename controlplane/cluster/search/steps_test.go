@@ -42,7 +42,7 @@ var machineFaults = []*kind{
 	{"hang the disk of FIRST for LENGTH", func(a *action) { a.breakDisk(hangWrites) }},
 	{"fail the writes of FIRST for LENGTH", func(a *action) { a.breakDisk(failWrites) }},
 	{"fail the reads of FIRST for LENGTH", func(a *action) { a.breakDisk(failReads) }},
-	{"slow the disk of FIRST for LENGTH", func(a *action) { a.breakDisk(delayOperations) }},
+	{"slow the disk of FIRST for LENGTH", func(a *action) { a.breakDisk(delayWrites) }},
 	{"stop FIRST for LENGTH", (*action).stopNode},
 	{"crash FIRST for LENGTH", func(a *action) { a.crashFor(a.first) }},
 	{"crash all nodes for up to LENGTH", (*action).crashAll},

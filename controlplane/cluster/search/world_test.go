@@ -202,6 +202,7 @@ func (w *world) nodeConfig(p *process) cluster.Config {
 		SnapshotBytes:    w.settings.snapshotBytes,
 		OpenLog:          p.disk.open,
 		OpenSnapshots:    p.disk.openSnapshots,
+		Preempt:          p.disk.preempt,
 		Room:             func(string) (free, total uint64, err error) { return 1 << 40, 1 << 40, nil },
 	}
 }
