@@ -79,36 +79,35 @@ func (a *admission) admits(peer *clusterv1.NodeDescription) bool {
 	case recorded == peer.GetInstance():
 		// This node has admitted the peer's directory before.
 		return true
-	case own.Origin != peer.GetCluster().GetOrigin():
+	case recorded != "", own.Origin != peer.GetCluster().GetOrigin():
 		return false
-	case own.ID == "":
-		return true
 	}
-	// The peer has data but no ID. That is expected only of a member that this node meets for the first time.
-	return recorded == "" && a.memberAddress(peer.GetId()) != ""
+	// The nodes meet for the first time. If this node has an ID, the peer has data but no ID, which only a member may.
+	return own.ID == "" || a.memberAddress(peer.GetId()) != ""
 }
 
-// refuse returns the error for a node of another cluster, and logs the error if it is new.
+// refuse records that a node belongs to another cluster, and returns the error.
 func (a *admission) refuse(id, cluster string) error {
-	err := fmt.Errorf("%w: node %s is in %s, and node %s is in %s. Stop the node whose data is outdated, "+
-		"delete its directory (nodes/ID in its --data), and start it with --join",
-		ErrOtherCluster, a.node.ID, a.cluster.load(), id, cluster)
-	a.recordRefusal(id, err)
+	err := a.refusalError(id, cluster)
+	if a.memberAddress(id) != "" && a.setRefusal(id, err) {
+		a.logger.Error("a node of another cluster is refused", "peer", id, "error", err)
+	}
 	return err
 }
 
-// recordRefusal records why this node and a member do not communicate.
-func (a *admission) recordRefusal(id string, err error) {
-	if a.memberAddress(id) == "" {
-		return
-	}
+func (a *admission) refusalError(id, cluster string) error {
+	return fmt.Errorf("%w: node %s is in %s, and node %s is in %s. Stop the node whose data is outdated, "+
+		"delete its directory (nodes/ID in its --data), and start it with --join",
+		ErrOtherCluster, a.node.ID, a.cluster.load(), id, cluster)
+}
+
+// setRefusal records why this node and a member do not communicate. It reports whether they did before.
+func (a *admission) setRefusal(id string, err error) (isNew bool) {
 	a.mu.Lock()
-	isNew := a.refusals[id] == nil
+	defer a.mu.Unlock()
+	isNew = a.refusals[id] == nil
 	a.refusals[id] = err
-	a.mu.Unlock()
-	if isNew {
-		a.logger.Error("a node of another cluster is refused", "peer", id, "error", err)
-	}
+	return isNew
 }
 
 // recordAdmitted records that this node and a peer have admitted each other.
@@ -161,7 +160,7 @@ func (a *admission) checkIntroduction(response *clusterv1.IntroduceResponse) err
 // does not rely on that, because it began with this release.
 func (a *admission) checkOlder(peer *clusterv1.IntroduceResponse) error {
 	recorded := a.node.peerInstance(peer.GetId()) == peer.GetInstance()
-	if recorded || len(peer.GetMembers()) == 0 || a.cluster.load().Origin == "" {
+	if recorded || len(peer.GetMembers()) == 0 || a.cluster.load().RestoredAt.IsZero() {
 		return nil
 	}
 	return a.refuse(peer.GetId(), olderCluster)

@@ -78,6 +78,9 @@ func (n *Node) found(log LogStore) error {
 	if err := log.StoreLog(entry); err != nil {
 		return fmt.Errorf("write the first entry: %w", err)
 	}
+	if err := n.admission.cluster.setUnlessIdentified(Identity{Origin: foundedOrigin}); err != nil {
+		return err
+	}
 	return n.identity.setFounded()
 }
 

@@ -31,8 +31,8 @@ type Identity struct {
 	// ID is a random string that the cluster's first leader commits. It is empty until then. A cluster of an older
 	// release gets its ID when no member is known to run that release anymore.
 	ID string `json:"id,omitempty"`
-	// Origin identifies the backup and the options that the cluster was restored with. It lets the restored nodes
-	// recognize each other before they have an ID. It is empty if the cluster was not restored.
+	// Origin lets the first nodes recognize each other before they have an ID. It identifies the backup and the options
+	// of a restore. It is foundedOrigin for a new cluster, and empty if an older release founded or restored the cluster.
 	Origin string `json:"origin,omitempty"`
 	// RestoredAt is the time of the restore, or the zero time if the cluster was not restored.
 	RestoredAt time.Time `json:"restored_at,omitzero"`
@@ -85,6 +85,8 @@ const (
 	// clusterFileName is the file that stores the Identity. It is separate from identity.json, which older releases
 	// would rewrite without the fields that they do not know.
 	clusterFileName = "cluster.json"
+	// foundedOrigin is the Origin of a cluster that began without a backup.
+	foundedOrigin = "founded"
 	// identityBytes is the number of bytes in an ID and in an Origin.
 	identityBytes = 8
 )

@@ -85,6 +85,12 @@ func TestHandshake(t *testing.T) {
 		{"a member that was restored a second time",
 			testNode{cluster: restored, members: both, records: map[string]string{"b": "lost"}}, testNode{cluster: restoring}, false},
 		{"a member that was upgraded late", testNode{cluster: first, members: both}, testNode{}, true},
+		{"a new cluster and a node of an older release's cluster",
+			testNode{cluster: Identity{ID: "first", Origin: foundedOrigin}, members: both}, testNode{members: both}, false},
+		{"an upgraded cluster and a node that knows an earlier one",
+			testNode{cluster: first, members: both}, testNode{members: both, records: map[string]string{"a": "earlier"}}, false},
+		{"a cluster during its upgrade and a node that knows an earlier one",
+			testNode{members: both}, testNode{members: both, records: map[string]string{"a": "earlier"}}, false},
 		{"a stranger without an ID", testNode{cluster: first}, testNode{}, false},
 		{"a new node", testNode{cluster: restored}, testNode{empty: true}, true},
 		{"a new node before the first election", testNode{cluster: restoring}, testNode{empty: true}, true},
@@ -142,7 +148,8 @@ func TestOlderReleaseNeedsOlderMember(t *testing.T) {
 }
 
 func TestRestoredClusterRefusesUnknownOlderNode(t *testing.T) {
-	a := newTestAdmission(t, testNode{id: "a", cluster: Identity{Origin: "backup"}, records: map[string]string{"b": "known"}})
+	restored := Identity{Origin: "backup", RestoredAt: time.Unix(1, 0)}
+	a := newTestAdmission(t, testNode{id: "a", cluster: restored, records: map[string]string{"b": "known"}})
 	for _, test := range []struct {
 		response *clusterv1.IntroduceResponse
 		admitted bool

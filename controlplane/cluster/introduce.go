@@ -139,8 +139,11 @@ func (n *Node) exchangeIdentityAtKnownAddresses(ctx context.Context, s raft.Serv
 		switch err := n.exchangeIdentityWith(ctx, string(s.ID), address); {
 		case status.Code(err) == codes.FailedPrecondition:
 			// The peer remembers a different data directory for this node's ID. This node does have its
-			// data, so the peer's record is the outdated one.
+			// data, so the peer's record is the outdated one. An older release gives no other sign of an earlier cluster.
 			n.cfg.Logger.Warn("a peer expects this node to have another data directory", "peer", s.ID, "error", err)
+			if n.identity.peerInstance(string(s.ID)) == "" && !n.ClusterIdentity().isZero() {
+				n.admission.setRefusal(string(s.ID), n.admission.refusalError(string(s.ID), "a cluster that had another node "+n.cfg.ID))
+			}
 			return true
 		case err == nil:
 			return false

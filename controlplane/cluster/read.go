@@ -127,7 +127,7 @@ func (n *Node) LatestIndex(ctx context.Context) (uint64, error) {
 				return 0, fmt.Errorf("%w: %w", ErrNoLeader, disk)
 			}
 			if errors.Is(err, ErrNoLeader) {
-				return 0, err
+				return 0, n.noLeaderError()
 			}
 			return 0, fmt.Errorf("%w: %w", ErrNoLeader, err)
 		case <-time.After(pause):

@@ -1,6 +1,8 @@
 package search
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -20,6 +22,10 @@ func (a *action) restore() {
 	for _, m := range old {
 		a.crash(m, true)
 		m.restartAt = time.Time{}
+		if a.choices.IntN(4) == 0 {
+			// The data of an older release has no identity.
+			_ = os.Remove(filepath.Join(m.dir, "cluster.json"))
+		}
 		if a.choices.IntN(4) > 0 {
 			m.restartAt = time.Now().Add(a.upToLength())
 		}
