@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
@@ -48,8 +49,7 @@ func (c *Command) cluster(ctx context.Context) (all []finding) {
 	defer cancel()
 	s, err := client.Status(asking, &adminv1.StatusRequest{})
 	if err != nil {
-		return append(all,
-			problem("cluster", status.Convert(err).Message(), "use an access key of the cluster, with the permission postern:Status"))
+		return append(all, problem("cluster", status.Convert(err).Message(), statusFix(err)))
 	}
 	before := len(all)
 	if s.GetLeader() == "" {
@@ -107,13 +107,26 @@ func nodeProblems(n *adminv1.Node) (all []finding) {
 	return all
 }
 
+// statusFix returns the fix for the error of a request for the cluster's status.
+func statusFix(err error) string {
+	switch code := status.Code(err); {
+	case strings.Contains(err.Error(), cluster.ErrOtherCluster.Error()):
+		return otherClusterFix
+	case code == codes.Unavailable, code == codes.DeadlineExceeded:
+		return "start the nodes: a majority must run and reach each other. The node's /readyz names what it lacks"
+	}
+	return "use an access key of the cluster, with the permission postern:Status"
+}
+
+const otherClusterFix = "replace the node whose data is outdated; a cluster never accepts a node of its predecessor"
+
 // nodeFix returns the fix for the reason why a node accepts no writes.
 func nodeFix(reason string) string {
 	switch {
 	case strings.HasPrefix(reason, cluster.ErrCannotCommit.Error()):
 		return "check the disks of the other nodes, and that large packets from the leader reach them"
 	case strings.HasPrefix(reason, cluster.ErrOtherCluster.Error()):
-		return "replace the node whose data is outdated; a restored cluster never accepts a node of the old one"
+		return otherClusterFix
 	}
 	return "make room on its disk, or replace it"
 }
