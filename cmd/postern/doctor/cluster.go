@@ -128,7 +128,7 @@ func nodeFix(reason string) string {
 	case strings.HasPrefix(reason, cluster.ErrOtherCluster.Error()):
 		return otherClusterFix
 	}
-	return "make room on its disk, or replace it"
+	return "check its disk: make room if it is full, and otherwise replace it"
 }
 
 // node checks whether a node answers and is trusted, and compares clocks.
