@@ -9,6 +9,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/api/auth"
 	"github.com/posternhq/postern/controlplane/api/rpc"
+	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/dnsfeed"
 	"github.com/posternhq/postern/controlplane/fsm"
 	"github.com/posternhq/postern/controlplane/model/delay"
@@ -80,6 +81,18 @@ func (s *Server) describeCluster() *syncv1.Cluster {
 		return &syncv1.Cluster{}
 	}
 	return described
+}
+
+// checkNotDiscarded returns an error if the cluster's restore has discarded a version. The restored cluster's versions
+// are higher, so a wait for that version would otherwise succeed although its write is lost.
+func (s *Server) checkNotDiscarded(version uint64) error {
+	identity := s.node.ClusterIdentity()
+	first := fsm.FirstIndex(s.node.StaleView().Index())
+	if identity.RestoredAt.IsZero() || version <= identity.BackupVersion || version >= first {
+		return nil
+	}
+	return apierr.BadRequest("version %d is lost: the cluster was restored from a backup of version %d, and continued at "+
+		"version %d. Repeat the write, and wait for its new version", version, identity.BackupVersion, first)
 }
 
 // registerPlaces records edges or DNS servers in the replicated state, so that waits for a version include them.

@@ -228,6 +228,7 @@ func (s *Server) registerServices() {
 		EditedSince: apigateway.EditedSince,
 
 		AuthorizeServiceCall: s.relay.Authorize,
+		CheckNotDiscarded:    s.checkNotDiscarded,
 	}))
 	clusterv1.RegisterPeerServer(s.rpc, peerServer{
 		PeerServer:    s.node.PeerServer(),

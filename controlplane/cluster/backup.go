@@ -147,11 +147,19 @@ func Restore(
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(building)) }()
 	index = fsm.RestoreIndex(max(v.Index(), opts.Seen))
+	backupVersion := v.Index()
 	v, err = v.WithUnknownLeases(opts.MaxStaleness.Milliseconds())
 	if err != nil {
 		return 0, err
 	}
 	if err := initRestoredDir(building, index, voters, v); err != nil {
+		return 0, err
+	}
+	clusterID, err := openClusterFile(building)
+	if err != nil {
+		return 0, err
+	}
+	if err := clusterID.setUnlessIdentified(restoredIdentity(v, backupVersion, index, voters)); err != nil {
 		return 0, err
 	}
 	if err := fill(building); err != nil {
@@ -175,17 +183,10 @@ func Restore(
 }
 
 // initRestoredDir initializes the directory of a restored node. It writes the state v as the first raft snapshot, and
-// creates an empty log that stores only the term. It also stores the origin of the new cluster.
+// creates an empty log that stores only the term.
 func initRestoredDir(dir string, index uint64, voters []Server, v *state.View) error {
 	snapshots, err := OpenSnapshots(dir, hclog.NewNullLogger())
 	if err != nil {
-		return err
-	}
-	clusterID, err := openClusterFile(dir)
-	if err != nil {
-		return err
-	}
-	if err := clusterID.setUnlessIdentified(restoredIdentity(v, index, voters)); err != nil {
 		return err
 	}
 	// The snapshot store's Create method needs a transport, but only to encode the voters' addresses, so an

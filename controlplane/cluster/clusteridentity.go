@@ -36,6 +36,8 @@ type Identity struct {
 	Origin string `json:"origin,omitempty"`
 	// RestoredAt is the time of the restore, or the zero time if the cluster was not restored.
 	RestoredAt time.Time `json:"restored_at,omitzero"`
+	// BackupVersion is the version of the backup that the cluster was restored from.
+	BackupVersion uint64 `json:"backup_version,omitempty"`
 }
 
 // String describes the cluster for an operator.
@@ -54,7 +56,7 @@ func (i Identity) String() string {
 func (i Identity) isZero() bool { return i.ID == "" && i.Origin == "" }
 
 func (i Identity) toProto() *clusterv1.ClusterIdentity {
-	message := &clusterv1.ClusterIdentity{Id: i.ID, Origin: i.Origin}
+	message := &clusterv1.ClusterIdentity{Id: i.ID, Origin: i.Origin, BackupVersion: i.BackupVersion}
 	if !i.RestoredAt.IsZero() {
 		message.RestoredUnixNano = i.RestoredAt.UnixNano()
 	}
@@ -62,7 +64,7 @@ func (i Identity) toProto() *clusterv1.ClusterIdentity {
 }
 
 func identityFromProto(message *clusterv1.ClusterIdentity) Identity {
-	identity := Identity{ID: message.GetId(), Origin: message.GetOrigin()}
+	identity := Identity{ID: message.GetId(), Origin: message.GetOrigin(), BackupVersion: message.GetBackupVersion()}
 	if message.GetRestoredUnixNano() != 0 {
 		identity.RestoredAt = time.Unix(0, message.GetRestoredUnixNano()).UTC()
 	}
@@ -71,14 +73,14 @@ func identityFromProto(message *clusterv1.ClusterIdentity) Identity {
 
 // restoredIdentity returns the identity with which a restored node starts. Nodes get the same Origin if they are
 // restored with the same state, first index and voters.
-func restoredIdentity(v *state.View, index uint64, voters []Server) Identity {
+func restoredIdentity(v *state.View, backupVersion, index uint64, voters []Server) Identity {
 	var ids []string
 	for _, voter := range voters {
 		ids = append(ids, voter.ID)
 	}
 	slices.Sort(ids)
 	sum := sha256.Sum256(fmt.Appendf(nil, "%x %d %q", v.Hash(), index, ids))
-	return Identity{Origin: hex.EncodeToString(sum[:identityBytes]), RestoredAt: time.Now().UTC()}
+	return Identity{Origin: hex.EncodeToString(sum[:identityBytes]), RestoredAt: time.Now().UTC(), BackupVersion: backupVersion}
 }
 
 const (

@@ -2,6 +2,7 @@ package procs_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -95,6 +96,24 @@ func TestRestoreNeedsConfirmation(t *testing.T) {
 	expects(t, c, 1, edge.ID, "wait", "--latest", "--for", "edges", "--timeout", "3s")
 	mustAll(t, edge.Start())
 	expects(t, c, 0, "places show", "wait", "--latest", "--timeout", "50s")
+}
+
+func TestWaitForDiscardedVersion(t *testing.T) {
+	c := start(t, clusters.Config{Nodes: 1, Edges: 1})
+	write := func() string {
+		written, err := aws(t.Context(), c.Nodes[0], "POST", "/apikeys", map[string]any{"name": "key"}, nil)
+		mustAll(t, err)
+		return fmt.Sprint(written)
+	}
+	saved := write()
+	file := saveBackup(t, c)
+	discarded := write()
+	setAside(t, c)
+	restoreNode(t, c, file)
+	confirm(t, c)
+	expects(t, c, 1, "is lost", "wait", "--index", discarded, "--timeout", "50s")
+	expects(t, c, 0, "places show", "wait", "--index", saved, "--timeout", "50s")
+	expects(t, c, 0, "places show", "wait", "--index", write(), "--timeout", "50s")
 }
 
 func TestRestoreConfirmedInAdvance(t *testing.T) {

@@ -71,6 +71,8 @@ type Config struct {
 	Questions  Questions
 	// Identity returns the cluster's identity. It may be nil.
 	Identity func() *syncv1.Cluster
+	// CheckNotDiscarded returns an error if a restore has discarded a version. It may be nil.
+	CheckNotDiscarded func(version uint64) error
 	// Peer returns a connection to another node.
 	Peer func(address string) (grpc.ClientConnInterface, error)
 	// Ineffective holds the services' functions that describe a record's settings without effect.
@@ -196,6 +198,11 @@ func (a *server) Wait(req *adminv1.WaitRequest, stream grpc.ServerStreamingServe
 	ctx := stream.Context()
 	if a.tenantOf(ctx) != "" {
 		stream = discreet{stream}
+	}
+	if a.cfg.CheckNotDiscarded != nil {
+		if err := a.cfg.CheckNotDiscarded(req.GetIndex()); err != nil {
+			return err
+		}
 	}
 	began := time.Now()
 	left := proto.CloneOf(req)

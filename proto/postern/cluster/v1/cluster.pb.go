@@ -1707,12 +1707,14 @@ type ClusterIdentity struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A random ID that the cluster's first leader has committed. It is empty until then.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Identifies the backup and the options that the cluster was restored with. It is empty if the cluster was not
-	// restored.
+	// Identifies the backup and the options that the cluster was restored with. It is a constant for a new
+	// cluster, and empty if an older release founded or restored the cluster.
 	Origin           string `protobuf:"bytes,2,opt,name=origin,proto3" json:"origin,omitempty"`
 	RestoredUnixNano int64  `protobuf:"varint,3,opt,name=restored_unix_nano,json=restoredUnixNano,proto3" json:"restored_unix_nano,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The version of the backup that the cluster was restored from.
+	BackupVersion uint64 `protobuf:"varint,4,opt,name=backup_version,json=backupVersion,proto3" json:"backup_version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ClusterIdentity) Reset() {
@@ -1762,6 +1764,13 @@ func (x *ClusterIdentity) GetOrigin() string {
 func (x *ClusterIdentity) GetRestoredUnixNano() int64 {
 	if x != nil {
 		return x.RestoredUnixNano
+	}
+	return 0
+}
+
+func (x *ClusterIdentity) GetBackupVersion() uint64 {
+	if x != nil {
+		return x.BackupVersion
 	}
 	return 0
 }
@@ -2481,11 +2490,12 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x18\n" +
 	"\amembers\x18\x04 \x03(\tR\amembers\x127\n" +
 	"\x04node\x18\x05 \x01(\v2#.postern.cluster.v1.NodeDescriptionR\x04node\x12\x18\n" +
-	"\arefusal\x18\x06 \x01(\tR\arefusal\"g\n" +
+	"\arefusal\x18\x06 \x01(\tR\arefusal\"\x8e\x01\n" +
 	"\x0fClusterIdentity\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06origin\x18\x02 \x01(\tR\x06origin\x12,\n" +
-	"\x12restored_unix_nano\x18\x03 \x01(\x03R\x10restoredUnixNano\"\xb9\x01\n" +
+	"\x12restored_unix_nano\x18\x03 \x01(\x03R\x10restoredUnixNano\x12%\n" +
+	"\x0ebackup_version\x18\x04 \x01(\x04R\rbackupVersion\"\xb9\x01\n" +
 	"\x0fNodeDescription\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12=\n" +
