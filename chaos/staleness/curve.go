@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// Point is a point of a place's t-visibility curve, which is the probability of a fresh answer by the time since the
-// commit. See Bailis et al., "Probabilistically Bounded Staleness for Practical Partial Quorums" (2012).
+// Point is a point of a place's t-visibility curve, which is the probability that a request gets a fresh answer if
+// it is sent at a given time after the commit. See Bailis et al., "Probabilistically Bounded Staleness for Practical
+// Partial Quorums" (2012).
 type Point struct {
 	// After is the time since the commit.
 	After Duration `json:"after_ms"`

@@ -9,6 +9,7 @@ import (
 )
 
 // A bracket is what the requests reveal about one commit: it became visible later than after, and no later than by.
+// Both are the times from the commit to the sending of a request: the last one that was not fresh, and the next one.
 // The time of the first fresh answer alone would mostly measure how long the load waited before it asked.
 type bracket struct{ after, by time.Duration }
 

@@ -23,8 +23,8 @@ type Place struct {
 	Name string
 	DNS  bool
 	// Visible is the distribution of the time from a commit until the place first gave a fresh answer, and
-	// kept giving fresh answers. Each value can be too long by up to Interval, the time between two requests. Probes
-	// use these upper bounds, so that an estimate never decides a pass. Reports use Quantile.
+	// kept giving fresh answers. Each value includes the latency of that answer, and up to Interval, the time between
+	// two requests. Probes use these upper bounds, so that an estimate never decides a pass. Reports use Quantile.
 	Visible  calls.Durations
 	Interval Duration
 	// Overwritten counts the changes of DNS names that the next change replaced before they became visible.

@@ -127,8 +127,53 @@ func TestHangingEdge(t *testing.T) {
 		request.Return = 1000 * c.answer
 		tracker.Add(request)
 	}
-	if got := tracker.Summary().Places[0].Quantile(1); !near(got, 4*time.Second) {
-		t.Errorf("the longest time is %v, want 4s", got)
+	summary := tracker.Summary()
+	p := summary.Places[0]
+	if got := p.UpperBound(); got == nil || !near(*got, 4*time.Second) {
+		t.Errorf("the upper bound is %v, want 4s", got)
+	}
+	probed, _, err := summary.ProbeValue(experiment.Staleness{Of: "edges", Quantile: 1})
+	if err != nil || !near(Duration(probed), 4*time.Second) {
+		t.Errorf("a probe of the longest time returns %v, %v; want 4s", probed, err)
+	}
+	if got := p.Quantile(1); !near(got, time.Millisecond) {
+		t.Errorf("the estimate is %v, but requests that were sent after 1ms were fresh", got)
+	}
+}
+
+func TestLatencyIsNotStaleness(t *testing.T) {
+	for _, test := range []struct{ delay, latency, want int64 }{
+		{delay: 30, latency: 460, want: 30},
+		{delay: 30, latency: 2000, want: 30},
+		// Even the requests that are in flight during the commit are fresh.
+		{delay: -200, latency: 460, want: 0},
+	} {
+		var tracker Tracker
+		for ms := int64(1000); ms < 20_500; ms += 10 {
+			if ms%1000 == 0 {
+				tracker.Add(event(ms, history.Line{Kind: history.Write, Outcome: history.OK, Version: uint64(ms/1000 + 1)}))
+			}
+			version := uint64((ms-test.delay)/1000 + 1)
+			request := event(ms, history.Line{Kind: history.Invoke, Target: "edge1", Outcome: history.OK, Version: version})
+			request.Return = 1000 * (ms + test.latency)
+			tracker.Add(request)
+		}
+		summary := tracker.Summary()
+		p := summary.Places[0]
+		want := time.Duration(test.want) * time.Millisecond
+		if got := p.Quantile(0.5); !near(got, want) {
+			t.Errorf("%+v: the median is %v", test, got)
+		}
+		for _, point := range p.FreshnessCurve() {
+			if (time.Duration(point.After) >= want) != (point.Fresh == 1) {
+				t.Errorf("%+v: the curve shows %v after %v", test, point.Fresh, point.After)
+			}
+		}
+		received := time.Duration(test.want+test.latency) * time.Millisecond
+		probed, _, err := summary.ProbeValue(experiment.Staleness{Of: "edges", Quantile: 1})
+		if err != nil || !near(Duration(probed), received) {
+			t.Errorf("%+v: a probe returns %v, %v; want %v", test, probed, err, received)
+		}
 	}
 }
 

@@ -13,9 +13,6 @@ import (
 // simulator rests its clients during quiet periods. Such a pause says nothing about the place.
 const minIdlePause = 3 * time.Second
 
-// minHang is the time after which a request counts as hanging. A shorter time is the request's ordinary latency.
-const minHang = time.Second
-
 // recordVisibility adds to the place what the requests reveal about the commit-to-visible time of each commit.
 // The commits are in order, and so are the requests in seen. All times are multiplied by speed.
 // It returns the number of commits that no response has shown yet.
@@ -45,11 +42,9 @@ func (p *Place) recordVisibility(commits []commit, seen []observation, speed flo
 		switch {
 		case first < len(seen) && seen[first].sent-c.at-max(waited, 0) <= pause:
 			p.Visible.Add(scaled(seen[first].received - c.at))
-			if fresh := seen[first]; fromMicroseconds(fresh.received-fresh.sent) > minHang {
-				// The place hung, and so showed the commit to nobody until it responded.
-				waited = fresh.received - c.at - 1
-			}
-			p.brackets.add(scaled(waited), scaled(seen[first].received-c.at))
+			// The estimate uses the time of sending, so that it does not measure latency. Only the upper bound
+			// in p.Visible includes the wait for the response.
+			p.brackets.add(scaled(waited), scaled(seen[first].sent-c.at))
 		case waited >= 0:
 			// The requests ended or rested before the commit was seen, so this is a lower bound.
 			p.Visible.Add(scaled(waited))
