@@ -125,6 +125,7 @@ func TestVerdicts(t *testing.T) {
 
 		{7, "answers", crash + "16 16 leader\n17 18 invoke at=edge1 version=5\n18 19 resolve at=dns1 key=x", Held, 0},
 		{7, "no answer", crash + "16 16 leader\n17 18 invoke at=edge1 outcome=failed", Violated, 2},
+		{7, "no answer while samples fail", crash + "16 16 leader outcome=unknown\n18 18 leader\n17 19 invoke at=edge1 outcome=failed", Violated, 2},
 		{7, "another answer", crash + "16 16 leader\n17 18 invoke at=edge1 outcome=refused", Violated, 2},
 		{7, "an edge with a staleness bound", crash + "1 1 bound at=edge1 within=1000\n16 16 leader\n17 18 invoke at=edge1 outcome=refused", NotExercised, 0},
 		{7, "a machine that is too busy to measure itself", crash + "1 1 machine key=load value=9\n16 16 leader\n9000 9001 invoke at=edge1 outcome=failed", NotExercised, 0},

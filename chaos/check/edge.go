@@ -242,7 +242,11 @@ type staticStabilityChecker struct {
 
 func (s *staticStabilityChecker) add(l history.Line) {
 	if l.Kind == history.Leader {
-		s.leaderless, s.since = l.Target == "", l
+		// A failed sample counts as leaderless here, because edges must also respond while the nodes hang.
+		if !s.leaderless {
+			s.since = l
+		}
+		s.leaderless = l.Target == ""
 		return
 	}
 	if !s.leaderless || l.Call < s.since.Call || l.Kind != history.Invoke && l.Kind != history.Resolve {

@@ -85,7 +85,8 @@ const (
 	RecheckRemoved Kind = "recheck-removed"
 	// Place records that Target, an edge or a DNS server, has applied the configuration up to Version.
 	Place Kind = "place"
-	// Leader means that Target is the leader in Term. Target is empty if there is no leader.
+	// Leader means that Target is the leader in Term. Target is empty if no node named a leader. If Outcome is
+	// Unknown, the sample failed: the nodes in Members did not respond, and may have a leader.
 	Leader Kind = "leader"
 	// Voters lists the voting nodes in Members. Values lists the nodes that may be voters but cannot be relied on,
 	// because they are being added or removed, or were already faulty when the run began.

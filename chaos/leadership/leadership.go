@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -71,6 +72,8 @@ type Tracker struct {
 	// writers contains the start times of each client's writes.
 	writers map[string][]Offset
 	now     Offset
+	// processFaults contains the nodes and other processes of each active process fault, by the fault's key.
+	processFaults map[string][]string
 }
 
 type write struct {
@@ -86,6 +89,15 @@ func (t *Tracker) Add(l history.Line) {
 	switch l.Kind {
 	case history.Leader:
 		t.addLeader(l)
+	case history.Fault:
+		if strings.HasPrefix(l.Value, "process ") {
+			if t.processFaults == nil {
+				t.processFaults = map[string][]string{}
+			}
+			t.processFaults[l.Key] = l.Members
+		}
+	case history.Healed:
+		delete(t.processFaults, l.Key)
 	case history.Write:
 		t.writes = append(t.writes, write{offsetOf(l.Call), offsetOf(l.Return), l.Outcome == history.OK})
 		if t.writers == nil {
@@ -95,7 +107,17 @@ func (t *Tracker) Add(l history.Line) {
 	}
 }
 
+// allHaveProcessFaults reports whether a fault, such as a pause, explains the silence of each of the nodes.
+func (t *Tracker) allHaveProcessFaults(nodes []string) bool {
+	faulty := slices.Concat(slices.Collect(maps.Values(t.processFaults))...)
+	return !slices.ContainsFunc(nodes, func(node string) bool { return !slices.Contains(faulty, node) })
+}
+
 func (t *Tracker) addLeader(l history.Line) {
+	if l.Outcome == history.Unknown && !t.allHaveProcessFaults(l.Members) {
+		// A failed sample is no information, so the current period continues.
+		return
+	}
 	if n := len(t.terms); n > 0 {
 		last := &t.terms[n-1]
 		if last.Leader == l.Target && (last.Number == l.Term || last.Number == 0 || l.Term == 0) {

@@ -54,3 +54,27 @@ func TestStops(t *testing.T) {
 		t.Errorf("stops (-want +got):\n%s", diff)
 	}
 }
+
+func TestFailedSampleIsNoInformation(t *testing.T) {
+	failed := history.Line{Kind: history.Leader, Outcome: history.Unknown, Members: []string{"n1", "n2"}}
+	var tracker Tracker
+	for i, l := range []history.Line{
+		{Kind: history.Leader, Target: "n1", Term: 2},
+		failed,
+		{Kind: history.Leader, Target: "n1"},
+		{Kind: history.Fault, Key: "1", Value: "process n1,n2 pause", Members: []string{"n1", "n2"}},
+		// Paused nodes cannot lead, so this sample counts.
+		failed,
+		{Kind: history.Healed, Key: "1"},
+		{Kind: history.Leader, Target: "n2", Term: 3},
+		failed,
+	} {
+		l.Call = int64(i) * 1e6
+		l.Return = l.Call
+		tracker.Add(l)
+	}
+	want := []Term{{2, "n1", 0, ms(4000)}, {0, "", ms(4000), ms(6000)}, {3, "n2", ms(6000), ms(7000)}}
+	if diff := cmp.Diff(want, tracker.Summary().Terms); diff != "" {
+		t.Errorf("terms (-want +got):\n%s", diff)
+	}
+}

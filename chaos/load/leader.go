@@ -4,9 +4,13 @@ import (
 	"bufio"
 	"context"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/chaos/history"
 )
@@ -18,7 +22,7 @@ const termInterval = time.Second
 func (o *observer) recordLeader(ctx context.Context, leader string) {
 	now := o.load.cfg.Record.Now()
 	line := history.Line{Kind: history.Leader, Target: leader, Call: now, Return: now}
-	changed := o.leader.Kind == "" || leader != o.leader.Target
+	changed := o.leader.Kind == "" || o.leader.Outcome == history.Unknown || leader != o.leader.Target
 	if !changed {
 		line.Term = o.leader.Term
 	}
@@ -32,6 +36,31 @@ func (o *observer) recordLeader(ctx context.Context, leader string) {
 		o.leader = line
 		o.load.cfg.Record.Add(line)
 	}
+}
+
+// silentNodesThatMayLead returns the nodes whose status is unknown, given the errors of the status requests that failed.
+// A node that refuses connections is known to be down. The result is empty if the silent nodes are only a minority.
+func silentNodesThatMayLead(failures map[string]error, nodeCount int) []string {
+	var silent []string
+	for node, err := range failures {
+		if status.Code(err) != codes.Unavailable {
+			silent = append(silent, node)
+		}
+	}
+	if 2*len(silent) < nodeCount {
+		return nil
+	}
+	slices.Sort(silent)
+	return silent
+}
+
+// recordFailedSample records that the leader is unknown because the given nodes did not respond.
+func (o *observer) recordFailedSample(silent []string) {
+	if slices.Equal(o.leader.Members, silent) {
+		return
+	}
+	o.leader = history.Line{Kind: history.Leader, Outcome: history.Unknown, Members: silent}
+	o.load.cfg.Record.AddEvent(o.leader)
 }
 
 // readTerm returns the Raft term of a node from its metrics. It returns 0 unless the node responds that it leads.

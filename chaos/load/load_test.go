@@ -4,7 +4,11 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"testing"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/chaos/history"
 )
@@ -40,6 +44,25 @@ func TestEdgeIsBehindOnlyWith503AndRetryAfter(t *testing.T) {
 		RecordMinVersionResponse(&got, c.status, http.Header{"Retry-After": {c.retryAfter}}, nil)
 		if got.Outcome != c.outcome || got.Value != c.value {
 			t.Errorf("recorded response: got outcome %s and value %q, want %+v", got.Outcome, got.Value, c)
+		}
+	}
+}
+
+func TestSilentNodesThatMayLead(t *testing.T) {
+	late := status.Error(codes.DeadlineExceeded, "late")
+	down := status.Error(codes.Unavailable, "connection refused")
+	for _, c := range []struct {
+		name     string
+		failures map[string]error
+		want     []string
+	}{
+		{"all nodes respond", nil, nil},
+		{"a majority responds", map[string]error{"n1": late}, nil},
+		{"all nodes are down", map[string]error{"n1": down, "n2": down, "n3": down}, nil},
+		{"a majority is silent", map[string]error{"n1": late, "n2": down, "n3": late}, []string{"n1", "n3"}},
+	} {
+		if got := silentNodesThatMayLead(c.failures, 3); !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
 		}
 	}
 }

@@ -118,17 +118,27 @@ func (o *observer) recordStatus(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
 	nodes := o.load.nodes()
-	answers := make(chan *adminv1.StatusResponse, len(nodes))
+	type answer struct {
+		node   string
+		status *adminv1.StatusResponse
+		err    error
+	}
+	answers := make(chan answer, len(nodes))
 	for _, m := range nodes {
 		admin := o.adminClient(m)
 		go func() {
-			answer, _ := admin.Status(ctx, &adminv1.StatusRequest{})
-			answers <- answer
+			status, err := admin.Status(ctx, &adminv1.StatusRequest{})
+			answers <- answer{m.Name, status, err}
 		}()
 	}
 	leader := ""
+	failures := map[string]error{}
 	for range nodes {
-		status := <-answers
+		next := <-answers
+		if next.err != nil {
+			failures[next.node] = next.err
+		}
+		status := next.status
 		if status.GetLeader() == "" {
 			continue
 		}
@@ -140,6 +150,10 @@ func (o *observer) recordStatus(ctx context.Context) {
 			}
 		}
 		break
+	}
+	if silent := silentNodesThatMayLead(failures, len(nodes)); leader == "" && len(silent) > 0 {
+		o.recordFailedSample(silent)
+		return
 	}
 	o.recordLeader(ctx, leader)
 }
