@@ -206,6 +206,8 @@ type faultTracker struct {
 	// rarely, so the time can be old while the overload continues.
 	lastOverloadAt int64
 	overloaded     bool
+	// overloadEndedAt is the time of the first measurement after the last overload that found no overload.
+	overloadEndedAt int64
 	// stalenessBounds maps an edge's name to how long that edge keeps serving without contact to the control plane.
 	// Edges without such a limit have no entry.
 	stalenessBounds map[string]time.Duration
@@ -228,9 +230,12 @@ func (f *faultTracker) add(l history.Line) {
 	case history.Machine:
 		if l.Key == history.Load {
 			waiting, _ := strconv.ParseFloat(l.Value, 64)
-			if f.overloaded = waiting > Starved; f.overloaded {
+			if waiting > Starved {
 				f.lastOverloadAt = l.Call
+			} else if f.overloaded {
+				f.overloadEndedAt = l.Call
 			}
+			f.overloaded = waiting > Starved
 		}
 	case history.Bound:
 		f.stalenessBounds[l.Target] = time.Duration(l.Within) * time.Microsecond
@@ -244,7 +249,12 @@ func (f *faultTracker) add(l history.Line) {
 	}
 }
 
+// overloadedDuring reports whether an operation may have suffered from an overload. An overload lasts until a measurement
+// finds that it is over. The operation's line can follow that measurement in the history, so the times are compared.
 func (f *faultTracker) overloadedDuring(l history.Line) bool {
+	if l.Call < f.overloadEndedAt {
+		return true
+	}
 	return f.overloaded || f.lastOverloadAt > 0 && l.Call < f.lastOverloadAt+clientRecoveryTime.Microseconds()
 }
 

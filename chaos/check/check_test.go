@@ -157,6 +157,8 @@ func TestVerdicts(t *testing.T) {
 
 		{10, "unharmed", "0 0 fault key=1 value=process_n1_kill members=n1\n1 2 write key=association/api value=x version=5\n3 4 invoke at=edge1 version=5", Held, 0},
 		{10, "harmed, with a bound", "1 1 bound at=edge1 within=1000\n1 2 write key=association/api value=x version=5\n3 4 invoke at=edges outcome=refused", Violated, 2},
+		{10, "a timeout is recorded after the overload", "1 1 machine key=load value=11\n2000 2500 write key=association/api value=x version=5\n8000 8000 machine key=load value=3.5\n2100 7100 invoke at=edge1 outcome=failed", NotExercised, 0},
+		{10, "harmed after an overload", "1 1 machine key=load value=11\n8000 8000 machine key=load value=3.5\n8001 8002 write key=association/api value=x version=5\n8500 8500 machine key=load value=1\n8100 9000 invoke at=edge1 outcome=failed", Violated, 2},
 		{10, "harmed", "1 2 write key=association/api value=x version=5\n3 4 invoke at=edge1 outcome=refused", Violated, 2},
 
 		{11, "soon", crash + "20 20 healed key=1\n21 90 wait version=7", Held, 0},
