@@ -215,10 +215,22 @@ func judgeFaultSteps(j *runner.Journal, drawn bool) (findings []Finding, warning
 // staleness bound. Users do not expect these edges to deny requests, because the built-in cluster sets the
 // bound by itself.
 func addStaleEdgesAsCause(findings []Finding, edges []string) {
-	i := slices.IndexFunc(findings, func(f Finding) bool { return f.Result == Deviated || f.Result == Failed })
+	i := slices.IndexFunc(findings, func(f Finding) bool {
+		return (f.Result == Deviated || f.Result == Failed) && !concernsOnlyNodes(f)
+	})
 	if i >= 0 && len(edges) > 0 {
 		findings[i].Why += ". A possible cause: " + strings.Join(edges, "; ")
 	}
+}
+
+// nodeGuarantees lists the guarantees of the control plane, which an edge that denies requests cannot violate.
+var nodeGuarantees = []int{1, 2, 12, 14, 16}
+
+// concernsOnlyNodes reports whether a finding is about one of nodeGuarantees, or about a probe of such a guarantee.
+func concernsOnlyNodes(f Finding) bool {
+	return slices.ContainsFunc(nodeGuarantees, func(number int) bool {
+		return f.Guarantee == number || strings.HasSuffix(f.Why, fmt.Sprintf("guarantee %d is violated", number))
+	})
 }
 
 // whyFaultCutShort returns a warning if the experiment ended so soon after the step r injected a fault that the
