@@ -60,8 +60,10 @@ func (l *progressReporter) addLine(line history.Line) {
 	l.staleness.Add(line)
 	l.leadership.Add(line)
 	if line.Kind == history.Leader {
+		// The tracker decides whether a failed sample means that there is no leader.
+		leader := l.leadership.Leader()
 		l.mu.Lock()
-		l.leader = line.Target
+		l.leader = leader
 		l.mu.Unlock()
 	}
 }

@@ -130,6 +130,16 @@ func (t *Tracker) addLeader(l history.Line) {
 	t.terms = append(t.terms, Term{Number: l.Term, Leader: l.Target, From: offsetOf(l.Call)})
 }
 
+// Leader returns the last known leader, or an empty string if there is none.
+func (t *Tracker) Leader() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.terms) == 0 {
+		return ""
+	}
+	return t.terms[len(t.terms)-1].Leader
+}
+
 // Summary describes the history so far.
 func (t *Tracker) Summary() Summary {
 	t.mu.Lock()

@@ -74,6 +74,9 @@ func TestFailedSampleIsNoInformation(t *testing.T) {
 		tracker.Add(l)
 	}
 	want := []Term{{2, "n1", 0, ms(4000)}, {0, "", ms(4000), ms(6000)}, {3, "n2", ms(6000), ms(7000)}}
+	if got := tracker.Leader(); got != "n2" {
+		t.Errorf("the leader is %q, want n2", got)
+	}
 	if diff := cmp.Diff(want, tracker.Summary().Terms); diff != "" {
 		t.Errorf("terms (-want +got):\n%s", diff)
 	}
