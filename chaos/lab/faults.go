@@ -61,7 +61,7 @@ type faultResponse struct {
 // InjectFault implements runner.Cluster.
 func (l *Lab) InjectFault(ctx context.Context, f fault.Fault, lasts time.Duration) (*runner.Injection, error) {
 	var in fault.Fault
-	err := retryDuringElection(ctx, func() (err error) {
+	err := l.retryDuringElection(ctx, func() (err error) {
 		in, err = l.resolveRoles(ctx, f)
 		return err
 	})

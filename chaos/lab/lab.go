@@ -214,13 +214,42 @@ func (l *Lab) recordReturn(key string, names ...string) {
 // process to have that role, for example during an election.
 const roleTimeout = 10 * time.Second
 
-// retryDuringElection calls do, and retries it for up to roleTimeout while the supervisor reports a usage error.
+// healthyLeaderTimeout replaces roleTimeout in the wait for a leader while the run has no active fault. The cluster
+// should then have a leader, but on an overloaded machine the supervisor's requests for it can time out repeatedly.
+const healthyLeaderTimeout = time.Minute
+
+// leaderTimeout returns how long a step waits for a leader.
+func (l *Lab) leaderTimeout() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.down) > 0 {
+		return roleTimeout
+	}
+	for _, f := range l.activeFaults {
+		select {
+		case <-f.done:
+		default:
+			return roleTimeout
+		}
+	}
+	return healthyLeaderTimeout
+}
+
+// retryTimeout returns how long a step is retried after the supervisor has reported the usage error err.
+func (l *Lab) retryTimeout(err error) time.Duration {
+	if strings.Contains(err.Error(), "there is no leader") {
+		return l.leaderTimeout()
+	}
+	return roleTimeout
+}
+
+// retryDuringElection calls do, and retries it for up to retryTimeout while the supervisor reports a usage error.
 // That happens if a target such as "leader" matches no process because an election is in progress.
-func retryDuringElection(ctx context.Context, do func() error) error {
+func (l *Lab) retryDuringElection(ctx context.Context, do func() error) error {
 	for began := time.Now(); ; {
 		err := do()
 		refusal, ok := errors.AsType[*processes.ControlError](err)
-		if err == nil || !ok || refusal.Kind != processes.Usage || time.Since(began) > roleTimeout {
+		if err == nil || !ok || refusal.Kind != processes.Usage || time.Since(began) > l.retryTimeout(err) {
 			return err
 		}
 		select {
@@ -284,7 +313,7 @@ func (l *Lab) ControlProcesses(ctx context.Context, operation string, on fault.T
 // resolve returns the names of the processes that the targets select. It waits for an election to end.
 func (l *Lab) resolve(ctx context.Context, targets fault.Targets) ([]string, error) {
 	var selected processes.Changed
-	err := retryDuringElection(ctx, func() error {
+	err := l.retryDuringElection(ctx, func() error {
 		return l.client.Call(ctx, http.MethodPost, "/resolve", processes.Selection{Targets: targets}, &selected)
 	})
 	return selected.Members, err

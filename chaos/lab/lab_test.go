@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/internal/fault"
 )
 
 // Any command that a program runs finds the experiment's cluster, whichever cluster the user's environment
@@ -24,5 +25,29 @@ func TestEnvironment(t *testing.T) {
 	got, err := look.Output()
 	if want := "/own http://own:1 http://own:1 postern\n"; err != nil || string(got) != want {
 		t.Errorf("%s, %v, want %s", got, err, want)
+	}
+}
+
+func TestStepWaitsLongerForTheLeaderOfAHealthyCluster(t *testing.T) {
+	members := []fault.Member{{Name: "n1", Role: fault.Node}}
+	_, noLeader := fault.Targets{"leader"}.Resolve(members)
+	_, misspelt := fault.Targets{"n7"}.Resolve(members)
+	ended := &activeFault{done: make(chan struct{})}
+	close(ended.done)
+	l := Lab{activeFaults: map[string]*activeFault{"1": ended}}
+	if got := l.retryTimeout(noLeader); got != healthyLeaderTimeout {
+		t.Errorf("without a fault, %q is retried for %v, want %v", noLeader, got, healthyLeaderTimeout)
+	}
+	if got := l.retryTimeout(misspelt); got != roleTimeout {
+		t.Errorf("%q is retried for %v, want %v", misspelt, got, roleTimeout)
+	}
+	l.activeFaults["2"] = &activeFault{done: make(chan struct{})}
+	if got := l.retryTimeout(noLeader); got != roleTimeout {
+		t.Errorf("during a fault, %q is retried for %v, want %v", noLeader, got, roleTimeout)
+	}
+	clear(l.activeFaults)
+	l.down = map[string]bool{"n1": true}
+	if got := l.retryTimeout(noLeader); got != roleTimeout {
+		t.Errorf("while a node is down, %q is retried for %v, want %v", noLeader, got, roleTimeout)
 	}
 }

@@ -37,6 +37,8 @@ func (l *Lab) transferToEach(ctx context.Context, operation string, targets faul
 		Leader:   l.currentLeader,
 		Request:  l.requestTransfer,
 		MustLead: operation == experiment.Transfer,
+
+		LeaderTimeout: l.leaderTimeout(),
 	}
 	return names, transfers.ToEach(ctx, names)
 }
@@ -95,6 +97,8 @@ type Transfers struct {
 	Request func(ctx context.Context, leader, successor string) (asked bool, err error)
 	// MustLead repeats a transfer until its target leads. Otherwise one request is enough, even if it fails.
 	MustLead bool
+	// LeaderTimeout extends the wait for a leader before a transfer, if it is longer than roleTimeout.
+	LeaderTimeout time.Duration
 }
 
 const (
@@ -125,7 +129,7 @@ func (t Transfers) to(ctx context.Context, target string) error {
 	requested := false
 	var failure error
 	for {
-		leader := t.awaitLeader(ctx, roleTimeout, "")
+		leader := t.awaitLeader(ctx, max(roleTimeout, t.LeaderTimeout), "")
 		successor := target
 		switch {
 		case leader == "":
