@@ -29,7 +29,7 @@ const (
 	none         = ""
 	leaderCut    = "0s links leader followers cut for 3s"
 	followerSlow = "0s disk follower slow 300ms for 4s"
-	slowDisk     = "0s disk leader slow 100ms for 10s"
+	slowDisk     = "0s disk nodes slow 100ms for 10s"
 	allKilled    = "1s process nodes kill for 2s"
 	edgeCut      = "0s links edge1 nodes cut for 4s"
 	boundedCut   = "0s links edge2 nodes cut for 8s"
