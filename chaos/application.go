@@ -36,7 +36,9 @@ func RunOnApplication(ctx context.Context, app *application.Application, cfg Con
 	}
 	result := newResult(cfg.Experiment, journal, []check.Verdict{}, cfg.Judged)
 	result.Recovery = trial.Recovery
-	result.Outcome.Evidence.NotCovered = append(result.Outcome.Evidence.NotCovered, app.NotCovered()...)
+	for _, text := range app.NotCovered() {
+		result.Outcome.Evidence.Exclude("%s", text)
+	}
 	return result, result.Write(cfg.Out, report.Input{
 		Title:       cfg.Experiment.Title,
 		Description: cfg.Experiment.Description,

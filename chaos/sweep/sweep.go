@@ -76,7 +76,9 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		cfg.End(row)
 	}
 	result.Evidence = evidenceOf(result.Rows, cfg.Only, cfg.MaxRecovery)
-	result.Evidence.NotCovered = append(result.Evidence.NotCovered, app.NotCovered()...)
+	for _, text := range app.NotCovered() {
+		result.Evidence.Exclude("%s", text)
+	}
 	return result, result.write(cfg.Out)
 }
 

@@ -3,6 +3,10 @@
 // A gate states what it must observe, and passes only if it observed all of it. A requirement therefore begins as
 // Missing, and a result without requirements does not pass. A gate that forgets a case is inconclusive, where a list
 // of known failures would have passed.
+//
+// A gate knows three kinds of things that it has not observed. A doubt concerns this run, and makes the result
+// inconclusive unless the user accepts the doubt by name. The scope of this run is printed with the verdict. A limit
+// holds for every run of the command, so only --help, the manual and JSON state it.
 package evidence
 
 import (
@@ -97,10 +101,22 @@ func (r *Requirement) Fail(format string, args ...any) {
 	}
 }
 
+// Doubt is a known reason why AWS could behave differently from this run.
+type Doubt struct {
+	// Name identifies the doubt in --accept. It contains no comma, and is the same on every cluster.
+	Name string `json:"name"`
+	// Text describes the doubt, and how to remove it, in full sentences.
+	Text     string `json:"doubt"`
+	Accepted bool   `json:"accepted"`
+}
+
 // Result is the result of one run of a gate. The zero value is ready for use.
 type Result struct {
 	Requirements []*Requirement `json:"requirements"`
-	// NotCovered lists what the run says nothing about, even if it passes. Each entry is a sentence.
+	Doubts       []Doubt        `json:"doubts"`
+	// Scope lists what this run has left out, and another run could cover. Each entry is a sentence.
+	Scope []string `json:"scope"`
+	// NotCovered lists the scope and the limits of the command.
 	NotCovered []string `json:"not_covered"`
 }
 
@@ -111,16 +127,53 @@ func (r *Result) Require(format string, args ...any) *Requirement {
 	return requirement
 }
 
-// Exclude records something that the run does not cover. It does not affect the status.
+// Exclude records something that this run has left out. It does not affect the status.
 func (r *Result) Exclude(format string, args ...any) {
-	r.NotCovered = append(r.NotCovered, fmt.Sprintf(format, args...))
+	text := fmt.Sprintf(format, args...)
+	r.Scope = appendNew(r.Scope, text)
+	r.NotCovered = appendNew(r.NotCovered, text)
 }
 
-// Status combines the statuses of the requirements.
+// AddLimit records something that no run of the command covers. It does not affect the status.
+func (r *Result) AddLimit(format string, args ...any) {
+	r.NotCovered = appendNew(r.NotCovered, fmt.Sprintf(format, args...))
+}
+
+// AddDoubt records a doubt about this run.
+func (r *Result) AddDoubt(name, format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	if !slices.ContainsFunc(r.Doubts, func(d Doubt) bool { return d.Name == name && d.Text == text }) {
+		r.Doubts = append(r.Doubts, Doubt{Name: name, Text: text})
+	}
+}
+
+// Accept marks the doubts that have one of the names as accepted. It affects only the doubts recorded so far.
+func (r *Result) Accept(names []string) {
+	for i := range r.Doubts {
+		if slices.Contains(names, r.Doubts[i].Name) {
+			r.Doubts[i].Accepted = true
+		}
+	}
+}
+
+// OpenDoubts returns the names of the doubts that the user has not accepted.
+func (r Result) OpenDoubts() (names []string) {
+	for _, doubt := range r.Doubts {
+		if !doubt.Accepted {
+			names = appendNew(names, doubt.Name)
+		}
+	}
+	return names
+}
+
+// Status combines the statuses of the requirements. An open doubt turns a pass into Missing.
 func (r Result) Status() Status {
 	var statuses []Status
 	for _, requirement := range r.Requirements {
 		statuses = append(statuses, requirement.Status)
+	}
+	if len(r.OpenDoubts()) > 0 {
+		statuses = append(statuses, Missing)
 	}
 	return Combine(statuses...)
 }
@@ -135,6 +188,9 @@ func (r Result) Summary() string {
 			sentences = append(sentences, requirement.Detail)
 		}
 	}
+	if names := r.OpenDoubts(); status == Missing && len(names) > 0 {
+		sentences = append(sentences, "Remove the doubts, or accept them with --accept "+strings.Join(names, ",")+".")
+	}
 	return strings.Join(sentences, " ")
 }
 
@@ -144,11 +200,22 @@ func (r Result) MarshalJSON() ([]byte, error) {
 		Status       Status         `json:"status"`
 		ExitCode     int            `json:"exit_code"`
 		Requirements []*Requirement `json:"requirements"`
+		Doubts       []Doubt        `json:"doubts"`
+		Scope        []string       `json:"scope"`
 		NotCovered   []string       `json:"not_covered"`
 	}{
 		Status:       r.Status(),
 		ExitCode:     r.Status().ExitCode(),
 		Requirements: append([]*Requirement{}, r.Requirements...),
+		Doubts:       append([]Doubt{}, r.Doubts...),
+		Scope:        append([]string{}, r.Scope...),
 		NotCovered:   append([]string{}, r.NotCovered...),
 	})
+}
+
+func appendNew(list []string, text string) []string {
+	if slices.Contains(list, text) {
+		return list
+	}
+	return append(list, text)
 }

@@ -49,7 +49,7 @@ func TestJSON(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := `{"status":"failed","exit_code":1,` +
-		`"requirements":[{"requirement":"Edge 1 responds","status":"failed","detail":"It sent nothing."}],"not_covered":[]}`
+		`"requirements":[{"requirement":"Edge 1 responds","status":"failed","detail":"It sent nothing."}],"doubts":[],"scope":[],"not_covered":[]}`
 	if string(got) != want {
 		t.Errorf("JSON = %s, want %s", got, want)
 	}
@@ -59,5 +59,20 @@ func TestJSON(t *testing.T) {
 	}
 	if !reflect.DeepEqual(decoded.Requirements, result.Requirements) {
 		t.Errorf("decoded requirement = %+v, want %+v", decoded.Requirements[0], result.Requirements[0])
+	}
+}
+
+func TestDoubtMakesPassInconclusiveUntilAccepted(t *testing.T) {
+	var result Result
+	result.Require("It works").Observe("It worked.")
+	result.AddDoubt("burst", "Only the burst allowed the rate.")
+	result.AddDoubt("cache", "A cache served the responses.")
+	result.Accept([]string{"cache", "other"})
+	if got, want := result.Summary(), "Inconclusive. Remove the doubts, or accept them with --accept burst."; got != want {
+		t.Errorf("Summary() = %q, want %q", got, want)
+	}
+	result.Accept([]string{"burst"})
+	if got := result.Status(); got != Observed {
+		t.Errorf("with all doubts accepted, Status() = %v", got)
 	}
 }

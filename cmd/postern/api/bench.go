@@ -116,7 +116,9 @@ func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if c.Body != "" && client.Request().Method == http.MethodGet {
 		report.Evidence.Exclude("The body was sent with GET, because --body does not imply POST. Choose the method with -X.")
 	}
-	report.Evidence.NotCovered = append(report.Evidence.NotCovered, target.notCovered...)
+	for _, text := range target.notCovered {
+		report.Evidence.Exclude("%s", text)
+	}
 	report.Problems = problemsOf(report.Evidence)
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, report)

@@ -119,7 +119,9 @@ func (c *Staleness) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	verdict := result.Judge(c.Max)
 	result.RequireNames(&verdict, c.userNames())
-	verdict.NotCovered = append(verdict.NotCovered, notCovered...)
+	for _, text := range notCovered {
+		verdict.Exclude("%s", text)
+	}
 	if ctx.Err() != nil {
 		verdict.Require("The measurement runs to its end").Miss("The measurement was interrupted.")
 	}

@@ -298,7 +298,7 @@ func (c *onCluster) tell(g *cli.Globals, e *experiment.Experiment, result *chaos
 
 // withoutDetails returns a copy of a result for the terminal, where the outcome's sentence gives the details.
 func withoutDetails(result evidence.Result) evidence.Result {
-	brief := evidence.Result{NotCovered: result.NotCovered}
+	brief := evidence.Result{Doubts: result.Doubts, Scope: result.Scope}
 	for _, requirement := range result.Requirements {
 		brief.Require("%s", requirement.Text).Status = requirement.Status
 	}

@@ -16,6 +16,11 @@ type Gate struct{}
 
 func (Gate) isGate() {}
 
+// Doubts is the flag of a gate whose result can have doubts.
+type Doubts struct {
+	Accept []string `help:"Doubts that do not make the result inconclusive, by the names that the command prints." placeholder:"NAME"`
+}
+
 // gate is a command that embeds a Gate.
 type gate interface{ isGate() }
 
@@ -66,13 +71,20 @@ func checkRepeatedFlags(parsed *kong.Context) error {
 // ExitCodeOf returns the exit code for the result of a gate.
 func ExitCodeOf(result evidence.Result) ExitCode { return ExitCode(result.Status().ExitCode()) }
 
-// PrintEvidence prints what a gate had to observe, what it did not cover, and its conclusion as the last line.
+// PrintEvidence prints what a gate had to observe, its doubts, its scope, and its conclusion as the last line.
 func PrintEvidence(w io.Writer, result evidence.Result) {
 	labels := map[evidence.Status]string{evidence.Observed: "observed", evidence.Failed: "FAILED", evidence.Missing: "MISSING"}
 	for _, requirement := range result.Requirements {
 		Fprintf(w, "%-12s %s.\n", labels[requirement.Status], requirement.Text)
 	}
-	for _, text := range result.NotCovered {
+	for _, doubt := range result.Doubts {
+		label := "DOUBT"
+		if doubt.Accepted {
+			label = "accepted"
+		}
+		Fprintf(w, "%-12s %s: %s\n", label, doubt.Name, doubt.Text)
+	}
+	for _, text := range result.Scope {
 		Fprintf(w, "%-12s %s\n", "not covered", text)
 	}
 	Fprintln(w)

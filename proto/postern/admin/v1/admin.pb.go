@@ -31,18 +31,19 @@ const (
 type DependencyKind int32
 
 const (
-	DependencyKind_DEPENDENCY_KIND_UNSPECIFIED   DependencyKind = 0
-	DependencyKind_DEPENDENCY_KIND_ENDPOINT      DependencyKind = 1
-	DependencyKind_DEPENDENCY_KIND_LOAD_BALANCER DependencyKind = 2
-	DependencyKind_DEPENDENCY_KIND_TARGET_GROUP  DependencyKind = 3
-	DependencyKind_DEPENDENCY_KIND_TARGET        DependencyKind = 4
-	DependencyKind_DEPENDENCY_KIND_FUNCTION      DependencyKind = 5
-	DependencyKind_DEPENDENCY_KIND_PEERING       DependencyKind = 6
-	DependencyKind_DEPENDENCY_KIND_ATTACHMENT    DependencyKind = 7
-	DependencyKind_DEPENDENCY_KIND_NAT           DependencyKind = 8
-	DependencyKind_DEPENDENCY_KIND_SERVER        DependencyKind = 9
-	DependencyKind_DEPENDENCY_KIND_API           DependencyKind = 10
-	DependencyKind_DEPENDENCY_KIND_VPC_LINK      DependencyKind = 11
+	DependencyKind_DEPENDENCY_KIND_UNSPECIFIED       DependencyKind = 0
+	DependencyKind_DEPENDENCY_KIND_ENDPOINT          DependencyKind = 1
+	DependencyKind_DEPENDENCY_KIND_LOAD_BALANCER     DependencyKind = 2
+	DependencyKind_DEPENDENCY_KIND_TARGET_GROUP      DependencyKind = 3
+	DependencyKind_DEPENDENCY_KIND_TARGET            DependencyKind = 4
+	DependencyKind_DEPENDENCY_KIND_FUNCTION          DependencyKind = 5
+	DependencyKind_DEPENDENCY_KIND_PEERING           DependencyKind = 6
+	DependencyKind_DEPENDENCY_KIND_ATTACHMENT        DependencyKind = 7
+	DependencyKind_DEPENDENCY_KIND_NAT               DependencyKind = 8
+	DependencyKind_DEPENDENCY_KIND_SERVER            DependencyKind = 9
+	DependencyKind_DEPENDENCY_KIND_API               DependencyKind = 10
+	DependencyKind_DEPENDENCY_KIND_VPC_LINK          DependencyKind = 11
+	DependencyKind_DEPENDENCY_KIND_RESOLVER_ENDPOINT DependencyKind = 12
 )
 
 // Enum value maps for DependencyKind.
@@ -60,20 +61,22 @@ var (
 		9:  "DEPENDENCY_KIND_SERVER",
 		10: "DEPENDENCY_KIND_API",
 		11: "DEPENDENCY_KIND_VPC_LINK",
+		12: "DEPENDENCY_KIND_RESOLVER_ENDPOINT",
 	}
 	DependencyKind_value = map[string]int32{
-		"DEPENDENCY_KIND_UNSPECIFIED":   0,
-		"DEPENDENCY_KIND_ENDPOINT":      1,
-		"DEPENDENCY_KIND_LOAD_BALANCER": 2,
-		"DEPENDENCY_KIND_TARGET_GROUP":  3,
-		"DEPENDENCY_KIND_TARGET":        4,
-		"DEPENDENCY_KIND_FUNCTION":      5,
-		"DEPENDENCY_KIND_PEERING":       6,
-		"DEPENDENCY_KIND_ATTACHMENT":    7,
-		"DEPENDENCY_KIND_NAT":           8,
-		"DEPENDENCY_KIND_SERVER":        9,
-		"DEPENDENCY_KIND_API":           10,
-		"DEPENDENCY_KIND_VPC_LINK":      11,
+		"DEPENDENCY_KIND_UNSPECIFIED":       0,
+		"DEPENDENCY_KIND_ENDPOINT":          1,
+		"DEPENDENCY_KIND_LOAD_BALANCER":     2,
+		"DEPENDENCY_KIND_TARGET_GROUP":      3,
+		"DEPENDENCY_KIND_TARGET":            4,
+		"DEPENDENCY_KIND_FUNCTION":          5,
+		"DEPENDENCY_KIND_PEERING":           6,
+		"DEPENDENCY_KIND_ATTACHMENT":        7,
+		"DEPENDENCY_KIND_NAT":               8,
+		"DEPENDENCY_KIND_SERVER":            9,
+		"DEPENDENCY_KIND_API":               10,
+		"DEPENDENCY_KIND_VPC_LINK":          11,
+		"DEPENDENCY_KIND_RESOLVER_ENDPOINT": 12,
 	}
 )
 
@@ -5773,8 +5776,10 @@ type ExplainConnectionResponse struct {
 	// The verdict in words, with everything that was not checked.
 	Summary string `protobuf:"bytes,4,opt,name=summary,proto3" json:"summary,omitempty"`
 	// The edges that may serve the request but could not be asked, each with the reason.
-	UnaskedEdges  map[string]string `protobuf:"bytes,5,rep,name=unasked_edges,json=unaskedEdges,proto3" json:"unasked_edges,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Survey        *Survey           `protobuf:"bytes,6,opt,name=survey,proto3" json:"survey,omitempty"`
+	UnaskedEdges map[string]string `protobuf:"bytes,5,rep,name=unasked_edges,json=unaskedEdges,proto3" json:"unasked_edges,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Survey       *Survey           `protobuf:"bytes,6,opt,name=survey,proto3" json:"survey,omitempty"`
+	// The reasons why AWS could treat the request differently, on any of its paths.
+	Doubts        []*Doubt `protobuf:"bytes,7,rep,name=doubts,proto3" json:"doubts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5851,6 +5856,68 @@ func (x *ExplainConnectionResponse) GetSurvey() *Survey {
 	return nil
 }
 
+func (x *ExplainConnectionResponse) GetDoubts() []*Doubt {
+	if x != nil {
+		return x.Doubts
+	}
+	return nil
+}
+
+// Doubt is something on a request's path that Postern does not simulate, such as a setting without effect.
+type Doubt struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A short name without spaces and commas, which is the same on every cluster.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Full sentences that name the resource and the setting.
+	Text          string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Doubt) Reset() {
+	*x = Doubt{}
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Doubt) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Doubt) ProtoMessage() {}
+
+func (x *Doubt) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Doubt.ProtoReflect.Descriptor instead.
+func (*Doubt) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{85}
+}
+
+func (x *Doubt) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Doubt) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
 // Survey lists what a request depends on, including its standby paths.
 type Survey struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -5867,7 +5934,7 @@ type Survey struct {
 
 func (x *Survey) Reset() {
 	*x = Survey{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5879,7 +5946,7 @@ func (x *Survey) String() string {
 func (*Survey) ProtoMessage() {}
 
 func (x *Survey) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5892,7 +5959,7 @@ func (x *Survey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survey.ProtoReflect.Descriptor instead.
 func (*Survey) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{85}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Survey) GetDependencies() []*Dependency {
@@ -5949,7 +6016,7 @@ type Dependency struct {
 
 func (x *Dependency) Reset() {
 	*x = Dependency{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5961,7 +6028,7 @@ func (x *Dependency) String() string {
 func (*Dependency) ProtoMessage() {}
 
 func (x *Dependency) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5974,7 +6041,7 @@ func (x *Dependency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dependency.ProtoReflect.Descriptor instead.
 func (*Dependency) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{86}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Dependency) GetKind() DependencyKind {
@@ -6041,7 +6108,7 @@ type ConnectionPath struct {
 
 func (x *ConnectionPath) Reset() {
 	*x = ConnectionPath{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6053,7 +6120,7 @@ func (x *ConnectionPath) String() string {
 func (*ConnectionPath) ProtoMessage() {}
 
 func (x *ConnectionPath) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6066,7 +6133,7 @@ func (x *ConnectionPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionPath.ProtoReflect.Descriptor instead.
 func (*ConnectionPath) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{87}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ConnectionPath) GetSource() string {
@@ -6143,7 +6210,7 @@ type Hop struct {
 
 func (x *Hop) Reset() {
 	*x = Hop{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6155,7 +6222,7 @@ func (x *Hop) String() string {
 func (*Hop) ProtoMessage() {}
 
 func (x *Hop) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6168,7 +6235,7 @@ func (x *Hop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hop.ProtoReflect.Descriptor instead.
 func (*Hop) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{88}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Hop) GetKind() string {
@@ -6230,7 +6297,7 @@ type ListWarningsRequest struct {
 
 func (x *ListWarningsRequest) Reset() {
 	*x = ListWarningsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6242,7 +6309,7 @@ func (x *ListWarningsRequest) String() string {
 func (*ListWarningsRequest) ProtoMessage() {}
 
 func (x *ListWarningsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6255,7 +6322,7 @@ func (x *ListWarningsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWarningsRequest.ProtoReflect.Descriptor instead.
 func (*ListWarningsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{89}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ListWarningsRequest) GetWithGaps() bool {
@@ -6278,7 +6345,7 @@ type ListWarningsResponse struct {
 
 func (x *ListWarningsResponse) Reset() {
 	*x = ListWarningsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6290,7 +6357,7 @@ func (x *ListWarningsResponse) String() string {
 func (*ListWarningsResponse) ProtoMessage() {}
 
 func (x *ListWarningsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6303,7 +6370,7 @@ func (x *ListWarningsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWarningsResponse.ProtoReflect.Descriptor instead.
 func (*ListWarningsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{90}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ListWarningsResponse) GetWarnings() []*Warning {
@@ -6343,7 +6410,7 @@ type Warning struct {
 
 func (x *Warning) Reset() {
 	*x = Warning{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6355,7 +6422,7 @@ func (x *Warning) String() string {
 func (*Warning) ProtoMessage() {}
 
 func (x *Warning) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6368,7 +6435,7 @@ func (x *Warning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Warning.ProtoReflect.Descriptor instead.
 func (*Warning) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{91}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Warning) GetKind() string {
@@ -6427,7 +6494,7 @@ type FollowDnsChangesRequest struct {
 
 func (x *FollowDnsChangesRequest) Reset() {
 	*x = FollowDnsChangesRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6439,7 +6506,7 @@ func (x *FollowDnsChangesRequest) String() string {
 func (*FollowDnsChangesRequest) ProtoMessage() {}
 
 func (x *FollowDnsChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6452,7 +6519,7 @@ func (x *FollowDnsChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowDnsChangesRequest.ProtoReflect.Descriptor instead.
 func (*FollowDnsChangesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{92}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *FollowDnsChangesRequest) GetSubject() string {
@@ -6488,7 +6555,7 @@ type FollowDnsChangesResponse struct {
 
 func (x *FollowDnsChangesResponse) Reset() {
 	*x = FollowDnsChangesResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6500,7 +6567,7 @@ func (x *FollowDnsChangesResponse) String() string {
 func (*FollowDnsChangesResponse) ProtoMessage() {}
 
 func (x *FollowDnsChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6513,7 +6580,7 @@ func (x *FollowDnsChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowDnsChangesResponse.ProtoReflect.Descriptor instead.
 func (*FollowDnsChangesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{93}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *FollowDnsChangesResponse) GetChanges() []*DnsChangeStatus {
@@ -6555,7 +6622,7 @@ type NameServerProgress struct {
 
 func (x *NameServerProgress) Reset() {
 	*x = NameServerProgress{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6567,7 +6634,7 @@ func (x *NameServerProgress) String() string {
 func (*NameServerProgress) ProtoMessage() {}
 
 func (x *NameServerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6580,7 +6647,7 @@ func (x *NameServerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameServerProgress.ProtoReflect.Descriptor instead.
 func (*NameServerProgress) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{94}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *NameServerProgress) GetId() string {
@@ -6605,7 +6672,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6617,7 +6684,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6630,7 +6697,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{95}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{96}
 }
 
 type ResetResponse struct {
@@ -6642,7 +6709,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6654,7 +6721,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6667,7 +6734,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{96}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ResetResponse) GetIndex() uint64 {
@@ -6698,7 +6765,7 @@ type ListAuditEventsRequest struct {
 
 func (x *ListAuditEventsRequest) Reset() {
 	*x = ListAuditEventsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6710,7 +6777,7 @@ func (x *ListAuditEventsRequest) String() string {
 func (*ListAuditEventsRequest) ProtoMessage() {}
 
 func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6723,7 +6790,7 @@ func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{97}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ListAuditEventsRequest) GetAfter() string {
@@ -6781,7 +6848,7 @@ type ListAuditEventsResponse struct {
 
 func (x *ListAuditEventsResponse) Reset() {
 	*x = ListAuditEventsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6793,7 +6860,7 @@ func (x *ListAuditEventsResponse) String() string {
 func (*ListAuditEventsResponse) ProtoMessage() {}
 
 func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6806,7 +6873,7 @@ func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{98}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ListAuditEventsResponse) GetEvents() []*AuditEvent {
@@ -6853,7 +6920,7 @@ type AuditEvent struct {
 
 func (x *AuditEvent) Reset() {
 	*x = AuditEvent{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6865,7 +6932,7 @@ func (x *AuditEvent) String() string {
 func (*AuditEvent) ProtoMessage() {}
 
 func (x *AuditEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6878,7 +6945,7 @@ func (x *AuditEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEvent.ProtoReflect.Descriptor instead.
 func (*AuditEvent) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{99}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *AuditEvent) GetId() string {
@@ -6995,7 +7062,7 @@ type AuditChange struct {
 
 func (x *AuditChange) Reset() {
 	*x = AuditChange{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7007,7 +7074,7 @@ func (x *AuditChange) String() string {
 func (*AuditChange) ProtoMessage() {}
 
 func (x *AuditChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7020,7 +7087,7 @@ func (x *AuditChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditChange.ProtoReflect.Descriptor instead.
 func (*AuditChange) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{100}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *AuditChange) GetType() string {
@@ -7075,7 +7142,7 @@ type CreateAccountRequest struct {
 
 func (x *CreateAccountRequest) Reset() {
 	*x = CreateAccountRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7087,7 +7154,7 @@ func (x *CreateAccountRequest) String() string {
 func (*CreateAccountRequest) ProtoMessage() {}
 
 func (x *CreateAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7100,7 +7167,7 @@ func (x *CreateAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAccountRequest.ProtoReflect.Descriptor instead.
 func (*CreateAccountRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{101}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *CreateAccountRequest) GetId() string {
@@ -7128,7 +7195,7 @@ type CreateAccountResponse struct {
 
 func (x *CreateAccountResponse) Reset() {
 	*x = CreateAccountResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7140,7 +7207,7 @@ func (x *CreateAccountResponse) String() string {
 func (*CreateAccountResponse) ProtoMessage() {}
 
 func (x *CreateAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7153,7 +7220,7 @@ func (x *CreateAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAccountResponse.ProtoReflect.Descriptor instead.
 func (*CreateAccountResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{102}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *CreateAccountResponse) GetAccount() *Account {
@@ -7185,7 +7252,7 @@ type CreateConsoleLinkRequest struct {
 
 func (x *CreateConsoleLinkRequest) Reset() {
 	*x = CreateConsoleLinkRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7197,7 +7264,7 @@ func (x *CreateConsoleLinkRequest) String() string {
 func (*CreateConsoleLinkRequest) ProtoMessage() {}
 
 func (x *CreateConsoleLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7210,7 +7277,7 @@ func (x *CreateConsoleLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateConsoleLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateConsoleLinkRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{103}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{104}
 }
 
 type CreateConsoleLinkResponse struct {
@@ -7224,7 +7291,7 @@ type CreateConsoleLinkResponse struct {
 
 func (x *CreateConsoleLinkResponse) Reset() {
 	*x = CreateConsoleLinkResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7236,7 +7303,7 @@ func (x *CreateConsoleLinkResponse) String() string {
 func (*CreateConsoleLinkResponse) ProtoMessage() {}
 
 func (x *CreateConsoleLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7249,7 +7316,7 @@ func (x *CreateConsoleLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateConsoleLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateConsoleLinkResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{104}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *CreateConsoleLinkResponse) GetToken() string {
@@ -7275,7 +7342,7 @@ type UseConsoleLinkRequest struct {
 
 func (x *UseConsoleLinkRequest) Reset() {
 	*x = UseConsoleLinkRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7287,7 +7354,7 @@ func (x *UseConsoleLinkRequest) String() string {
 func (*UseConsoleLinkRequest) ProtoMessage() {}
 
 func (x *UseConsoleLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7300,7 +7367,7 @@ func (x *UseConsoleLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseConsoleLinkRequest.ProtoReflect.Descriptor instead.
 func (*UseConsoleLinkRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{105}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *UseConsoleLinkRequest) GetToken() string {
@@ -7318,7 +7385,7 @@ type UseConsoleLinkResponse struct {
 
 func (x *UseConsoleLinkResponse) Reset() {
 	*x = UseConsoleLinkResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7330,7 +7397,7 @@ func (x *UseConsoleLinkResponse) String() string {
 func (*UseConsoleLinkResponse) ProtoMessage() {}
 
 func (x *UseConsoleLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7343,7 +7410,7 @@ func (x *UseConsoleLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseConsoleLinkResponse.ProtoReflect.Descriptor instead.
 func (*UseConsoleLinkResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{106}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{107}
 }
 
 type ListAccountsRequest struct {
@@ -7354,7 +7421,7 @@ type ListAccountsRequest struct {
 
 func (x *ListAccountsRequest) Reset() {
 	*x = ListAccountsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7366,7 +7433,7 @@ func (x *ListAccountsRequest) String() string {
 func (*ListAccountsRequest) ProtoMessage() {}
 
 func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7379,7 +7446,7 @@ func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ListAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{107}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{108}
 }
 
 type ListAccountsResponse struct {
@@ -7392,7 +7459,7 @@ type ListAccountsResponse struct {
 
 func (x *ListAccountsResponse) Reset() {
 	*x = ListAccountsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7404,7 +7471,7 @@ func (x *ListAccountsResponse) String() string {
 func (*ListAccountsResponse) ProtoMessage() {}
 
 func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7417,7 +7484,7 @@ func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ListAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{108}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ListAccountsResponse) GetAccounts() []*Account {
@@ -7444,7 +7511,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7456,7 +7523,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7469,7 +7536,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{109}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Account) GetId() string {
@@ -7529,7 +7596,7 @@ type HashStateRequest struct {
 
 func (x *HashStateRequest) Reset() {
 	*x = HashStateRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7541,7 +7608,7 @@ func (x *HashStateRequest) String() string {
 func (*HashStateRequest) ProtoMessage() {}
 
 func (x *HashStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7554,7 +7621,7 @@ func (x *HashStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashStateRequest.ProtoReflect.Descriptor instead.
 func (*HashStateRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{110}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{111}
 }
 
 type HashStateResponse struct {
@@ -7567,7 +7634,7 @@ type HashStateResponse struct {
 
 func (x *HashStateResponse) Reset() {
 	*x = HashStateResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7579,7 +7646,7 @@ func (x *HashStateResponse) String() string {
 func (*HashStateResponse) ProtoMessage() {}
 
 func (x *HashStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7592,7 +7659,7 @@ func (x *HashStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashStateResponse.ProtoReflect.Descriptor instead.
 func (*HashStateResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{111}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *HashStateResponse) GetIndex() uint64 {
@@ -7617,7 +7684,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7629,7 +7696,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7642,7 +7709,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{112}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{113}
 }
 
 type SaveSnapshotResponse struct {
@@ -7654,7 +7721,7 @@ type SaveSnapshotResponse struct {
 
 func (x *SaveSnapshotResponse) Reset() {
 	*x = SaveSnapshotResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[113]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7666,7 +7733,7 @@ func (x *SaveSnapshotResponse) String() string {
 func (*SaveSnapshotResponse) ProtoMessage() {}
 
 func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[113]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7679,7 +7746,7 @@ func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{113}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *SaveSnapshotResponse) GetData() []byte {
@@ -7702,7 +7769,7 @@ type UnservedBalancer struct {
 
 func (x *UnservedBalancer) Reset() {
 	*x = UnservedBalancer{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[114]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7714,7 +7781,7 @@ func (x *UnservedBalancer) String() string {
 func (*UnservedBalancer) ProtoMessage() {}
 
 func (x *UnservedBalancer) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[114]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7727,7 +7794,7 @@ func (x *UnservedBalancer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnservedBalancer.ProtoReflect.Descriptor instead.
 func (*UnservedBalancer) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{114}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *UnservedBalancer) GetArn() string {
@@ -7773,7 +7840,7 @@ type UnservedResources struct {
 
 func (x *UnservedResources) Reset() {
 	*x = UnservedResources{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[115]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7785,7 +7852,7 @@ func (x *UnservedResources) String() string {
 func (*UnservedResources) ProtoMessage() {}
 
 func (x *UnservedResources) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[115]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7798,7 +7865,7 @@ func (x *UnservedResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnservedResources.ProtoReflect.Descriptor instead.
 func (*UnservedResources) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{115}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *UnservedResources) GetNames() []string {
@@ -8307,17 +8374,21 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x0esource_address\x18\xdc\x01 \x01(\tR\rsourceAddress\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9e\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcf\x03\n" +
 	"\x19ExplainConnectionResponse\x126\n" +
 	"\x05paths\x18\x01 \x03(\v2 .postern.admin.v1.ConnectionPathR\x05paths\x12#\n" +
 	"\rcaptured_apis\x18\x02 \x03(\tR\fcapturedApis\x123\n" +
 	"\averdict\x18\x03 \x01(\x0e2\x19.postern.admin.v1.VerdictR\averdict\x12\x18\n" +
 	"\asummary\x18\x04 \x01(\tR\asummary\x12b\n" +
 	"\runasked_edges\x18\x05 \x03(\v2=.postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntryR\funaskedEdges\x120\n" +
-	"\x06survey\x18\x06 \x01(\v2\x18.postern.admin.v1.SurveyR\x06survey\x1a?\n" +
+	"\x06survey\x18\x06 \x01(\v2\x18.postern.admin.v1.SurveyR\x06survey\x12/\n" +
+	"\x06doubts\x18\a \x03(\v2\x17.postern.admin.v1.DoubtR\x06doubts\x1a?\n" +
 	"\x11UnaskedEdgesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd7\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"/\n" +
+	"\x05Doubt\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"\xd7\x01\n" +
 	"\x06Survey\x12@\n" +
 	"\fdependencies\x18\x01 \x03(\v2\x1c.postern.admin.v1.DependencyR\fdependencies\x12#\n" +
 	"\rclient_region\x18\x02 \x01(\tR\fclientRegion\x12\x1f\n" +
@@ -8465,7 +8536,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x05names\x18\x01 \x03(\tR\x05names\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x10\n" +
 	"\x03fix\x18\x03 \x01(\tR\x03fix\x12\x12\n" +
-	"\x04note\x18\x04 \x01(\bR\x04note*\xf7\x02\n" +
+	"\x04note\x18\x04 \x01(\bR\x04note*\x9e\x03\n" +
 	"\x0eDependencyKind\x12\x1f\n" +
 	"\x1bDEPENDENCY_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18DEPENDENCY_KIND_ENDPOINT\x10\x01\x12!\n" +
@@ -8479,7 +8550,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x16DEPENDENCY_KIND_SERVER\x10\t\x12\x17\n" +
 	"\x13DEPENDENCY_KIND_API\x10\n" +
 	"\x12\x1c\n" +
-	"\x18DEPENDENCY_KIND_VPC_LINK\x10\v*\x8d\x01\n" +
+	"\x18DEPENDENCY_KIND_VPC_LINK\x10\v\x12%\n" +
+	"!DEPENDENCY_KIND_RESOLVER_ENDPOINT\x10\f*\x8d\x01\n" +
 	"\aVerdict\x12\x17\n" +
 	"\x13VERDICT_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fVERDICT_REACHED\x10\x01\x12\x15\n" +
@@ -8549,7 +8621,7 @@ func file_postern_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 132)
+var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 133)
 var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(DependencyKind)(0),                   // 0: postern.admin.v1.DependencyKind
 	(Verdict)(0),                          // 1: postern.admin.v1.Verdict
@@ -8638,71 +8710,72 @@ var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(*NameServer)(nil),                    // 84: postern.admin.v1.NameServer
 	(*ExplainConnectionRequest)(nil),      // 85: postern.admin.v1.ExplainConnectionRequest
 	(*ExplainConnectionResponse)(nil),     // 86: postern.admin.v1.ExplainConnectionResponse
-	(*Survey)(nil),                        // 87: postern.admin.v1.Survey
-	(*Dependency)(nil),                    // 88: postern.admin.v1.Dependency
-	(*ConnectionPath)(nil),                // 89: postern.admin.v1.ConnectionPath
-	(*Hop)(nil),                           // 90: postern.admin.v1.Hop
-	(*ListWarningsRequest)(nil),           // 91: postern.admin.v1.ListWarningsRequest
-	(*ListWarningsResponse)(nil),          // 92: postern.admin.v1.ListWarningsResponse
-	(*Warning)(nil),                       // 93: postern.admin.v1.Warning
-	(*FollowDnsChangesRequest)(nil),       // 94: postern.admin.v1.FollowDnsChangesRequest
-	(*FollowDnsChangesResponse)(nil),      // 95: postern.admin.v1.FollowDnsChangesResponse
-	(*NameServerProgress)(nil),            // 96: postern.admin.v1.NameServerProgress
-	(*ResetRequest)(nil),                  // 97: postern.admin.v1.ResetRequest
-	(*ResetResponse)(nil),                 // 98: postern.admin.v1.ResetResponse
-	(*ListAuditEventsRequest)(nil),        // 99: postern.admin.v1.ListAuditEventsRequest
-	(*ListAuditEventsResponse)(nil),       // 100: postern.admin.v1.ListAuditEventsResponse
-	(*AuditEvent)(nil),                    // 101: postern.admin.v1.AuditEvent
-	(*AuditChange)(nil),                   // 102: postern.admin.v1.AuditChange
-	(*CreateAccountRequest)(nil),          // 103: postern.admin.v1.CreateAccountRequest
-	(*CreateAccountResponse)(nil),         // 104: postern.admin.v1.CreateAccountResponse
-	(*CreateConsoleLinkRequest)(nil),      // 105: postern.admin.v1.CreateConsoleLinkRequest
-	(*CreateConsoleLinkResponse)(nil),     // 106: postern.admin.v1.CreateConsoleLinkResponse
-	(*UseConsoleLinkRequest)(nil),         // 107: postern.admin.v1.UseConsoleLinkRequest
-	(*UseConsoleLinkResponse)(nil),        // 108: postern.admin.v1.UseConsoleLinkResponse
-	(*ListAccountsRequest)(nil),           // 109: postern.admin.v1.ListAccountsRequest
-	(*ListAccountsResponse)(nil),          // 110: postern.admin.v1.ListAccountsResponse
-	(*Account)(nil),                       // 111: postern.admin.v1.Account
-	(*HashStateRequest)(nil),              // 112: postern.admin.v1.HashStateRequest
-	(*HashStateResponse)(nil),             // 113: postern.admin.v1.HashStateResponse
-	(*SaveSnapshotRequest)(nil),           // 114: postern.admin.v1.SaveSnapshotRequest
-	(*SaveSnapshotResponse)(nil),          // 115: postern.admin.v1.SaveSnapshotResponse
-	(*UnservedBalancer)(nil),              // 116: postern.admin.v1.UnservedBalancer
-	(*UnservedResources)(nil),             // 117: postern.admin.v1.UnservedResources
-	nil,                                   // 118: postern.admin.v1.Settings.FunctionsEntry
-	nil,                                   // 119: postern.admin.v1.Settings.IssuersEntry
-	nil,                                   // 120: postern.admin.v1.Settings.LoadBalancersEntry
-	nil,                                   // 121: postern.admin.v1.Settings.OrganizationsEntry
-	nil,                                   // 122: postern.admin.v1.RealNetwork.EndpointPortsEntry
-	nil,                                   // 123: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	nil,                                   // 124: postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	nil,                                   // 125: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	nil,                                   // 126: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	nil,                                   // 127: postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	nil,                                   // 128: postern.admin.v1.ReadLogsResponse.PagesEntry
-	nil,                                   // 129: postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	nil,                                   // 130: postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	nil,                                   // 131: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	nil,                                   // 132: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	nil,                                   // 133: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	(*v1.Certificate)(nil),                // 134: postern.sync.v1.Certificate
-	(*v11.DnsProfile)(nil),                // 135: postern.state.v1.DnsProfile
-	(*v11.Server)(nil),                    // 136: postern.state.v1.Server
-	(*v11.BalancerSocket)(nil),            // 137: postern.state.v1.BalancerSocket
-	(*v11.ServerPort)(nil),                // 138: postern.state.v1.ServerPort
-	(*v12.Decision)(nil),                  // 139: postern.edge.v1.Decision
-	(*v12.DecisionQuery)(nil),             // 140: postern.edge.v1.DecisionQuery
-	(*v12.PolicyTrial)(nil),               // 141: postern.edge.v1.PolicyTrial
-	(*v12.TrialResult)(nil),               // 142: postern.edge.v1.TrialResult
-	(*v12.CanaryQuery)(nil),               // 143: postern.edge.v1.CanaryQuery
-	(*v12.Traffic)(nil),                   // 144: postern.edge.v1.Traffic
-	(*v12.LogQuery)(nil),                  // 145: postern.edge.v1.LogQuery
-	(*v13.Question)(nil),                  // 146: postern.dns.v1.Question
-	(*v13.Explanation)(nil),               // 147: postern.dns.v1.Explanation
-	(*v13.Routing)(nil),                   // 148: postern.dns.v1.Routing
-	(*v13.Progress)(nil),                  // 149: postern.dns.v1.Progress
-	(*v12.CanaryCounts)(nil),              // 150: postern.edge.v1.CanaryCounts
-	(*v12.LogPage)(nil),                   // 151: postern.edge.v1.LogPage
+	(*Doubt)(nil),                         // 87: postern.admin.v1.Doubt
+	(*Survey)(nil),                        // 88: postern.admin.v1.Survey
+	(*Dependency)(nil),                    // 89: postern.admin.v1.Dependency
+	(*ConnectionPath)(nil),                // 90: postern.admin.v1.ConnectionPath
+	(*Hop)(nil),                           // 91: postern.admin.v1.Hop
+	(*ListWarningsRequest)(nil),           // 92: postern.admin.v1.ListWarningsRequest
+	(*ListWarningsResponse)(nil),          // 93: postern.admin.v1.ListWarningsResponse
+	(*Warning)(nil),                       // 94: postern.admin.v1.Warning
+	(*FollowDnsChangesRequest)(nil),       // 95: postern.admin.v1.FollowDnsChangesRequest
+	(*FollowDnsChangesResponse)(nil),      // 96: postern.admin.v1.FollowDnsChangesResponse
+	(*NameServerProgress)(nil),            // 97: postern.admin.v1.NameServerProgress
+	(*ResetRequest)(nil),                  // 98: postern.admin.v1.ResetRequest
+	(*ResetResponse)(nil),                 // 99: postern.admin.v1.ResetResponse
+	(*ListAuditEventsRequest)(nil),        // 100: postern.admin.v1.ListAuditEventsRequest
+	(*ListAuditEventsResponse)(nil),       // 101: postern.admin.v1.ListAuditEventsResponse
+	(*AuditEvent)(nil),                    // 102: postern.admin.v1.AuditEvent
+	(*AuditChange)(nil),                   // 103: postern.admin.v1.AuditChange
+	(*CreateAccountRequest)(nil),          // 104: postern.admin.v1.CreateAccountRequest
+	(*CreateAccountResponse)(nil),         // 105: postern.admin.v1.CreateAccountResponse
+	(*CreateConsoleLinkRequest)(nil),      // 106: postern.admin.v1.CreateConsoleLinkRequest
+	(*CreateConsoleLinkResponse)(nil),     // 107: postern.admin.v1.CreateConsoleLinkResponse
+	(*UseConsoleLinkRequest)(nil),         // 108: postern.admin.v1.UseConsoleLinkRequest
+	(*UseConsoleLinkResponse)(nil),        // 109: postern.admin.v1.UseConsoleLinkResponse
+	(*ListAccountsRequest)(nil),           // 110: postern.admin.v1.ListAccountsRequest
+	(*ListAccountsResponse)(nil),          // 111: postern.admin.v1.ListAccountsResponse
+	(*Account)(nil),                       // 112: postern.admin.v1.Account
+	(*HashStateRequest)(nil),              // 113: postern.admin.v1.HashStateRequest
+	(*HashStateResponse)(nil),             // 114: postern.admin.v1.HashStateResponse
+	(*SaveSnapshotRequest)(nil),           // 115: postern.admin.v1.SaveSnapshotRequest
+	(*SaveSnapshotResponse)(nil),          // 116: postern.admin.v1.SaveSnapshotResponse
+	(*UnservedBalancer)(nil),              // 117: postern.admin.v1.UnservedBalancer
+	(*UnservedResources)(nil),             // 118: postern.admin.v1.UnservedResources
+	nil,                                   // 119: postern.admin.v1.Settings.FunctionsEntry
+	nil,                                   // 120: postern.admin.v1.Settings.IssuersEntry
+	nil,                                   // 121: postern.admin.v1.Settings.LoadBalancersEntry
+	nil,                                   // 122: postern.admin.v1.Settings.OrganizationsEntry
+	nil,                                   // 123: postern.admin.v1.RealNetwork.EndpointPortsEntry
+	nil,                                   // 124: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	nil,                                   // 125: postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	nil,                                   // 126: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	nil,                                   // 127: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	nil,                                   // 128: postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	nil,                                   // 129: postern.admin.v1.ReadLogsResponse.PagesEntry
+	nil,                                   // 130: postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	nil,                                   // 131: postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	nil,                                   // 132: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	nil,                                   // 133: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	nil,                                   // 134: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	(*v1.Certificate)(nil),                // 135: postern.sync.v1.Certificate
+	(*v11.DnsProfile)(nil),                // 136: postern.state.v1.DnsProfile
+	(*v11.Server)(nil),                    // 137: postern.state.v1.Server
+	(*v11.BalancerSocket)(nil),            // 138: postern.state.v1.BalancerSocket
+	(*v11.ServerPort)(nil),                // 139: postern.state.v1.ServerPort
+	(*v12.Decision)(nil),                  // 140: postern.edge.v1.Decision
+	(*v12.DecisionQuery)(nil),             // 141: postern.edge.v1.DecisionQuery
+	(*v12.PolicyTrial)(nil),               // 142: postern.edge.v1.PolicyTrial
+	(*v12.TrialResult)(nil),               // 143: postern.edge.v1.TrialResult
+	(*v12.CanaryQuery)(nil),               // 144: postern.edge.v1.CanaryQuery
+	(*v12.Traffic)(nil),                   // 145: postern.edge.v1.Traffic
+	(*v12.LogQuery)(nil),                  // 146: postern.edge.v1.LogQuery
+	(*v13.Question)(nil),                  // 147: postern.dns.v1.Question
+	(*v13.Explanation)(nil),               // 148: postern.dns.v1.Explanation
+	(*v13.Routing)(nil),                   // 149: postern.dns.v1.Routing
+	(*v13.Progress)(nil),                  // 150: postern.dns.v1.Progress
+	(*v12.CanaryCounts)(nil),              // 151: postern.edge.v1.CanaryCounts
+	(*v12.LogPage)(nil),                   // 152: postern.edge.v1.LogPage
 }
 var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	5,   // 0: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
@@ -8710,8 +8783,8 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	3,   // 2: postern.admin.v1.StatusResponse.nodes:type_name -> postern.admin.v1.Node
 	4,   // 3: postern.admin.v1.StatusResponse.places:type_name -> postern.admin.v1.Place
 	6,   // 4: postern.admin.v1.StatusResponse.dns:type_name -> postern.admin.v1.DnsStatus
-	116, // 5: postern.admin.v1.StatusResponse.unserved_balancers:type_name -> postern.admin.v1.UnservedBalancer
-	117, // 6: postern.admin.v1.StatusResponse.unserved:type_name -> postern.admin.v1.UnservedResources
+	117, // 5: postern.admin.v1.StatusResponse.unserved_balancers:type_name -> postern.admin.v1.UnservedBalancer
+	118, // 6: postern.admin.v1.StatusResponse.unserved:type_name -> postern.admin.v1.UnservedResources
 	4,   // 7: postern.admin.v1.WaitResponse.blocking:type_name -> postern.admin.v1.Place
 	4,   // 8: postern.admin.v1.WaitResponse.degraded:type_name -> postern.admin.v1.Place
 	10,  // 9: postern.admin.v1.WaitResponse.pending:type_name -> postern.admin.v1.PendingEffect
@@ -8719,12 +8792,12 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	3,   // 11: postern.admin.v1.ListPeersResponse.nodes:type_name -> postern.admin.v1.Node
 	19,  // 12: postern.admin.v1.RegisterPlacesRequest.places:type_name -> postern.admin.v1.PlaceRegistration
 	28,  // 13: postern.admin.v1.ListCertificatesResponse.holders:type_name -> postern.admin.v1.HeldCertificates
-	134, // 14: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
-	135, // 15: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
-	118, // 16: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
-	119, // 17: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
-	120, // 18: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
-	121, // 19: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
+	135, // 14: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
+	136, // 15: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	119, // 16: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
+	120, // 17: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
+	121, // 18: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
+	122, // 19: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
 	29,  // 20: postern.admin.v1.GetSettingsResponse.settings:type_name -> postern.admin.v1.Settings
 	29,  // 21: postern.admin.v1.UpdateSettingsRequest.settings:type_name -> postern.admin.v1.Settings
 	29,  // 22: postern.admin.v1.UpdateSettingsResponse.settings:type_name -> postern.admin.v1.Settings
@@ -8736,151 +8809,152 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	45,  // 28: postern.admin.v1.ListDnsFaultsResponse.impacts:type_name -> postern.admin.v1.Impact
 	40,  // 29: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
 	57,  // 30: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
-	136, // 31: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
-	137, // 32: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
+	137, // 31: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
+	138, // 32: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
 	50,  // 33: postern.admin.v1.EnsureClientResponse.real_network:type_name -> postern.admin.v1.RealNetwork
-	122, // 34: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
-	138, // 35: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
-	136, // 36: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
+	123, // 34: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
+	139, // 35: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
+	137, // 36: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
 	62,  // 37: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
 	57,  // 38: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
 	61,  // 39: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
 	60,  // 40: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
-	136, // 41: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
-	139, // 42: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
-	140, // 43: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
-	139, // 44: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
-	123, // 45: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	141, // 46: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
-	142, // 47: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
-	124, // 48: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	143, // 49: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
-	125, // 50: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	126, // 51: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	137, // 41: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
+	140, // 42: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
+	141, // 43: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
+	140, // 44: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
+	124, // 45: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	142, // 46: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
+	143, // 47: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
+	125, // 48: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	144, // 49: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
+	126, // 50: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	127, // 51: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
 	77,  // 52: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
-	144, // 53: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
-	127, // 54: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	145, // 55: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
-	128, // 56: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
-	129, // 57: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	146, // 58: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
+	145, // 53: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
+	128, // 54: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	146, // 55: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
+	129, // 56: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
+	130, // 57: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	147, // 58: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
 	84,  // 59: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
-	130, // 60: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	147, // 61: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
-	131, // 62: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	89,  // 63: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
+	131, // 60: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	148, // 61: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
+	132, // 62: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	90,  // 63: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
 	1,   // 64: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
-	132, // 65: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	87,  // 66: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
-	88,  // 67: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
-	148, // 68: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
-	0,   // 69: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
-	90,  // 70: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
-	139, // 71: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
-	93,  // 72: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
-	93,  // 73: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
-	37,  // 74: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	96,  // 75: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
-	133, // 76: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	5,   // 77: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	149, // 78: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
-	101, // 79: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
-	102, // 80: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
-	111, // 81: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
-	111, // 82: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
-	150, // 83: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
-	151, // 84: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
-	2,   // 85: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
-	8,   // 86: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
-	11,  // 87: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
-	13,  // 88: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
-	15,  // 89: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
-	17,  // 90: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
-	20,  // 91: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
-	22,  // 92: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
-	24,  // 93: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
-	26,  // 94: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
-	30,  // 95: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
-	32,  // 96: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
-	34,  // 97: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
-	36,  // 98: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
-	41,  // 99: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
-	43,  // 100: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
-	46,  // 101: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
-	48,  // 102: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
-	51,  // 103: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
-	53,  // 104: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
-	55,  // 105: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
-	58,  // 106: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
-	63,  // 107: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
-	65,  // 108: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
-	67,  // 109: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
-	69,  // 110: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
-	71,  // 111: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
-	73,  // 112: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
-	78,  // 113: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
-	75,  // 114: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
-	80,  // 115: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	82,  // 116: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	85,  // 117: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	91,  // 118: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	94,  // 119: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	99,  // 120: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	103, // 121: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	109, // 122: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	105, // 123: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	107, // 124: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	114, // 125: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	112, // 126: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	97,  // 127: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	7,   // 128: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	9,   // 129: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	12,  // 130: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	14,  // 131: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	16,  // 132: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	18,  // 133: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	21,  // 134: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	23,  // 135: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	25,  // 136: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	27,  // 137: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	31,  // 138: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	33,  // 139: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	35,  // 140: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	39,  // 141: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	42,  // 142: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	44,  // 143: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	47,  // 144: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	49,  // 145: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	52,  // 146: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	54,  // 147: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
-	56,  // 148: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
-	59,  // 149: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	64,  // 150: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	66,  // 151: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	68,  // 152: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	70,  // 153: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	72,  // 154: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	74,  // 155: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	79,  // 156: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
-	76,  // 157: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
-	81,  // 158: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	83,  // 159: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	86,  // 160: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	92,  // 161: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	95,  // 162: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	100, // 163: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	104, // 164: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	110, // 165: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	106, // 166: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	108, // 167: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	115, // 168: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	113, // 169: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	98,  // 170: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	128, // [128:171] is the sub-list for method output_type
-	85,  // [85:128] is the sub-list for method input_type
-	85,  // [85:85] is the sub-list for extension type_name
-	85,  // [85:85] is the sub-list for extension extendee
-	0,   // [0:85] is the sub-list for field type_name
+	133, // 65: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	88,  // 66: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
+	87,  // 67: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
+	89,  // 68: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
+	149, // 69: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
+	0,   // 70: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
+	91,  // 71: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
+	140, // 72: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
+	94,  // 73: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
+	94,  // 74: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
+	37,  // 75: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	97,  // 76: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
+	134, // 77: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	5,   // 78: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	150, // 79: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
+	102, // 80: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
+	103, // 81: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
+	112, // 82: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
+	112, // 83: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
+	151, // 84: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
+	152, // 85: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
+	2,   // 86: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
+	8,   // 87: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
+	11,  // 88: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
+	13,  // 89: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
+	15,  // 90: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
+	17,  // 91: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
+	20,  // 92: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
+	22,  // 93: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
+	24,  // 94: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
+	26,  // 95: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
+	30,  // 96: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
+	32,  // 97: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
+	34,  // 98: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
+	36,  // 99: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
+	41,  // 100: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
+	43,  // 101: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
+	46,  // 102: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
+	48,  // 103: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
+	51,  // 104: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
+	53,  // 105: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
+	55,  // 106: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
+	58,  // 107: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
+	63,  // 108: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
+	65,  // 109: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
+	67,  // 110: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
+	69,  // 111: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
+	71,  // 112: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
+	73,  // 113: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
+	78,  // 114: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
+	75,  // 115: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
+	80,  // 116: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	82,  // 117: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	85,  // 118: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	92,  // 119: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	95,  // 120: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	100, // 121: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	104, // 122: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	110, // 123: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	106, // 124: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	108, // 125: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	115, // 126: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	113, // 127: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	98,  // 128: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	7,   // 129: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	9,   // 130: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	12,  // 131: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	14,  // 132: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	16,  // 133: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	18,  // 134: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	21,  // 135: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	23,  // 136: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	25,  // 137: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	27,  // 138: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	31,  // 139: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	33,  // 140: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	35,  // 141: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	39,  // 142: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	42,  // 143: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	44,  // 144: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	47,  // 145: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	49,  // 146: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	52,  // 147: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	54,  // 148: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
+	56,  // 149: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	59,  // 150: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	64,  // 151: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	66,  // 152: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	68,  // 153: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	70,  // 154: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	72,  // 155: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	74,  // 156: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	79,  // 157: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
+	76,  // 158: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
+	81,  // 159: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	83,  // 160: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	86,  // 161: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	93,  // 162: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	96,  // 163: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	101, // 164: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	105, // 165: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	111, // 166: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	107, // 167: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	109, // 168: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	116, // 169: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	114, // 170: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	99,  // 171: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	129, // [129:172] is the sub-list for method output_type
+	86,  // [86:129] is the sub-list for method input_type
+	86,  // [86:86] is the sub-list for extension type_name
+	86,  // [86:86] is the sub-list for extension extendee
+	0,   // [0:86] is the sub-list for field type_name
 }
 
 func init() { file_postern_admin_v1_admin_proto_init() }
@@ -8895,7 +8969,7 @@ func file_postern_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_admin_v1_admin_proto_rawDesc), len(file_postern_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   132,
+			NumMessages:   133,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
