@@ -29,11 +29,11 @@ var knownActions = []serviceActions{
 	{"execute-api", true, strings.Fields(`
 		InvalidateCache Invoke ManageConnections`)},
 	{"postern", true, strings.Fields(`
-		AddPeer AdvanceDns ClearDnsFaults CreateAccount CreateConsoleLink CreateInstanceSession
+		AddPeer AdvanceDns CheckFlows ClearDnsFaults CreateAccount CreateConsoleLink CreateInstanceSession
 		EnsureClient EnsureFunctionSession ExplainConnection
 		ExplainDecision ExplainName FollowDnsChanges GetCanaryCounts GetSettings GetTraffic HashState KeepServer
 		ListAccounts ListAuditEvents ListCertificates ListDecisions ListDnsChanges ListDnsFaults
-		ListPeers ListServers ListWarnings ReadLogs ReadRequests
+		ListFlows ListPeers ListServers ListWarnings ReadLogs ReadRequests ReportFlows
 		RegisterPlaces RemovePeer RemovePlace RemoveServer Reset RevokeCertificate RouteFunctionCall SaveSnapshot SetDnsFault Status
 		TransferLeader TryPolicy UpdateSettings UseConsoleLink Wait`)},
 	{"ec2", false, strings.Fields(`

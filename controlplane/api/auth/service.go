@@ -87,9 +87,13 @@ func termsOf(service string) terms {
 				w.Region = cmp.Or(region, w.Region)
 				return []action{{name, []string{w.ec2ARN("instance", r.GetInstanceId())}}}
 			}
-			if _, ok := req.(*adminv1.RouteFunctionCallRequest); ok {
+			switch req.(type) {
+			case *adminv1.RouteFunctionCallRequest:
 				// Both operations let their caller act as a function.
 				name = "postern:EnsureFunctionSession"
+			case *adminv1.ReportFlowsRequest, *adminv1.CheckFlowsRequest:
+				// Whoever may place a client also carries its connections.
+				name = "postern:EnsureClient"
 			}
 			return []action{{name, []string{"*"}}}
 		},

@@ -4327,7 +4327,9 @@ type ClientDecision struct {
 	Port        uint32                 `protobuf:"varint,2,opt,name=port,proto3" json:"port,omitempty"`
 	Loss        float64                `protobuf:"fixed64,3,opt,name=loss,proto3" json:"loss,omitempty"`
 	// It is empty if the server's own security groups drop the connections.
-	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Set if an outage drops the connections. It then also silences those that are open.
+	Outage        bool `protobuf:"varint,5,opt,name=outage,proto3" json:"outage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4388,6 +4390,13 @@ func (x *ClientDecision) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *ClientDecision) GetOutage() bool {
+	if x != nil {
+		return x.Outage
+	}
+	return false
 }
 
 // RemoteClient is a client in another VPC than the server that it connects to.
@@ -7900,7 +7909,7 @@ var File_postern_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1cpostern/admin/v1/admin.proto\x12\x10postern.admin.v1\x1a\x1cpostern/aws/v1/options.proto\x1a\x1cpostern/dns/v1/explain.proto\x1a\x1cpostern/edge/v1/canary.proto\x1a\x1epostern/edge/v1/decision.proto\x1a\x19postern/edge/v1/log.proto\x1a\x1dpostern/edge/v1/traffic.proto\x1a\x1fpostern/state/v1/balancer.proto\x1a\x1cpostern/state/v1/state.proto\x1a\x1apostern/sync/v1/sync.proto\"2\n" +
+	"\x1cpostern/admin/v1/admin.proto\x12\x10postern.admin.v1\x1a\x1bpostern/admin/v1/flow.proto\x1a\x1cpostern/aws/v1/options.proto\x1a\x1cpostern/dns/v1/explain.proto\x1a\x1cpostern/edge/v1/canary.proto\x1a\x1epostern/edge/v1/decision.proto\x1a\x19postern/edge/v1/log.proto\x1a\x1dpostern/edge/v1/traffic.proto\x1a\x1fpostern/state/v1/balancer.proto\x1a\x1cpostern/state/v1/state.proto\x1a\x1apostern/sync/v1/sync.proto\"2\n" +
 	"\rStatusRequest\x12!\n" +
 	"\fvisible_only\x18\x01 \x01(\bR\vvisibleOnly\"\xdf\x01\n" +
 	"\x04Node\x12\x0e\n" +
@@ -8258,12 +8267,13 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\amapping\x18\a \x01(\v2 .postern.admin.v1.AddressMappingR\amapping\x12\x16\n" +
 	"\x06routed\x18\b \x03(\tR\x06routed\x12F\n" +
 	"\x0eremote_clients\x18\x82\x01 \x03(\v2\x1e.postern.admin.v1.RemoteClientR\rremoteClients\x12?\n" +
-	"\tdecisions\x18\x8c\x01 \x03(\v2 .postern.admin.v1.ClientDecisionR\tdecisions\"s\n" +
+	"\tdecisions\x18\x8c\x01 \x03(\v2 .postern.admin.v1.ClientDecisionR\tdecisions\"\x8b\x01\n" +
 	"\x0eClientDecision\x12!\n" +
 	"\fbind_address\x18\x01 \x01(\tR\vbindAddress\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\x12\x12\n" +
 	"\x04loss\x18\x03 \x01(\x01R\x04loss\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"a\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x16\n" +
+	"\x06outage\x18\x05 \x01(\bR\x06outage\"a\n" +
 	"\fRemoteClient\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12!\n" +
 	"\fbind_address\x18\x02 \x01(\tR\vbindAddress\x12\x14\n" +
@@ -8558,7 +8568,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x11VERDICT_UNCHECKED\x10\x02\x12\x13\n" +
 	"\x0fVERDICT_PARTIAL\x10\x03\x12\x13\n" +
 	"\x0fVERDICT_STOPPED\x10\x04\x12\x13\n" +
-	"\x0fVERDICT_UNKNOWN\x10\x052\xd0!\n" +
+	"\x0fVERDICT_UNKNOWN\x10\x052\xdb#\n" +
 	"\x05Admin\x12K\n" +
 	"\x06Status\x12\x1f.postern.admin.v1.StatusRequest\x1a .postern.admin.v1.StatusResponse\x12G\n" +
 	"\x04Wait\x12\x1d.postern.admin.v1.WaitRequest\x1a\x1e.postern.admin.v1.WaitResponse0\x01\x12T\n" +
@@ -8593,7 +8603,11 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x0fGetCanaryCounts\x12(.postern.admin.v1.GetCanaryCountsRequest\x1a).postern.admin.v1.GetCanaryCountsResponse\x12W\n" +
 	"\n" +
 	"GetTraffic\x12#.postern.admin.v1.GetTrafficRequest\x1a$.postern.admin.v1.GetTrafficResponse\x12]\n" +
-	"\fReadRequests\x12%.postern.admin.v1.ReadRequestsRequest\x1a&.postern.admin.v1.ReadRequestsResponse\x12Q\n" +
+	"\fReadRequests\x12%.postern.admin.v1.ReadRequestsRequest\x1a&.postern.admin.v1.ReadRequestsResponse\x12T\n" +
+	"\tListFlows\x12\".postern.admin.v1.ListFlowsRequest\x1a#.postern.admin.v1.ListFlowsResponse\x12Z\n" +
+	"\vReportFlows\x12$.postern.admin.v1.ReportFlowsRequest\x1a%.postern.admin.v1.ReportFlowsResponse\x12W\n" +
+	"\n" +
+	"CheckFlows\x12#.postern.admin.v1.CheckFlowsRequest\x1a$.postern.admin.v1.CheckFlowsResponse\x12Q\n" +
 	"\bReadLogs\x12!.postern.admin.v1.ReadLogsRequest\x1a\".postern.admin.v1.ReadLogsResponse\x12Z\n" +
 	"\vExplainName\x12$.postern.admin.v1.ExplainNameRequest\x1a%.postern.admin.v1.ExplainNameResponse\x12l\n" +
 	"\x11ExplainConnection\x12*.postern.admin.v1.ExplainConnectionRequest\x1a+.postern.admin.v1.ExplainConnectionResponse\x12]\n" +
@@ -8776,6 +8790,12 @@ var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(*v13.Progress)(nil),                  // 150: postern.dns.v1.Progress
 	(*v12.CanaryCounts)(nil),              // 151: postern.edge.v1.CanaryCounts
 	(*v12.LogPage)(nil),                   // 152: postern.edge.v1.LogPage
+	(*ListFlowsRequest)(nil),              // 153: postern.admin.v1.ListFlowsRequest
+	(*ReportFlowsRequest)(nil),            // 154: postern.admin.v1.ReportFlowsRequest
+	(*CheckFlowsRequest)(nil),             // 155: postern.admin.v1.CheckFlowsRequest
+	(*ListFlowsResponse)(nil),             // 156: postern.admin.v1.ListFlowsResponse
+	(*ReportFlowsResponse)(nil),           // 157: postern.admin.v1.ReportFlowsResponse
+	(*CheckFlowsResponse)(nil),            // 158: postern.admin.v1.CheckFlowsResponse
 }
 var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	5,   // 0: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
@@ -8894,64 +8914,70 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	73,  // 113: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
 	78,  // 114: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
 	75,  // 115: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
-	80,  // 116: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	82,  // 117: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	85,  // 118: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	92,  // 119: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	95,  // 120: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	100, // 121: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	104, // 122: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	110, // 123: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	106, // 124: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	108, // 125: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	115, // 126: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	113, // 127: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	98,  // 128: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	7,   // 129: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	9,   // 130: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	12,  // 131: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	14,  // 132: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	16,  // 133: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	18,  // 134: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	21,  // 135: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	23,  // 136: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	25,  // 137: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	27,  // 138: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	31,  // 139: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	33,  // 140: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	35,  // 141: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	39,  // 142: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	42,  // 143: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	44,  // 144: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	47,  // 145: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	49,  // 146: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	52,  // 147: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	54,  // 148: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
-	56,  // 149: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
-	59,  // 150: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	64,  // 151: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	66,  // 152: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	68,  // 153: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	70,  // 154: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	72,  // 155: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	74,  // 156: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	79,  // 157: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
-	76,  // 158: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
-	81,  // 159: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	83,  // 160: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	86,  // 161: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	93,  // 162: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	96,  // 163: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	101, // 164: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	105, // 165: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	111, // 166: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	107, // 167: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	109, // 168: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	116, // 169: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	114, // 170: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	99,  // 171: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	129, // [129:172] is the sub-list for method output_type
-	86,  // [86:129] is the sub-list for method input_type
+	153, // 116: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
+	154, // 117: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
+	155, // 118: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
+	80,  // 119: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	82,  // 120: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	85,  // 121: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	92,  // 122: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	95,  // 123: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	100, // 124: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	104, // 125: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	110, // 126: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	106, // 127: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	108, // 128: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	115, // 129: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	113, // 130: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	98,  // 131: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	7,   // 132: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	9,   // 133: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	12,  // 134: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	14,  // 135: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	16,  // 136: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	18,  // 137: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	21,  // 138: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	23,  // 139: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	25,  // 140: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	27,  // 141: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	31,  // 142: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	33,  // 143: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	35,  // 144: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	39,  // 145: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	42,  // 146: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	44,  // 147: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	47,  // 148: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	49,  // 149: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	52,  // 150: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	54,  // 151: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
+	56,  // 152: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	59,  // 153: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	64,  // 154: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	66,  // 155: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	68,  // 156: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	70,  // 157: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	72,  // 158: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	74,  // 159: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	79,  // 160: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
+	76,  // 161: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
+	156, // 162: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
+	157, // 163: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
+	158, // 164: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
+	81,  // 165: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	83,  // 166: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	86,  // 167: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	93,  // 168: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	96,  // 169: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	101, // 170: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	105, // 171: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	111, // 172: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	107, // 173: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	109, // 174: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	116, // 175: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	114, // 176: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	99,  // 177: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	132, // [132:178] is the sub-list for method output_type
+	86,  // [86:132] is the sub-list for method input_type
 	86,  // [86:86] is the sub-list for extension type_name
 	86,  // [86:86] is the sub-list for extension extendee
 	0,   // [0:86] is the sub-list for field type_name
@@ -8962,6 +8988,7 @@ func file_postern_admin_v1_admin_proto_init() {
 	if File_postern_admin_v1_admin_proto != nil {
 		return
 	}
+	file_postern_admin_v1_flow_proto_init()
 	file_postern_admin_v1_admin_proto_msgTypes[27].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

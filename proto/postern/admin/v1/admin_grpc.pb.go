@@ -51,6 +51,9 @@ const (
 	Admin_GetCanaryCounts_FullMethodName       = "/postern.admin.v1.Admin/GetCanaryCounts"
 	Admin_GetTraffic_FullMethodName            = "/postern.admin.v1.Admin/GetTraffic"
 	Admin_ReadRequests_FullMethodName          = "/postern.admin.v1.Admin/ReadRequests"
+	Admin_ListFlows_FullMethodName             = "/postern.admin.v1.Admin/ListFlows"
+	Admin_ReportFlows_FullMethodName           = "/postern.admin.v1.Admin/ReportFlows"
+	Admin_CheckFlows_FullMethodName            = "/postern.admin.v1.Admin/CheckFlows"
 	Admin_ReadLogs_FullMethodName              = "/postern.admin.v1.Admin/ReadLogs"
 	Admin_ExplainName_FullMethodName           = "/postern.admin.v1.Admin/ExplainName"
 	Admin_ExplainConnection_FullMethodName     = "/postern.admin.v1.Admin/ExplainConnection"
@@ -134,6 +137,14 @@ type AdminClient interface {
 	GetTraffic(ctx context.Context, in *GetTrafficRequest, opts ...grpc.CallOption) (*GetTrafficResponse, error)
 	// ReadRequests returns the requests that the APIs and load balancers of all edges have finished since the previous call.
 	ReadRequests(ctx context.Context, in *ReadRequestsRequest, opts ...grpc.CallOption) (*ReadRequestsResponse, error)
+	// ListFlows returns the connections, lookups and calls that are open or were used recently, from all nodes. With
+	// authentication, an account gets its own.
+	ListFlows(ctx context.Context, in *ListFlowsRequest, opts ...grpc.CallOption) (*ListFlowsResponse, error)
+	// ReportFlows adds to that record. It is for the programs that carry connections, and needs the permission
+	// postern:EnsureClient.
+	ReportFlows(ctx context.Context, in *ReportFlowsRequest, opts ...grpc.CallOption) (*ReportFlowsResponse, error)
+	// CheckFlows tells those programs which connections an outage silences. It needs the same permission.
+	CheckFlows(ctx context.Context, in *CheckFlowsRequest, opts ...grpc.CallOption) (*CheckFlowsResponse, error)
 	// ReadLogs returns the requests that a stage has logged, from all edges.
 	ReadLogs(ctx context.Context, in *ReadLogsRequest, opts ...grpc.CallOption) (*ReadLogsResponse, error)
 	// ExplainName returns what every place answers for a name, from which source,
@@ -486,6 +497,36 @@ func (c *adminClient) ReadRequests(ctx context.Context, in *ReadRequestsRequest,
 	return out, nil
 }
 
+func (c *adminClient) ListFlows(ctx context.Context, in *ListFlowsRequest, opts ...grpc.CallOption) (*ListFlowsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListFlowsResponse)
+	err := c.cc.Invoke(ctx, Admin_ListFlows_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *adminClient) ReportFlows(ctx context.Context, in *ReportFlowsRequest, opts ...grpc.CallOption) (*ReportFlowsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportFlowsResponse)
+	err := c.cc.Invoke(ctx, Admin_ReportFlows_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *adminClient) CheckFlows(ctx context.Context, in *CheckFlowsRequest, opts ...grpc.CallOption) (*CheckFlowsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CheckFlowsResponse)
+	err := c.cc.Invoke(ctx, Admin_CheckFlows_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *adminClient) ReadLogs(ctx context.Context, in *ReadLogsRequest, opts ...grpc.CallOption) (*ReadLogsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReadLogsResponse)
@@ -693,6 +734,14 @@ type AdminServer interface {
 	GetTraffic(context.Context, *GetTrafficRequest) (*GetTrafficResponse, error)
 	// ReadRequests returns the requests that the APIs and load balancers of all edges have finished since the previous call.
 	ReadRequests(context.Context, *ReadRequestsRequest) (*ReadRequestsResponse, error)
+	// ListFlows returns the connections, lookups and calls that are open or were used recently, from all nodes. With
+	// authentication, an account gets its own.
+	ListFlows(context.Context, *ListFlowsRequest) (*ListFlowsResponse, error)
+	// ReportFlows adds to that record. It is for the programs that carry connections, and needs the permission
+	// postern:EnsureClient.
+	ReportFlows(context.Context, *ReportFlowsRequest) (*ReportFlowsResponse, error)
+	// CheckFlows tells those programs which connections an outage silences. It needs the same permission.
+	CheckFlows(context.Context, *CheckFlowsRequest) (*CheckFlowsResponse, error)
 	// ReadLogs returns the requests that a stage has logged, from all edges.
 	ReadLogs(context.Context, *ReadLogsRequest) (*ReadLogsResponse, error)
 	// ExplainName returns what every place answers for a name, from which source,
@@ -825,6 +874,15 @@ func (UnimplementedAdminServer) GetTraffic(context.Context, *GetTrafficRequest) 
 }
 func (UnimplementedAdminServer) ReadRequests(context.Context, *ReadRequestsRequest) (*ReadRequestsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadRequests not implemented")
+}
+func (UnimplementedAdminServer) ListFlows(context.Context, *ListFlowsRequest) (*ListFlowsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListFlows not implemented")
+}
+func (UnimplementedAdminServer) ReportFlows(context.Context, *ReportFlowsRequest) (*ReportFlowsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportFlows not implemented")
+}
+func (UnimplementedAdminServer) CheckFlows(context.Context, *CheckFlowsRequest) (*CheckFlowsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CheckFlows not implemented")
 }
 func (UnimplementedAdminServer) ReadLogs(context.Context, *ReadLogsRequest) (*ReadLogsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadLogs not implemented")
@@ -1419,6 +1477,60 @@ func _Admin_ReadRequests_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Admin_ListFlows_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListFlowsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServer).ListFlows(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Admin_ListFlows_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServer).ListFlows(ctx, req.(*ListFlowsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Admin_ReportFlows_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportFlowsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServer).ReportFlows(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Admin_ReportFlows_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServer).ReportFlows(ctx, req.(*ReportFlowsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Admin_CheckFlows_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CheckFlowsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServer).CheckFlows(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Admin_CheckFlows_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServer).CheckFlows(ctx, req.(*CheckFlowsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Admin_ReadLogs_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReadLogsRequest)
 	if err := dec(in); err != nil {
@@ -1768,6 +1880,18 @@ var Admin_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ReadRequests",
 			Handler:    _Admin_ReadRequests_Handler,
+		},
+		{
+			MethodName: "ListFlows",
+			Handler:    _Admin_ListFlows_Handler,
+		},
+		{
+			MethodName: "ReportFlows",
+			Handler:    _Admin_ReportFlows_Handler,
+		},
+		{
+			MethodName: "CheckFlows",
+			Handler:    _Admin_CheckFlows_Handler,
 		},
 		{
 			MethodName: "ReadLogs",
