@@ -143,6 +143,8 @@ func (f Fault) String() string {
 		words = append(words, f.On.String(), f.To.String())
 	case f.Kind == Backend:
 		words = append(words, f.Address)
+	case f.IsOutage():
+		words = append(words, quoteOutageTarget(f.Kind, f.On.String()))
 	default:
 		words = append(words, f.On.String())
 	}

@@ -3,11 +3,33 @@ package fault
 import (
 	"cmp"
 	"fmt"
+	"strconv"
 	"strings"
 	"unicode"
 
 	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 )
+
+// parseOutageTarget returns the target that a word names, without any quotes.
+func parseOutageTarget(kind Kind, word string) (string, error) {
+	if !strings.HasPrefix(word, `"`) {
+		return word, checkOutageTarget(kind, word)
+	}
+	target, err := strconv.Unquote(word)
+	if err != nil {
+		return "", fmt.Errorf("%s: the closing quote is missing", word)
+	}
+	return target, checkOutageTarget(kind, target)
+}
+
+// quoteOutageTarget puts a target in quotes if Parse would not read it as a target otherwise.
+func quoteOutageTarget(kind Kind, target string) string {
+	_, isEffect := forms[kind][Effect(target)]
+	if isEffect || strings.ContainsFunc(target, endsWord) || strings.HasPrefix(target, `"`) {
+		return strconv.Quote(target)
+	}
+	return target
+}
 
 // checkOutageTarget checks the form of an outage's target. Only the cluster knows whether the target exists.
 func checkOutageTarget(kind Kind, word string) error {
@@ -17,7 +39,7 @@ func checkOutageTarget(kind Kind, word string) error {
 		return fmt.Errorf("%q: must be the full name of an availability zone, such as %s", word, examples[Zone])
 	case kind == Region && !(region().MatchString(word) && !endsInLetter):
 		return fmt.Errorf("%q: must be a region, such as %s", word, examples[Region])
-	case word == ",":
+	case word == "," || word == "":
 		return fmt.Errorf("the target is missing after %q, such as %s", kind, examples[kind])
 	}
 	return nil

@@ -16,6 +16,8 @@ func TestOutageSyntax(t *testing.T) {
 		"peering pcx-1 slow 2s 500ms 10%":      false,
 		"attachment tgw-attach-1 slow 2s 1s":   false,
 		"function arn:aws:lambda:a status 429": false,
+		`endpoint "Shop,  \"front\"" down`:     true,
+		`target "down" down`:                   true,
 	} {
 		f, err := Parse(text)
 		if err != nil || f.String() != text || f.IsTotalOutage() != total {
@@ -29,10 +31,24 @@ func TestOutageSyntax(t *testing.T) {
 		"zone us-west-2a slow 1s":    "must be down",
 		"peering pcx-1 status 503":   "must be down or slow",
 		"function orders status 200": "400 to 599",
+		`endpoint "" down`:           "the target is missing",
+		`endpoint "a b down`:         "the closing quote is missing",
 		"endpoint down":              "the target is missing",
 	} {
 		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Parse(%q) fails with %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestParseArguments(t *testing.T) {
+	for want, arguments := range map[string][]string{
+		`endpoint "front door" down 5%`: {"endpoint", "front door", "down", "5%"},
+		`endpoint "front door" down`:    {`endpoint "front door" down`},
+		"function orders slow 1s":       {"function", "orders slow", "1s"},
+	} {
+		if f, err := ParseArguments(arguments); err != nil || f.String() != want {
+			t.Errorf("ParseArguments(%q) = %q, %v, want %q", arguments, f, err, want)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/posternhq/postern/internal/pattern"
 )
@@ -16,7 +17,8 @@ import (
 // bothWays is the keyword that begins a fault of both directions of a link, as in "links edges nodes cut".
 const bothWays = "links"
 
-// Parse reads the text of a fault. It is made of words, so that a shell needs no quotes.
+// Parse reads the text of a fault. It is made of words, so that a shell needs no quotes. Only the
+// target of an outage can be in double quotes, because a Name tag can contain spaces and commas.
 func Parse(text string) (Fault, error) {
 	p := newParser(text)
 	f, err := p.fault()
@@ -29,15 +31,48 @@ func Parse(text string) (Fault, error) {
 	return f, nil
 }
 
-// parser reads words. A comma is a word of its own.
+// ParseArguments reads a fault from the arguments of a command. A shell has removed the quotes around a target that
+// contains spaces.
+func ParseArguments(arguments []string) (Fault, error) {
+	f, err := Parse(strings.Join(arguments, " "))
+	if err == nil || len(arguments) < 3 || !slices.Contains(outageKinds, Kind(arguments[0])) {
+		return f, err
+	}
+	if !strings.ContainsAny(arguments[1], " ,") || strings.HasPrefix(arguments[1], `"`) {
+		return f, err
+	}
+	quoted := slices.Clone(arguments)
+	quoted[1] = strconv.Quote(quoted[1])
+	return Parse(strings.Join(quoted, " "))
+}
+
+// parser reads words. A comma is a word of its own, and so is a string in double quotes, which keeps its quotes.
 type parser struct {
 	// words is the rest of the text, and consumed is the part that has been read.
 	words, consumed []string
 }
 
 func newParser(text string) *parser {
-	return &parser{words: strings.Fields(strings.ReplaceAll(text, ",", " , "))}
+	p := &parser{}
+	for text = strings.TrimSpace(text); text != ""; {
+		word := firstWord(text)
+		p.words = append(p.words, word)
+		text = strings.TrimSpace(text[len(word):])
+	}
+	return p
 }
+
+func firstWord(text string) string {
+	if quoted, err := strconv.QuotedPrefix(text); err == nil && text[0] == '"' {
+		return quoted
+	}
+	if end := strings.IndexFunc(text, endsWord); end >= 0 {
+		return text[:max(end, 1)]
+	}
+	return text
+}
+
+func endsWord(r rune) bool { return r == ',' || unicode.IsSpace(r) }
 
 // peek returns the next word, "" at the end.
 func (p *parser) peek() string {
@@ -112,8 +147,9 @@ func (p *parser) whom(f *Fault) (err error) {
 		return fmt.Errorf("the target is missing after %q, such as %s", f.Kind, examples[f.Kind])
 	}
 	if f.IsOutage() {
-		f.On = Targets{p.next()}
-		return checkOutageTarget(f.Kind, f.On[0])
+		target, err := parseOutageTarget(f.Kind, p.next())
+		f.On = Targets{target}
+		return err
 	}
 	switch f.Kind {
 	case Backend:

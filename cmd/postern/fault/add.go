@@ -127,7 +127,7 @@ func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if i := slices.Index(words, "--"); i >= 0 {
 		words, command = words[:i], words[i+1:]
 	}
-	wanted, err := fault.Parse(strings.Join(words, " "))
+	wanted, err := fault.ParseArguments(words)
 	switch {
 	case err != nil:
 		return cli.Usagef("%w", err)

@@ -24,7 +24,7 @@ type browseCmd struct {
 	VPC           string     `arg:"" help:"Where the browser runs: a VPC (its id or its Name tag), onprem or internet."`
 	URL           string     `arg:"" optional:"" help:"The page to open."`
 	Options       []string   `arg:"" optional:"" passthrough:"" help:"Further options of the browser, after --."`
-	Subnet        string     `help:"Subnet of the browser; the VPC's first one by default." placeholder:"ID"`
+	Subnet        string     `help:"Subnet of the browser, by id, Name tag or logical ID; the VPC's first one by default." placeholder:"SUBNET"`
 	SecurityGroup []string   `name:"security-group" help:"Security groups of the browser; the VPC's default group by default." placeholder:"ID"`
 	Route         []string   `help:"VPCs that an onprem browser has a route to." placeholder:"VPC"`
 	Browser       string     `help:"Path of the browser to start. By default an installed browser is detected." placeholder:"PATH"`

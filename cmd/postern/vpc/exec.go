@@ -24,9 +24,9 @@ import (
 type execCmd struct {
 	cli.Client
 	serverFlags
-	VPC           string     `arg:"" help:"Where the program runs: a VPC or an EC2 instance (its id or its Name tag), onprem or internet."`
+	VPC           string     `arg:"" help:"Where the program runs: a VPC or an EC2 instance (its id, Name tag or logical ID), onprem or internet."`
 	Command       []string   `arg:"" passthrough:"" help:"The program and its arguments, after --."`
-	Subnet        string     `help:"Subnet of the client; the VPC's first one by default." placeholder:"ID"`
+	Subnet        string     `help:"Subnet of the client, by id, Name tag or logical ID; the VPC's first one by default." placeholder:"SUBNET"`
 	SecurityGroup []string   `name:"security-group" help:"Security groups of the client; the VPC's default group by default." placeholder:"ID"`
 	Route         []string   `help:"VPCs that an onprem client has a route to." placeholder:"VPC"`
 	Proxy         bool       `xor:"way" help:"Use a proxy, even if the program's connections can be intercepted."`

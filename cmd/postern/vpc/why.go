@@ -14,9 +14,9 @@ import (
 
 type whyCmd struct {
 	cli.Client
-	From          string   `arg:"" name:"client" help:"Id or Name tag of a VPC or an instance, name of a function, id of a network interface, onprem or internet."`
+	From          string   `arg:"" name:"client" help:"Id, Name tag or logical ID of a VPC or an instance, name of a function, id of a network interface, onprem or internet."`
 	Target        string   `arg:"" help:"URL, host name, id or name of an API, id of a VPC endpoint or network interface, or a private IP address."`
-	Subnet        string   `help:"Subnet of the client; the VPC's first by default." placeholder:"ID"`
+	Subnet        string   `help:"Subnet of the client, by id, Name tag or logical ID; the VPC's first by default." placeholder:"SUBNET"`
 	Source        string   `help:"With --addresses as-is, the IP address of the real host in the VPC that connects." placeholder:"ADDRESS"`
 	SecurityGroup []string `help:"Security groups of the client, by id or name; the VPC's default group by default." placeholder:"GROUP"`
 	Route         []string `help:"For the client onprem: a VPC to which it has a route." placeholder:"VPC"`

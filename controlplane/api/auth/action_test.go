@@ -158,6 +158,7 @@ func TestActions(t *testing.T) {
 		{&cloudformationv1.CreateStackRequest{StackName: new("shop")}, "cloudformation:CreateStack arn:aws:cloudformation:eu-west-1:111122223333:stack/shop/*"},
 		{&cloudformationv1.DescribeStacksRequest{}, "cloudformation:DescribeStacks *"},
 		{&adminv1.SetDnsFaultRequest{Kind: "dns-down"}, "postern:SetDnsFault *"},
+		{&adminv1.ListLabelsRequest{}, "postern:ExplainConnection *"},
 	} {
 		var got []string
 		for _, a := range actionsOf(operation(t, c.req), c.req, lookup{Account: "111122223333", Region: "eu-west-1", View: store.View()}) {

@@ -95,6 +95,10 @@ func termsOf(service string) terms {
 				// Whoever may place a client also carries its connections.
 				name = "postern:EnsureClient"
 			}
+			if _, ok := req.(*adminv1.ListLabelsRequest); ok {
+				// Labels name the resources of an explanation.
+				name = "postern:ExplainConnection"
+			}
 			return []action{{name, []string{"*"}}}
 		},
 		describe: onlyTags,

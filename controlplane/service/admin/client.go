@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/label"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
@@ -120,30 +121,22 @@ func (a *server) ensure(ctx context.Context, build func(*state.View) (*statev1.T
 	return 0, apierr.New(apierr.KindUnavailable, "", "This client does not exist yet, and a stale call can't create it")
 }
 
-// findVPC looks up a VPC by ID or by its Name tag. The tag lets a configuration refer to a VPC that did not
+// findVPC looks up a VPC by its ID or its label. A label lets a configuration refer to a VPC that did not
 // exist when the configuration was written.
 func (a *server) findVPC(v *state.View, c service.Caller, name string) (*statev1.Record, error) {
 	if r := v.Find(statev1.Type_TYPE_VPC, "", name); r != nil && a.mayUse(c, r) {
 		return r, nil
 	}
-	var found *statev1.Record
-	for r := range v.All(statev1.Type_TYPE_VPC) {
-		if name == "" || tagValue(r.GetVpc().GetVpc().GetTags(), "Name") != name || !a.mayUse(c, r) {
-			continue
-		}
-		if found != nil {
-			return nil, apierr.New(apierr.KindInvalid, "InvalidParameterValue",
-				"The VPCs %s and %s have the tag Name=%s: use the ID of one of them",
-				found.GetVpc().GetVpc().GetVpcId(), r.GetVpc().GetVpc().GetVpcId(), name)
-		}
-		found = r
+	found, err := a.usableLabels(v, c, label.VPC).Find(name)
+	if err != nil {
+		return nil, err
 	}
 	if found == nil {
 		return nil, apierr.New(apierr.KindNotFound, "InvalidVpcID.NotFound",
-			"The vpc ID '%s' does not exist, and no VPC or instance has this tag Name (aws ec2 describe-vpcs lists them; postern vpc exec also knows onprem and internet)",
+			"The vpc ID '%s' does not exist, and no VPC or instance has this Name tag or logical ID (aws ec2 describe-vpcs lists them; postern vpc exec also knows onprem and internet)",
 			name)
 	}
-	return found, nil
+	return found.Record, nil
 }
 
 // octet returns the x in a VPC's loopback range 127.x.0.0/16, or 0 if addresses are not translated.

@@ -1,10 +1,9 @@
 package admin
 
 import (
-	"strings"
-
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/model/ec2kind"
+	"github.com/posternhq/postern/controlplane/model/label"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/ec2"
 	"github.com/posternhq/postern/controlplane/state"
@@ -22,17 +21,15 @@ type namedClient struct {
 	instance string
 }
 
-// findClient resolves the name that `vpc exec` and `vpc why` take for a client. The name is the ID or the Name
-// tag of a VPC or of an EC2 instance. If a VPC and an instance have the same name, the VPC wins.
+// findClient resolves the name that `vpc exec` and `vpc why` take for a client. The name is the ID or the label
+// of a VPC or of an EC2 instance. If a VPC and an instance have the same name, the VPC wins.
 //
 // For a VPC, subnet and groups select the client's interface (see ec2.ClientInterface). An instance has an
 // interface of its own, so they must be empty.
 func (a *server) findClient(v *state.View, c service.Caller, name, subnet string, groups []string) (namedClient, error) {
 	vpc, missing := a.findVPC(v, c, name)
 	if missing == nil {
-		c.Account, c.Region = vpc.GetKey().GetAccount(), vpc.GetKey().GetRegion()
-		eni, txn, err := ec2.ClientInterface(a.cfg.Config, v, c, vpc.GetKey().GetId(), subnet, groups)
-		return namedClient{vpc: vpc, eni: eni, txn: txn}, err
+		return a.clientInVPC(v, c, vpc, subnet, groups)
 	}
 	if !isNotFound(missing) {
 		return namedClient{}, missing
@@ -50,7 +47,24 @@ func (a *server) findClient(v *state.View, c service.Caller, name, subnet string
 	return instanceClient(v, instance)
 }
 
-// findInstance looks up an EC2 instance by ID or by its Name tag. It returns nil if no instance has the tag.
+// clientInVPC returns the client with a subnet and security groups, which are given by their IDs or labels.
+func (a *server) clientInVPC(v *state.View, c service.Caller, vpc *statev1.Record, subnet string, groups []string) (namedClient, error) {
+	id := vpc.GetKey().GetId()
+	subnet, err := subnetID(v, id, subnet)
+	if err != nil {
+		return namedClient{}, err
+	}
+	groups, err = groupIDs(v, id, groups)
+	if err != nil {
+		return namedClient{}, err
+	}
+	c.Account = vpc.GetKey().GetAccount()
+	c.Region = vpc.GetKey().GetRegion()
+	eni, txn, err := ec2.ClientInterface(a.cfg.Config, v, c, id, subnet, groups)
+	return namedClient{vpc: vpc, eni: eni, txn: txn}, err
+}
+
+// findInstance looks up an EC2 instance by its ID or its label. It returns nil if no instance has the label.
 func (a *server) findInstance(v *state.View, c service.Caller, name string) (*statev1.Record, error) {
 	if ec2kind.Instance.Check(name) == nil {
 		if r := v.Find(statev1.Type_TYPE_INSTANCE, "", name); r != nil && a.mayUse(c, r) {
@@ -58,23 +72,11 @@ func (a *server) findInstance(v *state.View, c service.Caller, name string) (*st
 		}
 		return nil, ec2kind.Instance.Missing(name)
 	}
-	var found []*statev1.Record
-	var ids []string
-	for r := range v.All(statev1.Type_TYPE_INSTANCE) {
-		i := r.GetInstance()
-		if name != "" && i.GetTerminatedAt() == 0 && tagValue(i.GetInstance().GetTags(), "Name") == name && a.mayUse(c, r) {
-			found = append(found, r)
-			ids = append(ids, r.GetKey().GetId())
-		}
+	found, err := a.usableLabels(v, c, label.Instance).Find(name)
+	if found == nil {
+		return nil, err
 	}
-	switch len(found) {
-	case 0:
-		return nil, nil
-	case 1:
-		return found[0], nil
-	}
-	return nil, apierr.New(apierr.KindInvalid, "InvalidParameterValue",
-		"The instances %s have the tag Name=%s: use the ID of one of them", strings.Join(ids, " and "), name)
+	return found.Record, nil
 }
 
 // instanceClient returns the primary interface of a running instance.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/model/cause"
+	"github.com/posternhq/postern/controlplane/model/label"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/ec2"
@@ -108,7 +109,7 @@ func (t *trace) followInterfaces() error {
 			return err
 		}
 	}
-	if r := t.view.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", t.req.GetTarget()); r != nil {
+	if r, _ := t.targetEndpoint(); r != nil {
 		for _, api := range ec2.CapturedAPIs(t.view, state.KeyOf(r.GetKey()), r.GetVpcEndpoint()) {
 			t.response.CapturedApis = appendNew(t.response.CapturedApis, api.GetId())
 		}
@@ -196,6 +197,15 @@ func (a *server) interfaceEnd(v *state.View, c service.Caller, id string) (reach
 	return reach.Interface{}, noInterface(id)
 }
 
+// targetEndpoint returns the endpoint whose ID or label is the target, or nil.
+func (t *trace) targetEndpoint() (*statev1.Record, error) {
+	id, err := t.admin.usableLabels(t.view, t.caller, label.Endpoint).ID(t.req.GetTarget())
+	if r := t.view.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", id); r != nil && t.admin.mayUse(t.caller, r) {
+		return r, nil
+	}
+	return nil, err
+}
+
 // targetEnds returns the interfaces of a target that is an endpoint, a network interface or a private address.
 func (t *trace) targetEnds() ([]reach.Interface, error) {
 	target := t.req.GetTarget()
@@ -207,7 +217,11 @@ func (t *trace) targetEnds() ([]reach.Interface, error) {
 		return []reach.Interface{at}, nil
 	}
 	names := []string{target}
-	if r := t.view.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", target); r != nil && t.admin.mayUse(t.caller, r) {
+	r, err := t.targetEndpoint()
+	if err != nil {
+		return nil, err
+	}
+	if r != nil {
 		names = r.GetVpcEndpoint().GetEndpoint().GetNetworkInterfaceIds()
 	}
 	var ends []reach.Interface

@@ -7,6 +7,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/model/execution"
+	"github.com/posternhq/postern/controlplane/model/label"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/ec2"
@@ -16,7 +17,7 @@ import (
 )
 
 // functionNamed returns the record of the Lambda function, or of its published version, that a client's
-// name refers to. The name is NAME, NAME:QUALIFIER or an ARN. A plain name may belong to any account and
+// name refers to. The name is NAME, NAME:QUALIFIER, an ARN or a label. A plain name may belong to any account and
 // region that the caller may use, and the caller's own take precedence. The record is nil if nothing matches.
 func (a *server) functionNamed(v *state.View, c service.Caller, client string) (*statev1.Record, error) {
 	name, qualifier := lambda.Split(client)
@@ -38,7 +39,11 @@ func (a *server) functionNamed(v *state.View, c service.Caller, client string) (
 	}
 	switch len(found) {
 	case 0:
-		return nil, nil
+		labelled, err := a.usableLabels(v, c, label.Function).Find(name)
+		if labelled == nil || strings.HasPrefix(client, "arn:") {
+			return nil, err
+		}
+		return execution.Version(v, labelled.Record, qualifier), nil
 	case 1:
 		return execution.Version(v, found[0], qualifier), nil
 	}
@@ -65,7 +70,10 @@ func (t *trace) functionClients(function *statev1.Record) ([]client, error) {
 	cfg := function.GetFunction().GetConfiguration()
 	vpc := cfg.GetVpcConfig()
 	subnets := vpc.GetSubnetIds()
-	switch subnet := t.req.GetSubnet(); {
+	subnet, err := subnetID(t.view, vpc.GetVpcId(), t.req.GetSubnet())
+	switch {
+	case err != nil:
+		return nil, err
 	case len(t.req.GetSecurityGroups()) > 0:
 		return nil, apierr.BadRequest("The function %s has its own security groups: leave out --security-group", cfg.GetFunctionName())
 	case subnet != "" && !slices.Contains(subnets, subnet):

@@ -9,6 +9,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/model/identity"
+	"github.com/posternhq/postern/controlplane/model/label"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/pattern"
@@ -92,6 +93,13 @@ func (a *server) findAPI(v *state.View, c service.Caller, name string) (*statev1
 	case 1:
 		return found[0], nil
 	case 0:
+		labelled, err := label.Of(v, label.API, visible).Find(name)
+		if err != nil {
+			return nil, err
+		}
+		if labelled != nil {
+			return labelled.Record, nil
+		}
 		if len(names) == 0 {
 			return nil, apierr.NotFound("there is no API yet")
 		}

@@ -1,13 +1,16 @@
 package admin
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/model/balancing"
+	"github.com/posternhq/postern/controlplane/model/label"
 	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/controlplane/service/ec2"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/fault"
@@ -26,34 +29,53 @@ func resolveOutageTarget(v *state.View, f fault.Fault, o *outagev1.Outage) error
 	case fault.Region:
 		o.Region = name
 		return requireAmong(name, regionsInUse(v), "no VPC, API or function is in the region %s")
-	case fault.Endpoint:
-		o.Interfaces = v.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", name).GetVpcEndpoint().GetEndpoint().GetNetworkInterfaceIds()
-		if len(o.GetInterfaces()) == 0 {
-			return apierr.NotFound("no interface endpoint has the id %q", name)
-		}
 	case fault.Target:
 		var err error
 		o.Interfaces, err = interfacesOfTarget(v, name)
 		return err
 	case fault.Function:
-		o.Function = name
-		if !functionExists(v, name) {
-			return apierr.NotFound("no function has the name or the unqualified ARN %q", name)
+		if functionExists(v, name) {
+			o.Function = name
+			return nil
+		}
+	}
+	id, err := allLabels(v, labelKinds[f.Kind]).ID(name)
+	if err != nil {
+		return err
+	}
+	switch f.Kind {
+	case fault.Endpoint:
+		o.Interfaces = v.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", id).GetVpcEndpoint().GetEndpoint().GetNetworkInterfaceIds()
+		if len(o.GetInterfaces()) == 0 {
+			return apierr.NotFound("no interface endpoint has the id or the label %q", name)
+		}
+	case fault.Function:
+		o.Function = id
+		if !functionExists(v, id) {
+			return apierr.NotFound("no function has the name, the label or the unqualified ARN %q", name)
 		}
 	case fault.Peering:
-		o.Link = name
-		if v.Find(statev1.Type_TYPE_VPC_PEERING_CONNECTION, "", name) == nil {
-			return apierr.NotFound("no peering connection has the id %q", name)
+		o.Link = id
+		if v.Find(statev1.Type_TYPE_VPC_PEERING_CONNECTION, "", id) == nil {
+			return apierr.NotFound("no peering connection has the id or the label %q", name)
 		}
 	case fault.Attachment:
-		o.Link = name
-		isNamed := func(r *statev1.Record) bool { return strings.HasSuffix(r.GetKey().GetId(), "/"+name) }
+		o.Link = id
+		isNamed := func(r *statev1.Record) bool { return strings.HasSuffix(r.GetKey().GetId(), "/"+id) }
 		if len(v.Where(statev1.Type_TYPE_TRANSIT_GATEWAY_ATTACHMENT, isNamed)) == 0 &&
 			len(v.Where(statev1.Type_TYPE_TRANSIT_GATEWAY_PEERING, isNamed)) == 0 {
-			return apierr.NotFound("no attachment of a transit gateway has the id %q", name)
+			return apierr.NotFound("no attachment of a transit gateway has the id or the label %q", name)
 		}
 	}
 	return nil
+}
+
+// labelKinds maps the outages of single resources to the kinds of their labels.
+var labelKinds = map[fault.Kind]label.Kind{
+	fault.Endpoint:   label.Endpoint,
+	fault.Function:   label.Function,
+	fault.Peering:    label.Peering,
+	fault.Attachment: label.Attachment,
 }
 
 // requireAmong returns an error unless name is in the set. The error has the format's text, followed by the set.
@@ -86,8 +108,27 @@ func regionsInUse(v *state.View) map[string]bool {
 }
 
 // interfacesOfTarget returns the IDs of the network interfaces of a load balancer's target. The name is the target's
-// ID in its group, its address, or the ID of its interface.
+// ID in its group, its address, the ID of its interface, or the ID or label of the instance that has the interface.
 func interfacesOfTarget(v *state.View, name string) ([]string, error) {
+	ids, err := interfacesOfTargets(v, name, []string{name})
+	if !isNotFound(err) {
+		return ids, err
+	}
+	id, ambiguous := allLabels(v, label.Instance).ID(name)
+	instance := v.Find(statev1.Type_TYPE_INSTANCE, "", id)
+	if instance == nil {
+		return nil, cmp.Or(ambiguous, err)
+	}
+	var interfaces []string
+	for _, eni := range ec2.InstanceInterfaces(v, instance) {
+		interfaces = append(interfaces, eni.GetNetworkInterfaceId())
+	}
+	return interfacesOfTargets(v, name, interfaces)
+}
+
+// interfacesOfTargets returns the interfaces of the targets whose ID, address or interface is among wanted. Errors
+// refer to them by name.
+func interfacesOfTargets(v *state.View, name string, wanted []string) ([]string, error) {
 	vpcOf := map[string]string{}
 	for r := range v.All(statev1.Type_TYPE_LOAD_BALANCER) {
 		b := reach.BalancerOf(v, r)
@@ -97,7 +138,8 @@ func interfacesOfTarget(v *state.View, name string) ([]string, error) {
 		for _, arn := range balancing.Groups(b.LoadBalancer) {
 			for _, m := range balancing.Members(v, b.LoadBalancer, balancing.Beside(v, r, arn)) {
 				to := b.Unfiltered(b.Nodes[0], m.Address, m.Target.GetPort()).To
-				if to.ID() != "" && slices.Contains([]string{m.Target.GetId(), m.Address, to.ID()}, name) {
+				isWanted := func(w string) bool { return w == m.Target.GetId() || w == m.Address || w == to.ID() }
+				if to.ID() != "" && slices.ContainsFunc(wanted, isWanted) {
 					vpcOf[to.ID()] = to.VPC().GetId()
 				}
 			}
@@ -106,7 +148,7 @@ func interfacesOfTarget(v *state.View, name string) ([]string, error) {
 	ids := slices.Sorted(maps.Keys(vpcOf))
 	switch vpcs := slices.Compact(slices.Sorted(maps.Values(vpcOf))); len(vpcs) {
 	case 0:
-		return nil, apierr.NotFound("no load balancer has a simulated target with the id or the address %q", name)
+		return nil, apierr.NotFound("no load balancer has a simulated target with the id, the label or the address %q", name)
 	case 1:
 		return ids, nil
 	}

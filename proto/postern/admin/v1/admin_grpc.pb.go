@@ -57,6 +57,7 @@ const (
 	Admin_ReadLogs_FullMethodName              = "/postern.admin.v1.Admin/ReadLogs"
 	Admin_ExplainName_FullMethodName           = "/postern.admin.v1.Admin/ExplainName"
 	Admin_ExplainConnection_FullMethodName     = "/postern.admin.v1.Admin/ExplainConnection"
+	Admin_ListLabels_FullMethodName            = "/postern.admin.v1.Admin/ListLabels"
 	Admin_ListWarnings_FullMethodName          = "/postern.admin.v1.Admin/ListWarnings"
 	Admin_FollowDnsChanges_FullMethodName      = "/postern.admin.v1.Admin/FollowDnsChanges"
 	Admin_ListAuditEvents_FullMethodName       = "/postern.admin.v1.Admin/ListAuditEvents"
@@ -153,9 +154,11 @@ type AdminClient interface {
 	// ExplainConnection tells whether a client in a VPC reaches an address, and which hop
 	// stops it: routes, peering or security groups.
 	ExplainConnection(ctx context.Context, in *ExplainConnectionRequest, opts ...grpc.CallOption) (*ExplainConnectionResponse, error)
-	// FollowDnsChanges is ListDnsChanges with the state of the DNS servers' caches.
+	// ListLabels lists the names by which resources can be found on any cluster with the same deployment.
+	ListLabels(ctx context.Context, in *ListLabelsRequest, opts ...grpc.CallOption) (*ListLabelsResponse, error)
 	// ListWarnings lists the parts of the configuration that would fail on AWS.
 	ListWarnings(ctx context.Context, in *ListWarningsRequest, opts ...grpc.CallOption) (*ListWarningsResponse, error)
+	// FollowDnsChanges is ListDnsChanges with the state of the DNS servers' caches.
 	FollowDnsChanges(ctx context.Context, in *FollowDnsChangesRequest, opts ...grpc.CallOption) (*FollowDnsChangesResponse, error)
 	// ListAuditEvents lists the writes and their authors. It returns at once if
 	// there are events after the cursor, else at the next event or after wait_ms.
@@ -557,6 +560,16 @@ func (c *adminClient) ExplainConnection(ctx context.Context, in *ExplainConnecti
 	return out, nil
 }
 
+func (c *adminClient) ListLabels(ctx context.Context, in *ListLabelsRequest, opts ...grpc.CallOption) (*ListLabelsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListLabelsResponse)
+	err := c.cc.Invoke(ctx, Admin_ListLabels_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *adminClient) ListWarnings(ctx context.Context, in *ListWarningsRequest, opts ...grpc.CallOption) (*ListWarningsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListWarningsResponse)
@@ -750,9 +763,11 @@ type AdminServer interface {
 	// ExplainConnection tells whether a client in a VPC reaches an address, and which hop
 	// stops it: routes, peering or security groups.
 	ExplainConnection(context.Context, *ExplainConnectionRequest) (*ExplainConnectionResponse, error)
-	// FollowDnsChanges is ListDnsChanges with the state of the DNS servers' caches.
+	// ListLabels lists the names by which resources can be found on any cluster with the same deployment.
+	ListLabels(context.Context, *ListLabelsRequest) (*ListLabelsResponse, error)
 	// ListWarnings lists the parts of the configuration that would fail on AWS.
 	ListWarnings(context.Context, *ListWarningsRequest) (*ListWarningsResponse, error)
+	// FollowDnsChanges is ListDnsChanges with the state of the DNS servers' caches.
 	FollowDnsChanges(context.Context, *FollowDnsChangesRequest) (*FollowDnsChangesResponse, error)
 	// ListAuditEvents lists the writes and their authors. It returns at once if
 	// there are events after the cursor, else at the next event or after wait_ms.
@@ -892,6 +907,9 @@ func (UnimplementedAdminServer) ExplainName(context.Context, *ExplainNameRequest
 }
 func (UnimplementedAdminServer) ExplainConnection(context.Context, *ExplainConnectionRequest) (*ExplainConnectionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ExplainConnection not implemented")
+}
+func (UnimplementedAdminServer) ListLabels(context.Context, *ListLabelsRequest) (*ListLabelsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListLabels not implemented")
 }
 func (UnimplementedAdminServer) ListWarnings(context.Context, *ListWarningsRequest) (*ListWarningsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListWarnings not implemented")
@@ -1585,6 +1603,24 @@ func _Admin_ExplainConnection_Handler(srv interface{}, ctx context.Context, dec 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Admin_ListLabels_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListLabelsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServer).ListLabels(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Admin_ListLabels_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServer).ListLabels(ctx, req.(*ListLabelsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Admin_ListWarnings_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListWarningsRequest)
 	if err := dec(in); err != nil {
@@ -1904,6 +1940,10 @@ var Admin_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ExplainConnection",
 			Handler:    _Admin_ExplainConnection_Handler,
+		},
+		{
+			MethodName: "ListLabels",
+			Handler:    _Admin_ListLabels_Handler,
 		},
 		{
 			MethodName: "ListWarnings",
