@@ -227,9 +227,7 @@ func (w *Way) crossGateway(from Interface, id string, to netip.Addr, port int32)
 		})
 	}
 	exit := g.AttachmentOf(vpc)
-	// The gateway keeps a connection in its availability zone if it can.
-	inZone := topology.AttachmentSubnet(last, VPCFacts(w.view, vpc), from.zone)
-	landing := Interface{vpc: g.vpcOf(exit), subnet: cmp.Or(inZone, cmp.Or(exit.GetSubnetIds()...))}
+	landing := Interface{vpc: g.vpcOf(exit), subnet: Topology(w.view).LandingSubnet(last, VPCFacts(w.view, vpc), from.zone)}
 	landing.table = tableOf(RouteTables(w.view, landing.vpc), landing.subnet)
 	route, ok := w.route(landing, to)
 	if !ok {

@@ -13,6 +13,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
+	"github.com/posternhq/postern/internal/vpc/topology"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
@@ -94,9 +95,7 @@ func (s *survey) addConnection(from, to reach.Interface) {
 		return
 	}
 	if from.VPC() != nil {
-		s.addLinks(reach.Topology(s.view).LinksBetween(from.End(s.view), to.End(s.view)))
-		s.addTransitRegions(from, to.Address())
-		s.addTransitRegions(to, from.Address())
+		s.addCarriers(from.End(s.view), to.End(s.view))
 	}
 	region := to.VPC().GetRegion()
 	if b := reach.BalancerAt(s.view, to); b != nil {
@@ -119,35 +118,34 @@ func (s *survey) addServer(at reach.Interface) {
 	}
 }
 
-func (s *survey) addLinks(ids []string) {
-	for _, id := range ids {
-		kind := adminv1.DependencyKind_DEPENDENCY_KIND_ATTACHMENT
-		if strings.HasPrefix(id, "pcx-") {
-			kind = adminv1.DependencyKind_DEPENDENCY_KIND_PEERING
+// addCarriers records the resources between the two ends of a connection. Outages are matched against the same list.
+func (s *survey) addCarriers(from, to topology.End) {
+	for _, c := range reach.Topology(s.view).Carriers(from, to) {
+		var d *adminv1.Dependency
+		switch c.Role {
+		case topology.Source, topology.Destination:
+			continue
+		case topology.Translator:
+			d = s.add(adminv1.DependencyKind_DEPENDENCY_KIND_NAT, "in "+c.Subnet, c.Region, "")
+		case topology.Peering:
+			d = s.add(adminv1.DependencyKind_DEPENDENCY_KIND_PEERING, c.ID, "", "")
+			d.FaultTarget = c.ID
+		case topology.Attachment:
+			d = s.add(adminv1.DependencyKind_DEPENDENCY_KIND_ATTACHMENT, c.ID, "", "")
+			d.FaultTarget = c.ID
+		case topology.Transit:
+			d = s.add(adminv1.DependencyKind_DEPENDENCY_KIND_ATTACHMENT, "in "+c.Region, c.Region, "")
 		}
-		if id != "" {
-			s.add(kind, id, "", "").FaultTarget = id
+		for _, zone := range c.Zones {
+			d.Zones = appendNew(d.Zones, zone)
 		}
 	}
 }
 
-// addTransitRegions records the regions whose transit gateways a connection only passes through.
-func (s *survey) addTransitRegions(from reach.Interface, to netip.Addr) {
-	for _, region := range reach.Topology(s.view).TransitRegions(from.End(s.view), to) {
-		s.add(adminv1.DependencyKind_DEPENDENCY_KIND_ATTACHMENT, "in "+region, region, "")
-	}
-}
-
-// addWayOut records the attachments and the NAT device through which a client reaches a public address.
+// addWayOut records the attachments and the NAT devices through which a client reaches a public address.
 func (s *survey) addWayOut(c client, to netip.Addr) {
-	if s == nil || !c.inVPC {
-		return
-	}
-	links, translator := reach.Topology(s.view).WayOut(c.at.End(s.view), to)
-	s.addLinks(links)
-	s.addTransitRegions(c.at, to)
-	if vpc := translator.VPC; vpc != nil {
-		s.add(adminv1.DependencyKind_DEPENDENCY_KIND_NAT, "in "+translator.Subnet, vpc.GetRegion(), vpc.GetSubnets()[translator.Subnet].GetZone())
+	if s != nil && c.inVPC {
+		s.addCarriers(c.at.End(s.view), topology.End{Address: to})
 	}
 }
 

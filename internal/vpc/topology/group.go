@@ -84,7 +84,7 @@ func (n *Network) seesGroups(at, other End, egress bool) bool {
 		}
 	}
 	// References do not cross a peering attachment, even if the two VPCs also share a gateway.
-	if egress || len(n.TransitRegions(other, at.Address)) > 0 {
+	if egress || n.crossesPeeredGateway(other, at.Address) {
 		return false
 	}
 	return slices.ContainsFunc(vpc.GetGateways(), func(id string) bool {

@@ -23,13 +23,14 @@ func hubAndSpoke(o *outagev1.Outage) *Network {
 			Id:     "hub",
 			Region: "r",
 			Subnets: map[string]*edgev1.Subnet{
-				"a": {Cidr: "10.1.1.0/24", Zone: "ra", RouteTable: "gateway"},
+				"a": {Cidr: "10.1.1.0/24", Zone: "ra", RouteTable: "public"},
 				"b": {Cidr: "10.1.2.0/24", Zone: "rb", RouteTable: "gateway"},
 				"c": {Cidr: "10.1.3.0/24", Zone: "rc", RouteTable: "instance"},
-				"d": {Cidr: "10.1.4.0/24", Zone: "rd", RouteTable: "gateway"},
+				"d": {Cidr: "10.1.4.0/24", Zone: "rd", RouteTable: "public"},
 			},
 			RouteTables: map[string]*ec2v1.RouteTable{
 				"gateway":  table(&ec2v1.Route{NatGatewayId: new("nat-1")}),
+				"public":   table(&ec2v1.Route{GatewayId: new("igw-1")}),
 				"instance": table(&ec2v1.Route{NetworkInterfaceId: new("eni-nat")}),
 			},
 			NatGateways: map[string]string{"nat-1": "a"},
