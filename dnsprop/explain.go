@@ -206,7 +206,13 @@ func (i *inquiry) explain(p place) *dnsv1.PlaceAnswer {
 				last.Forwarded = cmp.Or(last.Forwarded, i.forward)
 			}
 			outcomes[key] = outcome
-			out.Outcomes = append(out.Outcomes, i.followRule(outcome, r.Reply)...)
+			followed := i.followRule(outcome, r.Reply)
+			out.Outcomes = append(out.Outcomes, followed.GetOutcomes()...)
+			if at := followed.GetChangesAt(); at != 0 && at < changesAt {
+				changesAt = at
+				out.NotBefore = followed.GetNotBefore()
+				out.Then = followed.GetThen()
+			}
 		}
 		at, then, looked := i.change(&p, first, walk, r, key)
 		if at < changesAt {

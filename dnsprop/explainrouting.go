@@ -1,8 +1,11 @@
 package dnsprop
 
 import (
+	"strings"
+
 	"github.com/miekg/dns"
 
+	"github.com/posternhq/postern/dnsprop/message"
 	"github.com/posternhq/postern/dnsprop/zone"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 )
@@ -20,7 +23,16 @@ func (i *inquiry) routing(p *place, unsettled map[string]bool) *dnsv1.Routing {
 // finalAnswer returns the records from the last place to which Resolver rules lead the question.
 func (i *inquiry) finalAnswer(p *place, first int, walk *zone.Walk) []dns.RR {
 	r, _ := i.ask(p, i.at, first, walk, nil)
-	if next, _ := i.ruleTarget(r.Reply); next != nil {
+	next, fails := i.ruleTarget(r.Reply)
+	if r.Targets != nil {
+		walk.Survey().NoteForwarding(&dnsv1.Forwarding{
+			Name:   strings.TrimSuffix(i.forwarded(r.Reply).query.Key, "."),
+			Rule:   r.Rule,
+			Fails:  fails,
+			Outage: message.OutageOf(r.Targets),
+		})
+	}
+	if next != nil {
 		return i.forwarded(r.Reply).finalAnswer(next, first, walk)
 	}
 	return r.Answer

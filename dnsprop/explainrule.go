@@ -24,27 +24,27 @@ func (s *Server) inboundPlace(places []place) func(message.Target) *place {
 	}
 }
 
-// followRule returns the outcomes of a question after a Resolver rule has forwarded it. It returns the outcome itself
+// followRule returns the answer to a question after a Resolver rule has forwarded it. The answer holds the outcome itself
 // if the rule's target lies outside the simulation.
-func (i *inquiry) followRule(outcome *dnsv1.Outcome, r message.Reply) []*dnsv1.Outcome {
+func (i *inquiry) followRule(outcome *dnsv1.Outcome, r message.Reply) *dnsv1.PlaceAnswer {
 	p, fails := i.ruleTarget(r)
 	if p != nil {
 		return i.explainForwarded(outcome, r, p)
 	}
 	if fails {
-		outcome.Result = &dnsv1.Result{Rcode: dns.RcodeToString[dns.RcodeServerFailure]}
+		outcome.Result = &dnsv1.Result{Rcode: dns.RcodeToString[dns.RcodeServerFailure], Records: zoneFileLines(r.Answer)}
 	}
-	return []*dnsv1.Outcome{outcome}
+	return &dnsv1.PlaceAnswer{Outcomes: []*dnsv1.Outcome{outcome}}
 }
 
 // ruleTarget returns the place at which the inquiry continues after a reply, or nil. Like forwardTo, it uses the first
 // target of a Resolver rule that answers. fails reports that none does.
 func (i *inquiry) ruleTarget(r message.Reply) (p *place, fails bool) {
 	if i.inbound == nil || r.Targets == nil {
-		return nil, false
+		return nil, message.OutageOf(r.Targets) != ""
 	}
 	for _, target := range r.Targets {
-		if target.VPC == "" && !target.Assigned {
+		if target.VPC == "" && !target.IsDead() {
 			return nil, false
 		}
 		if target.VPC == "" || i.hops == maxHops {
@@ -69,13 +69,17 @@ func (i *inquiry) forwarded(r message.Reply) *inquiry {
 }
 
 // explainForwarded continues an outcome at the resolver of another VPC.
-func (i *inquiry) explainForwarded(outcome *dnsv1.Outcome, r message.Reply, p *place) []*dnsv1.Outcome {
-	outcomes := i.forwarded(r).explain(*p).GetOutcomes()
-	for _, o := range outcomes {
-		o.Links = slices.Concat(outcome.GetLinks(), o.GetLinks())
-		if o.GetResult() != nil {
-			o.Result.Records = slices.Concat(zoneFileLines(r.Answer), o.GetResult().GetRecords())
+func (i *inquiry) explainForwarded(outcome *dnsv1.Outcome, r message.Reply, p *place) *dnsv1.PlaceAnswer {
+	answer := i.forwarded(r).explain(*p)
+	prependAliases := func(result *dnsv1.Result) {
+		if result != nil {
+			result.Records = slices.Concat(zoneFileLines(r.Answer), result.GetRecords())
 		}
 	}
-	return outcomes
+	for _, o := range answer.GetOutcomes() {
+		o.Links = slices.Concat(outcome.GetLinks(), o.GetLinks())
+		prependAliases(o.GetResult())
+	}
+	prependAliases(answer.GetThen())
+	return answer
 }

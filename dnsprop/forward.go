@@ -27,8 +27,8 @@ func (f forwarder) exchange(ctx context.Context, q *dns.Msg) (*dns.Msg, error) {
 	return m, err
 }
 
-func (f forwarder) over(ctx context.Context, network string, q *dns.Msg) (*dns.Msg, error) {
-	conn, err := f.network.Dial(ctx, network, f.address)
+func (f forwarder) over(ctx context.Context, network string, q *dns.Msg, opts ...netx.Option) (*dns.Msg, error) {
+	conn, err := f.network.Dial(ctx, network, f.address, opts...)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", f.address, err)
 	}

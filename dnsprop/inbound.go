@@ -11,6 +11,7 @@ import (
 
 	"github.com/posternhq/postern/dnsprop/message"
 	"github.com/posternhq/postern/internal/netx"
+	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 )
 
 // openInbound binds the addresses of a VPC's inbound Resolver endpoints, and closes the sockets of removed
@@ -39,7 +40,8 @@ func (s *Server) openInbound(ctx context.Context, id string, addresses []string,
 		if v.inbound[at] != nil {
 			continue
 		}
-		sock, err := open(ctx, s.cfg.Network, at.String(), s.resolverHandler(s.vpcID(id), v.resolver), s.cfg.Logger.With("vpc_id", id))
+		handler := s.resolverHandler(s.vpcID(id), inboundAddress{v, at.Addr()})
+		sock, err := open(ctx, s.cfg.Network, at.String(), handler, s.cfg.Logger.With("vpc_id", id))
 		if err != nil {
 			cause := netx.Missing(at.Addr(), err, "give it the address")
 			failed = append(failed, fmt.Errorf("can't bind the address of an inbound endpoint: %w", cause))
@@ -56,6 +58,37 @@ func (s *Server) openInbound(ctx context.Context, id string, addresses []string,
 		return unbound{errors.Join(failed...)}
 	}
 	return nil
+}
+
+// inboundPath leads from a client to an inbound endpoint. Both are addresses on this host, and an invalid source stands
+// for all clients.
+type inboundPath struct{ source, endpoint netip.Addr }
+
+// silenceInbound replaces the outages of the VPC's inbound endpoints.
+func (v *vpc) silenceInbound(outages []*dnsv1.InboundOutage) {
+	paths := map[inboundPath]bool{}
+	for _, o := range outages {
+		source, _ := netip.ParseAddr(o.GetSource())
+		if address, err := netip.ParseAddr(o.GetAddress()); err == nil {
+			paths[inboundPath{source, netx.ToLoopback(v.network.octet, address)}] = true
+		}
+	}
+	v.silenced.Store(&paths)
+}
+
+// inboundAddress answers the queries that clients send straight to one address of an inbound endpoint.
+type inboundAddress struct {
+	vpc     *vpc
+	address netip.Addr
+}
+
+// Respond implements message.Responder.
+func (a inboundAddress) Respond(q message.Query) message.Reply {
+	silenced := *a.vpc.silenced.Load()
+	if silenced[inboundPath{endpoint: a.address}] || silenced[inboundPath{q.Source, a.address}] {
+		return message.Reply{Silent: true}
+	}
+	return a.vpc.resolver.Respond(q)
 }
 
 // letIn rebuilds the map of VPC resolvers to which forwardTo can forward queries. s.mu is held.
@@ -89,6 +122,8 @@ func (s *Server) forwardTo(ctx context.Context, targets []message.Target, q *dns
 		switch {
 		case t.VPC != "":
 			m, err = s.askVPC(share, t, q)
+		case t.Server != "":
+			m, err = forwarder{network: s.cfg.Network, address: t.Server}.over(share, "tcp", q, netx.From(t.From))
 		case t.Assigned:
 			err = fmt.Errorf("ask %s: %w", t.Address, netx.ErrAssigned)
 		default:

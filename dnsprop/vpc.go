@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -29,8 +30,10 @@ type vpc struct {
 	socket *socket
 	// inbound holds the sockets of the VPC's inbound Resolver endpoints, by address.
 	inbound map[netip.AddrPort]*socket
-	network network
-	starts  []delivery.Start
+	// silenced holds the direct queries that outages keep from the inbound endpoints.
+	silenced atomic.Pointer[map[inboundPath]bool]
+	network  network
+	starts   []delivery.Start
 }
 
 // network holds the address ranges of a VPC, and the octet N with which its addresses are translated to
@@ -133,6 +136,7 @@ func (s *Server) installVPC(ctx context.Context, id string, body []byte) error {
 	s.vpcs[id].starts = startsOf(m)
 	s.health.SetServices(id, m.GetRegion(), m.GetServices())
 	s.installNamed(id, rules)
+	s.vpcs[id].silenceInbound(m.GetInboundOutages())
 	return s.openInbound(ctx, id, m.GetInboundAddresses(), octet)
 }
 
@@ -179,6 +183,7 @@ func newRules(m *dnsv1.Vpc, octet uint32) (resolver.VPC, error) {
 	rules := resolver.VPC{
 		ID:           m.GetId(),
 		Region:       m.GetRegion(),
+		Outage:       m.GetOutage(),
 		DNSSupport:   m.GetEnableDnsSupport(),
 		DNSHostnames: m.GetEnableDnsHostnames(),
 	}
@@ -217,7 +222,7 @@ func newRules(m *dnsv1.Vpc, octet uint32) (resolver.VPC, error) {
 		rules.Zones = append(rules.Zones, resolver.PrivateZone{Name: z.GetName(), Hosted: z.GetId(), From: z.GetFrom()})
 	}
 	for _, f := range m.GetForwardRules() {
-		rule := resolver.ForwardRule{Domain: f.GetDomain(), From: f.GetFrom()}
+		rule := resolver.ForwardRule{ID: f.GetId(), Domain: f.GetDomain(), From: f.GetFrom()}
 		if name, err := rdata.Domain(f.GetDomain()); err != nil || name != f.GetDomain() {
 			return rules, fmt.Errorf("rule %s: invalid domain %q", f.GetId(), f.GetDomain())
 		}
@@ -225,7 +230,16 @@ func newRules(m *dnsv1.Vpc, octet uint32) (resolver.VPC, error) {
 			if _, err := netip.ParseAddrPort(t.GetAddress()); err != nil {
 				return rules, fmt.Errorf("rule %s: target: %w", f.GetId(), err)
 			}
-			rule.Targets = append(rule.Targets, message.Target{Address: t.GetAddress(), VPC: t.GetVpc(), Assigned: t.GetAssigned()})
+			// Only a server has a source address.
+			from, _ := netip.ParseAddr(t.GetFrom())
+			rule.Targets = append(rule.Targets, message.Target{
+				Address:  t.GetAddress(),
+				VPC:      t.GetVpc(),
+				Assigned: t.GetAssigned(),
+				Server:   t.GetServer(),
+				From:     from,
+				Outage:   t.GetOutage(),
+			})
 		}
 		rules.Forward = append(rules.Forward, rule)
 	}

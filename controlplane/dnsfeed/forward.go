@@ -1,8 +1,8 @@
 package dnsfeed
 
 import (
+	"maps"
 	"net"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,9 +26,7 @@ func forwardRules(v *state.View, vpc state.Key) (all []*dnsv1.ForwardRule) {
 		}
 		f := &dnsv1.ForwardRule{Id: rule.GetId(), Domain: rule.GetDomainName(), From: a.GetReadyAt()}
 		for _, t := range rule.GetTargetIps() {
-			ip := t.GetIp() + t.GetIpv6()
-			target := &dnsv1.ForwardTarget{Address: net.JoinHostPort(ip, strconv.Itoa(int(t.GetPort())))}
-			target.Vpc, target.Assigned = locateTarget(v, state.KeyOf(record.GetKey()), ip, t.GetPort())
+			target := forwardTarget(v, state.KeyOf(record.GetKey()), t.GetIp()+t.GetIpv6(), t.GetPort())
 			f.Targets = append(f.Targets, target)
 		}
 		all = append(all, f)
@@ -37,31 +35,77 @@ func forwardRules(v *state.View, vpc state.Key) (all []*dnsv1.ForwardRule) {
 	return all
 }
 
-// locateTarget returns the VPC whose inbound endpoint receives the queries for a rule's target. Without such a VPC, it
-// reports whether the target's address is simulated, so that the queries must not go to the real network. Many VPCs can
-// share a rule, and they are rebuilt only if this result changes.
-func locateTarget(v *state.View, rule state.Key, ip string, port int32) (vpc string, assigned bool) {
+// location says where the queries for a rule's target go. Its fields are those of dnsv1.ForwardTarget.
+type location struct {
+	vpc      string
+	assigned bool
+	outage   string
+	server   string
+	from     string
+}
+
+// forwardTarget describes one target of a rule. Many VPCs can share a rule, and they are rebuilt only if the target's
+// location changes.
+func forwardTarget(v *state.View, rule state.Key, ip string, port int32) *dnsv1.ForwardTarget {
 	type key struct {
 		rule state.Key
 		ip   string
 		port int32
 	}
-	type location struct {
-		vpc      string
-		assigned bool
-	}
-	found := state.MemoizeStable(v, key{rule, ip, port}, func(v *state.View) location {
-		way := reach.Forwards(v, v.Get(rule), ip, port)
-		switch {
-		case way.Blocked != nil && v.Settings().GetStrict():
-			return location{assigned: true}
-		case way.VPC != "":
-			return location{vpc: way.VPC}
-		}
-		address, err := netip.ParseAddr(ip)
-		return location{assigned: err == nil && reach.IsAssigned(v, address)}
+	at := state.MemoizeStable(v, key{rule, ip, port}, func(v *state.View) location {
+		return locateTarget(v, reach.Forwards(v, v.Get(rule), ip, port))
 	})
-	return found.vpc, found.assigned
+	return &dnsv1.ForwardTarget{
+		Address:  net.JoinHostPort(ip, strconv.Itoa(int(port))),
+		Vpc:      at.vpc,
+		Assigned: at.assigned,
+		Outage:   at.outage,
+		Server:   at.server,
+		From:     at.from,
+	}
+}
+
+// locateTarget returns the location at the end of a way. Queries for an assigned address never go to the real network.
+func locateTarget(v *state.View, way reach.Forwarding) location {
+	if way.Blocked != nil && v.Settings().GetStrict() {
+		return location{assigned: true}
+	}
+	switch sender, stop := way.Sender(v); {
+	case stop != nil:
+		return location{assigned: true, outage: stop.GetFault()}
+	case way.VPC != "":
+		return location{vpc: way.VPC}
+	case way.Server != nil:
+		server := net.JoinHostPort(way.Server.GetAddress(), strconv.Itoa(int(way.Server.GetPort())))
+		return location{assigned: true, server: server, from: sender.Bind().String()}
+	}
+	return location{assigned: reach.IsAssigned(v, way.Address())}
+}
+
+// regionOutage returns the fault that has taken a region down, or "". Other outages do not rebuild the region's VPCs.
+func regionOutage(v *state.View, region string) string {
+	type key string
+	return state.MemoizeStable(v, key(region), func(v *state.View) string {
+		return reach.Outages(v).InRegion(region).Total().GetFault()
+	})
+}
+
+// inboundOutages returns the direct queries that outages keep from a VPC's inbound endpoints.
+func inboundOutages(v *state.View, vpc *statev1.Key) (all []*dnsv1.InboundOutage) {
+	endpoints := reach.InboundInterfaces(v, vpc)
+	for _, id := range slices.Sorted(maps.Keys(endpoints)) {
+		for _, at := range endpoints[id] {
+			address := at.Address().String()
+			if reach.Topology(v).OutagesAt(at.End(v)).Total() != nil {
+				all = append(all, &dnsv1.InboundOutage{Address: address})
+				continue
+			}
+			for _, client := range reach.CutOffClients(v, at) {
+				all = append(all, &dnsv1.InboundOutage{Address: address, Source: client.Bind().String()})
+			}
+		}
+	}
+	return all
 }
 
 // inboundEndpoints calls yield with the inbound endpoints of an account and region.

@@ -95,7 +95,10 @@ func (b *Builder) vpc(v *state.View, r *statev1.Record) *dnsv1.Vpc {
 	m.HostedZones = hostedZones(v, id)
 	m.Services = slices.Concat(endpointServices(v, id), balancerServices(v, id))
 	slices.SortFunc(m.HostedZones, func(a, b *dnsv1.HostedZone) int { return strings.Compare(a.GetId(), b.GetId()) })
-	m.ForwardRules, m.InboundAddresses = forwardRules(v, k), inbound(v, k)
+	m.ForwardRules = forwardRules(v, k)
+	m.InboundAddresses = inbound(v, k)
+	m.InboundOutages = inboundOutages(v, r.GetKey())
+	m.Outage = regionOutage(v, k.Region)
 	return m
 }
 

@@ -1,6 +1,7 @@
 package message
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net/netip"
@@ -51,6 +52,8 @@ type Reply struct {
 	// Targets lists the servers to which a name outside this server's zones is forwarded. If it is set,
 	// Handler.Forward is not used.
 	Targets []Target
+	// Rule is the ID of the Resolver rule that has the Targets.
+	Rule string
 	// Silent means that no response is sent.
 	Silent bool
 }
@@ -64,6 +67,26 @@ type Target struct {
 	// Assigned is true if the address belongs to a simulated resource, such as a network interface. It must
 	// not be dialed, because that would reach an unrelated real host.
 	Assigned bool
+	// Server is the address on this host at which a server in a VPC accepts the queries over TCP, or "". They come from
+	// the address From.
+	Server string
+	From   netip.Addr
+	// Outage is the fault that keeps all queries from the target, or "".
+	Outage string
+}
+
+// IsDead reports whether a target is known not to answer.
+func (t Target) IsDead() bool { return t.Assigned && t.Server == "" }
+
+// OutageOf returns a fault that has taken a target out, if all targets are dead. Otherwise it returns "".
+func OutageOf(targets []Target) (fault string) {
+	for _, t := range targets {
+		if !t.IsDead() {
+			return ""
+		}
+		fault = cmp.Or(fault, t.Outage)
+	}
+	return fault
 }
 
 // Here returns the reply to send if the query is not forwarded. It omits a partial CNAME chain, which is

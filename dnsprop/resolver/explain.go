@@ -51,6 +51,11 @@ func (r *Resolver) Explain(q message.Query, i Inquiry) Inquired {
 	r.checkClock()
 	rules := r.rules.Load()
 	out := Inquired{Next: zone.Never}
+	if rules.vpc.Outage != "" {
+		out.Reply = message.Reply{Silent: true}
+		i.tell(&dnsv1.Link{Name: q.Key, Source: dnsv1.Source_SOURCE_LOST, Outage: rules.vpc.Outage})
+		return out
+	}
 	if !rules.vpc.DNSSupport {
 		out.Reply = message.Reply{Rcode: dns.RcodeRefused}
 		i.tell(&dnsv1.Link{Name: q.Key, Source: dnsv1.Source_SOURCE_OFF})
@@ -70,9 +75,9 @@ func (r *Resolver) Explain(q message.Query, i Inquiry) Inquired {
 		for _, f := range rules.vpc.Forward {
 			out.until(f.From, i.At)
 		}
-		if targets := rules.forwarding(q.Key, i.At); targets != nil {
-			i.tell(&dnsv1.Link{Name: q.Key, Source: dnsv1.Source_SOURCE_FOREIGN, Forwarded: targets[0].Address})
-			return forwardTo(targets), ""
+		if rule := rules.forwarding(q.Key, i.At); rule != nil {
+			i.tell(rule.link(q.Key))
+			return rule.reply(), ""
 		}
 		p := rules.private(q.Key, i.At)
 		switch {

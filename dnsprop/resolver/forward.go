@@ -1,15 +1,19 @@
 package resolver
 
 import (
+	"slices"
+
 	"github.com/miekg/dns"
 
 	"github.com/posternhq/postern/dnsprop/message"
 	"github.com/posternhq/postern/dnsprop/zone"
+	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 )
 
 // ForwardRule names the servers that answer for a domain and all names below it, once the DNS clock has
 // reached From.
 type ForwardRule struct {
+	ID string
 	// Domain is in lower case, with a trailing dot.
 	Domain string
 	From   int64
@@ -18,18 +22,18 @@ type ForwardRule struct {
 	Targets []message.Target
 }
 
-// forwarding returns the servers to which queries for a name are forwarded, or nil if the VPC's resolver
+// forwarding returns the rule by which queries for a name are forwarded, or nil if the VPC's resolver
 // answers them itself. The rule with the longest matching domain applies. A private zone prevents
 // forwarding only if it is more specific than that rule.
-func (s *rules) forwarding(name string, at int64) []message.Target {
+func (s *rules) forwarding(name string, at int64) *ForwardRule {
 	if len(s.vpc.Forward) == 0 {
 		return nil
 	}
 	r, p := s.ruleFor(name, at), s.private(name, at)
-	if r == nil || p != nil && len(p.Name) > len(r.Domain) {
+	if r == nil || r.Targets == nil || p != nil && len(p.Name) > len(r.Domain) {
 		return nil
 	}
-	return r.Targets
+	return r
 }
 
 // ruleFor returns the most specific rule for a name, nil if there is none.
@@ -49,7 +53,19 @@ func (s *rules) ruleFor(name string, at int64) *ForwardRule {
 	return nil
 }
 
-// forwardTo returns the reply that tells the handler to forward a question to targets.
-func forwardTo(targets []message.Target) message.Reply {
-	return message.Reply{Rcode: dns.RcodeRefused, Foreign: true, Targets: targets}
+// reply returns the reply that tells the handler to forward a question to the rule's targets.
+func (r *ForwardRule) reply() message.Reply {
+	return message.Reply{Rcode: dns.RcodeRefused, Foreign: true, Targets: r.Targets, Rule: r.ID}
+}
+
+// link explains that the rule forwards a name. It names the first target that may answer.
+func (r *ForwardRule) link(name string) *dnsv1.Link {
+	first := max(slices.IndexFunc(r.Targets, func(t message.Target) bool { return !t.IsDead() }), 0)
+	return &dnsv1.Link{
+		Name:      name,
+		Source:    dnsv1.Source_SOURCE_FOREIGN,
+		Forwarded: r.Targets[first].Address,
+		Rule:      r.ID,
+		Outage:    message.OutageOf(r.Targets),
+	}
 }

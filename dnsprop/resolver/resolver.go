@@ -36,6 +36,8 @@ type VPC struct {
 	ID string
 	// Region decides which latency record answers.
 	Region string
+	// Outage is the fault that has taken the region down, or "". The resolver then does not respond.
+	Outage string
 	// Without DNSSupport, the resolver refuses all queries. Private zones require
 	// DNSHostnames, too.
 	DNSSupport, DNSHostnames bool
@@ -151,6 +153,9 @@ func (r *Resolver) checkClock() time.Time {
 // Respond implements message.Responder.
 func (r *Resolver) Respond(q message.Query) message.Reply {
 	rules := r.rules.Load()
+	if rules.vpc.Outage != "" {
+		return message.Reply{Silent: true}
+	}
 	if !rules.vpc.DNSSupport {
 		return message.Reply{Rcode: dns.RcodeRefused, Errors: because(dns.ExtendedErrorCodeProhibited, "no DNS support in this VPC")}
 	}
@@ -210,8 +215,8 @@ func (e *entry) facts(set *zone.Set, left int64) message.Facts {
 func (r *Resolver) step(rules *rules, q message.Query) (reply message.Reply, follow string) {
 	set := r.cfg.Zones()
 	at := set.At(r.checkClock())
-	if targets := rules.forwarding(q.Key, at); targets != nil {
-		return forwardTo(targets), ""
+	if rule := rules.forwarding(q.Key, at); rule != nil {
+		return rule.reply(), ""
 	}
 	caches := rules.cachesFor(q.Source)
 	p := rules.private(q.Key, at)

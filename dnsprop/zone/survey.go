@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+	"google.golang.org/protobuf/proto"
 
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 )
@@ -18,15 +19,17 @@ type Survey struct {
 	// UnsettledServices holds the keys in Health of the services whose health may be about to change.
 	UnsettledServices map[string]bool
 
-	unsettled  bool
-	candidates []*dnsv1.Candidate
-	detected   int64
-	shown      int64
-	ttl        time.Duration
+	unsettled   bool
+	candidates  []*dnsv1.Candidate
+	detected    int64
+	shown       int64
+	ttl         time.Duration
+	forwardings []*dnsv1.Forwarding
 
-	// decisions and addresses belong to the current Walk.
-	decisions []*Decision
-	addresses []netip.Addr
+	// The remaining fields belong to the current Walk. unresolved is the name that a Resolver rule fails to forward.
+	unresolved string
+	decisions  []*Decision
+	addresses  []netip.Addr
 }
 
 // NoteAddresses records all addresses, healthy or not, of the name or the endpoint's ID at which a Walk has arrived.
@@ -39,6 +42,16 @@ func (s *Survey) NoteAddresses(set *Set, name string, addresses []netip.Addr, at
 	s.unsettled = s.unsettled || s.UnsettledServices[key]
 	for _, address := range addresses {
 		s.noteTimeline(set.Health[key][address], at)
+	}
+}
+
+// NoteForwarding records that a Walk has passed a Resolver rule.
+func (s *Survey) NoteForwarding(f *dnsv1.Forwarding) {
+	if f.GetFails() {
+		s.unresolved = f.GetName()
+	}
+	if !slices.ContainsFunc(s.forwardings, func(known *dnsv1.Forwarding) bool { return proto.Equal(known, f) }) {
+		s.forwardings = append(s.forwardings, f)
 	}
 }
 
@@ -81,6 +94,8 @@ func (s *Survey) noteChanges(z *Zone, rtype uint16, at int64, names ...string) {
 func (s *Survey) EndWalk(answer []dns.RR) {
 	decisions := s.decisions
 	addresses := s.addresses
+	unresolved := s.unresolved
+	s.unresolved = ""
 	s.decisions = nil
 	s.addresses = nil
 	if len(decisions)+len(addresses) == 0 {
@@ -98,6 +113,12 @@ func (s *Survey) EndWalk(answer []dns.RR) {
 	}
 	for _, address := range addresses {
 		c.Addresses = appendNew(c.Addresses, address.String())
+	}
+	if unresolved != "" {
+		c.Addresses = appendNew(c.Addresses, unresolved)
+	}
+	if unresolved != "" && selected {
+		c.Selected = appendNew(c.Selected, unresolved)
 	}
 	for _, rr := range answer {
 		if a, ok := rr.(*dns.A); ok && selected {
@@ -133,10 +154,11 @@ func appendNew(list []string, s string) []string {
 // Routing returns the result of all Walks.
 func (s *Survey) Routing() *dnsv1.Routing {
 	return &dnsv1.Routing{
-		Candidates: s.candidates,
-		Settled:    !s.unsettled,
-		DetectedAt: s.detected,
-		ShownAt:    s.shown,
-		Ttl:        int64(s.ttl),
+		Candidates:  s.candidates,
+		Settled:     !s.unsettled,
+		DetectedAt:  s.detected,
+		ShownAt:     s.shown,
+		Ttl:         int64(s.ttl),
+		Forwardings: s.forwardings,
 	}
 }

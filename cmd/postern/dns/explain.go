@@ -35,7 +35,7 @@ Examples:
 
 func (c *explainCmd) Run(ctx context.Context, g *cli.Globals) error {
 	answer, err := cli.Call(ctx, &c.Client, adminv1.AdminClient.ExplainName, &adminv1.ExplainNameRequest{
-		Question: &dnsv1.Question{Name: c.Name, Type: c.Type, Place: c.At},
+		Question: &dnsv1.Question{Name: c.Name, Type: c.Type, Place: c.At, FollowRules: true},
 	})
 	if err != nil {
 		return err

@@ -66,6 +66,8 @@ type linkJSON struct {
 	Waiting     []waitingJSON `json:"waiting,omitempty"`
 	Faults      []inForceJSON `json:"faults,omitempty"`
 	Forwarded   string        `json:"forwarded_to,omitempty"`
+	Rule        string        `json:"rule,omitempty"`
+	Outage      string        `json:"outage,omitempty"`
 	Choices     []choiceJSON  `json:"choices,omitempty"`
 }
 
@@ -152,6 +154,7 @@ func linkOf(e *dnsv1.Explanation, link *dnsv1.Link) linkJSON {
 		Zone: link.GetZone(), ZoneID: link.GetZoneId(), Private: link.GetPrivate(), Authority: link.GetAuthority(),
 		Change: link.GetChange(), Index: link.GetIndex(), ShownAt: instantText(link.GetShownAt()), By: link.GetBy(),
 		FailedUntil: instantText(link.GetFailedUntil()), Forwarded: link.GetForwarded(),
+		Rule: link.GetRule(), Outage: link.GetOutage(),
 	}
 	if c := link.GetCached(); c != nil {
 		j.Cached = &cachedJSON{

@@ -1,10 +1,15 @@
 package reach
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/outage"
+	"github.com/posternhq/postern/internal/vpc/topology"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -13,32 +18,43 @@ const dnsPort = 53
 
 // Forwarding is the way of the queries that a Resolver rule sends to one of its targets.
 type Forwarding struct {
-	// VPC is the ID of the inbound endpoint's VPC, or "" if the rule's target is no such endpoint.
-	VPC string
+	// Outbound is the ID of the rule's outbound endpoint, and From holds the interfaces of that endpoint that carry the
+	// queries.
+	Outbound string
+	From     []Interface
+	// To is the interface of the inbound endpoint or the server that receives the queries. Otherwise it has no VPC.
+	To Interface
+	// Inbound and VPC are the IDs of the inbound endpoint and its VPC, or "" if the rule's target is no such endpoint.
+	Inbound string
+	VPC     string
+	// Server is the socket of the program that receives the queries, or nil if the target is no server in a VPC.
+	Server *edgev1.Socket
 	// Blocked is the hop that stops the queries on AWS, or nil if no hop is known to stop them.
 	Blocked *Hop
+
+	address netip.Addr
 }
 
-// Forwards finds the inbound Resolver endpoint that has the address of one of a rule's targets. It prefers an endpoint
-// to which the routes of the rule's outbound endpoint lead. Failing that, it returns an endpoint in the rule's own
-// account, together with the hop that blocks the queries.
+// Forwards finds the inbound Resolver endpoint or the server that has the address of one of a rule's targets. It prefers
+// a receiver to which the routes of the rule's outbound endpoint lead. Failing that, it returns an endpoint in the rule's
+// own account, together with the hop that blocks the queries. The result does not depend on outages.
 func Forwards(v *state.View, rule *statev1.Record, target string, port int32) Forwarding {
 	k := state.KeyOf(rule.GetKey())
-	outbound := v.Get(beside(k, statev1.Type_TYPE_RESOLVER_ENDPOINT, rule.GetResolverRule().GetRule().GetResolverEndpointId()))
-	var found Forwarding
+	outside := Forwarding{Outbound: rule.GetResolverRule().GetRule().GetResolverEndpointId()}
+	outside.From = resolverInterfaces(v, v.Get(beside(k, statev1.Type_TYPE_RESOLVER_ENDPOINT, outside.Outbound)), "")
+	// An invalid address belongs to no interface.
+	outside.address, _ = netip.ParseAddr(target)
+	found := outside
 	for r := range v.All(statev1.Type_TYPE_RESOLVER_ENDPOINT) {
-		endpoint := r.GetResolverEndpoint().GetEndpoint()
-		if endpoint.GetDirection() != "INBOUND" || port != dnsPort {
+		if !isInbound(r) || port != dnsPort {
 			continue
 		}
 		for _, to := range resolverInterfaces(v, r, target) {
-			way := Forwarding{VPC: endpoint.GetHostVpcId()}
-			for _, from := range resolverInterfaces(v, outbound, "") {
-				hops := Network(v, from, to)
-				if !stops(hops) {
-					return Forwarding{VPC: way.VPC}
-				}
-				way.Blocked = &hops[len(hops)-1]
+			way := outside.endingAt(to, func(from Interface) []Hop { return Network(v, from, to) })
+			way.Inbound = r.GetKey().GetId()
+			way.VPC = to.VPC().GetId()
+			if way.Blocked == nil && len(way.From) > 0 {
+				return way
 			}
 			own := r.GetKey().GetAccount() == k.Account && r.GetKey().GetRegion() == k.Region
 			if own && (found.VPC == "" || way.VPC < found.VPC) {
@@ -46,10 +62,119 @@ func Forwards(v *state.View, rule *statev1.Record, target string, port int32) Fo
 			}
 		}
 	}
-	if found.VPC == "" && isVacant(v, resolverInterfaces(v, outbound, ""), target) {
+	if found.VPC != "" {
+		return found
+	}
+	if way, ok := outside.toServer(v, port); ok {
+		return way
+	}
+	if isVacant(v, outside.From, target) {
 		found.Blocked = &Hop{Kind: KindRoute, Subject: target, Detail: "lies in a VPC, but belongs to no network interface"}
 	}
 	return found
+}
+
+func isInbound(endpoint *statev1.Record) bool {
+	return endpoint.GetResolverEndpoint().GetEndpoint().GetDirection() == "INBOUND"
+}
+
+// endingAt returns the way to an interface, from only those senders whose hops pass. If there are none, the way keeps all
+// senders and is blocked.
+func (f Forwarding) endingAt(to Interface, hopsFrom func(Interface) []Hop) Forwarding {
+	f.To = to
+	var passing []Interface
+	for _, from := range f.From {
+		if hops := hopsFrom(from); stops(hops) {
+			f.Blocked = &hops[len(hops)-1]
+		} else {
+			passing = append(passing, from)
+		}
+	}
+	if len(passing) > 0 {
+		f.From = passing
+		f.Blocked = nil
+	}
+	return f
+}
+
+// toServer returns the way to the program that listens at the target's address, if the queries get there. Like every
+// connection to a server, they must pass network ACLs and security groups.
+func (f Forwarding) toServer(v *state.View, port int32) (Forwarding, bool) {
+	if isAsIs(v) {
+		return f, false
+	}
+	healthy := Topology(v)
+	healthy.Outages = nil
+	for _, sender := range f.From {
+		vpc := healthy.Locate(sender.End(v), f.address).VPC
+		eni := vpc.GetInterfaces()[f.address.String()]
+		if eni == nil || eni.GetKind() != edgev1.InterfaceKind_INTERFACE_KIND_UNSPECIFIED {
+			continue
+		}
+		to, found := interfaceByID(v, v.Find(statev1.Type_TYPE_VPC, "", vpc.GetId()).GetKey(), vpc.GetId(), eni.GetId())
+		if !found {
+			continue
+		}
+		way := f.endingAt(to, func(from Interface) []Hop { return healthy.Connect(from.End(v), to.End(v), port) })
+		way.Server, _ = Listening(v, to, port)
+		return way, way.Server != nil && way.Blocked == nil
+	}
+	return f, false
+}
+
+// Sender returns an interface from which queries reach the target under the current outages. If there is none, it returns
+// an outage that stops them. Route 53 Resolver uses all interfaces of an outbound endpoint, so one of them is enough.
+func (f Forwarding) Sender(v *state.View) (Interface, *outagev1.Outage) {
+	var stop *outagev1.Outage
+	for _, from := range f.From {
+		total := f.outagesFrom(v, from).Total()
+		if total == nil {
+			return from, nil
+		}
+		stop = cmp.Or(stop, total)
+	}
+	return Interface{}, stop
+}
+
+func (f Forwarding) outagesFrom(v *state.View, from Interface) outage.List {
+	switch n := Topology(v); {
+	case f.To.VPC() != nil:
+		return n.OutagesBetween(from.End(v), f.To.End(v))
+	case f.LeavesVPC():
+		return n.OutagesOnWayOut(from.End(v), f.address)
+	default:
+		return n.OutagesAt(from.End(v))
+	}
+}
+
+// LeavesVPC reports whether the routes of the outbound endpoint lead the queries to a server outside all VPCs. A target
+// on this host has no known route.
+func (f Forwarding) LeavesVPC() bool { return f.To.VPC() == nil && !f.address.IsLoopback() }
+
+// Address returns the address of the target.
+func (f Forwarding) Address() netip.Addr { return f.address }
+
+// InboundInterfaces returns the interfaces of a VPC's inbound Resolver endpoints, by the endpoint's ID.
+func InboundInterfaces(v *state.View, vpc *statev1.Key) map[string][]Interface {
+	all := map[string][]Interface{}
+	for r := range v.List(statev1.Type_TYPE_RESOLVER_ENDPOINT, vpc.GetAccount(), vpc.GetRegion(), "") {
+		if isInbound(r) && r.GetResolverEndpoint().GetEndpoint().GetHostVpcId() == vpc.GetId() {
+			all[r.GetKey().GetId()] = resolverInterfaces(v, r, "")
+		}
+	}
+	return all
+}
+
+// CutOffClients returns the clients whose path to an interface is out.
+func CutOffClients(v *state.View, at Interface) []topology.End {
+	n := Topology(v)
+	if len(n.Outages) == 0 {
+		return nil
+	}
+	to := at.End(v)
+	return slices.DeleteFunc(append(topology.LocalClients(to.VPC), n.RemoteClients(to)...), func(from topology.End) bool {
+		return n.OutagesBetween(from, to).Total() == nil
+	})
 }
 
 // isVacant reports whether an address lies in the VPC of one of the senders, or in a connected VPC, and belongs to

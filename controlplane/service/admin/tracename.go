@@ -49,7 +49,8 @@ func (t *trace) followAnswers() error {
 		return err
 	}
 	if t.survey != nil {
-		if found, err := t.followCandidates(explained); found || err != nil {
+		found, err := t.followCandidates(explained)
+		if stopped := t.followForwardings(explained); found || stopped || err != nil {
 			return err
 		}
 	}
@@ -103,7 +104,7 @@ func (t *trace) followOutcomes(outcomes []*dnsv1.Outcome) error {
 		if len(addresses) == 0 && !followed[host] {
 			followed[host] = true
 			p := t.newPath(host)
-			addHops(p, reach.Hop{Kind: hopkind.Name, Subject: host, Detail: t.unresolved(o.GetResult())})
+			addHops(p, t.unresolvedHop(o))
 		}
 		for _, address := range addresses {
 			if followed[address.String()] {

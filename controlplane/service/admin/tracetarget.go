@@ -34,6 +34,7 @@ type target struct {
 func (t *trace) parseTarget() (target, bool, error) {
 	given := t.req.GetTarget()
 	to := target{host: route.Name(given), port: int32(cmp.Or(t.req.GetPort(), httpsPort))}
+	host, port, hasPort := cutPort(given)
 	switch {
 	case strings.Contains(given, "://"):
 		u, err := url.Parse(given)
@@ -51,6 +52,8 @@ func (t *trace) parseTarget() (target, bool, error) {
 		to = target{host: route.Name(u.Hostname()), port: int32(cmp.Or(t.req.GetPort(), uint32(port), usual)), url: u}
 	case t.isInterface(given):
 		return to, false, nil
+	case hasPort:
+		to = target{host: route.Name(host), port: int32(cmp.Or(t.req.GetPort(), uint32(port)))}
 	default:
 		api, err := t.admin.findAPI(t.view, t.caller, given)
 		switch {
@@ -67,6 +70,13 @@ func (t *trace) parseTarget() (target, bool, error) {
 		to.api = api
 	}
 	return to, true, nil
+}
+
+// cutPort splits a target of the form HOST:PORT.
+func cutPort(target string) (host string, port uint16, found bool) {
+	host, digits, _ := strings.Cut(target, ":")
+	number, err := strconv.ParseUint(digits, 10, 16)
+	return host, uint16(number), err == nil && number > 0 && strings.Contains(host, ".")
 }
 
 // isInterface reports whether a target is an IP address, or the ID of an endpoint or a network interface.

@@ -79,6 +79,10 @@ func Link(e *dnsv1.Explanation, p *dnsv1.PlaceAnswer, o *dnsv1.Outcome, link *dn
 		}
 	case dnsv1.Source_SOURCE_FOREIGN:
 		switch {
+		case link.GetOutage() != "":
+			say("%s", Outage(link))
+		case link.GetRule() != "":
+			say("the Resolver rule %s forwards %s to %s", link.GetRule(), link.GetName(), link.GetForwarded())
 		case link.GetForwarded() != "":
 			say("%s; %s is in none of the zones here", link.GetForwarded(), link.GetName())
 		case link.GetZone() != "":
@@ -86,6 +90,8 @@ func Link(e *dnsv1.Explanation, p *dnsv1.PlaceAnswer, o *dnsv1.Outcome, link *dn
 		default:
 			say("%s is in none of the zones here", link.GetName())
 		}
+	case dnsv1.Source_SOURCE_LOST:
+		say("%s", Outage(link))
 	case dnsv1.Source_SOURCE_OFF:
 		say("enableDnsSupport is off for the VPC")
 	}
@@ -169,6 +175,14 @@ func Resolution(o *dnsv1.Outcome, address string) string {
 		text += " instead of " + strings.Join(skipped, " and ")
 	}
 	return text + ", and resolves to " + address
+}
+
+// Outage says how an outage keeps a name from resolving.
+func Outage(link *dnsv1.Link) string {
+	if link.GetRule() == "" {
+		return fmt.Sprintf("the VPC's resolver does not respond: the fault %q is in force", link.GetOutage())
+	}
+	return fmt.Sprintf("the Resolver rule %s reaches none of its targets: the fault %q is in force", link.GetRule(), link.GetOutage())
 }
 
 // Change describes when the answer of an authority or resolver will change, and to what.

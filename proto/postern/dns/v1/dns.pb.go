@@ -108,6 +108,10 @@ type Vpc struct {
 	ForwardRules []*ForwardRule `protobuf:"bytes,60,rep,name=forward_rules,json=forwardRules,proto3" json:"forward_rules,omitempty"`
 	// Addresses of inbound Resolver endpoints in the VPC.
 	InboundAddresses []string `protobuf:"bytes,61,rep,name=inbound_addresses,json=inboundAddresses,proto3" json:"inbound_addresses,omitempty"`
+	// The queries that outages keep from those addresses.
+	InboundOutages []*InboundOutage `protobuf:"bytes,62,rep,name=inbound_outages,json=inboundOutages,proto3" json:"inbound_outages,omitempty"`
+	// The fault that has taken the VPC's region down, if any. The VPC's resolver then does not respond.
+	Outage string `protobuf:"bytes,63,opt,name=outage,proto3" json:"outage,omitempty"`
 	// The endpoints and load balancers that have interfaces in the VPC.
 	Services      []*Service `protobuf:"bytes,160,rep,name=services,proto3" json:"services,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -226,6 +230,20 @@ func (x *Vpc) GetInboundAddresses() []string {
 		return x.InboundAddresses
 	}
 	return nil
+}
+
+func (x *Vpc) GetInboundOutages() []*InboundOutage {
+	if x != nil {
+		return x.InboundOutages
+	}
+	return nil
+}
+
+func (x *Vpc) GetOutage() string {
+	if x != nil {
+		return x.Outage
+	}
+	return ""
 }
 
 func (x *Vpc) GetServices() []*Service {
@@ -631,7 +649,13 @@ type ForwardTarget struct {
 	Vpc string `protobuf:"bytes,2,opt,name=vpc,proto3" json:"vpc,omitempty"`
 	// The cluster has assigned the address to something other than such an endpoint, so no
 	// query may be sent to it on a real network.
-	Assigned      bool `protobuf:"varint,3,opt,name=assigned,proto3" json:"assigned,omitempty"`
+	Assigned bool `protobuf:"varint,3,opt,name=assigned,proto3" json:"assigned,omitempty"`
+	// The fault that keeps all queries from the target, if any. Such a target is assigned and has no VPC.
+	Outage string `protobuf:"bytes,4,opt,name=outage,proto3" json:"outage,omitempty"`
+	// If a server in a VPC has the address, queries go over TCP from the address `from` to `server` (IP:port). Both are
+	// addresses on this host.
+	Server        string `protobuf:"bytes,5,opt,name=server,proto3" json:"server,omitempty"`
+	From          string `protobuf:"bytes,6,opt,name=from,proto3" json:"from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -687,6 +711,81 @@ func (x *ForwardTarget) GetAssigned() bool {
 	return false
 }
 
+func (x *ForwardTarget) GetOutage() string {
+	if x != nil {
+		return x.Outage
+	}
+	return ""
+}
+
+func (x *ForwardTarget) GetServer() string {
+	if x != nil {
+		return x.Server
+	}
+	return ""
+}
+
+func (x *ForwardTarget) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+// InboundOutage silences one address of an inbound Resolver endpoint.
+type InboundOutage struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Address string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	// The address on this host of the client whose path is out. It is empty if the endpoint's interface is out.
+	Source        string `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InboundOutage) Reset() {
+	*x = InboundOutage{}
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InboundOutage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InboundOutage) ProtoMessage() {}
+
+func (x *InboundOutage) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InboundOutage.ProtoReflect.Descriptor instead.
+func (*InboundOutage) Descriptor() ([]byte, []int) {
+	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *InboundOutage) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *InboundOutage) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
 // HostedZone is an association with a user's private zone. The content of the
 // zone is in the changes that refer to it.
 type HostedZone struct {
@@ -701,7 +800,7 @@ type HostedZone struct {
 
 func (x *HostedZone) Reset() {
 	*x = HostedZone{}
-	mi := &file_postern_dns_v1_dns_proto_msgTypes[9]
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -713,7 +812,7 @@ func (x *HostedZone) String() string {
 func (*HostedZone) ProtoMessage() {}
 
 func (x *HostedZone) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_dns_proto_msgTypes[9]
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -726,7 +825,7 @@ func (x *HostedZone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostedZone.ProtoReflect.Descriptor instead.
 func (*HostedZone) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{9}
+	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *HostedZone) GetId() string {
@@ -761,7 +860,7 @@ type Subnet struct {
 
 func (x *Subnet) Reset() {
 	*x = Subnet{}
-	mi := &file_postern_dns_v1_dns_proto_msgTypes[10]
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -773,7 +872,7 @@ func (x *Subnet) String() string {
 func (*Subnet) ProtoMessage() {}
 
 func (x *Subnet) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_dns_proto_msgTypes[10]
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -786,7 +885,7 @@ func (x *Subnet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subnet.ProtoReflect.Descriptor instead.
 func (*Subnet) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{10}
+	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Subnet) GetId() string {
@@ -826,7 +925,7 @@ type PrivateZone struct {
 
 func (x *PrivateZone) Reset() {
 	*x = PrivateZone{}
-	mi := &file_postern_dns_v1_dns_proto_msgTypes[11]
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -838,7 +937,7 @@ func (x *PrivateZone) String() string {
 func (*PrivateZone) ProtoMessage() {}
 
 func (x *PrivateZone) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_dns_proto_msgTypes[11]
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -851,7 +950,7 @@ func (x *PrivateZone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrivateZone.ProtoReflect.Descriptor instead.
 func (*PrivateZone) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{11}
+	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PrivateZone) GetId() string {
@@ -925,7 +1024,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_postern_dns_v1_dns_proto_msgTypes[12]
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -937,7 +1036,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_dns_proto_msgTypes[12]
+	mi := &file_postern_dns_v1_dns_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -950,7 +1049,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{12}
+	return file_postern_dns_v1_dns_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Settings) GetClock() *v1.DnsClock {
@@ -1031,7 +1130,7 @@ const file_postern_dns_v1_dns_proto_rawDesc = "" +
 	"\x06Change\x123\n" +
 	"\x06change\x18\x01 \x01(\v2\x1b.postern.state.v1.DnsChangeR\x06change\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12!\n" +
-	"\fmodify_index\x18\x03 \x01(\x04R\vmodifyIndex\"\xbc\x04\n" +
+	"\fmodify_index\x18\x03 \x01(\x04R\vmodifyIndex\"\x9c\x05\n" +
 	"\x03Vpc\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x16\n" +
@@ -1045,7 +1144,9 @@ const file_postern_dns_v1_dns_proto_rawDesc = "" +
 	"\fhosted_zones\x18\n" +
 	" \x03(\v2\x1a.postern.dns.v1.HostedZoneR\vhostedZones\x12@\n" +
 	"\rforward_rules\x18< \x03(\v2\x1b.postern.dns.v1.ForwardRuleR\fforwardRules\x12+\n" +
-	"\x11inbound_addresses\x18= \x03(\tR\x10inboundAddresses\x124\n" +
+	"\x11inbound_addresses\x18= \x03(\tR\x10inboundAddresses\x12F\n" +
+	"\x0finbound_outages\x18> \x03(\v2\x1d.postern.dns.v1.InboundOutageR\x0einboundOutages\x12\x16\n" +
+	"\x06outage\x18? \x01(\tR\x06outage\x124\n" +
 	"\bservices\x18\xa0\x01 \x03(\v2\x17.postern.dns.v1.ServiceR\bservices\"\xf0\x01\n" +
 	"\aService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
@@ -1074,11 +1175,17 @@ const file_postern_dns_v1_dns_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\x12\x12\n" +
 	"\x04from\x18\x03 \x01(\x03R\x04from\x127\n" +
-	"\atargets\x18\x04 \x03(\v2\x1d.postern.dns.v1.ForwardTargetR\atargets\"W\n" +
+	"\atargets\x18\x04 \x03(\v2\x1d.postern.dns.v1.ForwardTargetR\atargets\"\x9b\x01\n" +
 	"\rForwardTarget\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x10\n" +
 	"\x03vpc\x18\x02 \x01(\tR\x03vpc\x12\x1a\n" +
-	"\bassigned\x18\x03 \x01(\bR\bassigned\"D\n" +
+	"\bassigned\x18\x03 \x01(\bR\bassigned\x12\x16\n" +
+	"\x06outage\x18\x04 \x01(\tR\x06outage\x12\x16\n" +
+	"\x06server\x18\x05 \x01(\tR\x06server\x12\x12\n" +
+	"\x04from\x18\x06 \x01(\tR\x04from\"A\n" +
+	"\rInboundOutage\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x16\n" +
+	"\x06source\x18\x02 \x01(\tR\x06source\"D\n" +
 	"\n" +
 	"HostedZone\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
@@ -1119,7 +1226,7 @@ func file_postern_dns_v1_dns_proto_rawDescGZIP() []byte {
 	return file_postern_dns_v1_dns_proto_rawDescData
 }
 
-var file_postern_dns_v1_dns_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_postern_dns_v1_dns_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_postern_dns_v1_dns_proto_goTypes = []any{
 	(*Change)(nil),           // 0: postern.dns.v1.Change
 	(*Vpc)(nil),              // 1: postern.dns.v1.Vpc
@@ -1130,38 +1237,40 @@ var file_postern_dns_v1_dns_proto_goTypes = []any{
 	(*Edge)(nil),             // 6: postern.dns.v1.Edge
 	(*ForwardRule)(nil),      // 7: postern.dns.v1.ForwardRule
 	(*ForwardTarget)(nil),    // 8: postern.dns.v1.ForwardTarget
-	(*HostedZone)(nil),       // 9: postern.dns.v1.HostedZone
-	(*Subnet)(nil),           // 10: postern.dns.v1.Subnet
-	(*PrivateZone)(nil),      // 11: postern.dns.v1.PrivateZone
-	(*Settings)(nil),         // 12: postern.dns.v1.Settings
-	(*v1.DnsChange)(nil),     // 13: postern.state.v1.DnsChange
-	(*v1.DnsClock)(nil),      // 14: postern.state.v1.DnsClock
-	(*v1.DnsProfile)(nil),    // 15: postern.state.v1.DnsProfile
-	(*v1.DnsFault)(nil),      // 16: postern.state.v1.DnsFault
-	(*v11.Outage)(nil),       // 17: postern.outage.v1.Outage
+	(*InboundOutage)(nil),    // 9: postern.dns.v1.InboundOutage
+	(*HostedZone)(nil),       // 10: postern.dns.v1.HostedZone
+	(*Subnet)(nil),           // 11: postern.dns.v1.Subnet
+	(*PrivateZone)(nil),      // 12: postern.dns.v1.PrivateZone
+	(*Settings)(nil),         // 13: postern.dns.v1.Settings
+	(*v1.DnsChange)(nil),     // 14: postern.state.v1.DnsChange
+	(*v1.DnsClock)(nil),      // 15: postern.state.v1.DnsClock
+	(*v1.DnsProfile)(nil),    // 16: postern.state.v1.DnsProfile
+	(*v1.DnsFault)(nil),      // 17: postern.state.v1.DnsFault
+	(*v11.Outage)(nil),       // 18: postern.outage.v1.Outage
 }
 var file_postern_dns_v1_dns_proto_depIdxs = []int32{
-	13, // 0: postern.dns.v1.Change.change:type_name -> postern.state.v1.DnsChange
-	10, // 1: postern.dns.v1.Vpc.subnets:type_name -> postern.dns.v1.Subnet
-	11, // 2: postern.dns.v1.Vpc.private_zones:type_name -> postern.dns.v1.PrivateZone
-	9,  // 3: postern.dns.v1.Vpc.hosted_zones:type_name -> postern.dns.v1.HostedZone
+	14, // 0: postern.dns.v1.Change.change:type_name -> postern.state.v1.DnsChange
+	11, // 1: postern.dns.v1.Vpc.subnets:type_name -> postern.dns.v1.Subnet
+	12, // 2: postern.dns.v1.Vpc.private_zones:type_name -> postern.dns.v1.PrivateZone
+	10, // 3: postern.dns.v1.Vpc.hosted_zones:type_name -> postern.dns.v1.HostedZone
 	7,  // 4: postern.dns.v1.Vpc.forward_rules:type_name -> postern.dns.v1.ForwardRule
-	2,  // 5: postern.dns.v1.Vpc.services:type_name -> postern.dns.v1.Service
-	3,  // 6: postern.dns.v1.Service.interfaces:type_name -> postern.dns.v1.ServiceInterface
-	4,  // 7: postern.dns.v1.Service.groups:type_name -> postern.dns.v1.ServiceGroup
-	4,  // 8: postern.dns.v1.Service.cross_zone_groups:type_name -> postern.dns.v1.ServiceGroup
-	5,  // 9: postern.dns.v1.ServiceGroup.targets:type_name -> postern.dns.v1.ServiceTarget
-	8,  // 10: postern.dns.v1.ForwardRule.targets:type_name -> postern.dns.v1.ForwardTarget
-	14, // 11: postern.dns.v1.Settings.clock:type_name -> postern.state.v1.DnsClock
-	15, // 12: postern.dns.v1.Settings.custom_profile:type_name -> postern.state.v1.DnsProfile
-	16, // 13: postern.dns.v1.Settings.faults:type_name -> postern.state.v1.DnsFault
-	6,  // 14: postern.dns.v1.Settings.edges:type_name -> postern.dns.v1.Edge
-	17, // 15: postern.dns.v1.Settings.outages:type_name -> postern.outage.v1.Outage
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	9,  // 5: postern.dns.v1.Vpc.inbound_outages:type_name -> postern.dns.v1.InboundOutage
+	2,  // 6: postern.dns.v1.Vpc.services:type_name -> postern.dns.v1.Service
+	3,  // 7: postern.dns.v1.Service.interfaces:type_name -> postern.dns.v1.ServiceInterface
+	4,  // 8: postern.dns.v1.Service.groups:type_name -> postern.dns.v1.ServiceGroup
+	4,  // 9: postern.dns.v1.Service.cross_zone_groups:type_name -> postern.dns.v1.ServiceGroup
+	5,  // 10: postern.dns.v1.ServiceGroup.targets:type_name -> postern.dns.v1.ServiceTarget
+	8,  // 11: postern.dns.v1.ForwardRule.targets:type_name -> postern.dns.v1.ForwardTarget
+	15, // 12: postern.dns.v1.Settings.clock:type_name -> postern.state.v1.DnsClock
+	16, // 13: postern.dns.v1.Settings.custom_profile:type_name -> postern.state.v1.DnsProfile
+	17, // 14: postern.dns.v1.Settings.faults:type_name -> postern.state.v1.DnsFault
+	6,  // 15: postern.dns.v1.Settings.edges:type_name -> postern.dns.v1.Edge
+	18, // 16: postern.dns.v1.Settings.outages:type_name -> postern.outage.v1.Outage
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_postern_dns_v1_dns_proto_init() }
@@ -1175,7 +1284,7 @@ func file_postern_dns_v1_dns_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_dns_v1_dns_proto_rawDesc), len(file_postern_dns_v1_dns_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -36,6 +36,7 @@ const (
 	Source_SOURCE_NONE        Source = 6 // no authority answers
 	Source_SOURCE_FOREIGN     Source = 7 // the name is in no zone of Postern
 	Source_SOURCE_OFF         Source = 8 // the VPC has DNS support disabled
+	Source_SOURCE_LOST        Source = 9 // the VPC's region is down
 )
 
 // Enum value maps for Source.
@@ -50,6 +51,7 @@ var (
 		6: "SOURCE_NONE",
 		7: "SOURCE_FOREIGN",
 		8: "SOURCE_OFF",
+		9: "SOURCE_LOST",
 	}
 	Source_value = map[string]int32{
 		"SOURCE_UNSPECIFIED": 0,
@@ -61,6 +63,7 @@ var (
 		"SOURCE_NONE":        6,
 		"SOURCE_FOREIGN":     7,
 		"SOURCE_OFF":         8,
+		"SOURCE_LOST":        9,
 	}
 )
 
@@ -462,7 +465,9 @@ type Routing struct {
 	DetectedAt int64 `protobuf:"varint,3,opt,name=detected_at,json=detectedAt,proto3" json:"detected_at,omitempty"`
 	ShownAt    int64 `protobuf:"varint,4,opt,name=shown_at,json=shownAt,proto3" json:"shown_at,omitempty"`
 	// The longest time for which a resolver caches a part of the answer, in nanoseconds of the DNS clock.
-	Ttl           int64 `protobuf:"varint,5,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	Ttl int64 `protobuf:"varint,5,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	// The Resolver rules that the question can pass on its way to any candidate.
+	Forwardings   []*Forwarding `protobuf:"bytes,6,rep,name=forwardings,proto3" json:"forwardings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -532,6 +537,85 @@ func (x *Routing) GetTtl() int64 {
 	return 0
 }
 
+func (x *Routing) GetForwardings() []*Forwarding {
+	if x != nil {
+		return x.Forwardings
+	}
+	return nil
+}
+
+// Forwarding is the use of a Resolver rule for one name.
+type Forwarding struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name, without a trailing dot.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Rule string `protobuf:"bytes,2,opt,name=rule,proto3" json:"rule,omitempty"`
+	// Whether no target of the rule answers. Among the addresses of a Candidate, the name then stands for its own.
+	Fails bool `protobuf:"varint,3,opt,name=fails,proto3" json:"fails,omitempty"`
+	// The fault that is the reason, if any.
+	Outage        string `protobuf:"bytes,4,opt,name=outage,proto3" json:"outage,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Forwarding) Reset() {
+	*x = Forwarding{}
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Forwarding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Forwarding) ProtoMessage() {}
+
+func (x *Forwarding) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Forwarding.ProtoReflect.Descriptor instead.
+func (*Forwarding) Descriptor() ([]byte, []int) {
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Forwarding) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Forwarding) GetRule() string {
+	if x != nil {
+		return x.Rule
+	}
+	return ""
+}
+
+func (x *Forwarding) GetFails() bool {
+	if x != nil {
+		return x.Fails
+	}
+	return false
+}
+
+func (x *Forwarding) GetOutage() string {
+	if x != nil {
+		return x.Outage
+	}
+	return ""
+}
+
 // Candidate is one set of addresses to which a name can lead, after all aliases and CNAME records. A name without a
 // routing policy has one candidate.
 type Candidate struct {
@@ -552,7 +636,7 @@ type Candidate struct {
 
 func (x *Candidate) Reset() {
 	*x = Candidate{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[4]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -564,7 +648,7 @@ func (x *Candidate) String() string {
 func (*Candidate) ProtoMessage() {}
 
 func (x *Candidate) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[4]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -577,7 +661,7 @@ func (x *Candidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Candidate.ProtoReflect.Descriptor instead.
 func (*Candidate) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{4}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Candidate) GetRecord() string {
@@ -638,7 +722,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[5]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -650,7 +734,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[5]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -663,7 +747,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{5}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Outcome) GetAsked() []string {
@@ -702,7 +786,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[6]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -714,7 +798,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[6]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -727,7 +811,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{6}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Result) GetRcode() string {
@@ -785,6 +869,10 @@ type Link struct {
 	Faults []*FaultInForce `protobuf:"bytes,14,rep,name=faults,proto3" json:"faults,omitempty"`
 	// The server to which questions about such names are forwarded.
 	Forwarded string `protobuf:"bytes,15,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
+	// The Resolver rule that forwards them, if any.
+	Rule string `protobuf:"bytes,16,opt,name=rule,proto3" json:"rule,omitempty"`
+	// The fault because of which the resolver does not respond, or no target of the rule does.
+	Outage string `protobuf:"bytes,17,opt,name=outage,proto3" json:"outage,omitempty"`
 	// The records among which routing policies chose, with their health at that time.
 	Choices       []*Choice `protobuf:"bytes,170,rep,name=choices,proto3" json:"choices,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -793,7 +881,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[7]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -805,7 +893,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[7]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -818,7 +906,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{7}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Link) GetName() string {
@@ -926,6 +1014,20 @@ func (x *Link) GetForwarded() string {
 	return ""
 }
 
+func (x *Link) GetRule() string {
+	if x != nil {
+		return x.Rule
+	}
+	return ""
+}
+
+func (x *Link) GetOutage() string {
+	if x != nil {
+		return x.Outage
+	}
+	return ""
+}
+
 func (x *Link) GetChoices() []*Choice {
 	if x != nil {
 		return x.Choices
@@ -951,7 +1053,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[8]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -963,7 +1065,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[8]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -976,7 +1078,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{8}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Choice) GetRecord() string {
@@ -1039,7 +1141,7 @@ type Cached struct {
 
 func (x *Cached) Reset() {
 	*x = Cached{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[9]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1051,7 +1153,7 @@ func (x *Cached) String() string {
 func (*Cached) ProtoMessage() {}
 
 func (x *Cached) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[9]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1064,7 +1166,7 @@ func (x *Cached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cached.ProtoReflect.Descriptor instead.
 func (*Cached) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{9}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Cached) GetName() string {
@@ -1134,7 +1236,7 @@ type Waiting struct {
 
 func (x *Waiting) Reset() {
 	*x = Waiting{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[10]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1146,7 +1248,7 @@ func (x *Waiting) String() string {
 func (*Waiting) ProtoMessage() {}
 
 func (x *Waiting) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[10]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1159,7 +1261,7 @@ func (x *Waiting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiting.ProtoReflect.Descriptor instead.
 func (*Waiting) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{10}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Waiting) GetChange() string {
@@ -1216,7 +1318,7 @@ type FaultInForce struct {
 
 func (x *FaultInForce) Reset() {
 	*x = FaultInForce{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[11]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1228,7 +1330,7 @@ func (x *FaultInForce) String() string {
 func (*FaultInForce) ProtoMessage() {}
 
 func (x *FaultInForce) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[11]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1241,7 +1343,7 @@ func (x *FaultInForce) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FaultInForce.ProtoReflect.Descriptor instead.
 func (*FaultInForce) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{11}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FaultInForce) GetId() string {
@@ -1275,7 +1377,7 @@ type ProgressQuestion struct {
 
 func (x *ProgressQuestion) Reset() {
 	*x = ProgressQuestion{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[12]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1287,7 +1389,7 @@ func (x *ProgressQuestion) String() string {
 func (*ProgressQuestion) ProtoMessage() {}
 
 func (x *ProgressQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[12]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1300,7 +1402,7 @@ func (x *ProgressQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressQuestion.ProtoReflect.Descriptor instead.
 func (*ProgressQuestion) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{12}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ProgressQuestion) GetChanges() []string {
@@ -1323,7 +1425,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[13]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1335,7 +1437,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[13]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1348,7 +1450,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{13}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Progress) GetNow() int64 {
@@ -1383,7 +1485,7 @@ type ChangeProgress struct {
 
 func (x *ChangeProgress) Reset() {
 	*x = ChangeProgress{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[14]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1395,7 +1497,7 @@ func (x *ChangeProgress) String() string {
 func (*ChangeProgress) ProtoMessage() {}
 
 func (x *ChangeProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[14]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1408,7 +1510,7 @@ func (x *ChangeProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeProgress.ProtoReflect.Descriptor instead.
 func (*ChangeProgress) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{14}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ChangeProgress) GetChange() string {
@@ -1441,7 +1543,7 @@ type PlaceProgress struct {
 
 func (x *PlaceProgress) Reset() {
 	*x = PlaceProgress{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[15]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1453,7 +1555,7 @@ func (x *PlaceProgress) String() string {
 func (*PlaceProgress) ProtoMessage() {}
 
 func (x *PlaceProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[15]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1466,7 +1568,7 @@ func (x *PlaceProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceProgress.ProtoReflect.Descriptor instead.
 func (*PlaceProgress) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{15}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PlaceProgress) GetPlace() string {
@@ -1535,7 +1637,7 @@ const file_postern_dns_v1_explain_proto_rawDesc = "" +
 	"\x04then\x18\x06 \x01(\v2\x16.postern.dns.v1.ResultR\x04then\x12\x1d\n" +
 	"\n" +
 	"not_before\x18\a \x01(\bR\tnotBefore\x121\n" +
-	"\arouting\x18\b \x01(\v2\x17.postern.dns.v1.RoutingR\arouting\"\xac\x01\n" +
+	"\arouting\x18\b \x01(\v2\x17.postern.dns.v1.RoutingR\arouting\"\xea\x01\n" +
 	"\aRouting\x129\n" +
 	"\n" +
 	"candidates\x18\x01 \x03(\v2\x19.postern.dns.v1.CandidateR\n" +
@@ -1544,7 +1646,14 @@ const file_postern_dns_v1_explain_proto_rawDesc = "" +
 	"\vdetected_at\x18\x03 \x01(\x03R\n" +
 	"detectedAt\x12\x19\n" +
 	"\bshown_at\x18\x04 \x01(\x03R\ashownAt\x12\x10\n" +
-	"\x03ttl\x18\x05 \x01(\x03R\x03ttl\"\xd7\x01\n" +
+	"\x03ttl\x18\x05 \x01(\x03R\x03ttl\x12<\n" +
+	"\vforwardings\x18\x06 \x03(\v2\x1a.postern.dns.v1.ForwardingR\vforwardings\"b\n" +
+	"\n" +
+	"Forwarding\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04rule\x18\x02 \x01(\tR\x04rule\x12\x14\n" +
+	"\x05fails\x18\x03 \x01(\bR\x05fails\x12\x16\n" +
+	"\x06outage\x18\x04 \x01(\tR\x06outage\"\xd7\x01\n" +
 	"\tCandidate\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\tR\x06record\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x1a\n" +
@@ -1560,7 +1669,7 @@ const file_postern_dns_v1_explain_proto_rawDesc = "" +
 	"\x05rcode\x18\x01 \x01(\tR\x05rcode\x12\x18\n" +
 	"\arecords\x18\x02 \x03(\tR\arecords\x12!\n" +
 	"\fnegative_ttl\x18\x03 \x01(\rR\vnegativeTtl\x12\x1a\n" +
-	"\breferral\x18\x04 \x03(\tR\breferral\"\x95\x04\n" +
+	"\breferral\x18\x04 \x03(\tR\breferral\"\xc1\x04\n" +
 	"\x04Link\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x06source\x18\x02 \x01(\x0e2\x16.postern.dns.v1.SourceR\x06source\x12\x12\n" +
@@ -1577,7 +1686,9 @@ const file_postern_dns_v1_explain_proto_rawDesc = "" +
 	"\ffailed_until\x18\f \x01(\x03R\vfailedUntil\x121\n" +
 	"\awaiting\x18\r \x03(\v2\x17.postern.dns.v1.WaitingR\awaiting\x124\n" +
 	"\x06faults\x18\x0e \x03(\v2\x1c.postern.dns.v1.FaultInForceR\x06faults\x12\x1c\n" +
-	"\tforwarded\x18\x0f \x01(\tR\tforwarded\x121\n" +
+	"\tforwarded\x18\x0f \x01(\tR\tforwarded\x12\x12\n" +
+	"\x04rule\x18\x10 \x01(\tR\x04rule\x12\x16\n" +
+	"\x06outage\x18\x11 \x01(\tR\x06outage\x121\n" +
 	"\achoices\x18\xaa\x01 \x03(\v2\x16.postern.dns.v1.ChoiceR\achoices\"\xd0\x01\n" +
 	"\x06Choice\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\tR\x06record\x12\x16\n" +
@@ -1624,7 +1735,7 @@ const file_postern_dns_v1_explain_proto_rawDesc = "" +
 	"\x05state\x18\x03 \x01(\x0e2\x1d.postern.dns.v1.ProgressStateR\x05state\x12\x14\n" +
 	"\x05until\x18\x04 \x01(\x03R\x05until\x12\x1d\n" +
 	"\n" +
-	"until_wall\x18\x05 \x01(\x03R\tuntilWall*\xb8\x01\n" +
+	"until_wall\x18\x05 \x01(\x03R\tuntilWall*\xc9\x01\n" +
 	"\x06Source\x12\x16\n" +
 	"\x12SOURCE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10SOURCE_AUTHORITY\x10\x01\x12\x13\n" +
@@ -1635,7 +1746,8 @@ const file_postern_dns_v1_explain_proto_rawDesc = "" +
 	"\vSOURCE_NONE\x10\x06\x12\x12\n" +
 	"\x0eSOURCE_FOREIGN\x10\a\x12\x0e\n" +
 	"\n" +
-	"SOURCE_OFF\x10\b*\xb5\x01\n" +
+	"SOURCE_OFF\x10\b\x12\x0f\n" +
+	"\vSOURCE_LOST\x10\t*\xb5\x01\n" +
 	"\rProgressState\x12\x1e\n" +
 	"\x1aPROGRESS_STATE_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16PROGRESS_STATE_WAITING\x10\x01\x12\x17\n" +
@@ -1657,7 +1769,7 @@ func file_postern_dns_v1_explain_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_dns_v1_explain_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postern_dns_v1_explain_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_postern_dns_v1_explain_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_postern_dns_v1_explain_proto_goTypes = []any{
 	(Source)(0),              // 0: postern.dns.v1.Source
 	(ProgressState)(0),       // 1: postern.dns.v1.ProgressState
@@ -1665,40 +1777,42 @@ var file_postern_dns_v1_explain_proto_goTypes = []any{
 	(*Explanation)(nil),      // 3: postern.dns.v1.Explanation
 	(*PlaceAnswer)(nil),      // 4: postern.dns.v1.PlaceAnswer
 	(*Routing)(nil),          // 5: postern.dns.v1.Routing
-	(*Candidate)(nil),        // 6: postern.dns.v1.Candidate
-	(*Outcome)(nil),          // 7: postern.dns.v1.Outcome
-	(*Result)(nil),           // 8: postern.dns.v1.Result
-	(*Link)(nil),             // 9: postern.dns.v1.Link
-	(*Choice)(nil),           // 10: postern.dns.v1.Choice
-	(*Cached)(nil),           // 11: postern.dns.v1.Cached
-	(*Waiting)(nil),          // 12: postern.dns.v1.Waiting
-	(*FaultInForce)(nil),     // 13: postern.dns.v1.FaultInForce
-	(*ProgressQuestion)(nil), // 14: postern.dns.v1.ProgressQuestion
-	(*Progress)(nil),         // 15: postern.dns.v1.Progress
-	(*ChangeProgress)(nil),   // 16: postern.dns.v1.ChangeProgress
-	(*PlaceProgress)(nil),    // 17: postern.dns.v1.PlaceProgress
+	(*Forwarding)(nil),       // 6: postern.dns.v1.Forwarding
+	(*Candidate)(nil),        // 7: postern.dns.v1.Candidate
+	(*Outcome)(nil),          // 8: postern.dns.v1.Outcome
+	(*Result)(nil),           // 9: postern.dns.v1.Result
+	(*Link)(nil),             // 10: postern.dns.v1.Link
+	(*Choice)(nil),           // 11: postern.dns.v1.Choice
+	(*Cached)(nil),           // 12: postern.dns.v1.Cached
+	(*Waiting)(nil),          // 13: postern.dns.v1.Waiting
+	(*FaultInForce)(nil),     // 14: postern.dns.v1.FaultInForce
+	(*ProgressQuestion)(nil), // 15: postern.dns.v1.ProgressQuestion
+	(*Progress)(nil),         // 16: postern.dns.v1.Progress
+	(*ChangeProgress)(nil),   // 17: postern.dns.v1.ChangeProgress
+	(*PlaceProgress)(nil),    // 18: postern.dns.v1.PlaceProgress
 }
 var file_postern_dns_v1_explain_proto_depIdxs = []int32{
 	4,  // 0: postern.dns.v1.Explanation.places:type_name -> postern.dns.v1.PlaceAnswer
-	7,  // 1: postern.dns.v1.PlaceAnswer.outcomes:type_name -> postern.dns.v1.Outcome
-	8,  // 2: postern.dns.v1.PlaceAnswer.then:type_name -> postern.dns.v1.Result
+	8,  // 1: postern.dns.v1.PlaceAnswer.outcomes:type_name -> postern.dns.v1.Outcome
+	9,  // 2: postern.dns.v1.PlaceAnswer.then:type_name -> postern.dns.v1.Result
 	5,  // 3: postern.dns.v1.PlaceAnswer.routing:type_name -> postern.dns.v1.Routing
-	6,  // 4: postern.dns.v1.Routing.candidates:type_name -> postern.dns.v1.Candidate
-	8,  // 5: postern.dns.v1.Outcome.result:type_name -> postern.dns.v1.Result
-	9,  // 6: postern.dns.v1.Outcome.links:type_name -> postern.dns.v1.Link
-	0,  // 7: postern.dns.v1.Link.source:type_name -> postern.dns.v1.Source
-	11, // 8: postern.dns.v1.Link.cached:type_name -> postern.dns.v1.Cached
-	12, // 9: postern.dns.v1.Link.waiting:type_name -> postern.dns.v1.Waiting
-	13, // 10: postern.dns.v1.Link.faults:type_name -> postern.dns.v1.FaultInForce
-	10, // 11: postern.dns.v1.Link.choices:type_name -> postern.dns.v1.Choice
-	16, // 12: postern.dns.v1.Progress.changes:type_name -> postern.dns.v1.ChangeProgress
-	17, // 13: postern.dns.v1.ChangeProgress.places:type_name -> postern.dns.v1.PlaceProgress
-	1,  // 14: postern.dns.v1.PlaceProgress.state:type_name -> postern.dns.v1.ProgressState
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	7,  // 4: postern.dns.v1.Routing.candidates:type_name -> postern.dns.v1.Candidate
+	6,  // 5: postern.dns.v1.Routing.forwardings:type_name -> postern.dns.v1.Forwarding
+	9,  // 6: postern.dns.v1.Outcome.result:type_name -> postern.dns.v1.Result
+	10, // 7: postern.dns.v1.Outcome.links:type_name -> postern.dns.v1.Link
+	0,  // 8: postern.dns.v1.Link.source:type_name -> postern.dns.v1.Source
+	12, // 9: postern.dns.v1.Link.cached:type_name -> postern.dns.v1.Cached
+	13, // 10: postern.dns.v1.Link.waiting:type_name -> postern.dns.v1.Waiting
+	14, // 11: postern.dns.v1.Link.faults:type_name -> postern.dns.v1.FaultInForce
+	11, // 12: postern.dns.v1.Link.choices:type_name -> postern.dns.v1.Choice
+	17, // 13: postern.dns.v1.Progress.changes:type_name -> postern.dns.v1.ChangeProgress
+	18, // 14: postern.dns.v1.ChangeProgress.places:type_name -> postern.dns.v1.PlaceProgress
+	1,  // 15: postern.dns.v1.PlaceProgress.state:type_name -> postern.dns.v1.ProgressState
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_postern_dns_v1_explain_proto_init() }
@@ -1712,7 +1826,7 @@ func file_postern_dns_v1_explain_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_dns_v1_explain_proto_rawDesc), len(file_postern_dns_v1_explain_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,89 @@
+package admin
+
+import (
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/internal/display/dnswords"
+	"github.com/posternhq/postern/internal/vpc/hopkind"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// unresolvedHop returns the hop that stops a request whose lookup ends without an address.
+func (t *trace) unresolvedHop(o *dnsv1.Outcome) reach.Hop {
+	for _, link := range o.GetLinks() {
+		if link.GetOutage() != "" {
+			return lostLookup(t.target.host, link)
+		}
+	}
+	return reach.Hop{Kind: hopkind.Name, Subject: t.target.host, Detail: t.unresolved(o.GetResult())}
+}
+
+// lostLookup returns the hop of a name that an outage keeps from resolving.
+func lostLookup(name string, link *dnsv1.Link) reach.Hop {
+	return reach.Hop{Kind: hopkind.Outage, Subject: name, Detail: "does not resolve, because " + dnswords.Outage(link)}
+}
+
+// followForwardings surveys the Resolver rules on the way of the target's name, and adds a stopped path for each name that
+// a rule fails to forward. It reports whether there is such a name.
+func (t *trace) followForwardings(explained *adminv1.ExplainNameResponse) (stopped bool) {
+	for _, server := range explained.GetServers() {
+		for _, f := range server.GetExplanation().GetPlaces()[0].GetRouting().GetForwardings() {
+			t.survey.addResolverRule(f.GetRule())
+			if !f.GetFails() {
+				continue
+			}
+			stopped = true
+			detail := "does not resolve, because no target of the Resolver rule " + f.GetRule() + " answers"
+			hop := reach.Hop{Kind: hopkind.Name, Subject: f.GetName(), Detail: detail}
+			if f.GetOutage() != "" {
+				hop = lostLookup(f.GetName(), &dnsv1.Link{Rule: f.GetRule(), Outage: f.GetOutage()})
+			}
+			addHops(t.newPath(f.GetName()), hop)
+		}
+	}
+	return stopped
+}
+
+// addResolverRule records what carries the queries of a rule to each of its targets, whether or not it works now.
+func (s *survey) addResolverRule(id string) {
+	rule := s.view.Find(statev1.Type_TYPE_RESOLVER_RULE, "", id)
+	for _, target := range rule.GetResolverRule().GetRule().GetTargetIps() {
+		way := reach.Forwards(s.view, rule, target.GetIp()+target.GetIpv6(), target.GetPort())
+		if way.Blocked != nil && s.view.Settings().GetStrict() {
+			continue
+		}
+		for _, from := range way.From {
+			s.addResolverEndpoint(way.Outbound, from)
+			s.addQueryPath(from, way)
+		}
+		switch {
+		case way.Inbound != "":
+			s.addResolverEndpoint(way.Inbound, way.To)
+		case way.Server != nil:
+			s.addServer(way.To)
+		default:
+			s.addGap("The DNS server %s, which is outside the simulation.", way.Address())
+		}
+	}
+}
+
+// addQueryPath records the links between an interface of an outbound endpoint and a rule's target.
+func (s *survey) addQueryPath(from reach.Interface, way reach.Forwarding) {
+	switch {
+	case way.To.VPC() != nil:
+		s.addCarriers(from.End(s.view), way.To.End(s.view))
+	case way.LeavesVPC():
+		s.addWayOut(client{at: from, inVPC: true}, way.Address())
+	}
+}
+
+func (s *survey) addResolverEndpoint(id string, at reach.Interface) {
+	if s.hidden(at.VPC()) {
+		direction, _, _ := strings.Cut(strings.TrimPrefix(id, "rslvr-"), "-")
+		id = "for " + direction + "bound queries of account " + at.VPC().GetAccount()
+	}
+	s.add(adminv1.DependencyKind_DEPENDENCY_KIND_RESOLVER_ENDPOINT, id, at.VPC().GetRegion(), at.Zone())
+}
