@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/dataplane/compile"
+	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/route"
 	"github.com/posternhq/postern/dataplane/vpce"
 	"github.com/posternhq/postern/internal/aws/sigv4"
@@ -35,6 +36,8 @@ type probe struct {
 	backendFailure verdict
 	// failingAuthorizers maps the ARN of each function that Lambda would refuse to invoke to the reason.
 	failingAuthorizers map[string]string
+	// admitted is set if the dry run passes over the steps from stepAuthenticate to stepCache.
+	admitted bool
 
 	// unchecked is set by a step that cannot decide, and says why.
 	unchecked string
@@ -98,6 +101,12 @@ func (e *Edge) Probe(m *edgev1.Probe) (*edgev1.ProbeResult, error) {
 // first refusal, or allowed.
 func (e *Edge) dryRun(q *request, r *http.Request, result *edgev1.ProbeResult) verdict {
 	for i, s := range steps {
+		if q.probe.admitted && i >= stepAuthenticate && i <= stepCache {
+			if q.method.Auth == policy.AuthCustom {
+				q.probe.authorizerFunction = q.method.Authorizer.Function
+			}
+			continue
+		}
 		v := allowed
 		q.probe.unchecked = ""
 		q.probe.partial = ""
@@ -212,6 +221,7 @@ func (e *Edge) newProbeRequest(m *edgev1.Probe) (*request, *http.Request, error)
 		backendStatus:      int(m.GetBackendStatus()),
 		backendFailure:     backendFailures[m.GetBackendFailure()],
 		failingAuthorizers: m.GetFailingAuthorizers(),
+		admitted:           m.GetAdmitted(),
 	}
 	if length := r.Header.Get("Content-Length"); length != "" {
 		p.bodyUnknown = length != "0"

@@ -95,6 +95,9 @@ func (i Interface) Groups() []string { return i.groups }
 // ID returns the ID of the network interface.
 func (i Interface) ID() string { return i.id }
 
+// Instance returns the ID of the EC2 instance that has the interface, or "".
+func (i Interface) Instance() string { return i.instance }
+
 // Subnet returns the ID of the interface's subnet.
 func (i Interface) Subnet() string { return i.subnet }
 

@@ -58,6 +58,9 @@ func (a *server) ExplainConnection(ctx context.Context, req *adminv1.ExplainConn
 		return nil, err
 	}
 	t.client = clients[0]
+	if req.GetSurvey() && req.GetTarget() == "" {
+		return &adminv1.ExplainConnectionResponse{Survey: t.newSurvey().result}, nil
+	}
 	var named bool
 	if t.target, named, err = t.parseTarget(); err != nil {
 		return nil, err
@@ -94,6 +97,7 @@ func (a *server) ExplainConnection(ctx context.Context, req *adminv1.ExplainConn
 		return nil, err
 	}
 	t.addDoubtAboutRealNetwork()
+	t.survey.addFaults()
 	conclude(t.response)
 	return t.response, nil
 }
@@ -138,7 +142,7 @@ func (t *trace) branch(p *adminv1.ConnectionPath, choices []string, follow func(
 		}
 		p.Choices = append(p.Choices, choice)
 		if len(t.response.GetPaths()) > maxPaths {
-			t.survey.addGap("Some paths of the request, because there are more than %d.", maxPaths)
+			t.survey.markTruncated()
 			addUnchecked(p, hopkind.OtherPaths, "", "the request has too many possible paths, so the remaining paths were not followed")
 			return nil
 		}

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -91,13 +92,19 @@ func (t *trace) outcomes(probe *edgev1.Probe) ([]*dryRun, error) {
 	if err != nil {
 		return nil, err
 	}
-	if failing := t.failingAuthorizers(results); len(failing) > 0 {
+	if runs := groupResults(probe, results); t.req.GetAdmitted() && len(runs) > 0 && !slices.ContainsFunc(runs, t.hidesBackend) {
+		probe = proto.CloneOf(probe)
+		probe.Admitted = true
+		results, err = t.askEdges(probe)
+	} else if failing := t.failingAuthorizers(results); len(failing) > 0 {
 		probe = proto.CloneOf(probe)
 		probe.FailingAuthorizers = failing
 		results, err = t.askEdges(probe)
 	}
 	return groupResults(probe, results), err
 }
+
+func (t *trace) hidesBackend(run *dryRun) bool { return !t.maySeeBackend(run) }
 
 func needsSignature(results []*edgev1.ProbeResult) bool {
 	for _, r := range results {

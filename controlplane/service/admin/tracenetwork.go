@@ -89,13 +89,15 @@ func (t *trace) followInterface(p *adminv1.ConnectionPath, to reach.Interface) e
 		p.ConnectionFails = true
 		return nil
 	}
+	if endpoint == nil {
+		t.survey.addServer(to)
+	}
 	addHops(p, t.network(to, t.target.port)...)
 	if !p.GetReached() {
 		p.ConnectionFails = true
 		return nil
 	}
 	if endpoint == nil {
-		t.survey.addServer(to)
 		t.followServer(p, to)
 		return nil
 	}

@@ -27,23 +27,26 @@ type survey struct {
 	result *adminv1.Survey
 	// hidden reports whether the caller must not see the resources of a key's account.
 	hidden func(*statev1.Key) bool
+	// onStandby is true while the trace follows an address that DNS does not select.
+	onStandby bool
+	// interfaces holds the IDs of the network interfaces through which the trace has entered each dependency.
+	interfaces map[*adminv1.Dependency][]string
 }
 
 func (t *trace) newSurvey() *survey {
-	return &survey{
-		view: t.view,
-		result: &adminv1.Survey{
-			ClientRegion: t.client.at.VPC().GetRegion(),
-			ClientZone:   t.client.at.Zone(),
-			Routing:      &dnsv1.Routing{Settled: true},
-		},
-		hidden: func(k *statev1.Key) bool { return !t.admin.mayUse(t.caller, &statev1.Record{Key: k}) },
+	s := &survey{
+		view:       t.view,
+		result:     &adminv1.Survey{Routing: &dnsv1.Routing{Settled: true}},
+		hidden:     func(k *statev1.Key) bool { return !t.admin.mayUse(t.caller, &statev1.Record{Key: k}) },
+		interfaces: map[*adminv1.Dependency][]string{},
 	}
+	s.describeClient(t.client)
+	return s
 }
 
 // followCandidates follows every address to which the target's name can lead. It reports whether there is any.
 func (t *trace) followCandidates(explained *adminv1.ExplainNameResponse) (bool, error) {
-	var addresses []string
+	var addresses, selected []string
 	settled := len(explained.GetUnreached()) == 0
 	for _, server := range explained.GetServers() {
 		routing := server.GetExplanation().GetPlaces()[0].GetRouting()
@@ -53,11 +56,14 @@ func (t *trace) followCandidates(explained *adminv1.ExplainNameResponse) (bool, 
 		}
 		for _, candidate := range routing.GetCandidates() {
 			addresses = append(addresses, candidate.GetAddresses()...)
+			selected = append(selected, candidate.GetSelected()...)
 		}
 	}
 	t.survey.result.Routing.Settled = settled
 	slices.Sort(addresses)
+	defer func() { t.survey.onStandby = false }()
 	for _, text := range slices.Compact(addresses) {
+		t.survey.onStandby = !slices.Contains(selected, text)
 		if address, ok := parseAddress(text); ok {
 			if err := t.followAddress(t.newPath(text), address, nil); err != nil {
 				return false, err
@@ -74,13 +80,28 @@ func (s *survey) add(kind adminv1.DependencyKind, name, region, zone string) *ad
 	})
 	if i < 0 {
 		i = len(s.result.GetDependencies())
-		s.result.Dependencies = append(s.result.Dependencies, &adminv1.Dependency{Kind: kind, Name: name, Region: region})
+		s.result.Dependencies = append(s.result.Dependencies, &adminv1.Dependency{Kind: kind, Name: name, Region: region, Standby: true})
 	}
 	d := s.result.GetDependencies()[i]
+	d.Standby = d.GetStandby() && s.onStandby
 	if zone != "" {
 		d.Zones = appendNew(d.Zones, zone)
 	}
 	return d
+}
+
+// addHost records a dependency together with one of its network interfaces.
+func (s *survey) addHost(kind adminv1.DependencyKind, name string, at reach.Interface) *adminv1.Dependency {
+	d := s.add(kind, name, at.VPC().GetRegion(), at.Zone())
+	s.interfaces[d] = appendNew(s.interfaces[d], at.ID())
+	return d
+}
+
+func (s *survey) markTruncated() {
+	if s != nil {
+		s.result.Truncated = true
+		s.addGap("Some paths of the request, because there are more than %d.", maxPaths)
+	}
 }
 
 func (s *survey) addGap(format string, args ...any) {
@@ -97,24 +118,23 @@ func (s *survey) addConnection(from, to reach.Interface) {
 	if from.VPC() != nil {
 		s.addCarriers(from.End(s.view), to.End(s.view))
 	}
-	region := to.VPC().GetRegion()
 	if b := reach.BalancerAt(s.view, to); b != nil {
 		name := b.Name()
 		if s.hidden(to.VPC()) {
 			name = "of account " + to.VPC().GetAccount()
 			s.addGap("The targets of the load balancer %s.", name)
 		}
-		s.add(adminv1.DependencyKind_DEPENDENCY_KIND_LOAD_BALANCER, name, region, to.Zone())
+		s.addHost(adminv1.DependencyKind_DEPENDENCY_KIND_LOAD_BALANCER, name, to)
 	} else if id := endpointOf(s.view, to).GetVpcEndpointId(); id != "" {
-		s.add(adminv1.DependencyKind_DEPENDENCY_KIND_ENDPOINT, id, region, to.Zone()).FaultTarget = id
-	} else {
-		s.addGap("Whatever your servers call, such as a database.")
+		s.addHost(adminv1.DependencyKind_DEPENDENCY_KIND_ENDPOINT, id, to).FaultTarget = id
 	}
 }
 
 func (s *survey) addServer(at reach.Interface) {
 	if s != nil {
-		s.add(adminv1.DependencyKind_DEPENDENCY_KIND_SERVER, at.Address().String(), at.VPC().GetRegion(), at.Zone())
+		server := s.addHost(adminv1.DependencyKind_DEPENDENCY_KIND_SERVER, at.Address().String(), at)
+		server.Address = at.Address().String()
+		server.InstanceId = at.Instance()
 	}
 }
 
@@ -154,22 +174,34 @@ func (s *survey) addTargets(b *reach.Balancer, group *statev1.Record, reports []
 	if s == nil {
 		return
 	}
-	for _, m := range balancing.Members(s.view, b.LoadBalancer, group) {
+	members := balancing.Members(s.view, b.LoadBalancer, group)
+	stateOf := func(m balancing.Member) string {
+		return balancing.Health(s.view, b.LoadBalancer, group, m.Target, reports).GetTargetHealth().GetState()
+	}
+	anyHealthy := slices.ContainsFunc(members, func(m balancing.Member) bool { return stateOf(m) == loadbalancer.Healthy })
+	groupOnStandby := s.onStandby
+	for _, m := range members {
 		to := b.Unfiltered(b.Nodes[0], m.Address, m.Target.GetPort()).To
 		if to.ID() == "" {
 			s.addGap("The target %s, which is outside the simulation.", m.Address)
 			continue
 		}
-		region := to.VPC().GetRegion()
-		s.add(adminv1.DependencyKind_DEPENDENCY_KIND_TARGET_GROUP, group.GetKey().GetId(), region, to.Zone())
-		target := s.add(adminv1.DependencyKind_DEPENDENCY_KIND_TARGET, m.Target.GetId(), region, to.Zone())
+		s.addHost(adminv1.DependencyKind_DEPENDENCY_KIND_TARGET_GROUP, group.GetKey().GetId(), to)
+		s.onStandby = groupOnStandby || anyHealthy && stateOf(m) != loadbalancer.Healthy
+		target := s.addHost(adminv1.DependencyKind_DEPENDENCY_KIND_TARGET, m.Target.GetId(), to)
+		s.onStandby = groupOnStandby
+		target.Address = to.Address().String()
+		target.InstanceId = to.Instance()
 		target.FaultTarget = m.Target.GetId()
 		if _, err := interfacesOfTarget(s.view, target.GetFaultTarget()); err != nil {
 			// Several VPCs have the address.
 			target.FaultTarget = to.ID()
 		}
-		health := balancing.Health(s.view, b.LoadBalancer, group, m.Target, reports).GetTargetHealth()
-		target.Unhealthy = target.GetUnhealthy() || health.GetState() != loadbalancer.Healthy
+		if !target.GetUnhealthy() {
+			target.TargetState = stateOf(m)
+			target.TargetGroup = group.GetKey().GetId()
+			target.Unhealthy = stateOf(m) != loadbalancer.Healthy
+		}
 	}
 }
 
@@ -216,21 +248,31 @@ func (s *survey) lostAuthorizer(result *edgev1.ProbeResult) (hop reach.Hop, stop
 }
 
 func (s *survey) addFunction(arn string) {
+	if function := s.describeFunction(arn); function != nil {
+		d := s.add(function.GetKind(), function.GetName(), function.GetRegion(), "")
+		d.FaultTarget = function.GetFaultTarget()
+		d.Zones = function.GetZones()
+	}
+}
+
+// describeFunction returns the function with an ARN as a dependency, or nil if the ARN is malformed.
+func (s *survey) describeFunction(arn string) *adminv1.Dependency {
 	const regionPart, accountPart, namePart = 3, 4, 6
 	parts := strings.Split(arn, ":")
 	if len(parts) <= namePart {
-		return
+		return nil
 	}
 	name, _ := lambda.Split(arn)
 	key := state.Key{Type: statev1.Type_TYPE_FUNCTION, Account: parts[accountPart], Region: parts[regionPart], ID: name}
-	d := s.add(adminv1.DependencyKind_DEPENDENCY_KIND_FUNCTION, name, key.Region, "")
+	d := &adminv1.Dependency{Kind: adminv1.DependencyKind_DEPENDENCY_KIND_FUNCTION, Name: name, Region: key.Region}
 	d.FaultTarget = strings.Join(parts[:namePart+1], ":")
-	s.addGap("Whatever the function %s calls.", name)
 	if s.hidden(key.Proto()) {
-		return
+		s.addGap("Whatever the function %s of account %s calls.", name, key.Account)
+		return d
 	}
 	vpc := s.view.Get(key).GetFunction().GetConfiguration().GetVpcConfig()
 	for _, subnet := range vpc.GetSubnetIds() {
 		d.Zones = appendNew(d.Zones, reach.VPCFacts(s.view, vpc.GetVpcId()).GetSubnets()[subnet].GetZone())
 	}
+	return d
 }

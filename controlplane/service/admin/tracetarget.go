@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"net"
 	"net/url"
 	"slices"
 	"strconv"
@@ -50,6 +51,8 @@ func (t *trace) parseTarget() (target, bool, error) {
 			usual = httpPort
 		}
 		to = target{host: route.Name(u.Hostname()), port: int32(cmp.Or(t.req.GetPort(), uint32(port), usual)), url: u}
+	case t.req.GetSurvey() && net.ParseIP(given) != nil:
+		// A survey follows the addresses that programs have used, and not every one belongs to an interface.
 	case t.isInterface(given):
 		return to, false, nil
 	case hasPort:

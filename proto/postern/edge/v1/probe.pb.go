@@ -220,8 +220,10 @@ type Probe struct {
 	// The functions of authorizers that Lambda would refuse to invoke, by ARN, each with the reason. Only the
 	// control plane knows whether a function is deployed.
 	FailingAuthorizers map[string]string `protobuf:"bytes,13,rep,name=failing_authorizers,json=failingAuthorizers,proto3" json:"failing_authorizers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Whether to pass over the steps that check the caller and the request's content, and over the stage's cache.
+	Admitted      bool `protobuf:"varint,14,opt,name=admitted,proto3" json:"admitted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Probe) Reset() {
@@ -343,6 +345,13 @@ func (x *Probe) GetFailingAuthorizers() map[string]string {
 		return x.FailingAuthorizers
 	}
 	return nil
+}
+
+func (x *Probe) GetAdmitted() bool {
+	if x != nil {
+		return x.Admitted
+	}
+	return false
 }
 
 // ProbeResult is the answer to a Probe.
@@ -748,7 +757,7 @@ var File_postern_edge_v1_probe_proto protoreflect.FileDescriptor
 
 const file_postern_edge_v1_probe_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpostern/edge/v1/probe.proto\x12\x0fpostern.edge.v1\x1a\x1epostern/edge/v1/decision.proto\x1a\x1apostern/edge/v1/edge.proto\"\x94\x05\n" +
+	"\x1bpostern/edge/v1/probe.proto\x12\x0fpostern.edge.v1\x1a\x1epostern/edge/v1/decision.proto\x1a\x1apostern/edge/v1/edge.proto\"\xb0\x05\n" +
 	"\x05Probe\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x16\n" +
@@ -764,7 +773,8 @@ const file_postern_edge_v1_probe_proto_rawDesc = "" +
 	" \x01(\bR\x06canary\x12%\n" +
 	"\x0ebackend_status\x18\v \x01(\rR\rbackendStatus\x12H\n" +
 	"\x0fbackend_failure\x18\f \x01(\x0e2\x1f.postern.edge.v1.BackendFailureR\x0ebackendFailure\x12_\n" +
-	"\x13failing_authorizers\x18\r \x03(\v2..postern.edge.v1.Probe.FailingAuthorizersEntryR\x12failingAuthorizers\x1a:\n" +
+	"\x13failing_authorizers\x18\r \x03(\v2..postern.edge.v1.Probe.FailingAuthorizersEntryR\x12failingAuthorizers\x12\x1a\n" +
+	"\badmitted\x18\x0e \x01(\bR\badmitted\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aE\n" +
