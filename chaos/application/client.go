@@ -18,6 +18,7 @@ import (
 	"github.com/posternhq/postern/chaos/pace"
 	"github.com/posternhq/postern/chaos/traffic"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/requestclass"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
 )
 
@@ -104,9 +105,10 @@ func (a *Application) newHTTPClient() (send func(context.Context) error, err err
 		if err := r.RoundTrip(ctx, transport, &response); err != nil {
 			return err
 		}
-		// A gateway response can give a refusal the status 200.
-		refused := response.Value != history.Allowed && response.Value != traffic.NoEdge
-		if refused || response.Status >= http.StatusMultipleChoices {
+		if response.Class.IsMaskedBy(response.Status) {
+			return fmt.Errorf("the response had the status %d, which masks an error", response.Status)
+		}
+		if response.Class != requestclass.Served {
 			return fmt.Errorf("the response had the status %d", response.Status)
 		}
 		return nil

@@ -17,6 +17,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/posternhq/postern/internal/requestclass"
 )
 
 // Kind is what a line is about.
@@ -189,6 +191,11 @@ type Line struct {
 	Digest string `json:"digest,omitempty"`
 	// Matched is true if that body contains the string that the user expects.
 	Matched bool `json:"matched,omitempty"`
+	// Class says how a Request or a UserRequest has ended, and Reserves describes the caches and limits on its way.
+	Class    requestclass.Class    `json:"class,omitempty"`
+	Reserves requestclass.Reserves `json:"reserves,omitzero"`
+	// Unreported is true if the response to a Request had no report, so that its class rests on the status.
+	Unreported bool `json:"unreported,omitempty"`
 	// Code is the response code of a DNS answer, such as NXDOMAIN.
 	Code string `json:"code,omitempty"`
 	// IPv6 is true if a DNS query asked for AAAA records instead of A records.

@@ -2,13 +2,13 @@ package traffic
 
 import (
 	"context"
-	"net/http"
 	"sync"
 	"time"
 
 	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/pace"
+	"github.com/posternhq/postern/internal/requestclass"
 	"github.com/posternhq/postern/internal/sched"
 )
 
@@ -45,7 +45,7 @@ type Totals struct {
 	Results              map[Result]int
 	// Edges counts the responses of each edge.
 	Edges map[string]int
-	// Successes counts each edge's responses with a status below 400.
+	// Successes counts each edge's responses that were no errors.
 	Successes map[string]int
 	// OldestVersions contains the oldest version by which each edge decided a request.
 	OldestVersions map[string]uint64
@@ -63,17 +63,12 @@ type Stall struct {
 	Length time.Duration
 }
 
-// Result is a class of responses.
+// Result is a group of equal responses.
 type Result struct {
 	// Decision is the edge's decision, such as history.Allowed, or else NoEdge or NoResponse.
 	Decision string
 	Status   int
-}
-
-// Failed reports whether the request got no response, an error status, or a refusal from the edge. A gateway response
-// can give a refusal any status.
-func (r Result) Failed() bool {
-	return r.Status == 0 || r.Status >= http.StatusBadRequest || r.Decision == history.Rejected
+	Class    requestclass.Class
 }
 
 // NoResponse is the Decision of a request that timed out or lost its connection.
@@ -217,7 +212,7 @@ func (t *Totals) add(line history.Line, timeout time.Duration) {
 	t.Requests++
 	latency := time.Duration(line.Return-line.Call) * time.Microsecond
 	if line.Outcome != history.OK {
-		t.Results[Result{Decision: NoResponse}]++
+		t.Results[Result{Decision: NoResponse, Class: requestclass.Failed}]++
 		t.Latency.Add(max(latency, timeout))
 		if t.Failure == "" {
 			t.Failure = line.Error
@@ -225,7 +220,7 @@ func (t *Totals) add(line history.Line, timeout time.Duration) {
 		return
 	}
 	t.Responses++
-	t.Results[Result{line.Value, line.Status}]++
+	t.Results[Result{line.Value, line.Status, line.Class}]++
 	t.Latency.Add(latency)
 	if line.Target == NoEdge {
 		return
@@ -234,7 +229,7 @@ func (t *Totals) add(line history.Line, timeout time.Duration) {
 	if oldest, found := t.OldestVersions[line.Target]; !found || line.Version < oldest {
 		t.OldestVersions[line.Target] = line.Version
 	}
-	if !(Result{Decision: line.Value, Status: line.Status}).Failed() {
+	if !line.Class.IsError() {
 		t.Successes[line.Target]++
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/requestclass"
 )
 
 // serve starts one server for each handler, and returns a client that knows the servers as the edges a, b
@@ -65,7 +66,7 @@ func TestStallCountsForQueuedRequests(t *testing.T) {
 	var first sync.Once
 	c := serve(t, func(http.ResponseWriter, *http.Request) { first.Do(func() { time.Sleep(stall) }) })
 	totals := Bench{Rate: 100, For: stall, Connections: 1, Record: history.New(nil, time.Now, nil)}.Run(t.Context(), c)
-	if totals.Responses != 40 || totals.Unsent != 0 || totals.Results[Result{history.Allowed, http.StatusOK}] != 40 {
+	if totals.Responses != 40 || totals.Unsent != 0 || totals.Results[Result{history.Allowed, http.StatusOK, requestclass.Served}] != 40 {
 		t.Errorf("want 40 responses, got %+v", totals)
 	}
 	if median := totals.Latency.Quantile(0.5); median < stall*45/100 {
@@ -95,7 +96,7 @@ func TestResponseOfNoEdge(t *testing.T) {
 		})
 		c.cfg.Edges = nil
 		totals := Bench{Rate: 100, For: 20 * time.Millisecond, Connections: 1, Record: history.New(nil, time.Now, nil)}.Run(t.Context(), c)
-		if totals.Results[Result{want, http.StatusMovedPermanently}] != 2 || (len(totals.Edges) == 0) != (want == NoEdge) {
+		if totals.Results[Result{want, http.StatusMovedPermanently, requestclass.Redirected}] != 2 || (len(totals.Edges) == 0) != (want == NoEdge) {
 			t.Errorf("redirects with the header %s gave %v by the edges %v, want 2 that are %s", header, totals.Results, totals.Edges, want)
 		}
 	}

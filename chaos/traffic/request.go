@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/requestclass"
 )
 
 // maxSearchedBytes limits the part of a body in which Request.Expected is looked for. It is API Gateway's limit for a
@@ -31,6 +32,8 @@ type Request struct {
 	Body   []byte
 	// Expected, if set, is a string to look for in the body of each response.
 	Expected string
+	// Uncached asks the edge to ignore its cached responses and authorizer results.
+	Uncached bool
 	// Sign, if set, signs each copy of the request just before it is sent.
 	Sign func(*http.Request) error
 }
@@ -53,6 +56,10 @@ func (r Request) RoundTrip(ctx context.Context, conn http.RoundTripper, line *hi
 	}
 	if r.Header != nil {
 		request.Header = r.Header.Clone()
+	}
+	request.Header.Set(requestclass.Header, requestclass.Plain)
+	if r.Uncached {
+		request.Header.Set(requestclass.Header, requestclass.Uncached)
 	}
 	if r.Sign != nil {
 		if err := r.Sign(request); err != nil {
@@ -83,7 +90,11 @@ func (r Request) RoundTrip(ctx context.Context, conn http.RoundTripper, line *hi
 	// The version stays 0 if the edge runs with --postern-headers=off.
 	line.Version, _ = strconv.ParseUint(response.Header.Get("x-postern-version"), 10, 64)
 	line.Status = response.StatusCode
-	line.Value = classifyDecision(response)
+	report, reported := requestclass.OfResponse(response.StatusCode, response.Header)
+	line.Class = report.Class
+	line.Reserves = report.Reserves
+	line.Unreported = !reported
+	line.Value = nameDecision(response, report.Class)
 	line.Digest = strconv.FormatUint(body.Sum64(), 16)
 	return nil
 }
@@ -118,21 +129,20 @@ func isFromEdge(response *http.Response) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return response.Header.Get(name) != "" })
 }
 
-// classifyDecision classifies a response by what the edge decided. Only the gateway's own errors have the headers
-// x-amzn-ErrorType or x-postern-decision, so any other response came from the integration, whatever its status.
-func classifyDecision(response *http.Response) string {
+// nameDecision names what the edge has decided, for people. Only the class says whether the request has succeeded.
+func nameDecision(response *http.Response, class requestclass.Class) string {
 	status := response.StatusCode
 	switch {
 	case !isFromEdge(response):
 		return NoEdge
-	case response.Header.Get("x-amzn-ErrorType") == "" && response.Header.Get("x-postern-decision") == "":
+	case class != requestclass.Denied && !requestclass.IsGatewayResponse(response.Header):
 		return history.Allowed
+	case class == requestclass.Failed:
+		return history.Broken
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		return history.Denied
 	case status == http.StatusTooManyRequests:
 		return history.Throttled
-	case status >= http.StatusInternalServerError:
-		return history.Broken
 	}
 	return history.Rejected
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/requestclass"
 )
 
 func TestOnlyPathChangesAfterFirstRequestAreGaps(t *testing.T) {
@@ -22,7 +23,8 @@ func TestNewRedirectsAreGaps(t *testing.T) {
 	for statuses, want := range map[[3]int]int{{200, 302, 302}: 1, {302, 302, 302}: 0, {200, 304, 200}: 0} {
 		var c Collector
 		for _, status := range statuses {
-			c.Add(history.Line{Kind: history.UserRequest, Value: "GET /prod/a", Status: status, Outcome: history.OK})
+			class := requestclass.Statuses{Sent: status}.Class()
+			c.Add(history.Line{Kind: history.UserRequest, Value: "GET /prod/a", Status: status, Class: class, Outcome: history.OK})
 		}
 		if gaps := c.Coverage(time.Now()).Gaps; len(gaps) != want {
 			t.Errorf("the statuses %v leave the gaps %+v, want %d", statuses, gaps, want)

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/requestclass"
 	"github.com/posternhq/postern/internal/requestfeed"
 )
 
@@ -143,11 +144,12 @@ func (r *feedReader) historyLine(request requestfeed.Request, now int64) history
 		Outcome: history.OK,
 	}
 	line.Return = line.Call + request.Took.Microseconds()
-	// A gateway response or an integration response can give an error the status 200.
-	switch status := max(request.Status, request.DefaultStatus, request.BackendStatus); {
-	case request.Status == 0 || status >= http.StatusInternalServerError:
+	line.Class = request.ClassOrFallback()
+	line.Reserves = request.Reserves
+	switch {
+	case line.Class == requestclass.Failed:
 		line.Outcome = history.Failed
-	case status >= http.StatusBadRequest:
+	case line.Class.IsError():
 		line.Outcome = history.Refused
 	}
 	return line

@@ -2,9 +2,9 @@ package usertraffic
 
 import (
 	"fmt"
-	"net/http"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/requestclass"
 )
 
 type apiMethod struct{ api, route string }
@@ -19,7 +19,7 @@ func (c *Collector) countRedirects(l history.Line, period Period) {
 	}
 	method := apiMethod{api: l.Key, route: l.Value}
 	counts := c.responses[method]
-	if l.Status < http.StatusMultipleChoices || l.Status == http.StatusNotModified {
+	if l.Class != requestclass.Redirected {
 		counts.plain++
 	} else {
 		counts.redirects++

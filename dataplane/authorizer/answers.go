@@ -32,6 +32,8 @@ type Freshness struct {
 	// Version is the version of the configuration that decides the request. Answers that were obtained under
 	// a version older than MinVersion are not used.
 	Version, MinVersion uint64
+	// Renew is true if no cached answer may be used.
+	Renew bool
 }
 
 // maxKept limits the number of cached answers, each of which takes a few kilobytes.
@@ -77,7 +79,9 @@ func (a *Answers) Has(p *Plan, identity []string, f Freshness) bool {
 	return ok && k.isFresh(f)
 }
 
-func (k kept) isFresh(f Freshness) bool { return f.Now.Before(k.until) && k.version >= f.MinVersion }
+func (k kept) isFresh(f Freshness) bool {
+	return !f.Renew && f.Now.Before(k.until) && k.version >= f.MinVersion
+}
 
 func (a *Answers) find(key string, f Freshness) *Answer {
 	a.mu.Lock()

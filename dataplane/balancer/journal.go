@@ -8,9 +8,11 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 
+	"github.com/posternhq/postern/internal/requestclass"
 	"github.com/posternhq/postern/internal/requestfeed"
 )
 
@@ -47,11 +49,16 @@ func (s *Server) recordRequest(r *request) {
 	if o.sent.Load() && s.current.Load().table.IsServedByEdges(r.entrance.Entrance, o.target.Target) {
 		return
 	}
+	var statuses requestclass.Statuses
+	if o.completed {
+		statuses.Sent = o.status
+	}
 	s.cfg.Journal.Add(requestfeed.Served{
 		Method:         r.Method,
 		URL:            r.scheme() + "://" + r.Host + r.URL.EscapedPath(),
 		ReachedBackend: o.sent.Load() || o.degraded,
-		Succeeded:      o.completed && o.status != 0 && o.status < http.StatusBadRequest,
+		Source:         r.client.source.Addr(),
+		Class:          statuses.Class(),
 	})
 }
 
@@ -60,6 +67,7 @@ func (s *Server) recordRequest(r *request) {
 type recordedConn struct {
 	net.Conn
 	journal *requestfeed.Journal
+	source  netip.Addr
 	// omits reports whether the connection's requests are recorded elsewhere.
 	omits     func() bool
 	inRequest atomic.Bool
@@ -69,7 +77,7 @@ type recordedConn struct {
 
 // recordFlow returns a connection that adds the requests of a flow to the journal.
 func (s *Server) recordFlow(f *flow, upstream net.Conn) *recordedConn {
-	return &recordedConn{Conn: upstream, journal: s.cfg.Journal, omits: func() bool {
+	return &recordedConn{Conn: upstream, journal: s.cfg.Journal, source: f.source, omits: func() bool {
 		t := s.current.Load().table
 		return t.IsVPCLink(f.entrance.Entrance, f.source) || t.IsServedByEdges(f.entrance.Entrance, f.target.Target)
 	}}
@@ -99,7 +107,11 @@ func (c *recordedConn) CloseWrite() error { return closeWrite(c.Conn) }
 // finishRequest records the current request, if there is one.
 func (c *recordedConn) finishRequest(succeeded bool) {
 	if c.inRequest.CompareAndSwap(true, false) {
-		c.journal.Add(requestfeed.Served{ReachedBackend: true, Succeeded: succeeded})
+		class := requestclass.Failed
+		if succeeded {
+			class = requestclass.Served
+		}
+		c.journal.Add(requestfeed.Served{ReachedBackend: true, Source: c.source, Class: class})
 	}
 }
 

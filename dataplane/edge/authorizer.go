@@ -116,7 +116,7 @@ func (q *request) extractIdentitySources(r *http.Request) (in mapping.Input, ide
 
 // authorizerCacheFreshness says which of an authorizer's cached answers the request may use.
 func (q *request) authorizerCacheFreshness() authorizer.Freshness {
-	return authorizer.Freshness{Now: q.time, Version: q.snapshot.complete, MinVersion: q.minIndex}
+	return authorizer.Freshness{Now: q.time, Version: q.snapshot.complete, MinVersion: q.minIndex, Renew: q.out.reporter.wantsUncached()}
 }
 
 // callLambdaAuthorizer asks the method's Lambda authorizer which methods the caller may invoke.
@@ -138,6 +138,7 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 		// Detach the authorizer call from this client's context. Other requests may be waiting for the same
 		// result, so the call must continue if this client disconnects.
 		client := context.WithoutCancel(r.Context())
+		q.calledAuthorizer = true
 		asked := time.Now()
 		call := lambda.Call{ARN: plan.Function, Payload: event}
 		function := q.authorizerCallInput(r)

@@ -23,6 +23,8 @@ type cacheUse struct {
 	refresh bool
 	// warn is true if the client is not allowed to bypass the cache and gets a warning.
 	warn bool
+	// hit is true if the response comes from the cache.
+	hit bool
 }
 
 // cacheControlIgnoredWarning is the Warning header that AWS sends when it ignores a client's Cache-Control.
@@ -30,9 +32,13 @@ var cacheControlIgnoredWarning = []string{"199 Cache-control headers were ignore
 
 // decideCacheUse decides whether a request uses the stage's cache, and whether it may refresh the cached entry
 // with Cache-Control: max-age=0.
-func decideCacheUse(_ *Edge, q *request, r *http.Request) verdict {
+func decideCacheUse(e *Edge, q *request, r *http.Request) verdict {
 	c := q.method.Cache
 	if c == nil || !c.Uses(r.Method) {
+		return allowed
+	}
+	// A cache protects its backend, so only a lab lets every client bypass it.
+	if q.out.reporter.wantsUncached() && (e.cfg.Lab != nil || !c.NeedsPermission || q.mayInvalidateCache()) {
 		return allowed
 	}
 	q.cache.plan = c
@@ -122,11 +128,14 @@ func (e *Edge) serveFromCacheOrBackend(q *request) (integration.Fault, error) {
 		e.metrics.countCacheLookup(r != nil)
 	}
 	if r != nil {
+		q.cache.hit = true
+		q.outgoing.BackendStatus = r.BackendStatus
 		return writeCachedResponse(&q.out, r)
 	}
 	w := &cachingWriter{ResponseWriter: &q.out}
 	fault, err := e.cfg.Backends.Serve(w, &q.outgoing)
 	if fault == integration.None && w.response.Status != 0 && !w.tooLong {
+		w.response.BackendStatus = q.outgoing.BackendStatus
 		w.response.Version = q.snapshot.complete
 		w.response.Until = e.cfg.Now().Add(c.TTL)
 		e.caches.Put(q.stage.Cache, key, &w.response)

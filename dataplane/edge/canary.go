@@ -11,6 +11,7 @@ import (
 	"github.com/posternhq/postern/dataplane/compile"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/route"
+	"github.com/posternhq/postern/internal/requestclass"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
@@ -188,21 +189,25 @@ func (c pendingCanaryRequest) cancel() {
 	c.counts.routes[c.pair].Pending--
 }
 
-func (c pendingCanaryRequest) countResult(q *request) {
+func (c pendingCanaryRequest) countResult(q *request, class requestclass.Class) {
 	if c.counts == nil {
 		return
 	}
-	why := errorCause{route: c.pair.stage, verdict: q.refused, deniedBy: -1, wasAllowedBy: -1}
+	statuses := q.finalStatuses()
+	why := errorCause{
+		route:        c.pair.stage,
+		class:        class,
+		verdict:      q.refused,
+		status:       statuses.Sent,
+		hiddenStatus: statuses.Hidden(),
+		deniedBy:     -1,
+		wasAllowedBy: -1,
+	}
 	if q.stage.IsCanary {
 		why.route = c.pair.canary
 	}
-	if q.completed {
-		why.status = q.out.status
-	}
-	if q.outgoing.BackendStatus >= http.StatusMultipleChoices && why.status < http.StatusBadRequest {
-		why.hiddenStatus = q.outgoing.BackendStatus
-	}
-	failed, denied := why.failed(), why.denied()
+	failed := class == requestclass.Failed
+	denied := why.isDenial()
 	if (denied || failed) && q.stage.IsCanary {
 		why.findResponsibleStatement(q, c.stats)
 	}
@@ -217,9 +222,9 @@ func (c pendingCanaryRequest) countResult(q *request) {
 		counts.Failed++
 	case denied:
 		counts.Denied++
-	case max(why.status, why.hiddenStatus) >= http.StatusBadRequest:
+	case class == requestclass.Rejected:
 		counts.Rejected++
-	case max(why.status, why.hiddenStatus) >= http.StatusMultipleChoices:
+	case class == requestclass.Redirected:
 		counts.Redirected++
 	default:
 		return
@@ -233,19 +238,11 @@ func (c pendingCanaryRequest) countResult(q *request) {
 	c.counts.recordCause(why, q)
 }
 
-// failed reports whether the request got a 5xx response or no complete response. It also looks at the
-// verdict and the backend's status, because an API can replace any status.
-func (c errorCause) failed() bool {
-	return c.status == 0 || max(c.status, c.hiddenStatus, refusals[c.verdict].status) >= http.StatusInternalServerError
-}
-
-// denied reports whether the edge or the backend refused a request that did not fail.
-func (c errorCause) denied() bool {
-	if c.failed() {
-		return false
-	}
+// isDenial reports whether the edge has denied the request, or the backend has rejected its caller.
+func (c errorCause) isDenial() bool {
 	status := max(c.status, c.hiddenStatus)
-	return c.verdict != allowed || status == http.StatusUnauthorized || status == http.StatusForbidden
+	rejectsCaller := status == http.StatusUnauthorized || status == http.StatusForbidden
+	return c.class == requestclass.Denied || c.class == requestclass.Rejected && rejectsCaller
 }
 
 // CanaryCounts returns how a stage and its canary have answered since the edge received the stage's

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/internal/requestclass"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
@@ -15,6 +16,7 @@ const maxCauses = 64
 // errorCause says why requests to a stage with a canary got no 2xx response.
 type errorCause struct {
 	route   routeKey
+	class   requestclass.Class
 	verdict verdict
 	// status is the response's HTTP status, or 0 if the response was not completed.
 	status int
@@ -99,7 +101,7 @@ type stagePolicies struct{ stage, canary *policy.Document }
 func (c errorCause) toProto(o causeStats, policies stagePolicies) *edgev1.Cause {
 	m := &edgev1.Cause{
 		Route:        c.route.String(),
-		Failed:       c.failed(),
+		Failed:       c.class == requestclass.Failed,
 		Reason:       refusals[c.verdict].reason,
 		Status:       uint32(c.status),
 		Requests:     o.requests,

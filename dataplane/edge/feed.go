@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/posternhq/postern/internal/requestclass"
 	"github.com/posternhq/postern/internal/requestfeed"
 )
 
@@ -11,12 +12,14 @@ import (
 func (e *Edge) RequestFeedHandler() http.Handler { return &e.feed }
 
 // feedEntry describes a finished request for the feed.
-func (q *request) feedEntry() requestfeed.Request {
-	var entry requestfeed.Request
-	if q.completed {
-		entry.Status = q.out.status
-		entry.DefaultStatus = refusals[q.refused].status
-		entry.BackendStatus = q.outgoing.BackendStatus
+func (e *Edge) feedEntry(q *request, class requestclass.Class) requestfeed.Request {
+	statuses := q.finalStatuses()
+	entry := requestfeed.Request{
+		Class:         class,
+		Status:        statuses.Sent,
+		DefaultStatus: statuses.Gateway,
+		BackendStatus: statuses.Backend,
+		Reserves:      e.reservesOf(q),
 	}
 	if q.arrival != nil {
 		entry.VPC = q.arrival.VPC
@@ -31,17 +34,24 @@ func (q *request) feedEntry() requestfeed.Request {
 }
 
 // journalEntry describes a finished request for the journal.
-func (q *request) journalEntry(r *http.Request) requestfeed.Served {
+func (e *Edge) journalEntry(q *request, r *http.Request, class requestclass.Class) requestfeed.Served {
 	path := r.URL.EscapedPath()
 	if q.method != nil && strings.Contains(q.method.ResourcePath, "{") {
 		path = strings.TrimSuffix(path, q.pathAfterStage) + q.method.ResourcePath
 	}
-	// A gateway response or an integration response can give an error the status 200.
-	status := max(q.out.status, q.outgoing.BackendStatus)
-	return requestfeed.Served{
-		Method:         r.Method,
-		URL:            "https://" + r.Host + path,
-		ReachedBackend: q.outgoing.Sent,
-		Succeeded:      q.completed && q.refused == allowed && status < http.StatusBadRequest,
+	reserves := e.reservesOf(q)
+	served := requestfeed.Served{
+		Method:           r.Method,
+		URL:              "https://" + r.Host + path,
+		ReachedBackend:   q.outgoing.Sent,
+		Class:            class,
+		FromCache:        reserves.StageCache,
+		AuthorizerCached: reserves.AuthorizerCache,
+		UsedBurst:        reserves.Burst,
+		QuotaLeft:        reserves.QuotaLeft,
 	}
+	if q.arrival != nil {
+		served.Source = q.arrival.Source
+	}
+	return served
 }

@@ -10,11 +10,15 @@ import (
 	"github.com/posternhq/postern/dataplane/integration"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/spool"
+	"github.com/posternhq/postern/internal/requestclass"
 )
 
 // callIntegration calls the method's integration, which writes the response. If the call fails before a response is
 // written, the returned verdict says why.
 func callIntegration(e *Edge, q *request, r *http.Request) verdict {
+	if q.out.reporter != nil {
+		delete(r.Header, requestclass.Header)
+	}
 	if v := e.buildIntegrationCall(q, r); v != allowed {
 		return v
 	}

@@ -70,6 +70,8 @@ type request struct {
 	authorization *authorizer.Answer
 	// authorizerLatency is how long this request waited for the authorizer's function.
 	authorizerLatency time.Duration
+	// calledAuthorizer is true if the authorizer's function ran for this request.
+	calledAuthorizer bool
 	// client identifies the caller of a method that requires an API key, and apiKey is the key's value.
 	client compile.Client
 	apiKey string
@@ -121,7 +123,7 @@ func (q *request) resetForSnapshot(in *servingSnapshot) {
 	*q = request{
 		snapshot: in, arrival: q.arrival, time: q.time, requestID: q.requestID, extendedID: q.extendedID,
 		verifier: q.verifier, out: q.out, body: q.body, httpRequest: q.httpRequest, originalMethod: q.originalMethod,
-		record: q.record, canaryDraw: q.canaryDraw, minIndex: q.minIndex,
+		record: q.record, canaryDraw: q.canaryDraw, minIndex: q.minIndex, calledAuthorizer: q.calledAuthorizer,
 	}
 }
 

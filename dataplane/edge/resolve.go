@@ -7,6 +7,7 @@ import (
 
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/route"
+	"github.com/posternhq/postern/internal/requestclass"
 )
 
 // Limits in bytes (API Gateway Developer Guide, "Quotas for configuring and running
@@ -23,7 +24,7 @@ const (
 
 // checkSize rejects requests that exceed API Gateway's length limits, which net/http enforces loosely or not
 // at all. Private APIs have lower limits than other APIs. It also rejects malformed queries.
-func checkSize(_ *Edge, q *request, r *http.Request) verdict {
+func checkSize(e *Edge, q *request, r *http.Request) verdict {
 	url, header := maxURL, maxHeader
 	if q.arrival != nil && q.arrival.Private() {
 		url, header = maxPrivateURL, maxPrivateHeader
@@ -33,9 +34,12 @@ func checkSize(_ *Edge, q *request, r *http.Request) verdict {
 	}
 	size := len("Host: \r\n") + len(r.Host)
 	for name, values := range r.Header {
-		// Note this header here, so that requests without it need not pay for a lookup.
-		if name == minIndexHeader {
+		// Note these headers here, so that requests without them need not pay for a lookup.
+		switch name {
+		case minIndexHeader:
 			q.minIndexValues = values
+		case requestclass.Header:
+			e.acceptReportRequest(q, values)
 		}
 		for _, v := range values {
 			size += len(name) + len(": \r\n") + len(v)

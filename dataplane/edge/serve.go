@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/dataplane/listen"
+	"github.com/posternhq/postern/internal/requestclass"
 	"github.com/posternhq/postern/internal/requestfeed"
 	"github.com/posternhq/postern/internal/tracing"
 )
@@ -32,15 +33,16 @@ func (e *Edge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		q.Dispatch()
 		took := time.Since(began)
 		e.metrics.observeRequest(q.out.status, took)
+		class := q.finalStatuses().Class()
 		// An endpoint refuses health checks by design, which must not look like trouble.
-		if class := q.trafficClass(); class != trafficDenied || !requestfeed.IsHealthCheck(r.UserAgent()) {
-			e.traffic.count(q.api, q.time.Add(took), class)
+		if class != requestclass.Denied || !requestfeed.IsHealthCheck(r.UserAgent()) {
+			e.traffic.count(q.api, q.time.Add(took), trafficColumnOf(class))
 		}
 		if ticket != nil {
-			e.feed.Finish(ticket, q.feedEntry())
+			e.feed.Finish(ticket, e.feedEntry(q, class))
 		}
 		if e.cfg.Journal.Recording() && !requestfeed.IsHealthCheck(r.UserAgent()) {
-			e.cfg.Journal.Add(q.journalEntry(r))
+			e.cfg.Journal.Add(e.journalEntry(q, r, class))
 		}
 		if span != nil {
 			span.Answered(q.spanAttributes())
@@ -48,7 +50,7 @@ func (e *Edge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if q.record != nil {
 			e.writeLogs(q)
 		}
-		q.canaryTicket.countResult(q)
+		q.canaryTicket.countResult(q, class)
 		q.releaseBodyMemory()
 		q.reset()
 		requestPool.Put(q)
@@ -116,6 +118,8 @@ type responseRecorder struct {
 	http1       bool
 	server      *listen.Server // nil in a dry run
 	requestBody *drainableBody // nil: the request has no body
+	// reporter is nil unless the client has requested a report.
+	reporter *reporter
 
 	// record is the request's log record, to which the size of each write is added. It is nil if the stage
 	// has no logs. If the response is compressed, a writer of type countingWriter adds the compressed size
@@ -141,6 +145,9 @@ func (w *responseRecorder) WriteHeader(status int) {
 	if !w.wrote {
 		missing := w.requestBody != nil && !w.requestBody.drain()
 		w.status, w.wrote = status, true
+		if w.reporter != nil {
+			w.reporter.addHeader(status)
+		}
 		// Close the connection after this response if the request body has not fully arrived, because
 		// net/http then responds only on a connection that it will close. Also close it if the server is
 		// shutting down. That is checked only now because a shutdown may begin while the backend is
@@ -158,6 +165,9 @@ func (w *responseRecorder) WriteHeader(status int) {
 }
 
 func (w *responseRecorder) Write(p []byte) (int, error) {
+	if w.reporter != nil && !w.wrote {
+		w.reporter.addHeader(w.status)
+	}
 	w.wrote = true
 	if w.record != nil {
 		return w.writeAndRecord(p)

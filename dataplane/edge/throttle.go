@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/dataplane/usage"
+	"github.com/posternhq/postern/internal/requestclass"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
@@ -59,4 +60,25 @@ func (q *request) checkRateAndQuota(limits limiter, now time.Time) verdict {
 		return quotaExceeded
 	}
 	return allowed
+}
+
+// reserveSurvey is a limiter that allows every request, and records the state of the limits that apply to it.
+type reserveSurvey struct {
+	usage.Preview
+	reserves *requestclass.Reserves
+}
+
+func (s *reserveSurvey) Allow(key string, limit usage.Limit, _ time.Time) bool {
+	if lowest := s.reserves.RateLimit; lowest == nil || limit.Rate < *lowest {
+		s.reserves.RateLimit = &limit.Rate
+	}
+	s.reserves.Burst = s.reserves.Burst || s.IsDraining(key)
+	return true
+}
+
+func (s *reserveSurvey) Take(client usage.Client, q *usage.Quota, use *edgev1.QuotaUse, now time.Time) bool {
+	if q != nil {
+		s.reserves.QuotaLeft = new(s.QuotaLeft(client, q, use, now))
+	}
+	return true
 }

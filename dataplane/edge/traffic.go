@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/dataplane/compile"
+	"github.com/posternhq/postern/internal/requestclass"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
@@ -18,27 +19,22 @@ const (
 	trafficIntervals = 64
 )
 
-// trafficClass is how a request ended.
-type trafficClass int
+// trafficColumn is one of the counters of an interval.
+type trafficColumn int
 
 const (
-	trafficServed trafficClass = iota
+	trafficServed trafficColumn = iota
 	trafficDenied
 	trafficFailed
-	numTrafficClasses
+	numTrafficColumns
 )
 
-// trafficClass classifies a finished request. Unlike the counts of a canary, it takes a backend's 401 or 403 for
-// a served request, because the edge has no denial to explain for it.
-func (q *request) trafficClass() trafficClass {
-	c := errorCause{verdict: q.refused}
-	if q.completed {
-		c.status = q.out.status
-	}
-	switch {
-	case c.failed():
+// trafficColumnOf returns the counter for a class. A backend's client error is no denial that the edge could explain.
+func trafficColumnOf(class requestclass.Class) trafficColumn {
+	switch class {
+	case requestclass.Failed:
 		return trafficFailed
-	case q.refused != allowed:
+	case requestclass.Denied:
 		return trafficDenied
 	}
 	return trafficServed
@@ -55,13 +51,13 @@ type trafficCounter struct {
 // trafficScope is the account and region of an API. Requests that matched no API have the zero scope.
 type trafficScope struct{ account, region string }
 
-// trafficRing holds one counter for each interval and class. The upper half of a counter is the number of its
+// trafficRing holds one counter for each interval and column. The upper half of a counter is the number of its
 // interval, and the lower half is the count. One atomic operation can thus reuse a counter for a new interval.
-type trafficRing [trafficIntervals][numTrafficClasses]atomic.Uint64
+type trafficRing [trafficIntervals][numTrafficColumns]atomic.Uint64
 
 func intervalOf(t time.Time) uint32 { return uint32(t.Unix() / trafficSeconds) }
 
-func (r *trafficRing) add(interval uint32, e trafficClass) {
+func (r *trafficRing) add(interval uint32, e trafficColumn) {
 	counter := &r[interval%trafficIntervals][e]
 	for {
 		old := counter.Load()
@@ -75,7 +71,7 @@ func (r *trafficRing) add(interval uint32, e trafficClass) {
 	}
 }
 
-func (r *trafficRing) read(interval uint32, e trafficClass) uint64 {
+func (r *trafficRing) read(interval uint32, e trafficColumn) uint64 {
 	counter := r[interval%trafficIntervals][e].Load()
 	if uint32(counter>>32) != interval {
 		return 0
@@ -91,7 +87,7 @@ func (t *trafficCounter) loadRings() map[trafficScope]*trafficRing {
 }
 
 // count counts a request to api, which is nil if the request matched no API.
-func (t *trafficCounter) count(api *compile.API, end time.Time, e trafficClass) {
+func (t *trafficCounter) count(api *compile.API, end time.Time, e trafficColumn) {
 	var s trafficScope
 	if api != nil {
 		s = trafficScope{api.Account, api.Region}
@@ -127,9 +123,9 @@ func (t *trafficCounter) report(query *edgev1.TrafficQuery, now time.Time) *edge
 	report := &edgev1.Traffic{}
 	first := intervalOf(now) - trafficIntervals + 1
 	for i := range uint32(trafficIntervals) {
-		var sum [numTrafficClasses]uint64
+		var sum [numTrafficColumns]uint64
 		for _, r := range selected {
-			for e := range numTrafficClasses {
+			for e := range numTrafficColumns {
 				sum[e] += r.read(first+i, e)
 			}
 		}

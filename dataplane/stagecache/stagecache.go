@@ -56,6 +56,8 @@ type Response struct {
 	Until  time.Time
 	// Version is the version of the configuration that produced the response.
 	Version uint64
+	// BackendStatus is the status before an integration response has replaced it, or 0.
+	BackendStatus int
 
 	size int64
 }

@@ -15,6 +15,28 @@ type bucket struct {
 	// are this edge's share of that limit's rate and burst.
 	limit      Limit
 	rate, size float64
+	decline    decline
+}
+
+// minDecline is how long a bucket must lose tokens before the calls count as a steady excess, and not as a spike.
+const minDecline = time.Second
+
+// decline follows the loss of a bucket's tokens. A new decline begins whenever the bucket has recovered.
+type decline struct {
+	since         time.Time
+	start, lowest float64
+	// continues is true if the latest call found fewer tokens than all earlier calls of a long decline.
+	continues bool
+}
+
+// observe records the tokens that a call has found in a bucket with the given rate.
+func (d *decline) observe(tokens, rate float64, now time.Time) {
+	if tokens >= min(d.start, d.lowest+1+rate*minDecline.Seconds()) {
+		*d = decline{since: now, start: tokens, lowest: tokens}
+		return
+	}
+	d.continues = tokens < d.lowest && tokens <= d.start-1 && now.Sub(d.since) >= minDecline
+	d.lowest = min(d.lowest, tokens)
 }
 
 func newBucket(limit Limit, edges int, now time.Time) *bucket {
@@ -53,6 +75,7 @@ func (b *bucket) take(limit Limit, edges int, now time.Time) bool {
 	b.rate = rate
 	b.size = size
 	b.tokens = min(b.tokens, size)
+	b.decline.observe(b.tokens, rate, now)
 	// Allow for floating-point rounding errors.
 	const precision = 1e-9
 	if b.tokens < 1-precision {

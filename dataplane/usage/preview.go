@@ -1,7 +1,6 @@
 package usage
 
 import (
-	"strings"
 	"time"
 
 	"github.com/posternhq/postern/internal/aws/quota"
@@ -14,18 +13,41 @@ type Preview struct{ Meter *Meter }
 
 // Allow reports whether Meter.Allow would allow a call.
 func (p Preview) Allow(key string, limit Limit, now time.Time) bool {
-	t := &p.Meter.Throttles
-	if p.Meter.together != nil {
-		t = &p.Meter.together.Throttles
-	}
-	api, _, _ := strings.Cut(key, "/")
-	t.mu.RLock()
-	b := t.apis[api][key]
-	t.mu.RUnlock()
+	t := p.throttles()
+	b := t.find(key)
 	if b == nil {
 		b = newBucket(limit, t.Edges(), now)
 	}
 	return b.clone().take(limit, t.Edges(), now)
+}
+
+func (p Preview) throttles() *Throttles {
+	if p.Meter.together != nil {
+		return &p.Meter.together.Throttles
+	}
+	return &p.Meter.Throttles
+}
+
+// IsDraining reports whether calls have exceeded the rate of a limit for some time, and still use up its burst.
+func (p Preview) IsDraining(key string) bool {
+	b := p.throttles().find(key)
+	if b == nil {
+		return false
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.decline.continues
+}
+
+// QuotaLeft returns the number of calls that a client's quota still allows.
+func (p Preview) QuotaLeft(client Client, q *Quota, use *edgev1.QuotaUse, now time.Time) int64 {
+	own := p.periodOf(client).clone()
+	first := quota.FirstDay(q.Period, q.Offset, quota.DayOf(now))
+	allowed, used := q.known(use, first)
+	if own.first == first {
+		used = max(used, own.calls)
+	}
+	return max(allowed-used, 0)
 }
 
 // Take reports whether Meter.Take would allow a call.

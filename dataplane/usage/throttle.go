@@ -36,17 +36,23 @@ func (t *Throttles) Edges() int { return int(t.edges.Load()) }
 // Allow counts a call at the time now, and reports whether it is within the limit. key identifies the token
 // bucket. It must begin with "ID/", where ID identifies the API or usage plan that has the limit.
 func (t *Throttles) Allow(key string, limit Limit, now time.Time) bool {
-	api, _, _ := strings.Cut(key, "/")
-	t.mu.RLock()
-	b := t.apis[api][key]
-	t.mu.RUnlock()
+	b := t.find(key)
 	if b == nil {
-		b = t.add(api, key, limit, now)
+		b = t.add(key, limit, now)
 	}
 	return b.take(limit, t.Edges(), now)
 }
 
-func (t *Throttles) add(api, key string, limit Limit, now time.Time) *bucket {
+// find returns the bucket with a key, or nil.
+func (t *Throttles) find(key string) *bucket {
+	api, _, _ := strings.Cut(key, "/")
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.apis[api][key]
+}
+
+func (t *Throttles) add(key string, limit Limit, now time.Time) *bucket {
+	api, _, _ := strings.Cut(key, "/")
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.apis[api] == nil {

@@ -115,3 +115,33 @@ func TestConcurrentCalls(t *testing.T) {
 		t.Errorf("%d calls are allowed, want 100", allowed.Load())
 	}
 }
+
+func TestOnlySteadyExcessDrains(t *testing.T) {
+	type phase struct {
+		calls int
+		every time.Duration
+	}
+	for name, test := range map[string]struct {
+		phases []phase
+		want   bool
+	}{
+		"below the rate":            {[]phase{{50, 125 * time.Millisecond}}, false},
+		"slightly above the rate":   {[]phase{{50, 90 * time.Millisecond}}, true},
+		"a spike":                   {[]phase{{200, time.Millisecond}, {50, 200 * time.Millisecond}}, false},
+		"an excess during a refill": {[]phase{{400, time.Millisecond}, {1, 20 * time.Second}, {50, 50 * time.Millisecond}}, true},
+	} {
+		var meter Meter
+		now := time.Unix(1_800_000_000, 0)
+		drained := false
+		for _, p := range test.phases {
+			for range p.calls {
+				now = now.Add(p.every)
+				meter.Allow("api/key", Limit{Rate: 10, Burst: 500}, now)
+				drained = drained || Preview{&meter}.IsDraining("api/key")
+			}
+		}
+		if drained != test.want {
+			t.Errorf("%s: drained = %t, want %t", name, drained, test.want)
+		}
+	}
+}

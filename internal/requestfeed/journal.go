@@ -1,9 +1,11 @@
 package requestfeed
 
 import (
+	"net/netip"
 	"strings"
 	"sync"
 
+	"github.com/posternhq/postern/internal/requestclass"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
@@ -16,8 +18,30 @@ const (
 
 // Served is a finished request. The message postern.admin.v1.ServedRequest describes its fields.
 type Served struct {
-	Method, URL               string
-	ReachedBackend, Succeeded bool
+	Method, URL                            string
+	Source                                 netip.Addr
+	Class                                  requestclass.Class
+	ReachedBackend                         bool
+	FromCache, AuthorizerCached, UsedBurst bool
+	QuotaLeft                              *int64
+}
+
+// newCount returns a count of zero requests like r.
+func (r Served) newCount() *edgev1.RequestCount {
+	count := &edgev1.RequestCount{
+		Method:           r.Method,
+		Url:              r.URL,
+		ReachedBackend:   r.ReachedBackend,
+		Succeeded:        !r.Class.IsError(),
+		Class:            string(r.Class),
+		FromCache:        r.FromCache,
+		AuthorizerCached: r.AuthorizerCached,
+		UsedBurst:        r.UsedBurst,
+	}
+	if r.Source.IsValid() {
+		count.SourceAddress = r.Source.String()
+	}
+	return count
 }
 
 // Journal stores the recent requests to the APIs and load balancers of an edge. The zero value is ready for use, and is
@@ -53,15 +77,21 @@ func (j *Journal) Read(from *edgev1.FeedPosition) *edgev1.RequestPage {
 	page := &edgev1.RequestPage{Position: &edgev1.FeedPosition{Session: session, Next: uint64(next)}}
 	counts := map[Served]*edgev1.RequestCount{}
 	for _, r := range requests {
+		// The rest of a quota differs for every request, so it must not be part of the key.
+		left := r.QuotaLeft
+		r.QuotaLeft = nil
 		if counts[r] == nil {
 			if len(counts) == maxDistinct {
 				page.Truncated = true
 				continue
 			}
-			counts[r] = &edgev1.RequestCount{Method: r.Method, Url: r.URL, ReachedBackend: r.ReachedBackend, Succeeded: r.Succeeded}
+			counts[r] = r.newCount()
 			page.Requests = append(page.Requests, counts[r])
 		}
 		counts[r].Count++
+		if lowest := counts[r].QuotaLeft; left != nil && (lowest == nil || *left < *lowest) {
+			counts[r].QuotaLeft = left
+		}
 	}
 	return page
 }

@@ -6,12 +6,15 @@
 package requestfeed
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/posternhq/postern/internal/requestclass"
 )
 
 // Path is the path of the feed on an edge's admin listener. Its query parameters "session" and "next" repeat those
@@ -33,6 +36,9 @@ type Request struct {
 	// API is empty if the request matched no API. Route is the matching method, such as "GET /prod/pets/{id}".
 	API   string `json:"api,omitempty"`
 	Route string `json:"route,omitempty"`
+	// Class is empty if the edge is an older one. Readers call ClassOrFallback.
+	Class    requestclass.Class    `json:"class,omitempty"`
+	Reserves requestclass.Reserves `json:"reserves,omitzero"`
 	// Status is 0 if the response was not completed.
 	Status int `json:"status"`
 	// DefaultStatus is the status of the edge's own error before a gateway response replaces it, or 0 without an error.
@@ -44,6 +50,11 @@ type Request struct {
 	Took time.Duration `json:"took_ns"`
 
 	began time.Time
+}
+
+// ClassOrFallback returns the request's class, and derives it from the statuses if the edge has sent none.
+func (r Request) ClassOrFallback() requestclass.Class {
+	return cmp.Or(r.Class, requestclass.Statuses{Sent: r.Status, Gateway: r.DefaultStatus, Backend: r.BackendStatus}.Class())
 }
 
 // Page is the result of one read.

@@ -24,7 +24,7 @@ type benchCmd struct {
 	For         time.Duration  `limit:"" aliases:"duration" default:"10s" help:"How long to send requests. Also spelled --duration." placeholder:"DURATION"`
 	Connections int            `default:"32" help:"Largest number of requests in flight. Each has its own connection." placeholder:"N"`
 	MaxP99      *time.Duration `name:"max-p99" help:"Exit with code 1 if the 99th percentile of the latency is longer than this." placeholder:"DURATION"`
-	MaxErrors   *float64       `type:"percent" help:"Exit with code 1 if a larger percentage of the requests gets no response, or a status of 400 or above." placeholder:"PERCENT"`
+	MaxErrors   *float64       `type:"percent" help:"Exit with code 1 if a larger percentage of the requests gets no response or an error, even one with the status 200." placeholder:"PERCENT"`
 	AllowStale  bool           `help:"Accept edges that lack the cluster's newest version, for example during a network partition."`
 	History     string         `help:"Write every request to this new file, in the format of an experiment's history.jsonl." placeholder:"FILE" type:"path"`
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos/traffic"
+	"github.com/posternhq/postern/internal/requestclass"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -34,7 +35,7 @@ func TestBenchEvidence(t *testing.T) {
 		return func(r *benchReport) {
 			r.byAddress = true
 			r.Edges = nil
-			r.Results = []benchResult{{Decision: traffic.NoEdge, Status: status, Requests: 10}}
+			r.Results = []benchResult{{Decision: traffic.NoEdge, Status: status, Class: requestclass.Statuses{Sent: status}.Class(), Requests: 10}}
 		}
 	}
 	version := func(served uint64, state string) func(*benchReport) {
@@ -49,7 +50,9 @@ func TestBenchEvidence(t *testing.T) {
 			r.Requests = requests
 		}
 	}
-	redirect := func(r *benchReport) { r.Results = []benchResult{{Decision: "allowed", Status: 302, Requests: 10}} }
+	redirect := func(r *benchReport) {
+		r.Results = []benchResult{{Decision: "allowed", Status: 302, Class: requestclass.Redirected, Requests: 10}}
+	}
 	for name, test := range map[string]struct {
 		change func(*benchReport)
 		code   int
@@ -138,7 +141,10 @@ func TestBenchLimits(t *testing.T) {
 }
 
 func TestRefusalWithStatus200IsFailure(t *testing.T) {
-	results := map[traffic.Result]int{{Decision: "rejected", Status: 200}: 1, {Decision: "allowed", Status: 200}: 3}
+	results := map[traffic.Result]int{
+		{Decision: "rejected", Status: 200, Class: requestclass.Denied}: 1,
+		{Decision: "allowed", Status: 200, Class: requestclass.Served}:  3,
+	}
 	if got := newBenchReport(1, &traffic.Totals{Requests: 4, Results: results}).ErrorPercent; got != 25 {
 		t.Errorf("one of four requests was refused with the status 200: got %g%% errors, want 25%%", got)
 	}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/traffic"
 	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/requestclass"
 )
 
 // A run keeps to its rate if its last request starts within rateTolerance of the run's length, or within minRateSlack.
@@ -43,7 +43,6 @@ func (c *benchCmd) judge(r *benchReport, interrupted bool) evidence.Result {
 			100*(1-math.Pow(missProbability, 1/float64(r.Requests))), r.Requests)
 	}
 	result.Exclude("Other requests than %s were not sent, and response bodies were not checked.", r.Request)
-	result.Exclude("A backend's error counts as a success if an integration response gives it a status below 400.")
 	return result
 }
 
@@ -144,11 +143,9 @@ func isDenial(r benchResult) bool { return r.Decision == history.Denied }
 
 func isFromNoEdge(r benchResult) bool { return r.Decision == traffic.NoEdge }
 
-func isRedirect(r benchResult) bool { return r.Status/100 == 3 && r.Status != http.StatusNotModified }
+func isRedirect(r benchResult) bool { return r.Class == requestclass.Redirected }
 
-func isServed(r benchResult) bool {
-	return isResponse(r) && r.Status < http.StatusBadRequest && !isRedirect(r)
-}
+func isServed(r benchResult) bool { return r.Class == requestclass.Served }
 
 // requireMoreThanRedirects reports the responses that say nothing about an API. An API may redirect on purpose, but a
 // run that met only a load balancer's redirects has tested nothing behind the load balancer.

@@ -12,6 +12,7 @@ import (
 	"github.com/posternhq/postern/chaos/traffic"
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/requestclass"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -74,9 +75,10 @@ type latencies struct {
 }
 
 type benchResult struct {
-	Decision string `json:"decision"`
-	Status   int    `json:"status,omitempty"`
-	Requests int    `json:"requests"`
+	Decision string             `json:"decision"`
+	Status   int                `json:"status,omitempty"`
+	Class    requestclass.Class `json:"class"`
+	Requests int                `json:"requests"`
 }
 
 // newBenchReport combines the phases of a run. The throughput is that of the first phase, and the latency is
@@ -109,13 +111,13 @@ func newBenchReport(rate float64, phases ...*traffic.Totals) *benchReport {
 		}
 	}
 	for result, n := range results {
-		r.Results = append(r.Results, benchResult{Decision: result.Decision, Status: result.Status, Requests: n})
-		if result.Failed() {
+		r.Results = append(r.Results, benchResult{Decision: result.Decision, Status: result.Status, Class: result.Class, Requests: n})
+		if result.Class.IsError() {
 			r.failed += n
 		}
 	}
 	slices.SortFunc(r.Results, func(a, b benchResult) int {
-		return cmp.Or(cmp.Compare(a.Decision, b.Decision), cmp.Compare(a.Status, b.Status))
+		return cmp.Or(cmp.Compare(a.Decision, b.Decision), cmp.Compare(a.Status, b.Status), cmp.Compare(a.Class, b.Class))
 	})
 	r.ErrorPercent = 100 * float64(r.failed+r.Unsent) / float64(max(r.Requests+r.Unsent, 1))
 	return r
@@ -137,6 +139,9 @@ func (r *benchReport) print(g *cli.Globals) {
 		status := "-"
 		if result.Status != 0 {
 			status = strconv.Itoa(result.Status)
+		}
+		if result.Class.IsMaskedBy(result.Status) {
+			status += " (masks an error)"
 		}
 		share := fmt.Sprintf("%.1f%%", 100*float64(result.Requests)/float64(r.Requests))
 		rows = append(rows, []string{result.Decision, status, cli.Thousands(float64(result.Requests)), share})

@@ -57,10 +57,16 @@ func (a *server) ReadRequests(ctx context.Context, req *adminv1.ReadRequestsRequ
 func appendServed(response *adminv1.ReadRequestsResponse, page *edgev1.RequestPage) {
 	for _, r := range page.GetRequests() {
 		served := &adminv1.ServedRequest{
-			Method:         r.GetMethod(),
-			Url:            r.GetUrl(),
-			ReachedBackend: r.GetReachedBackend(),
-			Succeeded:      r.GetSucceeded(),
+			Method:           r.GetMethod(),
+			Url:              r.GetUrl(),
+			ReachedBackend:   r.GetReachedBackend(),
+			Succeeded:        r.GetSucceeded(),
+			Class:            r.GetClass(),
+			SourceAddress:    r.GetSourceAddress(),
+			FromCache:        r.GetFromCache(),
+			AuthorizerCached: r.GetAuthorizerCached(),
+			UsedBurst:        r.GetUsedBurst(),
+			QuotaLeft:        r.QuotaLeft,
 		}
 		for range r.GetCount() {
 			if len(response.GetRequests()) == maxServedRequests {

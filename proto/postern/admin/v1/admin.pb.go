@@ -5219,7 +5219,20 @@ type ServedRequest struct {
 	// Whether the request was sent to the integration or the target. A MOCK integration counts as a backend.
 	ReachedBackend bool `protobuf:"varint,3,opt,name=reached_backend,json=reachedBackend,proto3" json:"reached_backend,omitempty"`
 	// Whether the response was complete and no error. At a network load balancer, any response of the target counts.
-	Succeeded     bool `protobuf:"varint,4,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
+	Succeeded bool `protobuf:"varint,4,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
+	// How the request ended: "served", "redirected", "rejected", "denied" or "failed", as package requestclass defines them.
+	// An older edge leaves this and the following fields empty.
+	Class string `protobuf:"bytes,5,opt,name=class,proto3" json:"class,omitempty"`
+	// The client's address in its VPC, as the API or the load balancer saw it.
+	SourceAddress string `protobuf:"bytes,6,opt,name=source_address,json=sourceAddress,proto3" json:"source_address,omitempty"`
+	// Whether the response came from the stage's cache.
+	FromCache bool `protobuf:"varint,7,opt,name=from_cache,json=fromCache,proto3" json:"from_cache,omitempty"`
+	// Whether a Lambda authorizer's cached result allowed the request.
+	AuthorizerCached bool `protobuf:"varint,8,opt,name=authorizer_cached,json=authorizerCached,proto3" json:"authorizer_cached,omitempty"`
+	// Whether requests had exceeded a rate limit for at least a second, so that only its burst allowed this request.
+	UsedBurst bool `protobuf:"varint,9,opt,name=used_burst,json=usedBurst,proto3" json:"used_burst,omitempty"`
+	// The number of requests that the client's quota still allows. It is absent without a quota.
+	QuotaLeft     *int64 `protobuf:"varint,10,opt,name=quota_left,json=quotaLeft,proto3,oneof" json:"quota_left,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5280,6 +5293,48 @@ func (x *ServedRequest) GetSucceeded() bool {
 		return x.Succeeded
 	}
 	return false
+}
+
+func (x *ServedRequest) GetClass() string {
+	if x != nil {
+		return x.Class
+	}
+	return ""
+}
+
+func (x *ServedRequest) GetSourceAddress() string {
+	if x != nil {
+		return x.SourceAddress
+	}
+	return ""
+}
+
+func (x *ServedRequest) GetFromCache() bool {
+	if x != nil {
+		return x.FromCache
+	}
+	return false
+}
+
+func (x *ServedRequest) GetAuthorizerCached() bool {
+	if x != nil {
+		return x.AuthorizerCached
+	}
+	return false
+}
+
+func (x *ServedRequest) GetUsedBurst() bool {
+	if x != nil {
+		return x.UsedBurst
+	}
+	return false
+}
+
+func (x *ServedRequest) GetQuotaLeft() int64 {
+	if x != nil && x.QuotaLeft != nil {
+		return *x.QuotaLeft
+	}
+	return 0
 }
 
 type GetTrafficRequest struct {
@@ -8661,12 +8716,23 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\brequests\x18\x02 \x03(\v2\x1f.postern.admin.v1.ServedRequestR\brequests\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x03 \x01(\bR\n" +
-	"incomplete\"\x80\x01\n" +
+	"incomplete\"\xdb\x02\n" +
 	"\rServedRequest\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12'\n" +
 	"\x0freached_backend\x18\x03 \x01(\bR\x0ereachedBackend\x12\x1c\n" +
-	"\tsucceeded\x18\x04 \x01(\bR\tsucceeded\"\x13\n" +
+	"\tsucceeded\x18\x04 \x01(\bR\tsucceeded\x12\x14\n" +
+	"\x05class\x18\x05 \x01(\tR\x05class\x12%\n" +
+	"\x0esource_address\x18\x06 \x01(\tR\rsourceAddress\x12\x1d\n" +
+	"\n" +
+	"from_cache\x18\a \x01(\bR\tfromCache\x12+\n" +
+	"\x11authorizer_cached\x18\b \x01(\bR\x10authorizerCached\x12\x1d\n" +
+	"\n" +
+	"used_burst\x18\t \x01(\bR\tusedBurst\x12\"\n" +
+	"\n" +
+	"quota_left\x18\n" +
+	" \x01(\x03H\x00R\tquotaLeft\x88\x01\x01B\r\n" +
+	"\v_quota_left\"\x13\n" +
 	"\x11GetTrafficRequest\"\xd9\x01\n" +
 	"\x12GetTrafficResponse\x122\n" +
 	"\atraffic\x18\x01 \x01(\v2\x18.postern.edge.v1.TrafficR\atraffic\x12Q\n" +
@@ -9360,6 +9426,7 @@ func file_postern_admin_v1_admin_proto_init() {
 	}
 	file_postern_admin_v1_flow_proto_init()
 	file_postern_admin_v1_admin_proto_msgTypes[27].OneofWrappers = []any{}
+	file_postern_admin_v1_admin_proto_msgTypes[75].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -433,14 +433,21 @@ func (x *RequestPage) GetTruncated() bool {
 
 // RequestCount counts equal requests. Its other fields are those of postern.admin.v1.ServedRequest.
 type RequestCount struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Method         string                 `protobuf:"bytes,1,opt,name=method,proto3" json:"method,omitempty"`
-	Url            string                 `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
-	ReachedBackend bool                   `protobuf:"varint,3,opt,name=reached_backend,json=reachedBackend,proto3" json:"reached_backend,omitempty"`
-	Succeeded      bool                   `protobuf:"varint,4,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
-	Count          uint32                 `protobuf:"varint,5,opt,name=count,proto3" json:"count,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Method           string                 `protobuf:"bytes,1,opt,name=method,proto3" json:"method,omitempty"`
+	Url              string                 `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
+	ReachedBackend   bool                   `protobuf:"varint,3,opt,name=reached_backend,json=reachedBackend,proto3" json:"reached_backend,omitempty"`
+	Succeeded        bool                   `protobuf:"varint,4,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
+	Count            uint32                 `protobuf:"varint,5,opt,name=count,proto3" json:"count,omitempty"`
+	Class            string                 `protobuf:"bytes,6,opt,name=class,proto3" json:"class,omitempty"`
+	SourceAddress    string                 `protobuf:"bytes,7,opt,name=source_address,json=sourceAddress,proto3" json:"source_address,omitempty"`
+	FromCache        bool                   `protobuf:"varint,8,opt,name=from_cache,json=fromCache,proto3" json:"from_cache,omitempty"`
+	AuthorizerCached bool                   `protobuf:"varint,9,opt,name=authorizer_cached,json=authorizerCached,proto3" json:"authorizer_cached,omitempty"`
+	UsedBurst        bool                   `protobuf:"varint,10,opt,name=used_burst,json=usedBurst,proto3" json:"used_burst,omitempty"`
+	// The lowest value among the counted requests.
+	QuotaLeft     *int64 `protobuf:"varint,11,opt,name=quota_left,json=quotaLeft,proto3,oneof" json:"quota_left,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RequestCount) Reset() {
@@ -508,6 +515,48 @@ func (x *RequestCount) GetCount() uint32 {
 	return 0
 }
 
+func (x *RequestCount) GetClass() string {
+	if x != nil {
+		return x.Class
+	}
+	return ""
+}
+
+func (x *RequestCount) GetSourceAddress() string {
+	if x != nil {
+		return x.SourceAddress
+	}
+	return ""
+}
+
+func (x *RequestCount) GetFromCache() bool {
+	if x != nil {
+		return x.FromCache
+	}
+	return false
+}
+
+func (x *RequestCount) GetAuthorizerCached() bool {
+	if x != nil {
+		return x.AuthorizerCached
+	}
+	return false
+}
+
+func (x *RequestCount) GetUsedBurst() bool {
+	if x != nil {
+		return x.UsedBurst
+	}
+	return false
+}
+
+func (x *RequestCount) GetQuotaLeft() int64 {
+	if x != nil && x.QuotaLeft != nil {
+		return *x.QuotaLeft
+	}
+	return 0
+}
+
 var File_postern_edge_v1_traffic_proto protoreflect.FileDescriptor
 
 const file_postern_edge_v1_traffic_proto_rawDesc = "" +
@@ -540,13 +589,24 @@ const file_postern_edge_v1_traffic_proto_rawDesc = "" +
 	"\vRequestPage\x129\n" +
 	"\bposition\x18\x01 \x01(\v2\x1d.postern.edge.v1.FeedPositionR\bposition\x129\n" +
 	"\brequests\x18\x02 \x03(\v2\x1d.postern.edge.v1.RequestCountR\brequests\x12\x1c\n" +
-	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\x95\x01\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\xf0\x02\n" +
 	"\fRequestCount\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12'\n" +
 	"\x0freached_backend\x18\x03 \x01(\bR\x0ereachedBackend\x12\x1c\n" +
 	"\tsucceeded\x18\x04 \x01(\bR\tsucceeded\x12\x14\n" +
-	"\x05count\x18\x05 \x01(\rR\x05countB;Z9github.com/posternhq/postern/proto/postern/edge/v1;edgev1b\x06proto3"
+	"\x05count\x18\x05 \x01(\rR\x05count\x12\x14\n" +
+	"\x05class\x18\x06 \x01(\tR\x05class\x12%\n" +
+	"\x0esource_address\x18\a \x01(\tR\rsourceAddress\x12\x1d\n" +
+	"\n" +
+	"from_cache\x18\b \x01(\bR\tfromCache\x12+\n" +
+	"\x11authorizer_cached\x18\t \x01(\bR\x10authorizerCached\x12\x1d\n" +
+	"\n" +
+	"used_burst\x18\n" +
+	" \x01(\bR\tusedBurst\x12\"\n" +
+	"\n" +
+	"quota_left\x18\v \x01(\x03H\x00R\tquotaLeft\x88\x01\x01B\r\n" +
+	"\v_quota_leftB;Z9github.com/posternhq/postern/proto/postern/edge/v1;edgev1b\x06proto3"
 
 var (
 	file_postern_edge_v1_traffic_proto_rawDescOnce sync.Once
@@ -591,6 +651,7 @@ func file_postern_edge_v1_traffic_proto_init() {
 	if File_postern_edge_v1_traffic_proto != nil {
 		return
 	}
+	file_postern_edge_v1_traffic_proto_msgTypes[7].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
