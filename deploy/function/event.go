@@ -18,6 +18,8 @@ type event struct {
 	timer    *time.Timer
 	once     sync.Once
 	result   chan Result
+	// async is true if no caller waits for the result.
+	async bool
 	// initDuration is the time that the process took to start, if this is its first event.
 	initDuration time.Duration
 	// ended is called when the event has its result.

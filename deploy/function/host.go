@@ -28,8 +28,10 @@ type Config struct {
 	// BaseEnv returns the environment that each new process starts from, including its credentials. If it
 	// is nil, processes inherit the environment of this one.
 	BaseEnv func() []string
-	// Network, if set, is called for each new process, and returns the network that the process is in.
-	Network func() Network
+	// Subnets lists the subnets over which the processes are spread. It is empty for a function outside VPCs.
+	Subnets []string
+	// Network, if set, is called for each new process, and returns the network of the process's subnet, which may be "".
+	Network func(subnet string) Network
 	// MemorySize is the size shown in reports, in MB; 0 means 128. Memory use is not actually limited.
 	MemorySize int32
 	// Timeout of one event; 0 means DefaultTimeout.
@@ -84,6 +86,8 @@ type Result struct {
 	Log []byte
 	// lost is true if the process timed out or exited during the call.
 	lost bool
+	// evicted is true if the process was lost with its subnet during the call.
+	evicted bool
 }
 
 // ErrClosed is returned for events after Close.
@@ -106,6 +110,12 @@ type Host struct {
 	idle  []*process
 	// running holds the processes that may get events, including idle ones.
 	running map[*process]struct{}
+	// alive also holds the processes that finish their last event.
+	alive map[*process]struct{}
+	// lostSubnets lists the subnets in which no process may run.
+	lostSubnets []string
+	// started counts the processes that were ever started.
+	started int
 	closed  bool
 }
 
@@ -124,7 +134,7 @@ func New(cfg Config) *Host {
 	if cfg.Done == nil {
 		cfg.Done = func(Report) {}
 	}
-	return &Host{cfg: cfg, running: map[*process]struct{}{}}
+	return &Host{cfg: cfg, running: map[*process]struct{}{}, alive: map[*process]struct{}{}}
 }
 
 // Invoke passes an event to a process and returns the result. If ctx is done before a process takes the
@@ -136,6 +146,9 @@ func (h *Host) Invoke(ctx context.Context, c Call) (Result, error) {
 	}
 	select {
 	case r := <-e.result:
+		if r.evicted {
+			return Result{}, ErrZoneLost
+		}
 		return r, nil
 	case <-ctx.Done():
 		h.mu.Lock()
@@ -277,9 +290,15 @@ func (h *Host) startNeeded() {
 	}
 }
 
-// start starts a process. h.mu is held.
+// start starts a process, unless all subnets are lost. h.mu is held.
 func (h *Host) start() {
-	p := newProcess(h)
+	subnet, found := h.chooseSubnet()
+	if !found {
+		return
+	}
+	p := newProcess(h, subnet)
+	h.started++
+	h.alive[p] = struct{}{}
 	h.running[p] = struct{}{}
 	h.ended.Go(func() {
 		h.gone(p, p.run())
@@ -297,6 +316,7 @@ func (h *Host) retire(p *process) {
 // asked for an event. In that case the first waiting event fails with the process's error.
 func (h *Host) gone(p *process, failure *Report) {
 	h.mu.Lock()
+	delete(h.alive, p)
 	delete(h.running, p)
 	h.idle = slices.DeleteFunc(h.idle, func(i *process) bool { return i == p })
 	unexpected := failure != nil && !p.old && !h.closed

@@ -55,7 +55,9 @@ func (h *Host) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusNoContent)
 	case "Event":
 		// Nobody waits for the answer, and a call that failed is not repeated.
-		if err := h.enqueue(newEvent(call)); err != nil {
+		e := newEvent(call)
+		e.async = true
+		if err := h.enqueue(e); err != nil {
 			Complain(w, http.StatusServiceUnavailable, "ServiceException", err.Error())
 			return
 		}
@@ -93,6 +95,9 @@ func (h *Host) invoke(w http.ResponseWriter, r *http.Request, call Call) {
 	switch {
 	case errors.Is(err, ErrClosed):
 		Complain(w, http.StatusServiceUnavailable, "ServiceException", err.Error())
+		return
+	case errors.Is(err, ErrZoneLost):
+		Complain(w, http.StatusInternalServerError, "ServiceException", err.Error())
 		return
 	case err != nil:
 		// The client has disconnected, so no response is needed.

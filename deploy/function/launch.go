@@ -20,11 +20,11 @@ type Network struct {
 
 // launch starts a command, with its connections intercepted if the Config asks for that and the system
 // allows it. The caller must call release after the command has exited.
-func (h *Host) launch(cmd *exec.Cmd) (release func(), err error) {
+func (h *Host) launch(subnet string, cmd *exec.Cmd) (release func(), err error) {
 	if h.cfg.Network == nil {
 		return func() {}, childprocess.Start(cmd)
 	}
-	network := h.cfg.Network()
+	network := h.cfg.Network(subnet)
 	connections := network.Connections
 	// The child is killed when the thread that started it exits (see bound), so keep that thread alive.
 	connections.KeepParent = true

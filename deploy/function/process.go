@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/posternhq/postern/internal/httpguard"
@@ -24,6 +25,9 @@ type process struct {
 	// given delivers an event to this process while it is idle. A nil event tells it to exit.
 	given   chan *event
 	created time.Time
+	subnet  string
+	// evicted is set when the process is killed because its subnet is lost.
+	evicted atomic.Bool
 
 	// asked is true once the process has asked for an event, which means that it started successfully. It
 	// is guarded by h.mu.
@@ -43,8 +47,8 @@ type process struct {
 	failure []byte
 }
 
-func newProcess(h *Host) *process {
-	return &process{h: h, out: newLines(h.cfg.Output), given: make(chan *event, 1), created: time.Now()}
+func newProcess(h *Host, subnet string) *process {
+	return &process{h: h, subnet: subnet, out: newLines(h.cfg.Output), given: make(chan *event, 1), created: time.Now()}
 }
 
 // run starts the process and returns when it has ended. It returns the report of a process that never
@@ -133,7 +137,7 @@ func (p *process) start(address string) (release func(), err error) {
 		return nil, errors.New("it was stopped")
 	}
 	p.cmd = cmd
-	return p.h.launch(cmd)
+	return p.h.launch(p.subnet, cmd)
 }
 
 // environment returns the variables that handlers find on AWS.
@@ -216,6 +220,10 @@ func (p *process) begin(e *event, initDuration time.Duration) {
 
 // lose fails an event whose process has exited.
 func (p *process) lose(e *event, exit string) {
+	if p.evicted.Load() {
+		p.evict(e)
+		return
+	}
 	p.finish(e, Result{Payload: failed("Runtime.ExitError", "RequestId: "+e.id+" Error: "+exit), Failed: true, lost: true})
 }
 

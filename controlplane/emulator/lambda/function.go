@@ -4,12 +4,14 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/model/execution"
 	"github.com/posternhq/postern/controlplane/model/identity"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/partition"
@@ -229,6 +231,7 @@ func (s *server) GetFunctionConfiguration(
 		Strict:              v.Settings().GetStrict(),
 		ReservedConcurrency: root.GetFunction().ReservedConcurrency,
 		Isolation:           execution.Isolation(v, c.Account, c.Region, cfg.GetVpcConfig()),
+		LostSubnets:         slices.Sorted(maps.Keys(reach.LostSubnets(v, cfg.GetVpcConfig()))),
 	}
 	if _, err := execution.Role(v, c.Account, c.Region, cfg.GetRole()); err != nil {
 		cfg.Execution.RoleError = err.Error()

@@ -5,6 +5,8 @@ import (
 
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/outage"
+	"github.com/posternhq/postern/internal/vpc/topology"
+	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -21,26 +23,39 @@ func Outages(v *state.View) outage.List {
 	})
 }
 
-// StrandedFunctions returns an outage for each function whose subnets are all in lost zones. Lambda runs any other
-// function in a zone that is up.
+// LostSubnets returns the outage of each subnet of a function that is lost with its zone or region. Lambda runs the
+// function only in its other subnets.
+func LostSubnets(v *state.View, vpc *lambdav1.VpcConfig) map[string]*outagev1.Outage {
+	if len(Outages(v)) == 0 {
+		return nil
+	}
+	lost := map[string]*outagev1.Outage{}
+	for _, subnet := range vpc.GetSubnetIds() {
+		if o := Topology(v).OutagesAt(topology.End{VPC: VPCFacts(v, vpc.GetVpcId()), Subnet: subnet}).Total(); o != nil {
+			lost[subnet] = o
+		}
+	}
+	return lost
+}
+
+// RemainingSubnets returns the subnets in which Lambda runs a function now.
+func RemainingSubnets(v *state.View, vpc *lambdav1.VpcConfig) []string {
+	lost := LostSubnets(v, vpc)
+	return slices.DeleteFunc(slices.Clone(vpc.GetSubnetIds()), func(subnet string) bool { return lost[subnet] != nil })
+}
+
+// StrandedFunctions returns an outage for each function whose subnets are all in lost zones.
 func StrandedFunctions(v *state.View) outage.List {
-	zones := Outages(v).Where(func(o *outagev1.Outage) bool { return o.GetZone() != "" })
-	if len(zones) == 0 {
+	if !slices.ContainsFunc(Outages(v), func(o *outagev1.Outage) bool { return o.GetZone() != "" }) {
 		return nil
 	}
 	var stranded outage.List
 	for r := range v.All(statev1.Type_TYPE_FUNCTION) {
 		cfg := r.GetFunction().GetConfiguration()
-		subnets := cfg.GetVpcConfig().GetSubnetIds()
-		if len(subnets) == 0 {
-			continue
-		}
-		facts := VPCFacts(v, cfg.GetVpcConfig().GetVpcId())
-		outageOf := func(subnet string) *outagev1.Outage {
-			return zones.AtInterface("", facts.GetSubnets()[subnet].GetZone(), "").Total()
-		}
-		if !slices.ContainsFunc(subnets, func(subnet string) bool { return outageOf(subnet) == nil }) {
-			stranded = append(stranded, &outagev1.Outage{Fault: outageOf(subnets[0]).GetFault(), Function: cfg.GetFunctionArn(), Share: 1})
+		vpc := cfg.GetVpcConfig()
+		if len(vpc.GetSubnetIds()) > 0 && len(RemainingSubnets(v, vpc)) == 0 {
+			fault := LostSubnets(v, vpc)[vpc.GetSubnetIds()[0]].GetFault()
+			stranded = append(stranded, &outagev1.Outage{Fault: fault, Function: cfg.GetFunctionArn(), Share: 1})
 		}
 	}
 	return stranded

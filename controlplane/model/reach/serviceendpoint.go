@@ -101,6 +101,10 @@ func (w *Way) toInterfaceEndpoint(from Interface, id string, port int32) {
 		w.add(Hop{Kind: KindServiceEndpoint, Subject: id, Detail: "does not exist, or has no subnet"})
 		return
 	}
+	// An interface in a lost zone leaves the name, unless all interfaces are down.
+	if up := slices.DeleteFunc(slices.Clone(ends), func(at Interface) bool { return at.isDown(w.view) }); len(up) > 0 {
+		ends = up
+	}
 	w.useEndpoint(from, id, "is the interface endpoint to which the name resolves")
 	before := len(w.Hops)
 	for _, to := range ends {

@@ -65,7 +65,7 @@ func (a *server) findFunctionClient(v *state.View, c service.Caller, vpcID, subn
 }
 
 // functionClients returns a function as the clients of a trace. A function in a VPC connects from each of its
-// subnets, unless the request names one. Any other function is on the internet.
+// remaining subnets, unless the request names one. Any other function is on the internet.
 func (t *trace) functionClients(function *statev1.Record) ([]client, error) {
 	cfg := function.GetFunction().GetConfiguration()
 	vpc := cfg.GetVpcConfig()
@@ -82,6 +82,11 @@ func (t *trace) functionClients(function *statev1.Record) ([]client, error) {
 		return []client{{address: netip.MustParseAddr(publicHost), role: cfg.GetRole(), function: function}}, nil
 	case subnet != "":
 		subnets = []string{subnet}
+	default:
+		// If no subnet remains, the paths from the lost subnets show why.
+		if remaining := reach.RemainingSubnets(t.view, vpc); len(remaining) > 0 {
+			subnets = remaining
+		}
 	}
 	var clients []client
 	for _, subnet := range subnets {

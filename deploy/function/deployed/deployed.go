@@ -115,6 +115,7 @@ func (r *Runner) Run(ctx context.Context) (err error) {
 	sweeping, stopSweeping := context.WithCancel(ctx)
 	var sweeper sync.WaitGroup
 	sweeper.Go(func() { r.sweep(sweeping) })
+	sweeper.Go(func() { r.watchZones(sweeping) })
 	err = server.Serve(r.cfg.Listener)
 	stopSweeping()
 	sweeper.Wait()
@@ -166,13 +167,14 @@ func (r *Runner) find(ctx context.Context, called string) (*running, error) {
 		ask, cancel = context.WithTimeout(ctx, askPatience)
 	}
 	defer cancel()
+	asked := time.Now()
 	now, err := r.cluster.GetFunctionConfiguration(ask, &lambdav1.GetFunctionConfigurationRequest{FunctionName: &called})
 	switch {
 	case known == nil:
 	case unreachable(err):
 		return known, nil
 	case err == nil && now.GetRevisionId() == known.revision:
-		known.execution.Store(now.GetExecution())
+		known.apply(now.GetExecution(), asked)
 		// The environment of a running process can't be changed, so new credentials need new processes.
 		if known.session.renew(ctx, askPatience) {
 			known.Restart()
@@ -197,7 +199,7 @@ func (r *Runner) find(ctx context.Context, called string) (*running, error) {
 		// The function was replaced or deleted again in the meantime.
 		return r.find(ctx, called)
 	}
-	loaded.execution.Store(now.GetExecution())
+	loaded.apply(now.GetExecution(), asked)
 	return loaded, nil
 }
 

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"os"
 	"sync"
-	"sync/atomic"
 
 	"github.com/posternhq/postern/deploy/function"
 	"github.com/posternhq/postern/internal/netx"
@@ -16,12 +15,10 @@ import (
 
 // network makes a function a client in the simulated network, as postern vpc exec does for a program.
 type network struct {
-	// places has one element for each of the function's subnets, or a single element for the internet.
-	places []function.Network
-	// started counts the function's processes, which use the places in turn.
-	started atomic.Uint64
-	trust   *vpcclient.Trust
-	stop    context.CancelFunc
+	// places holds the network of each of the function's subnets. The key "" stands for the internet.
+	places map[string]function.Network
+	trust  *vpcclient.Trust
+	stop   context.CancelFunc
 	// work waits for the proxies and for the explanations of connections.
 	work sync.WaitGroup
 }
@@ -49,6 +46,7 @@ func (r *Runner) join(ctx context.Context, cfg *lambdav1.FunctionConfiguration, 
 		return nil, fmt.Errorf("get the cluster's CA: %w", err)
 	}
 	n := &network{}
+	n.places = map[string]function.Network{}
 	// The user's wgetrc may contain passwords, so it is not copied.
 	if n.trust, err = vpcclient.NewTrust(authorities, append(ownVariables(trustVariables), "WGETRC="+os.DevNull)); err != nil {
 		return nil, err
@@ -99,7 +97,7 @@ func (r *Runner) join(ctx context.Context, cfg *lambdav1.FunctionConfiguration, 
 			observer := &observer{runner: r, function: one, arn: cfg.GetFunctionArn(), subnet: where.Subnet, work: &n.work}
 			place.Connections.Route = exit.guard(listeners, observer.observe(ctx, place.Connections.Route))
 		}
-		n.places = append(n.places, place)
+		n.places[where.Subnet] = place
 	}
 	return n, nil
 }
@@ -127,11 +125,6 @@ func (n *network) withProxy(ctx context.Context, proxy *vpcclient.Proxy, warn fu
 		}
 		return n.trust.Environment(env, address)
 	}
-}
-
-// next returns the network of a new process.
-func (n *network) next() function.Network {
-	return n.places[(n.started.Add(1)-1)%uint64(len(n.places))]
 }
 
 // variables returns the environment that makes a function trust the cluster.

@@ -35,10 +35,14 @@ type running struct {
 	session  *session
 	network  *network
 	dir      string
+	inVPC    bool
 	// execution holds the settings that the cluster returned for the latest call.
 	execution atomic.Pointer[lambdav1.Execution]
 	// warned contains the messages that warnOnce has logged.
 	warned sync.Map
+	// zonesAsked is when the cluster was asked for the lost subnets that are in force. zonesMu guards it.
+	zonesAsked time.Time
+	zonesMu    sync.Mutex
 
 	// The following fields are guarded by Runner.mu.
 
@@ -99,10 +103,12 @@ func (r *Runner) load(ctx context.Context, called, wanted string) error {
 		arn:      strings.Join(strings.Split(deployed.GetFunctionArn(), ":")[:7], ":"),
 		revision: deployed.GetRevisionId(),
 		dir:      filepath.Dir(cfg.Dir),
+		inVPC:    len(deployed.GetVpcConfig().GetSubnetIds()) > 0,
 		used:     time.Now(),
 	}
 	one.session = &session{admin: r.admin, function: deployed, warn: one.warn}
-	cfg.Network = func() function.Network { return one.network.next() }
+	cfg.Subnets = deployed.GetVpcConfig().GetSubnetIds()
+	cfg.Network = func(subnet string) function.Network { return one.network.places[subnet] }
 	cfg.BaseEnv = func() []string { return append(one.network.variables(), one.session.variables()...) }
 	cfg.Done = func(report function.Report) {
 		if size := deployed.GetMemorySize(); size > 0 && report.Memory > int64(size)<<20 {

@@ -1482,7 +1482,9 @@ type Execution struct {
 	// Why AWS would not let the function connect to addresses outside its VPC. It is empty if AWS would.
 	Isolation string `protobuf:"bytes,3,opt,name=isolation,proto3" json:"isolation,omitempty"`
 	// Why Lambda can't assume the function's role. It is empty if Lambda can.
-	RoleError     string `protobuf:"bytes,4,opt,name=role_error,json=roleError,proto3" json:"role_error,omitempty"`
+	RoleError string `protobuf:"bytes,4,opt,name=role_error,json=roleError,proto3" json:"role_error,omitempty"`
+	// The function's subnets whose zone or region is down.
+	LostSubnets   []string `protobuf:"bytes,5,rep,name=lost_subnets,json=lostSubnets,proto3" json:"lost_subnets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1543,6 +1545,13 @@ func (x *Execution) GetRoleError() string {
 		return x.RoleError
 	}
 	return ""
+}
+
+func (x *Execution) GetLostSubnets() []string {
+	if x != nil {
+		return x.LostSubnets
+	}
+	return nil
 }
 
 type FunctionCodeLocation struct {
@@ -6138,13 +6147,14 @@ const file_postern_lambda_v1_lambda_proto_rawDesc = "" +
 	"\vconcurrency\x18\x04 \x01(\v2\x1e.postern.lambda.v1.ConcurrencyR\vconcurrency\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb1\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd4\x01\n" +
 	"\tExecution\x12\x16\n" +
 	"\x06strict\x18\x01 \x01(\bR\x06strict\x126\n" +
 	"\x14reserved_concurrency\x18\x02 \x01(\x05H\x00R\x13reservedConcurrency\x88\x01\x01\x12\x1c\n" +
 	"\tisolation\x18\x03 \x01(\tR\tisolation\x12\x1d\n" +
 	"\n" +
-	"role_error\x18\x04 \x01(\tR\troleErrorB\x17\n" +
+	"role_error\x18\x04 \x01(\tR\troleError\x12!\n" +
+	"\flost_subnets\x18\x05 \x03(\tR\vlostSubnetsB\x17\n" +
 	"\x15_reserved_concurrency\"\x8b\x02\n" +
 	"\x14FunctionCodeLocation\x12,\n" +
 	"\x0frepository_type\x18\x01 \x01(\tH\x00R\x0erepositoryType\x88\x01\x01\x12 \n" +
