@@ -1,7 +1,6 @@
 package dnsfeed
 
 import (
-	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -91,18 +90,15 @@ func regionOutage(v *state.View, region string) string {
 }
 
 // inboundOutages returns the direct queries that outages keep from a VPC's inbound endpoints.
-func inboundOutages(v *state.View, vpc *statev1.Key) (all []*dnsv1.InboundOutage) {
-	endpoints := reach.InboundInterfaces(v, vpc)
-	for _, id := range slices.Sorted(maps.Keys(endpoints)) {
-		for _, at := range endpoints[id] {
-			address := at.Address().String()
-			if reach.Topology(v).OutagesAt(at.End(v)).Total() != nil {
-				all = append(all, &dnsv1.InboundOutage{Address: address})
-				continue
-			}
-			for _, client := range reach.CutOffClients(v, at) {
-				all = append(all, &dnsv1.InboundOutage{Address: address, Source: client.Bind().String()})
-			}
+func inboundOutages(v *state.View, vpc string) (all []*dnsv1.InboundOutage) {
+	for _, at := range reach.InboundInterfaces(v, vpc) {
+		address := at.Address().String()
+		if reach.Topology(v).OutagesAt(at.End(v)).Total() != nil {
+			all = append(all, &dnsv1.InboundOutage{Address: address})
+			continue
+		}
+		for _, client := range reach.CutOffClients(v, at) {
+			all = append(all, &dnsv1.InboundOutage{Address: address, Source: client.Bind().String()})
 		}
 	}
 	return all

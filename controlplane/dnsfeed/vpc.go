@@ -97,7 +97,7 @@ func (b *Builder) vpc(v *state.View, r *statev1.Record) *dnsv1.Vpc {
 	slices.SortFunc(m.HostedZones, func(a, b *dnsv1.HostedZone) int { return strings.Compare(a.GetId(), b.GetId()) })
 	m.ForwardRules = forwardRules(v, k)
 	m.InboundAddresses = inbound(v, k)
-	m.InboundOutages = inboundOutages(v, r.GetKey())
+	m.InboundOutages = inboundOutages(v, id)
 	m.Outage = regionOutage(v, k.Region)
 	return m
 }

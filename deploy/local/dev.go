@@ -288,6 +288,7 @@ func (c *Cluster) assembleEdges(open *listeners) error {
 			Seal:     seal,
 			Servers:  c.addresses.GRPC,
 			Dial:     peers.Conn, Port: port, Public: c.addresses.Public, Network: fault.Network(netx.Host(), faults),
+			Faults:       faults,
 			Credentials:  lambda.Environment(),
 			DrainTimeout: c.cfg.DrainTimeout,
 			MaxStaleness: c.cfg.MaxStaleness, TrustedProxies: c.cfg.TrustedProxies, APILog: c.cfg.APILog, Lab: lab,

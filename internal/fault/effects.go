@@ -142,24 +142,32 @@ func (p *peer) in(t Targets) bool {
 	})
 }
 
+// directions reports whether a fault affects the data that a process sends to a peer, and the data that it receives.
+func (f Fault) directions(self string, other *peer) (out, in bool) {
+	switch f.Kind {
+	case Backend:
+		return false, other.in(Targets{f.Address})
+	case Link:
+		from := slices.Contains(f.On, self) && other.in(f.To)
+		to := other.in(f.On) && slices.Contains(f.To, self)
+		return from || f.Both && to, to || f.Both && from
+	}
+	return false, false
+}
+
 // pathTo combines the faults between a process and a peer. It returns nil if there are none.
 func (s *state) pathTo(self string, other *peer) *path {
 	var p path
 	for _, c := range s.counters {
-		f := c.Fault
-		switch f.Kind {
-		case Backend:
-			if other.in(Targets{f.Address}) && !slices.Contains(other.over, c.ID) {
-				p.in.add(c)
-			}
-		case Link:
-			from, to := slices.Contains(f.On, self) && other.in(f.To), other.in(f.On) && slices.Contains(f.To, self)
-			if from || f.Both && to {
-				p.out.add(c)
-			}
-			if to || f.Both && from {
-				p.in.add(c)
-			}
+		if slices.Contains(other.over, c.ID) {
+			continue
+		}
+		out, in := c.Fault.directions(self, other)
+		if out {
+			p.out.add(c)
+		}
+		if in {
+			p.in.add(c)
 		}
 	}
 	if p.out.counters == nil && p.in.counters == nil {

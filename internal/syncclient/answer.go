@@ -46,6 +46,9 @@ func (s *stream) answer(ctx context.Context) {
 				continue
 			}
 			a.Id = q.GetId()
+			if q.GetProbe() != nil || q.GetName() != nil {
+				a.Faults = s.c.cfg.Faults.Texts()
+			}
 			s.mu.Lock()
 			s.answers = append(s.answers, a)
 			s.mu.Unlock()

@@ -80,6 +80,9 @@ func writeExplanation(w io.Writer, answer *adminv1.ExplainNameResponse) {
 			}
 			cli.Table(w, append(rows, []string{"  changes", dnswords.Change(e, p)}))
 		}
+		for _, fault := range server.GetLinkFaults() {
+			cli.Fprintf(w, "\nClients may not get these answers of %s: the fault %q is in force.\n", server.GetId(), fault)
+		}
 		if e.GetOmitted() > 0 {
 			cli.Fprintf(w, "\n%d more places of %s are not shown; pick one with --at\n", e.GetOmitted(), server.GetId())
 		}

@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -20,6 +21,8 @@ type explanationJSON struct {
 	Omitted   uint32            `json:"omitted,omitempty"`
 	Causes    []string          `json:"causes,omitempty"`
 	Unreached map[string]string `json:"unreached,omitempty"`
+	// LinkFaults lists the faults that keep answers from clients.
+	LinkFaults []string `json:"link_faults,omitempty"`
 }
 
 type placeAnswerJSON struct {
@@ -120,6 +123,7 @@ func explanationOf(answer *adminv1.ExplainNameResponse) explanationJSON {
 	for _, server := range answer.GetServers() {
 		e := server.GetExplanation()
 		out.Omitted += e.GetOmitted()
+		out.LinkFaults = slices.Compact(append(out.LinkFaults, server.GetLinkFaults()...))
 		for _, p := range e.GetPlaces() {
 			j := placeAnswerJSON{
 				Place: p.GetPlace(), Kind: p.GetKind(), Outcomes: []outcomeJSON{},

@@ -154,13 +154,13 @@ func (f Forwarding) LeavesVPC() bool { return f.To.VPC() == nil && !f.address.Is
 // Address returns the address of the target.
 func (f Forwarding) Address() netip.Addr { return f.address }
 
-// InboundInterfaces returns the interfaces of a VPC's inbound Resolver endpoints, by the endpoint's ID.
-func InboundInterfaces(v *state.View, vpc *statev1.Key) map[string][]Interface {
-	all := map[string][]Interface{}
-	for r := range v.List(statev1.Type_TYPE_RESOLVER_ENDPOINT, vpc.GetAccount(), vpc.GetRegion(), "") {
-		if isInbound(r) && r.GetResolverEndpoint().GetEndpoint().GetHostVpcId() == vpc.GetId() {
-			all[r.GetKey().GetId()] = resolverInterfaces(v, r, "")
-		}
+// InboundInterfaces returns the interfaces of the inbound Resolver endpoints in a VPC, or in all VPCs if vpc is "".
+func InboundInterfaces(v *state.View, vpc string) []Interface {
+	var all []Interface
+	for _, r := range v.Where(statev1.Type_TYPE_RESOLVER_ENDPOINT, func(r *statev1.Record) bool {
+		return isInbound(r) && (vpc == "" || r.GetResolverEndpoint().GetEndpoint().GetHostVpcId() == vpc)
+	}) {
+		all = append(all, resolverInterfaces(v, r, "")...)
 	}
 	return all
 }

@@ -102,6 +102,7 @@ func (a *server) ensureInVPC(ctx context.Context, req *adminv1.EnsureClientReque
 		Index:              index,
 		Vpc:                vpc.GetVpc().GetVpcId(),
 		InstanceId:         client.instance,
+		InboundResolvers:   inboundResolversInVPC(seen, client),
 	}), nil
 }
 
@@ -215,6 +216,7 @@ func (a *server) ensureOnPrem(ctx context.Context, req *adminv1.EnsureClientRequ
 		BindAddress:        netx.ToLoopback(netx.OnPremOctet, address).String(),
 		Resolver:           publicHost,
 		Index:              index,
+		InboundResolvers:   inboundResolvers(seen, client{routes: strings.Split(tagValue(eni.GetTags(), tagRoutes), ",")}),
 	}), nil
 }
 

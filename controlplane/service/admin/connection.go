@@ -73,7 +73,7 @@ func (a *server) ExplainConnection(ctx context.Context, req *adminv1.ExplainConn
 		t.survey = t.newSurvey()
 		t.response.Survey = t.survey.result
 	}
-	t.edges = &edgeSurvey{results: map[string][]*edgev1.ProbeResult{}}
+	t.edges = &edgeSurvey{results: map[string][]*edgev1.ProbeResult{}, faults: map[string][]string{}}
 	var paths []*adminv1.ConnectionPath
 	for _, t.client = range clients {
 		t.response.Paths = nil

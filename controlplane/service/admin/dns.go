@@ -218,7 +218,8 @@ func (a *server) explainName(ctx context.Context, question *dnsv1.Question) (*ad
 		case e.GetRefused() != "":
 			refused, known = e.GetRefused(), append(known, e.GetKnown()...)
 		default:
-			answer.Servers = append(answer.Servers, &adminv1.NameServer{Id: r.GetCarrier(), Explanation: e})
+			faults := linkFaultsOf(r.GetCarrier(), r.GetAnswer().GetFaults())
+			answer.Servers = append(answer.Servers, &adminv1.NameServer{Id: r.GetCarrier(), Explanation: e, LinkFaults: faults})
 		}
 		heard[r.GetCarrier()] = true
 	}

@@ -70,6 +70,9 @@ func (t *trace) followListener(p *adminv1.ConnectionPath, b *reach.Balancer, nod
 	if !p.GetReached() {
 		return nil
 	}
+	if stops, err := t.stopAtEdges(p, node.Zone()); stops || err != nil {
+		return err
+	}
 	if !t.admin.mayUse(t.caller, b.Record) {
 		addUnchecked(p, reach.KindTarget, "", "account "+b.Record.GetKey().GetAccount()+" can see the load balancer's rules and targets")
 		return nil

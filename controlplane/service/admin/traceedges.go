@@ -27,6 +27,8 @@ type edgeSurvey struct {
 	needed bool
 	// results caches the answers to each probe, by the probe's encoding.
 	results map[string][]*edgev1.ProbeResult
+	// faults holds the texts of the faults in each edge that has answered.
+	faults map[string][]string
 }
 
 // dryRun is one way in which edges can handle a request.
@@ -187,6 +189,9 @@ func (t *trace) askEdges(probe *edgev1.Probe) ([]*edgev1.ProbeResult, error) {
 		if !behind || !clock.Now().Before(deadline) || t.ctx.Err() != nil {
 			t.noteUnasked(asked, versions)
 			t.edges.results[key] = results
+			for _, reply := range asked.Replies {
+				t.edges.faults[reply.GetCarrier()] = reply.GetAnswer().GetFaults()
+			}
 			return results, nil
 		}
 		clock.Wait(t.ctx, catchUpInterval)

@@ -186,6 +186,9 @@ func (f forwarding) followTarget(p *adminv1.ConnectionPath, from reach.Interface
 	if !leg.Refused {
 		f.reportFailure(p, statusTimeout)
 	}
+	if f.stopAtCall(p, f.node.Zone(), socketAddress(leg)) {
+		return nil
+	}
 	known := len(f.response.GetPaths())
 	err := f.behind(g, m).followReceiver(p, leg)
 	f.reportFailure(p, statusBadGateway)
@@ -237,7 +240,7 @@ func (t *trace) followReceiver(p *adminv1.ConnectionPath, leg reach.Leg) error {
 	}
 	if endpoint := endpointOf(t.view, leg.To); endpoint != nil {
 		t.addDoubtAboutPort(p, leg.To, true)
-		return t.followRequest(p, arrival{endpoint: endpoint.GetVpcEndpointId(), address: leg.To.Address(), source: leg.Source})
+		return t.followRequest(p, arrivalAt(endpoint, leg.To, leg.Source))
 	}
 	t.addServerResponse(p)
 	return nil

@@ -37,6 +37,8 @@ func (t *trace) followBackend(p *adminv1.ConnectionPath, run *dryRun) error {
 	case api == nil || !t.admin.mayUse(t.caller, api):
 		addUnchecked(p, hopkind.Server, "", "only the API's account can follow the request further")
 		return nil
+	case t.stopAtCall(p, "", t.calledAddress(backend)):
+		return nil
 	case backend.GetFunctionArn() != "":
 		t.addFunction(p, api.GetKey(), backend.GetFunctionArn())
 		if t.stopAtFailingFunction(p, backend.GetFunctionArn()) {

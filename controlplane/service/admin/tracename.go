@@ -48,6 +48,22 @@ func (t *trace) followAnswers() error {
 	if err != nil {
 		return err
 	}
+	faulty := lookupFaultHop(explained)
+	if faulty != nil && !faulty.GetPasses() {
+		t.newPath(t.target.host).Hops = []*adminv1.Hop{faulty}
+		return nil
+	}
+	if err := t.followExplanation(explained); err != nil || faulty == nil {
+		return err
+	}
+	for _, p := range t.response.GetPaths() {
+		p.Hops = slices.Insert(p.Hops, 0, faulty)
+	}
+	return nil
+}
+
+// followExplanation follows the answers of the DNS servers.
+func (t *trace) followExplanation(explained *adminv1.ExplainNameResponse) error {
 	if t.survey != nil {
 		found, err := t.followCandidates(explained)
 		if stopped := t.followForwardings(explained); found || stopped || err != nil {
@@ -88,7 +104,7 @@ func (t *trace) followOutcomes(outcomes []*dnsv1.Outcome) error {
 				server = links[len(links)-1].GetForwarded()
 			}
 			addUnchecked(t.newPath(host), hopkind.Name, host, "is forwarded to the DNS server "+server+
-				" outside the simulation: to follow the request, give the address that this server returns as the target")
+				", which was not asked: to follow the request, give the address that this server returns as the target")
 			continue
 		}
 		if t.client.function != nil && o.GetResult().GetRcode() == "REFUSED" && !servicehost.IsAWS(host) {

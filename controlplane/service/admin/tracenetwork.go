@@ -102,7 +102,7 @@ func (t *trace) followInterface(p *adminv1.ConnectionPath, to reach.Interface) e
 		return nil
 	}
 	t.addDoubtAboutPort(p, to, false)
-	return t.followRequest(p, arrival{endpoint: endpoint.GetVpcEndpointId(), address: to.Address(), source: t.client.address})
+	return t.followRequest(p, arrivalAt(endpoint, to, t.client.address))
 }
 
 // followServer adds to p whether a program receives the request at a network interface. Without a URL, the trace ends

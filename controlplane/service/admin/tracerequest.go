@@ -15,6 +15,7 @@ import (
 	"github.com/posternhq/postern/dataplane/route"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -24,10 +25,16 @@ var transportHeaders = []string{"Expect", "Transfer-Encoding"}
 
 // arrival says where a request reaches an edge.
 type arrival struct {
-	// endpoint and address identify the endpoint's interface. They are zero for the public listener.
+	// endpoint, address and zone identify the endpoint's interface. They are zero for the public listener.
 	endpoint string
 	address  netip.Addr
+	zone     string
 	source   netip.Addr
+}
+
+// arrivalAt returns the arrival of a request at an interface of an endpoint.
+func arrivalAt(endpoint *ec2v1.VpcEndpoint, at reach.Interface, source netip.Addr) arrival {
+	return arrival{endpoint: endpoint.GetVpcEndpointId(), address: at.Address(), zone: at.Zone(), source: source}
 }
 
 // followRequest adds to p the hops of the request at the edges. It asks each edge for a dry run, so that the explanation
@@ -36,7 +43,8 @@ func (t *trace) followRequest(p *adminv1.ConnectionPath, at arrival) error {
 	t.edges.needed = true
 	if t.target.url == nil {
 		p.Reached = true
-		return nil
+		_, err := t.stopAtEdges(p, at.zone)
+		return err
 	}
 	if t.target.url.Scheme != "https" {
 		addHops(p, reach.Hop{Kind: hopkind.TLS, Subject: t.target.host, Detail: "API Gateway accepts only HTTPS"})
@@ -52,6 +60,9 @@ func (t *trace) followRequest(p *adminv1.ConnectionPath, at arrival) error {
 	case len(runs) == 0:
 		addHops(p, reach.Hop{Kind: hopkind.Edge, Detail: "no edge serves this address: postern status lists the edges and their zones"})
 		return nil
+	}
+	if stops, err := t.stopAtEdges(p, at.zone); stops || err != nil {
+		return err
 	}
 	var choices []string
 	for _, run := range runs {

@@ -25,6 +25,9 @@ type Endpoint struct {
 	turn chan struct{}
 }
 
+// Origin returns the scheme, the host and the port of the server.
+func (e *Endpoint) Origin() string { return e.base.Scheme + "://" + e.base.Host }
+
 // Endpoints finds the server of a function.
 type Endpoints struct {
 	// list contains the configured servers, with the most specific function pattern first.

@@ -13,6 +13,8 @@ const (
 	RealNetwork = "real network"
 	// Edge stops a request that no edge would accept, or for which the edge has no usable configuration.
 	Edge = "edge"
+	// Fault is an injected fault of an edge or a DNS server, or of its connections.
+	Fault = "fault"
 	// Server is a program that receives the request.
 	Server = "server"
 	// Permission is the authorization of a call to another AWS service.

@@ -65,7 +65,7 @@ func (n *nameservers) route(network string, to netip.AddrPort) (intercept.Route,
 }
 
 // represents reports whether DNS queries to an address should go to the client's simulated resolver. That
-// is so for this machine's name servers, and for the resolver's own address.
+// is so for this machine's name servers, for the resolver's own address, and for inbound Resolver endpoints.
 func (n *nameservers) represents(a netip.Addr) (bool, error) {
 	if isSystemNameserver(a) {
 		return true, nil
@@ -77,7 +77,7 @@ func (n *nameservers) represents(a netip.Addr) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return place.resolverInVPC() == a, nil
+	return place.isSimulatedResolver(a), nil
 }
 
 // isSystemNameserver reports whether this machine sends its DNS queries to an address.
@@ -193,8 +193,8 @@ func (n *nameservers) ask(network string, meant netip.AddrPort, query []byte) ([
 	if err != nil {
 		return nil, fail(failGeneral, "place client %s: %w", n.where, err)
 	}
-	response, err := n.askResolver(network, place, query)
-	if err != nil || !isForeign(response) || meant.Addr() == place.resolverInVPC() {
+	response, err := n.askResolver(network, place.querying(meant.Addr()), query)
+	if err != nil || !isForeign(response) || place.isSimulatedResolver(meant.Addr()) {
 		return response, err
 	}
 	return n.askMachine(network, meant, query), nil
@@ -210,7 +210,7 @@ func (n *nameservers) askWithServices(network string, meant netip.AddrPort, quer
 	var response []byte
 	place, err := n.proxy.placeOrLast(n.ctx, n.where, time.Now().Add(-placementLife))
 	if err == nil {
-		response, err = n.askResolver(network, place, query)
+		response, err = n.askResolver(network, place.querying(meant.Addr()), query)
 	}
 	switch {
 	case err == nil && !isForeign(response):

@@ -77,6 +77,7 @@ func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
 		VPC:       answer.GetVpc(),
 		Instance:  answer.GetInstanceId(),
 	}
+	place.InboundResolvers = answer.GetInboundResolvers()
 	for _, port := range answer.GetDnsPorts() {
 		if at := netip.AddrPortFrom(resolver, uint16(port)); p.DNSPort == 0 && at != place.Resolver {
 			place.Fallbacks = append(place.Fallbacks, at)

@@ -133,6 +133,9 @@ type Placement struct {
 	// Fallbacks are the addresses of the resolver on further DNS servers. They are asked in
 	// turn when Resolver does not answer.
 	Fallbacks []netip.AddrPort
+	// InboundResolvers maps the addresses of the inbound Resolver endpoints that the client can query to their
+	// addresses on this host.
+	InboundResolvers map[string]string
 	// EdgePort is the port on which the edges listen. Connections to port 443 of a loopback address go to
 	// this port instead.
 	EdgePort uint16

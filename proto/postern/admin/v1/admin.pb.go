@@ -3442,6 +3442,8 @@ type EnsureClientResponse struct {
 	// The ports of the resolver on all DNS servers, in the order in which to ask them. The
 	// first is dns_port. Older nodes return none.
 	DnsPorts []uint32 `protobuf:"varint,12,rep,packed,name=dns_ports,json=dnsPorts,proto3" json:"dns_ports,omitempty"`
+	// Maps each address of an inbound Resolver endpoint to which the client has a route to its address on this host.
+	InboundResolvers map[string]string `protobuf:"bytes,240,rep,name=inbound_resolvers,json=inboundResolvers,proto3" json:"inbound_resolvers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The addresses that the cluster has assigned in all accounts, without their owners. Clients
 	// must not connect to them on a real network. The list is empty with --addresses=as-is.
 	AssignedAddresses []string `protobuf:"bytes,13,rep,name=assigned_addresses,json=assignedAddresses,proto3" json:"assigned_addresses,omitempty"`
@@ -3571,6 +3573,13 @@ func (x *EnsureClientResponse) GetServers() []*v11.Server {
 func (x *EnsureClientResponse) GetDnsPorts() []uint32 {
 	if x != nil {
 		return x.DnsPorts
+	}
+	return nil
+}
+
+func (x *EnsureClientResponse) GetInboundResolvers() map[string]string {
+	if x != nil {
+		return x.InboundResolvers
 	}
 	return nil
 }
@@ -5642,9 +5651,11 @@ func (x *ExplainNameResponse) GetUnreached() map[string]string {
 
 // NameServer is the answer of one DNS server.
 type NameServer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Explanation   *v13.Explanation       `protobuf:"bytes,2,opt,name=explanation,proto3" json:"explanation,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Id          string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Explanation *v13.Explanation       `protobuf:"bytes,2,opt,name=explanation,proto3" json:"explanation,omitempty"`
+	// The faults of the links between this server and its clients, which the explanation does not consider.
+	LinkFaults    []string `protobuf:"bytes,3,rep,name=link_faults,json=linkFaults,proto3" json:"link_faults,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5689,6 +5700,13 @@ func (x *NameServer) GetId() string {
 func (x *NameServer) GetExplanation() *v13.Explanation {
 	if x != nil {
 		return x.Explanation
+	}
+	return nil
+}
+
+func (x *NameServer) GetLinkFaults() []string {
+	if x != nil {
+		return x.LinkFaults
 	}
 	return nil
 }
@@ -8574,7 +8592,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x06routes\x18\x06 \x03(\tR\x06routes\x12\x17\n" +
 	"\x06lambda\x18\x96\x01 \x01(\bR\x06lambda\x12 \n" +
 	"\vown_address\x18\xdc\x01 \x01(\bR\n" +
-	"ownAddress\"\x87\x05\n" +
+	"ownAddress\"\xb8\x06\n" +
 	"\x14EnsureClientResponse\x120\n" +
 	"\x14network_interface_id\x18\x01 \x01(\tR\x12networkInterfaceId\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +
@@ -8590,10 +8608,14 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x05stack\x18\n" +
 	" \x01(\tR\x05stack\x122\n" +
 	"\aservers\x18\v \x03(\v2\x18.postern.state.v1.ServerR\aservers\x12\x1b\n" +
-	"\tdns_ports\x18\f \x03(\rR\bdnsPorts\x12-\n" +
+	"\tdns_ports\x18\f \x03(\rR\bdnsPorts\x12j\n" +
+	"\x11inbound_resolvers\x18\xf0\x01 \x03(\v2<.postern.admin.v1.EnsureClientResponse.InboundResolversEntryR\x10inboundResolvers\x12-\n" +
 	"\x12assigned_addresses\x18\r \x03(\tR\x11assignedAddresses\x12K\n" +
 	"\x10balancer_sockets\x18n \x03(\v2 .postern.state.v1.BalancerSocketR\x0fbalancerSockets\x12A\n" +
-	"\freal_network\x18\xdc\x01 \x01(\v2\x1d.postern.admin.v1.RealNetworkR\vrealNetwork\"\xc6\x01\n" +
+	"\freal_network\x18\xdc\x01 \x01(\v2\x1d.postern.admin.v1.RealNetworkR\vrealNetwork\x1aC\n" +
+	"\x15InboundResolversEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc6\x01\n" +
 	"\vRealNetwork\x12\x1c\n" +
 	"\tresolvers\x18\x01 \x03(\tR\tresolvers\x12W\n" +
 	"\x0eendpoint_ports\x18\x02 \x03(\v20.postern.admin.v1.RealNetwork.EndpointPortsEntryR\rendpointPorts\x1a@\n" +
@@ -8761,11 +8783,13 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\tunreached\x18\x02 \x03(\v24.postern.admin.v1.ExplainNameResponse.UnreachedEntryR\tunreached\x1a<\n" +
 	"\x0eUnreachedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"[\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"|\n" +
 	"\n" +
 	"NameServer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12=\n" +
-	"\vexplanation\x18\x02 \x01(\v2\x1b.postern.dns.v1.ExplanationR\vexplanation\"\xd2\x03\n" +
+	"\vexplanation\x18\x02 \x01(\v2\x1b.postern.dns.v1.ExplanationR\vexplanation\x12\x1f\n" +
+	"\vlink_faults\x18\x03 \x03(\tR\n" +
+	"linkFaults\"\xd2\x03\n" +
 	"\x18ExplainConnectionRequest\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n" +
 	"\x06subnet\x18\x02 \x01(\tR\x06subnet\x12'\n" +
@@ -9062,7 +9086,7 @@ func file_postern_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 137)
+var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 138)
 var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(DependencyKind)(0),                   // 0: postern.admin.v1.DependencyKind
 	(Verdict)(0),                          // 1: postern.admin.v1.Verdict
@@ -9191,42 +9215,43 @@ var file_postern_admin_v1_admin_proto_goTypes = []any{
 	nil,                                   // 124: postern.admin.v1.Settings.IssuersEntry
 	nil,                                   // 125: postern.admin.v1.Settings.LoadBalancersEntry
 	nil,                                   // 126: postern.admin.v1.Settings.OrganizationsEntry
-	nil,                                   // 127: postern.admin.v1.RealNetwork.EndpointPortsEntry
-	nil,                                   // 128: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	nil,                                   // 129: postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	nil,                                   // 130: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	nil,                                   // 131: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	nil,                                   // 132: postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	nil,                                   // 133: postern.admin.v1.ReadLogsResponse.PagesEntry
-	nil,                                   // 134: postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	nil,                                   // 135: postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	nil,                                   // 136: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	nil,                                   // 137: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	nil,                                   // 138: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	(*v1.Certificate)(nil),                // 139: postern.sync.v1.Certificate
-	(*v11.DnsProfile)(nil),                // 140: postern.state.v1.DnsProfile
-	(*v11.Server)(nil),                    // 141: postern.state.v1.Server
-	(*v11.BalancerSocket)(nil),            // 142: postern.state.v1.BalancerSocket
-	(*v11.ServerPort)(nil),                // 143: postern.state.v1.ServerPort
-	(*v12.Decision)(nil),                  // 144: postern.edge.v1.Decision
-	(*v12.DecisionQuery)(nil),             // 145: postern.edge.v1.DecisionQuery
-	(*v12.PolicyTrial)(nil),               // 146: postern.edge.v1.PolicyTrial
-	(*v12.TrialResult)(nil),               // 147: postern.edge.v1.TrialResult
-	(*v12.CanaryQuery)(nil),               // 148: postern.edge.v1.CanaryQuery
-	(*v12.Traffic)(nil),                   // 149: postern.edge.v1.Traffic
-	(*v12.LogQuery)(nil),                  // 150: postern.edge.v1.LogQuery
-	(*v13.Question)(nil),                  // 151: postern.dns.v1.Question
-	(*v13.Explanation)(nil),               // 152: postern.dns.v1.Explanation
-	(*v13.Routing)(nil),                   // 153: postern.dns.v1.Routing
-	(*v13.Progress)(nil),                  // 154: postern.dns.v1.Progress
-	(*v12.CanaryCounts)(nil),              // 155: postern.edge.v1.CanaryCounts
-	(*v12.LogPage)(nil),                   // 156: postern.edge.v1.LogPage
-	(*ListFlowsRequest)(nil),              // 157: postern.admin.v1.ListFlowsRequest
-	(*ReportFlowsRequest)(nil),            // 158: postern.admin.v1.ReportFlowsRequest
-	(*CheckFlowsRequest)(nil),             // 159: postern.admin.v1.CheckFlowsRequest
-	(*ListFlowsResponse)(nil),             // 160: postern.admin.v1.ListFlowsResponse
-	(*ReportFlowsResponse)(nil),           // 161: postern.admin.v1.ReportFlowsResponse
-	(*CheckFlowsResponse)(nil),            // 162: postern.admin.v1.CheckFlowsResponse
+	nil,                                   // 127: postern.admin.v1.EnsureClientResponse.InboundResolversEntry
+	nil,                                   // 128: postern.admin.v1.RealNetwork.EndpointPortsEntry
+	nil,                                   // 129: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	nil,                                   // 130: postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	nil,                                   // 131: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	nil,                                   // 132: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	nil,                                   // 133: postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	nil,                                   // 134: postern.admin.v1.ReadLogsResponse.PagesEntry
+	nil,                                   // 135: postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	nil,                                   // 136: postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	nil,                                   // 137: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	nil,                                   // 138: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	nil,                                   // 139: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	(*v1.Certificate)(nil),                // 140: postern.sync.v1.Certificate
+	(*v11.DnsProfile)(nil),                // 141: postern.state.v1.DnsProfile
+	(*v11.Server)(nil),                    // 142: postern.state.v1.Server
+	(*v11.BalancerSocket)(nil),            // 143: postern.state.v1.BalancerSocket
+	(*v11.ServerPort)(nil),                // 144: postern.state.v1.ServerPort
+	(*v12.Decision)(nil),                  // 145: postern.edge.v1.Decision
+	(*v12.DecisionQuery)(nil),             // 146: postern.edge.v1.DecisionQuery
+	(*v12.PolicyTrial)(nil),               // 147: postern.edge.v1.PolicyTrial
+	(*v12.TrialResult)(nil),               // 148: postern.edge.v1.TrialResult
+	(*v12.CanaryQuery)(nil),               // 149: postern.edge.v1.CanaryQuery
+	(*v12.Traffic)(nil),                   // 150: postern.edge.v1.Traffic
+	(*v12.LogQuery)(nil),                  // 151: postern.edge.v1.LogQuery
+	(*v13.Question)(nil),                  // 152: postern.dns.v1.Question
+	(*v13.Explanation)(nil),               // 153: postern.dns.v1.Explanation
+	(*v13.Routing)(nil),                   // 154: postern.dns.v1.Routing
+	(*v13.Progress)(nil),                  // 155: postern.dns.v1.Progress
+	(*v12.CanaryCounts)(nil),              // 156: postern.edge.v1.CanaryCounts
+	(*v12.LogPage)(nil),                   // 157: postern.edge.v1.LogPage
+	(*ListFlowsRequest)(nil),              // 158: postern.admin.v1.ListFlowsRequest
+	(*ReportFlowsRequest)(nil),            // 159: postern.admin.v1.ReportFlowsRequest
+	(*CheckFlowsRequest)(nil),             // 160: postern.admin.v1.CheckFlowsRequest
+	(*ListFlowsResponse)(nil),             // 161: postern.admin.v1.ListFlowsResponse
+	(*ReportFlowsResponse)(nil),           // 162: postern.admin.v1.ReportFlowsResponse
+	(*CheckFlowsResponse)(nil),            // 163: postern.admin.v1.CheckFlowsResponse
 }
 var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	5,   // 0: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
@@ -9243,8 +9268,8 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	3,   // 11: postern.admin.v1.ListPeersResponse.nodes:type_name -> postern.admin.v1.Node
 	19,  // 12: postern.admin.v1.RegisterPlacesRequest.places:type_name -> postern.admin.v1.PlaceRegistration
 	28,  // 13: postern.admin.v1.ListCertificatesResponse.holders:type_name -> postern.admin.v1.HeldCertificates
-	139, // 14: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
-	140, // 15: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	140, // 14: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
+	141, // 15: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
 	123, // 16: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
 	124, // 17: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
 	125, // 18: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
@@ -9260,163 +9285,164 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	45,  // 28: postern.admin.v1.ListDnsFaultsResponse.impacts:type_name -> postern.admin.v1.Impact
 	40,  // 29: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
 	57,  // 30: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
-	141, // 31: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
-	142, // 32: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
-	50,  // 33: postern.admin.v1.EnsureClientResponse.real_network:type_name -> postern.admin.v1.RealNetwork
-	127, // 34: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
-	143, // 35: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
-	141, // 36: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
-	62,  // 37: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
-	57,  // 38: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
-	61,  // 39: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
-	60,  // 40: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
-	141, // 41: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
-	144, // 42: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
-	145, // 43: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
-	144, // 44: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
-	128, // 45: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	146, // 46: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
-	147, // 47: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
-	129, // 48: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	148, // 49: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
-	130, // 50: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	131, // 51: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	77,  // 52: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
-	149, // 53: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
-	132, // 54: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	150, // 55: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
-	133, // 56: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
-	134, // 57: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	151, // 58: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
-	84,  // 59: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
-	135, // 60: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	152, // 61: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
-	136, // 62: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	91,  // 63: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
-	1,   // 64: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
-	137, // 65: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	88,  // 66: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
-	87,  // 67: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
-	90,  // 68: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
-	153, // 69: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
-	90,  // 70: postern.admin.v1.Survey.client:type_name -> postern.admin.v1.Dependency
-	89,  // 71: postern.admin.v1.Survey.client_vpc_subnets:type_name -> postern.admin.v1.SurveyedSubnet
-	0,   // 72: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
-	92,  // 73: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
-	144, // 74: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
-	95,  // 75: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
-	98,  // 76: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
-	98,  // 77: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
-	37,  // 78: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	101, // 79: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
-	138, // 80: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	5,   // 81: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	154, // 82: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
-	106, // 83: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
-	107, // 84: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
-	116, // 85: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
-	116, // 86: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
-	155, // 87: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
-	156, // 88: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
-	2,   // 89: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
-	8,   // 90: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
-	11,  // 91: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
-	13,  // 92: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
-	15,  // 93: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
-	17,  // 94: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
-	20,  // 95: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
-	22,  // 96: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
-	24,  // 97: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
-	26,  // 98: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
-	30,  // 99: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
-	32,  // 100: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
-	34,  // 101: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
-	36,  // 102: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
-	41,  // 103: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
-	43,  // 104: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
-	46,  // 105: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
-	48,  // 106: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
-	51,  // 107: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
-	53,  // 108: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
-	55,  // 109: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
-	58,  // 110: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
-	63,  // 111: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
-	65,  // 112: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
-	67,  // 113: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
-	69,  // 114: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
-	71,  // 115: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
-	73,  // 116: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
-	78,  // 117: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
-	75,  // 118: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
-	157, // 119: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
-	158, // 120: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
-	159, // 121: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
-	80,  // 122: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	82,  // 123: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	85,  // 124: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	93,  // 125: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
-	96,  // 126: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	99,  // 127: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	104, // 128: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	108, // 129: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	114, // 130: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	110, // 131: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	112, // 132: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	119, // 133: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	117, // 134: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	102, // 135: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	7,   // 136: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	9,   // 137: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	12,  // 138: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	14,  // 139: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	16,  // 140: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	18,  // 141: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	21,  // 142: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	23,  // 143: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	25,  // 144: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	27,  // 145: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	31,  // 146: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	33,  // 147: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	35,  // 148: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	39,  // 149: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	42,  // 150: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	44,  // 151: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	47,  // 152: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	49,  // 153: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	52,  // 154: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	54,  // 155: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
-	56,  // 156: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
-	59,  // 157: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	64,  // 158: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	66,  // 159: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	68,  // 160: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	70,  // 161: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	72,  // 162: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	74,  // 163: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	79,  // 164: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
-	76,  // 165: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
-	160, // 166: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
-	161, // 167: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
-	162, // 168: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
-	81,  // 169: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	83,  // 170: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	86,  // 171: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	94,  // 172: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
-	97,  // 173: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	100, // 174: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	105, // 175: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	109, // 176: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	115, // 177: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	111, // 178: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	113, // 179: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	120, // 180: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	118, // 181: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	103, // 182: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	136, // [136:183] is the sub-list for method output_type
-	89,  // [89:136] is the sub-list for method input_type
-	89,  // [89:89] is the sub-list for extension type_name
-	89,  // [89:89] is the sub-list for extension extendee
-	0,   // [0:89] is the sub-list for field type_name
+	142, // 31: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
+	127, // 32: postern.admin.v1.EnsureClientResponse.inbound_resolvers:type_name -> postern.admin.v1.EnsureClientResponse.InboundResolversEntry
+	143, // 33: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
+	50,  // 34: postern.admin.v1.EnsureClientResponse.real_network:type_name -> postern.admin.v1.RealNetwork
+	128, // 35: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
+	144, // 36: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
+	142, // 37: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
+	62,  // 38: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
+	57,  // 39: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
+	61,  // 40: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
+	60,  // 41: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
+	142, // 42: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
+	145, // 43: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
+	146, // 44: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
+	145, // 45: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
+	129, // 46: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	147, // 47: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
+	148, // 48: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
+	130, // 49: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	149, // 50: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
+	131, // 51: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	132, // 52: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	77,  // 53: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
+	150, // 54: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
+	133, // 55: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	151, // 56: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
+	134, // 57: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
+	135, // 58: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	152, // 59: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
+	84,  // 60: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
+	136, // 61: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	153, // 62: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
+	137, // 63: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	91,  // 64: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
+	1,   // 65: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
+	138, // 66: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	88,  // 67: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
+	87,  // 68: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
+	90,  // 69: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
+	154, // 70: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
+	90,  // 71: postern.admin.v1.Survey.client:type_name -> postern.admin.v1.Dependency
+	89,  // 72: postern.admin.v1.Survey.client_vpc_subnets:type_name -> postern.admin.v1.SurveyedSubnet
+	0,   // 73: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
+	92,  // 74: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
+	145, // 75: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
+	95,  // 76: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
+	98,  // 77: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
+	98,  // 78: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
+	37,  // 79: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	101, // 80: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
+	139, // 81: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	5,   // 82: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	155, // 83: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
+	106, // 84: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
+	107, // 85: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
+	116, // 86: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
+	116, // 87: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
+	156, // 88: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
+	157, // 89: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
+	2,   // 90: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
+	8,   // 91: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
+	11,  // 92: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
+	13,  // 93: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
+	15,  // 94: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
+	17,  // 95: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
+	20,  // 96: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
+	22,  // 97: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
+	24,  // 98: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
+	26,  // 99: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
+	30,  // 100: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
+	32,  // 101: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
+	34,  // 102: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
+	36,  // 103: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
+	41,  // 104: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
+	43,  // 105: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
+	46,  // 106: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
+	48,  // 107: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
+	51,  // 108: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
+	53,  // 109: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
+	55,  // 110: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
+	58,  // 111: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
+	63,  // 112: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
+	65,  // 113: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
+	67,  // 114: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
+	69,  // 115: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
+	71,  // 116: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
+	73,  // 117: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
+	78,  // 118: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
+	75,  // 119: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
+	158, // 120: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
+	159, // 121: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
+	160, // 122: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
+	80,  // 123: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	82,  // 124: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	85,  // 125: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	93,  // 126: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
+	96,  // 127: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	99,  // 128: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	104, // 129: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	108, // 130: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	114, // 131: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	110, // 132: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	112, // 133: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	119, // 134: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	117, // 135: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	102, // 136: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	7,   // 137: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	9,   // 138: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	12,  // 139: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	14,  // 140: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	16,  // 141: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	18,  // 142: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	21,  // 143: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	23,  // 144: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	25,  // 145: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	27,  // 146: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	31,  // 147: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	33,  // 148: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	35,  // 149: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	39,  // 150: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	42,  // 151: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	44,  // 152: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	47,  // 153: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	49,  // 154: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	52,  // 155: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	54,  // 156: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
+	56,  // 157: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	59,  // 158: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	64,  // 159: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	66,  // 160: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	68,  // 161: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	70,  // 162: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	72,  // 163: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	74,  // 164: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	79,  // 165: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
+	76,  // 166: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
+	161, // 167: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
+	162, // 168: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
+	163, // 169: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
+	81,  // 170: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	83,  // 171: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	86,  // 172: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	94,  // 173: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
+	97,  // 174: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	100, // 175: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	105, // 176: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	109, // 177: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	115, // 178: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	111, // 179: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	113, // 180: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	120, // 181: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	118, // 182: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	103, // 183: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	137, // [137:184] is the sub-list for method output_type
+	90,  // [90:137] is the sub-list for method input_type
+	90,  // [90:90] is the sub-list for extension type_name
+	90,  // [90:90] is the sub-list for extension extendee
+	0,   // [0:90] is the sub-list for field type_name
 }
 
 func init() { file_postern_admin_v1_admin_proto_init() }
@@ -9433,7 +9459,7 @@ func file_postern_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_admin_v1_admin_proto_rawDesc), len(file_postern_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   137,
+			NumMessages:   138,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1019,7 +1019,9 @@ type Answer struct {
 	//	*Answer_Requests
 	//	*Answer_Health
 	//	*Answer_Probe
-	Message       isAnswer_Message `protobuf_oneof:"message"`
+	Message isAnswer_Message `protobuf_oneof:"message"`
+	// The texts of the faults that are in force in the process. Only probes and explanations have them.
+	Faults        []string `protobuf:"bytes,240,rep,name=faults,proto3" json:"faults,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1190,6 +1192,13 @@ func (x *Answer) GetProbe() *v1.ProbeResult {
 		if x, ok := x.Message.(*Answer_Probe); ok {
 			return x.Probe
 		}
+	}
+	return nil
+}
+
+func (x *Answer) GetFaults() []string {
+	if x != nil {
+		return x.Faults
 	}
 	return nil
 }
@@ -2527,7 +2536,7 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\tRejection\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05since\x18\x03 \x01(\x04R\x05since\"\xcb\x06\n" +
+	"\x05since\x18\x03 \x01(\x04R\x05since\"\xe4\x06\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x127\n" +
 	"\bdecision\x18\x02 \x01(\v2\x19.postern.edge.v1.DecisionH\x00R\bdecision\x129\n" +
@@ -2544,7 +2553,8 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\atraffic\x18\v \x01(\v2\x18.postern.edge.v1.TrafficH\x00R\atraffic\x12;\n" +
 	"\brequests\x18\xc8\x01 \x01(\v2\x1c.postern.edge.v1.RequestPageH\x00R\brequests\x127\n" +
 	"\x06health\x18n \x01(\v2\x1d.postern.edge.v1.HealthReportH\x00R\x06health\x124\n" +
-	"\x05probe\x18d \x01(\v2\x1c.postern.edge.v1.ProbeResultH\x00R\x05probeB\t\n" +
+	"\x05probe\x18d \x01(\v2\x1c.postern.edge.v1.ProbeResultH\x00R\x05probe\x12\x17\n" +
+	"\x06faults\x18\xf0\x01 \x03(\tR\x06faultsB\t\n" +
 	"\amessage\"P\n" +
 	"\fCertificates\x12@\n" +
 	"\fcertificates\x18\x01 \x03(\v2\x1c.postern.sync.v1.CertificateR\fcertificates\"{\n" +
