@@ -181,6 +181,7 @@ func (r *run) runDirected(w *world) {
 		}
 	}
 	r.compareAll(w, requests)
+	r.runLookupScenario(w)
 	for i, c := range changes {
 		if i%worldCount == w.index && !r.givesUp() {
 			w.apply(c)
@@ -193,11 +194,17 @@ func (r *run) runDirected(w *world) {
 // runFaultScenario revokes access in a different way in each world, which an edge that is cut off does not notice. Under an
 // outage, it takes several ways through the unchanged world instead.
 func (r *run) runFaultScenario(w *world) {
+	if r.fault.requests != nil {
+		r.compareAll(w, r.fault.requests)
+		return
+	}
 	if r.fault.isOutage {
 		q := plainRequest()
 		r.compareAll(w, []request{
 			q, q.from("private subnet"), q.to("NLB"), q.to("ALB to server"), q.from("internet").to("public name").calling("link-proxy"),
+			q.to("server"), q.from("spoke"),
 		})
+		r.compareLookups(w, lossUnder(r.fault))
 		return
 	}
 	c := named(changes, revocations[w.index%len(revocations)])

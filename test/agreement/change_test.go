@@ -26,7 +26,7 @@ func (c *change) exposedBy() request {
 	return c.affects.aiming(goal{row: "change " + c.name, stopsAt: c.stopsAt, anyOutcome: c.stopsAt == "" && !c.survives})
 }
 
-var changes = slices.Concat(networkChanges, peeringChanges, balancerChanges, apiChanges, routingChanges, ruleChanges)
+var changes = slices.Concat(networkChanges, peeringChanges, balancerChanges, apiChanges, routingChanges, ruleChanges, resolverChanges)
 
 // revocations names the changes that are made during each fault. They stop a request at hops of different kinds.
 var revocations = []string{

@@ -111,10 +111,13 @@ func (c *cluster) reportCrashes(t *testing.T) {
 }
 
 // operate runs a subcommand of `postern cluster`.
-func (c *cluster) operate(args ...string) {
-	result := must(clusters.Run(c.ctx, *binaryFlag, slices.Concat([]string{"cluster"}, args, []string{"--dir", c.dir})...))
+func (c *cluster) operate(args ...string) { c.run(append([]string{"cluster"}, args...)...) }
+
+// run runs a command that finds the cluster by its directory.
+func (c *cluster) run(args ...string) {
+	result := must(clusters.Run(c.ctx, *binaryFlag, slices.Concat(args, []string{"--dir", c.dir})...))
 	if result.Exit != 0 {
-		panic(fmt.Sprintf("postern cluster %v: %s", args, result.Stderr))
+		panic(fmt.Sprintf("postern %v: %s", args, result.Stderr))
 	}
 }
 

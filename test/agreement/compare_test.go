@@ -126,6 +126,7 @@ func (r *run) sendSeveral(w *world, q request, m *message, e *explanation) []out
 		count = 4
 	}
 	mayBeDropped := predicts(e, q, outcome{failure: noResponse})
+	m.lookupIsDropped = slices.ContainsFunc(e.GetPaths(), dropsLookup)
 	outcomes := make([]outcome, count)
 	r.concurrently(count, func(i int) {
 		outcomes[i] = w.send(q.caller, m, mayBeDropped)

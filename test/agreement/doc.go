@@ -2,7 +2,8 @@
 //
 // From a seed, the test generates several worlds in one cluster of real processes. A world is an account with three
 // VPCs, load balancers, functions and two APIs. The test applies changes and faults, waits for the barrier, and at
-// once compares `postern vpc why` and the console's map with real requests. judge_test.go defines agreement.
+// once compares `postern vpc why` and the console's map with real requests. judge_test.go defines agreement. Under
+// outages, it also compares explanations of names with real lookups (resolver_test.go).
 //
 // A run begins with one directed comparison for each row of the tables below, and continues with random combinations
 // of the rows. It fails if a row, a kind of hop or a kind of refusal never takes effect. To cover a new feature, add a
@@ -12,7 +13,7 @@
 //	names, oddities           request_test.go
 //	guards, integrations      api_test.go
 //	changes                   networkchange_test.go, peeringchange_test.go, balancerchange_test.go, apichange_test.go,
-//	                          routing_test.go, rulechange_test.go
+//	                          routing_test.go, rulechange_test.go, resolver_test.go
 //	faults                    fault_test.go
 //
 // The seed determines the worlds, changes and requests. It does not determine IDs, or the choices that Postern makes

@@ -17,6 +17,8 @@ type fault struct {
 	rounds int
 	// isOutage is set if the fault takes down a part of every world.
 	isOutage bool
+	// requests, if set, replaces the usual scenario of the fault.
+	requests []request
 }
 
 var healthy = &fault{name: "none", impose: func(*cluster) func() { return func() {} }, rounds: 6}
@@ -30,8 +32,27 @@ var faults = []*fault{
 	{name: "a name server lags", impose: record(&adminv1.SetDnsFaultRequest{Kind: "dns-lag", Place: "ns3", LagMs: 500}), rounds: 2},
 	{name: "all name servers fail", impose: failNameServers, rounds: 1},
 	{name: "new interfaces are late", impose: record(&adminv1.SetDnsFaultRequest{Kind: "eni-late", LagMs: 500}), rounds: 2},
-	{name: "a zone is down", impose: record(&adminv1.SetDnsFaultRequest{Outage: "zone " + region + "b down"}), rounds: 2, isOutage: true},
-	{name: "the region is down", impose: record(&adminv1.SetDnsFaultRequest{Outage: "region " + region + " down"}), rounds: 1, isOutage: true},
+	{name: zoneIsDown, impose: record(&adminv1.SetDnsFaultRequest{Outage: "zone " + region + "b down"}), rounds: 2, isOutage: true},
+	{name: regionIsDown, impose: record(&adminv1.SetDnsFaultRequest{Outage: "region " + region + " down"}), rounds: 1, isOutage: true},
+	{name: "clients cannot reach the DNS server", impose: inject("links clients dns cut"), requests: append(toEdges, plainRequest().to("server"))},
+	{name: "clients cannot reach one edge", impose: inject("links clients edge1 cut"), requests: toEdges},
+	{name: "clients cannot reach the edges", impose: inject("links clients edges cut"), requests: append(toEdges, plainRequest().to("ALB"))},
+}
+
+const (
+	zoneIsDown   = "a zone is down"
+	regionIsDown = "the region is down"
+)
+
+// toEdges holds a request to an endpoint and a request to the public listener.
+var toEdges = []request{plainRequest(), plainRequest().from("internet").to("public name")}
+
+// inject imposes a fault that the cluster's supervisor sends to its processes.
+func inject(text string) func(*cluster) func() {
+	return func(c *cluster) func() {
+		c.run("fault", "add", text, "--for", "10m")
+		return func() { c.run("fault", "clear") }
+	}
 }
 
 func relax(c *cluster) func() {

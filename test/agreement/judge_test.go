@@ -98,7 +98,15 @@ func endsIn(p *adminv1.ConnectionPath, o outcome) bool {
 		// The status depends on a backend, and all backends of the test respond with success.
 		return o.succeeded()
 	}
-	switch p.GetHops()[len(p.GetHops())-1].GetKind() {
+	last := p.GetHops()[len(p.GetHops())-1]
+	switch {
+	case dropsLookup(p):
+		// The client's resolver library or the client itself gives up first.
+		return o.failure == noName || o.failure == noResponse
+	case strings.HasPrefix(last.GetDetail(), "does not resolve"):
+		return o.failure == noName
+	}
+	switch last.GetKind() {
 	case hopkind.Name:
 		return o.failure == noName
 	case hopkind.TLS:

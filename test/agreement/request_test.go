@@ -283,9 +283,11 @@ func (w *world) vary(q request) request {
 
 // message is a request as a client in a world sends it.
 type message struct {
-	where       vpcclient.Where
-	method, url string
-	headers     map[string]string
+	// lookupIsDropped is set if the explanation says that the resolver stays silent.
+	lookupIsDropped bool
+	where           vpcclient.Where
+	method, url     string
+	headers         map[string]string
 	// signerARN is the identity that the user names to explain the request, or "".
 	signerARN string
 	// identity signs the real request. It is nil for an anonymous request.

@@ -84,6 +84,9 @@ func (w *world) send(from *caller, m *message, mayBeDropped bool) outcome {
 		TLSClientConfig:   &tls.Config{RootCAs: w.cluster.roots},
 		DisableKeepAlives: true,
 		DialContext: func(_ context.Context, _, address string) (net.Conn, error) {
+			if m.lookupIsDropped {
+				go w.cluster.afterSilence(ctx, cancel)
+			}
 			conn, err := w.cluster.dial(ctx, m.where, address)
 			if err == nil && mayBeDropped {
 				go w.cluster.afterSilence(ctx, cancel)

@@ -42,6 +42,7 @@ type layout struct {
 	ClientZone              string
 	EndpointInBothZones     bool
 	CrossZone               bool
+	Forwarding              forwarding
 	PrivateZone, PublicZone string
 	Definition              object
 	MethodSettings          []object
@@ -92,6 +93,7 @@ func newWorld(c *cluster, index int, random *rand.Rand) *world {
 		ClientZone:          pick(random, zones),
 		EndpointInBothZones: random.IntN(3) > 0,
 		CrossZone:           random.IntN(2) == 0,
+		Forwarding:          forwardingOf(index),
 		PrivateZone:         fmt.Sprintf("world%d.test", index),
 		PublicZone:          fmt.Sprintf("world%d.example", index),
 		Definition:          definition(w.operations, c.backend.URL),

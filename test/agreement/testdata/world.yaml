@@ -100,13 +100,13 @@ Resources:
     Properties:
       Direction: INBOUND
       SecurityGroupIds: [!GetAtt Hub.DefaultSecurityGroup]
-      IpAddresses: [{SubnetId: !Ref HubSubnet0, Ip: {{.Networks.Hub}}.0.53}, {SubnetId: !Ref HubSubnet1}]
+      IpAddresses: [{SubnetId: !Ref HubSubnet0, Ip: {{.Networks.Hub}}.0.53}, {SubnetId: !Ref HubSubnet1, Ip: {{.Networks.Hub}}.1.53}]
   Outbound:
     Type: AWS::Route53Resolver::ResolverEndpoint
     Properties:
       Direction: OUTBOUND
       SecurityGroupIds: [!GetAtt Spoke.DefaultSecurityGroup]
-      IpAddresses: [{SubnetId: !Ref SpokeSubnet0}, {SubnetId: !Ref SpokeSubnet1}]
+      IpAddresses: [{{range .Forwarding.Outbound}}{SubnetId: !Ref SpokeSubnet{{.}} }, {{end}}]
   Rule:
     Type: AWS::Route53Resolver::ResolverRule
     DependsOn: Inbound
@@ -114,7 +114,7 @@ Resources:
       RuleType: FORWARD
       DomainName: !Sub execute-api.${AWS::Region}.amazonaws.com
       ResolverEndpointId: !GetAtt Outbound.ResolverEndpointId
-      TargetIps: [{Ip: {{.Networks.Hub}}.0.53, Port: "53"}]
+      TargetIps: [{{range .Forwarding.Targets}}{Ip: {{$.Networks.Hub}}.{{.}}.53, Port: "53"}, {{end}}]
   RuleAssociation:
     Type: AWS::Route53Resolver::ResolverRuleAssociation
     Properties: {ResolverRuleId: !GetAtt Rule.ResolverRuleId, VPCId: !Ref Spoke}
