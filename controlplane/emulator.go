@@ -72,7 +72,7 @@ func (s *Server) registerEmulator() error {
 		APIs:   apigateway.NewCheckpoints(cfg),
 		URL:    s.URL,
 	})
-	lambdav1.RegisterLambdaServer(s.rpc, lambda.New(lambda.Config{Config: cfg, Code: s.objects, URL: s.URL}))
+	lambdav1.RegisterLambdaServer(s.rpc, lambda.New(lambda.Config{Config: cfg, Code: s.objects, URL: s.URL, Flows: &s.flows}))
 	cloudwatchv1.RegisterCloudWatchServer(s.rpc, cloudwatch.New(cfg))
 	ecrv1.RegisterECRServer(s.rpc, ecr.New(cfg))
 	logsv1.RegisterLogsServer(s.rpc, logs.New(cfg))

@@ -127,6 +127,7 @@ func (s *Server) buildHTTPServer() error {
 		Lab:             &labhttp.Routes{Wait: s.callAdminWait},
 		Outages:         func() outage.List { return reach.Outages(s.node.StaleView()) },
 		Stopping:        s.shutdown.hasBegun,
+		Flows:           &s.flows,
 		Extra: map[string]http.Handler{
 			"/readyz/": debughttp.Readiness(s.Ready),
 		},

@@ -91,3 +91,18 @@ func (q clusterQuerier) askFuncForPeer(address string) askFunc {
 		return clusterv1.NewPeerClient(conn).Ask(ctx, req)
 	}
 }
+
+// otherNodes returns the addresses of all nodes but this one.
+func (s *Server) otherNodes(ctx context.Context) ([]string, error) {
+	peers, err := s.node.Peers(ctx)
+	if err != nil {
+		return nil, clusterErrorToStatus(err)
+	}
+	var addresses []string
+	for _, p := range peers {
+		if p.ID != s.cfg.ID {
+			addresses = append(addresses, p.Address)
+		}
+	}
+	return addresses, nil
+}

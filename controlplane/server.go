@@ -40,6 +40,7 @@ import (
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/pki"
+	"github.com/posternhq/postern/internal/vpc/flow"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
@@ -65,6 +66,8 @@ type Server struct {
 	sealer      *sealer
 	guard       *auth.Guard
 	invoker     *testinvoke.Invoker
+	// flows is this node's part of the record of what clients have used.
+	flows flow.Record
 	// serviceConfig is the configuration that all services use to commit writes. The node's own background writes
 	// use it too.
 	serviceConfig service.Config
@@ -221,6 +224,8 @@ func (s *Server) registerServices() {
 		Places:      s.barrier,
 		Questions:   s.newClusterQuerier(),
 		Peer:        s.peers.Conn,
+		OtherNodes:  s.otherNodes,
+		Flows:       &s.flows,
 		AllowReset:  s.cfg.Auth == AuthNone,
 		Servers:     s.servers,
 		Save:        s.saveBackup,

@@ -75,6 +75,7 @@ func decide(v *state.View, from, to topology.End, port uint32) *adminv1.ClientDe
 		return nil
 	}
 	d := &adminv1.ClientDecision{BindAddress: from.Bind().String(), Port: port, Loss: topology.LossAtDestination(from, hops)}
+	d.Outage = obstacle.Kind == topology.KindOutage
 	isLocal := from.VPC == nil || from.VPC.GetId() == to.VPC.GetId()
 	switch {
 	case from.Kind == topology.NetworkBalancer && isLocal:

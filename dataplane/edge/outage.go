@@ -3,10 +3,10 @@ package edge
 import (
 	"fmt"
 	"net/http"
-	"net/netip"
 	"time"
 
 	"github.com/posternhq/postern/dataplane/compile"
+	"github.com/posternhq/postern/dataplane/listen"
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/sched"
@@ -17,15 +17,9 @@ import (
 type outageFinder func(q *request, t *compile.Table) outage.List
 
 // pathOutages returns the outages between the client and the endpoint or the public listener. A total outage also keeps
-// new connections from being admitted, but open connections meet it only here.
+// new connections from being admitted, but a request on an open connection meets it here.
 func pathOutages(q *request, t *compile.Table) outage.List {
-	if len(t.Outages()) == 0 || q.arrival == nil {
-		return nil
-	}
-	if !q.arrival.Private() {
-		return t.OutagesOnWayOut(q.arrival.Source, netip.Addr{})
-	}
-	return t.OutagesOnPath(q.arrival.Source, q.arrival.VPC, q.arrival.Interface)
+	return listen.OutagesOf(t, q.arrival)
 }
 
 // regionOutages returns the outage of the API's region. The public APIs of all regions share a listener.

@@ -2,6 +2,7 @@ package listen
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/posternhq/postern/dataplane/compile"
 	"github.com/posternhq/postern/dataplane/vpce"
+	"github.com/posternhq/postern/internal/outage"
 )
 
 // directory lets package vpce look up VPC endpoints in the server's current configuration table.
@@ -28,13 +30,20 @@ func (d directory) ByAddress(local netip.Addr) (string, vpce.Endpoint) {
 	return e.ID, &endpoint{e, v, list[i].Address, d.server.cfg.Now}
 }
 
-func (d directory) ByID(id string) vpce.Endpoint {
+func (d directory) ByID(id string) []vpce.Endpoint {
 	t := d.server.cfg.Table()
 	e := t.Endpoint(id)
 	if e == nil {
 		return nil
 	}
-	return &endpoint{e, t.VPC(e.VPC), netip.Addr{}, d.server.cfg.Now}
+	if len(e.ENIs) == 0 {
+		return []vpce.Endpoint{&endpoint{e, t.VPC(e.VPC), netip.Addr{}, d.server.cfg.Now}}
+	}
+	var all []vpce.Endpoint
+	for _, eni := range e.ENIs {
+		all = append(all, &endpoint{e, t.VPC(e.VPC), eni.Address, d.server.cfg.Now})
+	}
+	return all
 }
 
 // endpoint is an endpoint with its VPC.
@@ -64,10 +73,37 @@ func (s *Server) arriving(public bool) vpce.Config {
 		Directory: directory{s},
 		Public:    public,
 		Offline:   func(client netip.AddrPort) bool { return s.cfg.Table().Offline(client) },
+		Hold:      s.holdWhileCutOff,
 		Trusted:   s.cfg.Trusted,
 		Silence:   &s.silence,
 		Late:      s.serveLate,
 	}
+}
+
+var errCutOff = errors.New("an outage has cut the connection off")
+
+// holdWhileCutOff waits while a total outage lies between an open connection's client and this edge. That also silences
+// the responses to earlier requests, streams, and the pings of HTTP/2.
+func (s *Server) holdWhileCutOff(a *vpce.Arrival) error {
+	const pollInterval = 50 * time.Millisecond
+	for waited := time.Duration(0); OutagesOf(s.cfg.Table(), a).Total() != nil; waited += pollInterval {
+		if s.Draining() || waited > outage.Silence {
+			return errCutOff
+		}
+		time.Sleep(pollInterval)
+	}
+	return nil
+}
+
+// OutagesOf returns the outages between a connection's client and the endpoint or the public listener.
+func OutagesOf(t *compile.Table, a *vpce.Arrival) outage.List {
+	switch {
+	case len(t.Outages()) == 0 || a == nil:
+		return nil
+	case a.Private():
+		return t.OutagesOnPath(a.Source, a.VPC, a.Interface)
+	}
+	return t.OutagesOnWayOut(a.Source, netip.Addr{})
 }
 
 // ServeFrom serves a request in memory, without a network connection. The request is treated as if it had

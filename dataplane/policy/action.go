@@ -35,7 +35,7 @@ var knownActions = []serviceActions{
 		ListAccounts ListAuditEvents ListCertificates ListDecisions ListDnsChanges ListDnsFaults
 		ListFlows ListPeers ListServers ListWarnings ReadLogs ReadRequests ReportFlows
 		RegisterPlaces RemovePeer RemovePlace RemoveServer Reset RevokeCertificate RouteFunctionCall SaveSnapshot SetDnsFault Status
-		TransferLeader TryPolicy UpdateSettings UseConsoleLink Wait`)},
+		TransferLeader TryPolicy UpdateSettings UseConsoleLink Wait WatchOutages`)},
 	{"ec2", false, strings.Fields(`
 		AcceptTransitGatewayPeeringAttachment
 		AcceptTransitGatewayVpcAttachment AcceptVpcPeeringConnection AllocateAddress AssignIpv6Addresses AssignPrivateIpAddresses

@@ -10,19 +10,17 @@ import (
 	"sync/atomic"
 )
 
-// Endpoint is what a Listener needs to know of a VPC endpoint to admit clients.
+// Endpoint is what a Listener needs to know of a VPC endpoint at one of its network interfaces to admit clients.
 type Endpoint interface {
 	// Admit decides a connection from an address of this machine, and returns the client's address in its own network.
 	Admit(remote netip.AddrPort) (source netip.Addr, ok bool)
 	// Admits decides a connection that a proxy has forwarded. source is the client's address in its own network.
 	Admits(source netip.AddrPort) bool
-	// Accepts reports whether the endpoint's network interface is ready to accept connections. It refers to
-	// the interface that Directory.ByAddress looked up.
+	// Accepts reports whether the network interface is ready to accept connections.
 	Accepts() bool
 	// VPC returns the id of the endpoint's VPC.
 	VPC() string
-	// Interface returns the VPC address of the network interface that Directory.ByAddress looked up. It
-	// returns the zero Addr if the endpoint came from Directory.ByID.
+	// Interface returns the VPC address of the network interface.
 	Interface() netip.Addr
 }
 
@@ -31,8 +29,8 @@ type Directory interface {
 	// ByAddress finds the endpoint whose network interface is bound to this
 	// address of the machine.
 	ByAddress(local netip.Addr) (id string, e Endpoint)
-	// ByID finds an endpoint by its id; nil if there is none.
-	ByID(id string) Endpoint
+	// ByID finds an endpoint by its id, with one element for each of its network interfaces.
+	ByID(id string) []Endpoint
 }
 
 // Arrival describes the origin of a connection: the VPC endpoint, the VPC and the client's address. It is
@@ -43,8 +41,8 @@ type Arrival struct {
 	Endpoint, VPC string
 	// Source is the client's address in the VPC or, for the public listener, the client's public address.
 	Source netip.Addr
-	// Interface is the VPC address of the network interface that accepted the
-	// connection; zero if a trusted peer accepted and forwarded it.
+	// Interface is the VPC address of the network interface that accepted the connection, or for which a trusted
+	// peer accepted it.
 	Interface netip.Addr
 }
 
@@ -62,6 +60,9 @@ type Config struct {
 	Interface netip.Addr
 	// Offline reports whether a client's own VPC keeps it from the public listener. It may be nil.
 	Offline func(client netip.AddrPort) bool
+	// Hold is called before each write to a connection, and waits while an outage cuts the connection off. The write
+	// fails if Hold returns an error. It may be nil.
+	Hold func(*Arrival) error
 	// Trusted lists the peers from which PROXY protocol headers are accepted. These peers must send one.
 	Trusted []netip.Prefix
 	// Silence holds rejected connections open without responding, which imitates dropped packets.
@@ -99,7 +100,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 			l.cfg.Silence.hold(raw, func() func() { return l.admitLate(raw) })
 			continue
 		}
-		return &Conn{Conn: raw, arrival: a}, nil
+		return &Conn{Conn: raw, listener: l, arrival: a}, nil
 	}
 }
 
@@ -110,7 +111,7 @@ func (l *Listener) admitLate(raw net.Conn) (serve func()) {
 	if !ok || l.cfg.Late == nil {
 		return nil
 	}
-	return func() { l.cfg.Late(&Conn{Conn: raw, arrival: a}) }
+	return func() { l.cfg.Late(&Conn{Conn: raw, listener: l, arrival: a}) }
 }
 
 func (l *Listener) trusts(remote netip.Addr) bool {
@@ -149,28 +150,40 @@ func (l *Listener) proxiedArrival(p proxied, port uint16) (*Arrival, bool) {
 		p.endpoint = ""
 		p.called = l.cfg.Interface
 	}
-	id, e := p.endpoint, Endpoint(nil)
+	source := netip.AddrPortFrom(p.source, port)
+	id := p.endpoint
+	var candidates []Endpoint
 	if id != "" {
-		e = l.cfg.Directory.ByID(id)
-	} else if id, e = l.cfg.Directory.ByAddress(p.called); e == nil {
-		return &Arrival{Source: p.source}, l.cfg.Public
+		candidates = l.cfg.Directory.ByID(id)
+	} else {
+		var e Endpoint
+		if id, e = l.cfg.Directory.ByAddress(p.called); e == nil {
+			return &Arrival{Source: p.source}, l.cfg.Public && (l.cfg.Offline == nil || !l.cfg.Offline(source))
+		}
+		candidates = []Endpoint{e}
 	}
-	if e == nil || !e.Admits(netip.AddrPortFrom(p.source, port)) {
-		return nil, false
+	// If the header does not name one of the endpoint's interfaces, the proxy stands for all of them.
+	if i := slices.IndexFunc(candidates, func(e Endpoint) bool { return e.Interface() == p.called }); i >= 0 {
+		candidates = candidates[i : i+1]
 	}
-	return &Arrival{Endpoint: id, VPC: e.VPC(), Source: p.source}, true
+	for _, e := range candidates {
+		if e.Admits(source) {
+			return &Arrival{Endpoint: id, VPC: e.VPC(), Source: p.source, Interface: e.Interface()}, true
+		}
+	}
+	return nil, false
 }
 
 // Conn is an accepted connection.
 type Conn struct {
 	net.Conn
-	arrival *Arrival
+	arrival  *Arrival
+	listener *Listener
 
 	// These fields are set only for connections from trusted proxies, which begin with a PROXY header.
-	listener *Listener
-	in       *bufio.Reader
-	once     sync.Once
-	err      error
+	in   *bufio.Reader
+	once sync.Once
+	err  error
 	// silent is true once the client was refused and the connection was handed to Silence, which holds it
 	// open without responding.
 	silent atomic.Bool
@@ -217,10 +230,15 @@ func (c *Conn) readHeader() {
 	c.arrival = a
 }
 
-// Write refuses to answer a client that is not admitted.
+// Write refuses to answer a client that is not admitted, and waits during an outage.
 func (c *Conn) Write(p []byte) (int, error) {
 	if c.silent.Load() {
 		return 0, ErrNotAdmitted
+	}
+	if hold := c.listener.cfg.Hold; hold != nil && c.arrival != nil {
+		if err := hold(c.arrival); err != nil {
+			return 0, err
+		}
 	}
 	return c.Conn.Write(p)
 }

@@ -35,11 +35,11 @@ func (f *fake) ByAddress(local netip.Addr) (string, Endpoint) {
 	return f.id, f
 }
 
-func (f *fake) ByID(id string) Endpoint {
+func (f *fake) ByID(id string) []Endpoint {
 	if id != f.id {
 		return nil
 	}
-	return f
+	return []Endpoint{f}
 }
 
 func (f *fake) Admit(remote netip.AddrPort) (netip.Addr, bool) {

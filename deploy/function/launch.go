@@ -3,6 +3,7 @@ package function
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"os"
 	"os/exec"
 
@@ -20,12 +21,19 @@ type Network struct {
 
 // launch starts a command, with its connections intercepted if the Config asks for that and the system
 // allows it. The caller must call release after the command has exited.
-func (h *Host) launch(subnet string, cmd *exec.Cmd) (release func(), err error) {
+func (h *Host) launch(subnet string, cmd *exec.Cmd, runtimeAPI string) (release func(), err error) {
 	if h.cfg.Network == nil {
 		return func() {}, childprocess.Start(cmd)
 	}
 	network := h.cfg.Network(subnet)
 	connections := network.Connections
+	connections.Route = func(protocol string, to netip.AddrPort) (intercept.Route, bool, error) {
+		// On AWS, the runtime API is inside the function's own environment.
+		if netip.AddrPortFrom(to.Addr().Unmap(), to.Port()).String() == runtimeAPI {
+			return intercept.Route{}, false, nil
+		}
+		return network.Connections.Route(protocol, to)
+	}
 	// The child is killed when the thread that started it exits (see bound), so keep that thread alive.
 	connections.KeepParent = true
 	supervisor, err := intercept.Start(connections, cmd.Start)

@@ -137,7 +137,7 @@ func (p *process) start(address string) (release func(), err error) {
 		return nil, errors.New("it was stopped")
 	}
 	p.cmd = cmd
-	return p.h.launch(p.subnet, cmd)
+	return p.h.launch(p.subnet, cmd, address)
 }
 
 // environment returns the variables that handlers find on AWS.

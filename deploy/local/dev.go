@@ -45,7 +45,9 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/pki"
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/vpc/flow"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
+	"github.com/posternhq/postern/internal/vpc/vpcserver"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -113,6 +115,7 @@ type Cluster struct {
 	dns       *dnsprop.Server
 	dnsSupply *dnsreceive.Receiver
 	proxy     *vpcclient.Proxy
+	flows     *flow.Reporter
 	// functions runs the deployed Lambda functions. It is nil if Config.Open is set.
 	functions *deployed.Runner
 	admin     *debughttp.Server
@@ -357,10 +360,11 @@ func (c *Cluster) assembleProxy(open *listeners) error {
 	}
 	open.add(conn)
 	placer := &vpcclient.Placer{Admin: adminv1.NewAdminClient(conn)}
+	c.flows = flow.NewReporter(placer.Admin)
 	address := cmp.Or(c.cfg.Proxy, "127.0.0.1:0")
 	c.proxy, err = vpcclient.New(vpcclient.Config{
 		Network: netx.Host(), Addr: address, Guests: c.cfg.Open, Resolve: placer.Place,
-		Logger: c.cfg.Logger,
+		Flows: c.flows, IsExempt: vpcserver.Exemptions([]string{"http://" + c.addresses.API}), Logger: c.cfg.Logger,
 	})
 	if err != nil {
 		return err
@@ -468,6 +472,10 @@ func (c *Cluster) Run(ctx context.Context) (err error) {
 	})
 	planes.Go(func() error { return c.admin.Run(support) })
 	planes.Go(func() error { return c.proxy.Run(support) })
+	planes.Go(func() error {
+		c.flows.Run(support)
+		return nil
+	})
 	functions := ""
 	if c.functions != nil {
 		functions = c.functions.URL()

@@ -19,7 +19,9 @@ import (
 	"github.com/posternhq/postern/internal/debughttp"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/vpc/flow"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
+	"github.com/posternhq/postern/internal/vpc/vpcserver"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -124,12 +126,15 @@ func (s *Supervisor) proxy(ctx context.Context, address string) (*vpcclient.Prox
 		return nil, nil, err
 	}
 	placer := &vpcclient.Placer{Admin: client}
+	flows := flow.NewReporter(client)
 	proxy, err := vpcclient.New(vpcclient.Config{
-		Network: netx.Host(),
-		Addr:    address,
-		Guests:  s.state.Open(),
-		Resolve: placer.Place,
-		Logger:  s.log,
+		Network:  netx.Host(),
+		Addr:     address,
+		Guests:   s.state.Open(),
+		Resolve:  placer.Place,
+		Flows:    flows,
+		IsExempt: vpcserver.Exemptions([]string{"http://" + s.state.Addresses.API}),
+		Logger:   s.log,
 	})
 	if err == nil {
 		_, err = proxy.Listen(ctx)
@@ -138,7 +143,11 @@ func (s *Supervisor) proxy(ctx context.Context, address string) (*vpcclient.Prox
 		closeConn()
 		return nil, nil, err
 	}
-	return proxy, closeConn, nil
+	stopReporting := flows.Start(ctx)
+	return proxy, func() {
+		stopReporting()
+		closeConn()
+	}, nil
 }
 
 // runner returns the runner for deployed functions.

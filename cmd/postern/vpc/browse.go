@@ -16,7 +16,9 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/vpc/browser"
+	"github.com/posternhq/postern/internal/vpc/flow"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
+	"github.com/posternhq/postern/internal/vpc/vpcserver"
 )
 
 type browseCmd struct {
@@ -80,9 +82,11 @@ func (c *browseCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
+	flows := flow.NewReporter(placer.Admin)
+	defer flows.Start(ctx)()
 	proxy, err := vpcclient.New(vpcclient.Config{
 		Network: netx.Host(), Addr: "127.0.0.1:0", Resolve: placer.Place, Default: where.String(), Logger: g.Logger(slog.LevelWarn),
-		Failed: g.Complain,
+		Failed: g.Complain, Flows: flows, IsExempt: vpcserver.Exemptions(c.API),
 	})
 	if err != nil {
 		return err

@@ -17,8 +17,10 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/dnsprop/client"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/vpc/flow"
 	"github.com/posternhq/postern/internal/vpc/intercept"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
+	"github.com/posternhq/postern/internal/vpc/vpcserver"
 )
 
 type execCmd struct {
@@ -165,13 +167,15 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 
 	config := vpcclient.Config{
-		Network: netx.Host(),
-		Addr:    "127.0.0.1:0",
-		Resolve: placer.Place,
-		Default: where.String(),
-		Cache:   cache,
-		Logger:  g.Logger(slog.LevelWarn),
-		Failed:  g.Complain,
+		Network:  netx.Host(),
+		Addr:     "127.0.0.1:0",
+		Resolve:  placer.Place,
+		Default:  where.String(),
+		Cache:    cache,
+		Logger:   g.Logger(slog.LevelWarn),
+		Failed:   g.Complain,
+		Flows:    flow.NewReporter(admin),
+		IsExempt: vpcserver.Exemptions(c.API),
 	}
 	if c.ActivityLog != "" {
 		file, err := os.OpenFile(c.ActivityLog, os.O_WRONLY|os.O_APPEND, 0)
@@ -200,6 +204,7 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 	defer stop()
 	ended := make(chan error, 1)
 	go func() { ended <- proxy.Run(ctx) }()
+	defer config.Flows.Start(ctx)()
 
 	p := &program{run: exec.Command(command[0], command[1:]...), environment: environment, trust: trust}
 	p.run.Stdin = os.Stdin

@@ -91,7 +91,7 @@ func termsOf(service string) terms {
 			case *adminv1.RouteFunctionCallRequest:
 				// Both operations let their caller act as a function.
 				name = "postern:EnsureFunctionSession"
-			case *adminv1.ReportFlowsRequest, *adminv1.CheckFlowsRequest:
+			case *adminv1.ReportFlowsRequest, *adminv1.CheckFlowsRequest, *adminv1.WatchOutagesRequest:
 				// Whoever may place a client also carries its connections.
 				name = "postern:EnsureClient"
 			}

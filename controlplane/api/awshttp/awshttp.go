@@ -43,6 +43,7 @@ import (
 	"github.com/posternhq/postern/internal/bodies"
 	"github.com/posternhq/postern/internal/httpguard"
 	"github.com/posternhq/postern/internal/outage"
+	"github.com/posternhq/postern/internal/vpc/flow"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
@@ -127,6 +128,8 @@ type Config struct {
 	// Outages returns the outages that are in force. If it is set, Stopping must report whether the node is shutting down.
 	Outages  func() outage.List
 	Stopping func() bool
+	// Flows records the calls of services. It may be nil.
+	Flows *flow.Record
 }
 
 // Gateway is the HTTP handler of the control plane. Config describes its optional handlers.
@@ -148,6 +151,7 @@ type Gateway struct {
 	admit           func(w http.ResponseWriter, r *http.Request, service, account, region, accessKeyID string) bool
 	anonymousDenial func(r *http.Request, account, region string) (string, error)
 	outages         func() outage.List
+	flows           *flow.Record
 	stopping        func() bool
 	// bodies limits the memory for request bodies whose signatures are not verified yet.
 	bodies bodies.Memory
@@ -190,6 +194,7 @@ func New(cfg Config) (*Gateway, error) {
 		admit:           cfg.Admit,
 		anonymousDenial: cfg.AnonymousDenial,
 		outages:         cfg.Outages,
+		flows:           cfg.Flows,
 		stopping:        cfg.Stopping,
 	}
 	g.bodies.Limit = maxUnverifiedBodyBytes
@@ -347,6 +352,7 @@ func (g *Gateway) serveAWS(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
+	g.recordCall(r, c, to)
 	g.dropIfRegionIsLost(r, c, to)
 	switch to.kind {
 	case toOwnService:

@@ -5,9 +5,19 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/posternhq/postern/internal/outage"
+	"github.com/posternhq/postern/internal/vpc/flow"
 )
+
+// recordCall adds a signed call to the record of flows, because the application then depends on the service's region.
+func (g *Gateway) recordCall(r *http.Request, c *callInfo, to destination) {
+	if c.service != "" && !isExemptFromOutages(r, c, to) {
+		// The strings are parts of a header, which the record must not keep alive.
+		g.flows.Use(flow.Key{Kind: flow.AWSCall, Name: strings.Clone(c.service), Region: strings.Clone(c.region)}, time.Now())
+	}
+}
 
 // dropIfRegionIsLost leaves a request to an API of a lost region without a response, and then aborts the handler. It
 // returns for all other requests. Only a signature names a region.

@@ -10,6 +10,7 @@ import (
 	"github.com/posternhq/postern/controlplane/model/execution"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/internal/aws/lambda"
+	"github.com/posternhq/postern/internal/vpc/flow"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 )
 
@@ -51,6 +52,9 @@ func (s *server) Invoke(ctx context.Context, req *lambdav1.InvokeRequest) (*lamb
 		if value != nil {
 			call.Header[header] = []string{*value}
 		}
+	}
+	if req.GetInvocationType() != "DryRun" {
+		s.cfg.Flows.Use(flow.InvocationOf(call.ARN), s.cfg.Now())
 	}
 	if injected, err := s.sufferOutages(ctx, v, call.ARN, req.GetInvocationType()); injected != nil || err != nil {
 		return injected, err

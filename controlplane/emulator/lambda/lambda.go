@@ -23,6 +23,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/pattern"
+	"github.com/posternhq/postern/internal/vpc/flow"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -33,6 +34,8 @@ type Config struct {
 	Code Code
 	// URL returns the address of this node's API.
 	URL func() string
+	// Flows records invocations. It may be nil.
+	Flows *flow.Record
 }
 
 // Code stores the archives of functions and layers outside the replicated state.

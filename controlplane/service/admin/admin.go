@@ -27,6 +27,7 @@ import (
 	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/vpc/flow"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
@@ -75,6 +76,10 @@ type Config struct {
 	CheckNotDiscarded func(version uint64) error
 	// Peer returns a connection to another node.
 	Peer func(address string) (grpc.ClientConnInterface, error)
+	// OtherNodes returns the addresses of all nodes but this one. It may be nil.
+	OtherNodes func(context.Context) ([]string, error)
+	// Flows is this node's part of the record of flows. If it is nil, the service creates one.
+	Flows *flow.Record
 	// Ineffective holds the services' functions that describe a record's settings without effect.
 	Ineffective []func(proto.Message) []string
 	// AllowReset permits the Reset operation, which deletes all resources. It is set only with --auth=none.
@@ -99,6 +104,9 @@ type server struct {
 // New returns the admin service.
 func New(cfg Config) adminv1.AdminServer {
 	cfg.Config = cfg.Config.WithDefaults()
+	if cfg.Flows == nil {
+		cfg.Flows = &flow.Record{}
+	}
 	return &server{cfg: cfg}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/posternhq/postern/controlplane/model/serviceaccess"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/vpc/topology"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -39,7 +40,12 @@ func (a *server) RouteFunctionCall(ctx context.Context, req *adminv1.RouteFuncti
 	origin.Function = req.GetFunction()
 	origin.Host = req.GetHost()
 	token, err := serviceaccess.SealOrigin(a.cfg.Keyring, origin, a.cfg.Now())
-	return &adminv1.RouteFunctionCallResponse{Stopped: way.Stopped(), Reason: way.Failure, Origin: token}, err
+	return &adminv1.RouteFunctionCallResponse{
+		Stopped: way.Stopped(),
+		Reason:  way.Failure,
+		Origin:  token,
+		Outage:  topology.Obstacle(way.Hops).Kind == topology.KindOutage,
+	}, err
 }
 
 func interfacesOf(v *state.View, function *statev1.Record) []reach.Interface {

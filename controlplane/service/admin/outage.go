@@ -28,7 +28,7 @@ func (a *server) setOutage(ctx context.Context, req *adminv1.SetDnsFaultRequest)
 	key := state.Key{Type: statev1.Type_TYPE_OUTAGE, ID: f.OutageID()}
 	var record *statev1.Record
 	index, err := a.commit(ctx, func(v *state.View) (*statev1.Txn, error) {
-		stored := &outagev1.StoredOutage{Outage: f.Outage()}
+		stored := &outagev1.StoredOutage{Outage: f.Outage(), BeganAt: a.cfg.Now().UnixNano()}
 		if err := resolveOutageTarget(v, f, stored.GetOutage()); err != nil {
 			return nil, err
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/headerlines"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
@@ -21,13 +22,13 @@ import (
 const maxBalancers = 5
 
 // publicBalancer returns the load balancer that has a public address, and its interface with that address.
-func (t *trace) publicBalancer(address netip.Addr) (*reach.Balancer, reach.Interface) {
-	for r := range t.view.All(statev1.Type_TYPE_LOAD_BALANCER) {
+func publicBalancer(v *state.View, address netip.Addr) (*reach.Balancer, reach.Interface) {
+	for r := range v.All(statev1.Type_TYPE_LOAD_BALANCER) {
 		for i, eni := range r.GetLoadBalancer().GetInterfaces() {
 			if eni.GetPublicAddress() != address.String() {
 				continue
 			}
-			if b := reach.BalancerOf(t.view, r); b != nil {
+			if b := reach.BalancerOf(v, r); b != nil {
 				return b, b.Nodes[i]
 			}
 		}

@@ -62,7 +62,11 @@ func (e *exit) guard(listeners *vpcclient.Services, route router) router {
 		}
 		// The names of public APIs resolve to loopback.
 		public := address.IsLoopback() && simulated || address.IsGlobalUnicast() && !address.IsPrivate()
-		if public && e.decide(address.String(), int32(to.Port())).GetStopped() {
+		if !public {
+			return r, simulated, nil
+		}
+		// An outage does not refuse a connection. An edge or the record of flows leaves it without a response.
+		if decision := e.decide(address.String(), int32(to.Port())); decision.GetStopped() && !decision.GetOutage() {
 			return intercept.Route{}, false, errNoWayOut
 		}
 		return r, simulated, nil

@@ -5,11 +5,15 @@ import (
 	"net/http"
 
 	"github.com/posternhq/postern/deploy/function"
+	"github.com/posternhq/postern/internal/vpc/flow"
 )
 
 // invoke passes a call to a function, unless Lambda would refuse the call because of the function's role or
 // its reserved concurrency.
 func (r *Runner) invoke(w http.ResponseWriter, req *http.Request, one *running) {
+	if req.Header.Get("X-Amz-Invocation-Type") != "DryRun" {
+		one.network.flows.Use(flow.InvocationOf(one.arn))
+	}
 	execution := one.execution.Load()
 	if execution.GetStrict() && execution.GetRoleError() != "" {
 		one.warnOnce("the function can't be invoked, because " + execution.GetRoleError())

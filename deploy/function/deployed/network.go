@@ -9,7 +9,9 @@ import (
 
 	"github.com/posternhq/postern/deploy/function"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/vpc/flow"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
+	"github.com/posternhq/postern/internal/vpc/vpcserver"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 )
 
@@ -18,6 +20,7 @@ type network struct {
 	// places holds the network of each of the function's subnets. The key "" stands for the internet.
 	places map[string]function.Network
 	trust  *vpcclient.Trust
+	flows  *flow.Reporter
 	stop   context.CancelFunc
 	// work waits for the proxies and for the explanations of connections.
 	work sync.WaitGroup
@@ -45,13 +48,15 @@ func (r *Runner) join(ctx context.Context, cfg *lambdav1.FunctionConfiguration, 
 	if err != nil {
 		return nil, fmt.Errorf("get the cluster's CA: %w", err)
 	}
-	n := &network{}
+	n := &network{flows: flow.NewReporter(r.admin)}
 	n.places = map[string]function.Network{}
 	// The user's wgetrc may contain passwords, so it is not copied.
 	if n.trust, err = vpcclient.NewTrust(authorities, append(ownVariables(trustVariables), "WGETRC="+os.DevNull)); err != nil {
 		return nil, err
 	}
 	ctx, n.stop = context.WithCancel(ctx)
+	n.work.Go(func() { n.flows.Run(ctx) })
+	isExempt := vpcserver.Exemptions([]string{r.services.endpoint.String()})
 	placer := &vpcclient.Placer{
 		Admin:           r.admin,
 		AllowIncomplete: true,
@@ -74,6 +79,9 @@ func (r *Runner) join(ctx context.Context, cfg *lambdav1.FunctionConfiguration, 
 			Default:  where.String(),
 			Resolve:  placer.Place,
 			Services: listeners,
+			Flows:    n.flows,
+			Function: cfg.GetFunctionArn(),
+			IsExempt: isExempt,
 			Failed:   func(err error) { one.warn(err.Error()) },
 			Logger:   r.cfg.Logger.With("function", cfg.GetFunctionArn()),
 		})

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
+	"time"
 )
 
 // Config configures a Supervisor. Its functions are called from several goroutines at
@@ -31,6 +32,15 @@ type Route struct {
 	To netip.AddrPort
 	// From is the connection's own address. If it is zero, the system chooses one.
 	From netip.Addr
+	// Follow, if set, is called with the socket before a TCP connection begins, even if the connection is left alone.
+	Follow func(*Conn)
+}
+
+// State is what a program has done with a socket since the previous call of Inspect.
+type State struct {
+	// Sent is the time at which the program has last sent bytes, or zero if it has sent none.
+	Sent   time.Time
+	Closed bool
 }
 
 // Unavailable says why the connections of a program can't be intercepted here.

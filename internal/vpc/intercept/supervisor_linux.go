@@ -212,15 +212,25 @@ func (s *Supervisor) redirect(n *notification, address []byte, to netip.AddrPort
 		return nil
 	}
 	route, ok, err := s.cfg.Route(network, to)
+	var conn *Conn
+	if err == nil && route.Follow != nil && n.call == unix.SYS_CONNECT {
+		conn = newConn(n)
+	}
+	if conn != nil {
+		route.Follow(conn)
+		defer func() { conn.begun.Store(new(time.Now())) }()
+	}
 	switch {
 	case err != nil:
 		s.listener.answer(n.id, unix.EHOSTUNREACH)
 		return nil
+	case !ok && conn != nil && conn.startsSilent:
+		return s.passSilently(n, to.Addr().Is6(), conn)
 	case !ok:
 		s.listener.pass(n.id)
 		return nil
 	case n.call == unix.SYS_CONNECT:
-		return s.connect(n, network, to, route)
+		return s.connect(n, network, to, route, conn)
 	}
 	// This is a sendto from musl's DNS resolver, which checks the source of a response against the address
 	// buffer that it passed. So overwrite that buffer with the new destination, and let the call continue.
@@ -239,10 +249,10 @@ func (s *Supervisor) redirect(n *notification, address []byte, to netip.AddrPort
 // taking is a variable, so that tests can replace take.
 var taking = take
 
-// connect connects the program's socket to a route, and answers the call.
-func (s *Supervisor) connect(n *notification, network string, to netip.AddrPort, route Route) error {
+// connect connects the program's socket to a route, and answers the call. conn may be nil.
+func (s *Supervisor) connect(n *notification, network string, to netip.AddrPort, route Route, conn *Conn) error {
 	own, err := taking(int(n.pid), n.socket())
-	imitated, closeOnExec := errors.Is(err, unix.EPERM) || errors.Is(err, unix.ENOSYS), false
+	imitated, closeOnExec := isForbidden(err), false
 	if err == nil && own.keepsFrom(route.From) {
 		own.close()
 		imitated = true
@@ -258,6 +268,9 @@ func (s *Supervisor) connect(n *notification, network string, to netip.AddrPort,
 		// The calling thread is gone, so its PID may have been reused, and the socket may belong to another
 		// process. Leave the socket alone.
 		return nil
+	}
+	if err := conn.prepare(own); err != nil {
+		return err
 	}
 	cookie := own.cookie()
 	repeated := s.expect(cookie)

@@ -24,3 +24,15 @@ func (*Supervisor) Close(func(*os.File) error) error { return nil }
 
 // Pass does nothing.
 func Pass(*os.File) error { return nil }
+
+// Conn exists on Linux only.
+type Conn struct{}
+
+// StartSilent does nothing.
+func (*Conn) StartSilent() {}
+
+// SetSilent does nothing.
+func (*Conn) SetSilent(bool) error { return nil }
+
+// Inspect returns empty states.
+func Inspect(conns []*Conn) []State { return make([]State, len(conns)) }

@@ -115,10 +115,16 @@ func (p *Proxy) connect(ctx context.Context, d demand) (net.Conn, error) {
 		if from := place.source(to); from.IsValid() {
 			opts = append(opts, netx.From(from))
 		}
-		conn, err := p.network(place).Dial(ctx, "tcp", to.String(), opts...)
+		registered := p.openProxiedFlow(ctx, place, d, netip.AddrPortFrom(a.Unmap(), d.port), to)
+		var conn net.Conn
+		err := registered.Await(ctx)
 		if err == nil {
-			return conn, nil
+			conn, err = p.network(place).Dial(ctx, "tcp", to.String(), opts...)
 		}
+		if err == nil {
+			return registered.Relayed(conn), nil
+		}
+		registered.Close()
 		last = &failure{dialKind(err), fmt.Errorf("connect to %s from %s: %w", d.host, where, err)}
 	}
 	return nil, last

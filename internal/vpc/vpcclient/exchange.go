@@ -30,8 +30,10 @@ const (
 
 // ask answers a query from the client-side cache, if there is one, or the
 // client's resolver. Over "udp", the resolver may truncate its answer.
-func (p *Proxy) ask(ctx context.Context, network string, place Placement, query []byte) ([]byte, error) {
+func (p *Proxy) ask(ctx context.Context, network string, place Placement, query []byte) (response []byte, err error) {
 	p.logLookup(query)
+	finish := p.recordLookup(place, query)
+	defer func() { finish(response) }()
 	// Query from the client's address, since the answer depends on the source.
 	exchange := func() ([]byte, error) {
 		for began := time.Now(); ; {

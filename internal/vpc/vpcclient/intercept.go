@@ -55,6 +55,7 @@ func (p *Proxy) Intercept(ctx context.Context, where Where) intercept.Config {
 			if err != nil {
 				p.report(ctx, demand{host: to.Addr().String(), port: to.Port()}, err)
 			}
+			route.Follow = p.follower(ctx, where, to, ok)
 			return route, ok, err
 		},
 	}

@@ -182,6 +182,7 @@ func (n *nameservers) answer(network string, meant netip.AddrPort, query []byte)
 		n.proxy.report(n.ctx, demand{host: meant.String()}, err)
 		return withoutRecords(query, dnsmessage.RCodeServerFailure, false)
 	}
+	n.proxy.origins.remember(response)
 	return response
 }
 

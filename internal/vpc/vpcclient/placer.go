@@ -55,7 +55,9 @@ func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
 		return Placement{}, err
 	}
 	if answer.GetRealNetwork() != nil {
-		return p.placeOnRealNetwork(w, answer)
+		place, err := p.placeOnRealNetwork(w, answer)
+		place.client = describeClient(w, place, answer.GetAddress())
+		return place, err
 	}
 	if answer.GetNetworkInterfaceId() != "" && !known {
 		if err := p.edges.Await(ctx, p.Admin, answer.GetIndex()); err != nil {
@@ -105,6 +107,7 @@ func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
 	if place.Balancers, err = balancersOf(answer); err != nil {
 		return Placement{}, err
 	}
+	place.client = describeClient(w, place, answer.GetAddress())
 	place.Servers, err = serversOf(answer, place.Mappings)
 	return place, err
 }

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/vpc/flow"
 	"github.com/posternhq/postern/internal/vpc/relay"
 )
 
@@ -44,7 +45,13 @@ type Config struct {
 	Failed func(error)
 	// ActivityLog, if set, receives each Activity as a line of JSON. It must be safe for concurrent use.
 	ActivityLog io.Writer
-	Logger      *slog.Logger
+	// Flows, if set, records connections and lookups, and applies outages to them. The caller runs it.
+	Flows *flow.Reporter
+	// Function is the ARN under which Flows records the client, if the client is a function.
+	Function string
+	// IsExempt, if set, reports whether Flows must ignore the connections to an address outside the simulation.
+	IsExempt func(netip.AddrPort) bool
+	Logger   *slog.Logger
 }
 
 const (
@@ -73,6 +80,7 @@ type Proxy struct {
 	listener net.Listener
 	flight   singleflight.Group
 	answers  answers
+	origins  origins
 	used     atomic.Bool
 	// patience is how long to retry an unreachable resolver.
 	patience time.Duration
@@ -218,6 +226,8 @@ type demand struct {
 	// host is the target's host name or IP address.
 	host string
 	port uint16
+	// isIntercepted is set if a stand-in relays the connection of an intercepted program.
+	isIntercepted bool
 }
 
 func (p *Proxy) serve(ctx context.Context, conn net.Conn) {

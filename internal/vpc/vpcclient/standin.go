@@ -60,7 +60,7 @@ func (s *standIns) serve(ln net.Listener, to netip.AddrPort) {
 			defer func() { <-slots }()
 			defer conn.Close()
 			defer context.AfterFunc(s.ctx, func() { conn.Close() })()
-			d := demand{user: s.where.String(), host: to.Addr().String(), port: to.Port()}
+			d := demand{user: s.where.String(), host: to.Addr().String(), port: to.Port(), isIntercepted: true}
 			out, err := s.proxy.connect(s.ctx, d)
 			if err != nil {
 				s.proxy.report(s.ctx, d, err)

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/vpc/flow"
 )
 
 // Where is a place in the network. As a user name it is written:
@@ -163,6 +164,8 @@ type Placement struct {
 	Real bool
 	// endpointPorts holds the port that stands for port 443 at each address of an endpoint, if Real is true.
 	endpointPorts map[netip.Addr]uint16
+	// client names the client in the record of flows.
+	client flow.Client
 }
 
 // Mapping says that this host represents the VPC addresses in Prefix by loopback addresses in

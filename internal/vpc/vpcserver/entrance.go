@@ -63,6 +63,9 @@ func (r *entrance) serve(ctx context.Context, client net.Conn) {
 		reset(client)
 		return
 	}
+	open := r.server.register(source.Addr().Unmap(), r.port)
+	defer r.server.unregister(open)
+	program = open.gate.Guard(program, nil, nil)
 	defer program.Close()
 	stop := context.AfterFunc(ctx, func() { program.Close() })
 	defer stop()

@@ -77,7 +77,9 @@ type Server struct {
 	entrances map[uint16]*entrance
 	// news is true if the server's listening ports have changed since they were last reported to the
 	// control plane.
-	news  bool
+	news bool
+	// bound is the address on which the entrances listen, or "".
+	bound string
 	conns sync.WaitGroup
 	// silent limits the number of connections that are held without a response.
 	silent chan struct{}
@@ -92,11 +94,19 @@ type Server struct {
 	at    time.Time
 	ports []*statev1.ServerPort
 	told  map[string]bool
+	// open holds the connections that are being relayed.
+	open map[*openConn]bool
 }
 
 // New returns a Server that is not registered.
 func New(cfg Config) *Server {
-	return &Server{cfg: cfg, entrances: map[uint16]*entrance{}, silent: make(chan struct{}, maxSilent), told: map[string]bool{}}
+	return &Server{
+		cfg:       cfg,
+		entrances: map[uint16]*entrance{},
+		silent:    make(chan struct{}, maxSilent),
+		told:      map[string]bool{},
+		open:      map[*openConn]bool{},
+	}
 }
 
 // Start registers the server. It returns the local address that represents the server's VPC address.
@@ -133,6 +143,7 @@ func (s *Server) Run(ctx context.Context) {
 	defer s.leave(ctx)
 	defer s.conns.Wait()
 	defer s.closeAll()
+	s.conns.Go(func() { s.watchOutages(ctx) })
 	look := time.NewTicker(lookEvery)
 	defer look.Stop()
 	for {
@@ -165,14 +176,17 @@ func (s *Server) update(ctx context.Context) error {
 	due := s.news || time.Since(s.at) > time.Duration(s.known.GetLifeMs())*time.Millisecond/3
 	bind, index := s.known.GetBindAddress(), s.known.GetIndex()
 	s.mu.Unlock()
-	if !due {
+	// Any call of keep can bring a new address.
+	moved := s.bound != "" && s.bound != bind
+	if !due && !moved {
 		return nil
 	}
 	known, err := s.keep(ctx, time.Now())
 	if err != nil {
 		return err
 	}
-	if known.GetBindAddress() != bind {
+	s.applyOutages()
+	if moved || known.GetBindAddress() != bind {
 		// Close the old listeners. The server's record was lost, for example in a cluster reset, and the
 		// new record has a different address.
 		s.closeAll()
@@ -251,6 +265,7 @@ func (s *Server) follow(ctx context.Context, want map[uint16][]netip.AddrPort) e
 		if err != nil {
 			return fmt.Errorf("accept connections to port %d: %w", port, err)
 		}
+		s.bound = cmp.Or(s.bound, bind)
 		r := &entrance{Listener: ln, server: s, port: port}
 		r.to.Store(&to)
 		s.entrances[port] = r
@@ -271,6 +286,7 @@ func (s *Server) follow(ctx context.Context, want map[uint16][]netip.AddrPort) e
 }
 
 func (s *Server) closeAll() {
+	s.bound = ""
 	for port, r := range s.entrances {
 		r.Close()
 		delete(s.entrances, port)

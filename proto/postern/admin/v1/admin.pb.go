@@ -3871,7 +3871,9 @@ type RouteFunctionCallResponse struct {
 	// Why the connection fails on AWS, or empty if it succeeds there.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	// A sealed CallOrigin, which accompanies the request to the service in the header X-Postern-Origin.
-	Origin        string `protobuf:"bytes,3,opt,name=origin,proto3" json:"origin,omitempty"`
+	Origin string `protobuf:"bytes,3,opt,name=origin,proto3" json:"origin,omitempty"`
+	// Set if an outage stops the connection, which then must get no response.
+	Outage        bool `protobuf:"varint,4,opt,name=outage,proto3" json:"outage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3925,6 +3927,13 @@ func (x *RouteFunctionCallResponse) GetOrigin() string {
 		return x.Origin
 	}
 	return ""
+}
+
+func (x *RouteFunctionCallResponse) GetOutage() bool {
+	if x != nil {
+		return x.Outage
+	}
+	return false
 }
 
 type CreateInstanceSessionRequest struct {
@@ -8636,11 +8645,12 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\bfunction\x18\x01 \x01(\tR\bfunction\x12\x16\n" +
 	"\x06subnet\x18\x02 \x01(\tR\x06subnet\x12\x12\n" +
 	"\x04host\x18\x03 \x01(\tR\x04host\x12\x12\n" +
-	"\x04port\x18\x04 \x01(\x05R\x04port\"e\n" +
+	"\x04port\x18\x04 \x01(\x05R\x04port\"}\n" +
 	"\x19RouteFunctionCallResponse\x12\x18\n" +
 	"\astopped\x18\x01 \x01(\bR\astopped\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x16\n" +
-	"\x06origin\x18\x03 \x01(\tR\x06origin\"?\n" +
+	"\x06origin\x18\x03 \x01(\tR\x06origin\x12\x16\n" +
+	"\x06outage\x18\x04 \x01(\bR\x06outage\"?\n" +
 	"\x1cCreateInstanceSessionRequest\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\"\xcb\x01\n" +
@@ -9017,7 +9027,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x11VERDICT_UNCHECKED\x10\x02\x12\x13\n" +
 	"\x0fVERDICT_PARTIAL\x10\x03\x12\x13\n" +
 	"\x0fVERDICT_STOPPED\x10\x04\x12\x13\n" +
-	"\x0fVERDICT_UNKNOWN\x10\x052\xb4$\n" +
+	"\x0fVERDICT_UNKNOWN\x10\x052\x95%\n" +
 	"\x05Admin\x12K\n" +
 	"\x06Status\x12\x1f.postern.admin.v1.StatusRequest\x1a .postern.admin.v1.StatusResponse\x12G\n" +
 	"\x04Wait\x12\x1d.postern.admin.v1.WaitRequest\x1a\x1e.postern.admin.v1.WaitResponse0\x01\x12T\n" +
@@ -9056,7 +9066,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\tListFlows\x12\".postern.admin.v1.ListFlowsRequest\x1a#.postern.admin.v1.ListFlowsResponse\x12Z\n" +
 	"\vReportFlows\x12$.postern.admin.v1.ReportFlowsRequest\x1a%.postern.admin.v1.ReportFlowsResponse\x12W\n" +
 	"\n" +
-	"CheckFlows\x12#.postern.admin.v1.CheckFlowsRequest\x1a$.postern.admin.v1.CheckFlowsResponse\x12Q\n" +
+	"CheckFlows\x12#.postern.admin.v1.CheckFlowsRequest\x1a$.postern.admin.v1.CheckFlowsResponse\x12_\n" +
+	"\fWatchOutages\x12%.postern.admin.v1.WatchOutagesRequest\x1a&.postern.admin.v1.WatchOutagesResponse0\x01\x12Q\n" +
 	"\bReadLogs\x12!.postern.admin.v1.ReadLogsRequest\x1a\".postern.admin.v1.ReadLogsResponse\x12Z\n" +
 	"\vExplainName\x12$.postern.admin.v1.ExplainNameRequest\x1a%.postern.admin.v1.ExplainNameResponse\x12l\n" +
 	"\x11ExplainConnection\x12*.postern.admin.v1.ExplainConnectionRequest\x1a+.postern.admin.v1.ExplainConnectionResponse\x12W\n" +
@@ -9249,9 +9260,11 @@ var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(*ListFlowsRequest)(nil),              // 158: postern.admin.v1.ListFlowsRequest
 	(*ReportFlowsRequest)(nil),            // 159: postern.admin.v1.ReportFlowsRequest
 	(*CheckFlowsRequest)(nil),             // 160: postern.admin.v1.CheckFlowsRequest
-	(*ListFlowsResponse)(nil),             // 161: postern.admin.v1.ListFlowsResponse
-	(*ReportFlowsResponse)(nil),           // 162: postern.admin.v1.ReportFlowsResponse
-	(*CheckFlowsResponse)(nil),            // 163: postern.admin.v1.CheckFlowsResponse
+	(*WatchOutagesRequest)(nil),           // 161: postern.admin.v1.WatchOutagesRequest
+	(*ListFlowsResponse)(nil),             // 162: postern.admin.v1.ListFlowsResponse
+	(*ReportFlowsResponse)(nil),           // 163: postern.admin.v1.ReportFlowsResponse
+	(*CheckFlowsResponse)(nil),            // 164: postern.admin.v1.CheckFlowsResponse
+	(*WatchOutagesResponse)(nil),          // 165: postern.admin.v1.WatchOutagesResponse
 }
 var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	5,   // 0: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
@@ -9377,69 +9390,71 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	158, // 120: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
 	159, // 121: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
 	160, // 122: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
-	80,  // 123: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	82,  // 124: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	85,  // 125: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	93,  // 126: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
-	96,  // 127: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	99,  // 128: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	104, // 129: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	108, // 130: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	114, // 131: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	110, // 132: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	112, // 133: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	119, // 134: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	117, // 135: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	102, // 136: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	7,   // 137: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	9,   // 138: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	12,  // 139: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	14,  // 140: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	16,  // 141: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	18,  // 142: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	21,  // 143: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	23,  // 144: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	25,  // 145: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	27,  // 146: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	31,  // 147: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	33,  // 148: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	35,  // 149: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	39,  // 150: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	42,  // 151: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	44,  // 152: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	47,  // 153: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	49,  // 154: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	52,  // 155: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	54,  // 156: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
-	56,  // 157: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
-	59,  // 158: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	64,  // 159: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	66,  // 160: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	68,  // 161: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	70,  // 162: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	72,  // 163: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	74,  // 164: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	79,  // 165: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
-	76,  // 166: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
-	161, // 167: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
-	162, // 168: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
-	163, // 169: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
-	81,  // 170: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	83,  // 171: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	86,  // 172: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	94,  // 173: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
-	97,  // 174: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	100, // 175: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	105, // 176: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	109, // 177: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	115, // 178: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	111, // 179: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	113, // 180: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	120, // 181: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	118, // 182: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	103, // 183: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	137, // [137:184] is the sub-list for method output_type
-	90,  // [90:137] is the sub-list for method input_type
+	161, // 123: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
+	80,  // 124: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	82,  // 125: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	85,  // 126: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	93,  // 127: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
+	96,  // 128: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	99,  // 129: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	104, // 130: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	108, // 131: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	114, // 132: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	110, // 133: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	112, // 134: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	119, // 135: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	117, // 136: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	102, // 137: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	7,   // 138: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	9,   // 139: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	12,  // 140: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	14,  // 141: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	16,  // 142: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	18,  // 143: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	21,  // 144: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	23,  // 145: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	25,  // 146: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	27,  // 147: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	31,  // 148: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	33,  // 149: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	35,  // 150: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	39,  // 151: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	42,  // 152: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	44,  // 153: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	47,  // 154: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	49,  // 155: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	52,  // 156: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	54,  // 157: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
+	56,  // 158: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	59,  // 159: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	64,  // 160: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	66,  // 161: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	68,  // 162: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	70,  // 163: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	72,  // 164: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	74,  // 165: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	79,  // 166: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
+	76,  // 167: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
+	162, // 168: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
+	163, // 169: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
+	164, // 170: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
+	165, // 171: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
+	81,  // 172: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	83,  // 173: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	86,  // 174: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	94,  // 175: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
+	97,  // 176: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	100, // 177: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	105, // 178: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	109, // 179: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	115, // 180: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	111, // 181: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	113, // 182: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	120, // 183: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	118, // 184: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	103, // 185: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	138, // [138:186] is the sub-list for method output_type
+	90,  // [90:138] is the sub-list for method input_type
 	90,  // [90:90] is the sub-list for extension type_name
 	90,  // [90:90] is the sub-list for extension extendee
 	0,   // [0:90] is the sub-list for field type_name

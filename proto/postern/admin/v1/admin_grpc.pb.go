@@ -54,6 +54,7 @@ const (
 	Admin_ListFlows_FullMethodName             = "/postern.admin.v1.Admin/ListFlows"
 	Admin_ReportFlows_FullMethodName           = "/postern.admin.v1.Admin/ReportFlows"
 	Admin_CheckFlows_FullMethodName            = "/postern.admin.v1.Admin/CheckFlows"
+	Admin_WatchOutages_FullMethodName          = "/postern.admin.v1.Admin/WatchOutages"
 	Admin_ReadLogs_FullMethodName              = "/postern.admin.v1.Admin/ReadLogs"
 	Admin_ExplainName_FullMethodName           = "/postern.admin.v1.Admin/ExplainName"
 	Admin_ExplainConnection_FullMethodName     = "/postern.admin.v1.Admin/ExplainConnection"
@@ -138,14 +139,16 @@ type AdminClient interface {
 	GetTraffic(ctx context.Context, in *GetTrafficRequest, opts ...grpc.CallOption) (*GetTrafficResponse, error)
 	// ReadRequests returns the requests that the APIs and load balancers of all edges have finished since the previous call.
 	ReadRequests(ctx context.Context, in *ReadRequestsRequest, opts ...grpc.CallOption) (*ReadRequestsResponse, error)
-	// ListFlows returns the connections, lookups and calls that are open or were used recently, from all nodes. With
-	// authentication, an account gets its own.
+	// ListFlows returns the connections, lookups and calls that are open or were used recently, from all nodes and
+	// accounts.
 	ListFlows(ctx context.Context, in *ListFlowsRequest, opts ...grpc.CallOption) (*ListFlowsResponse, error)
 	// ReportFlows adds to that record. It is for the programs that carry connections, and needs the permission
 	// postern:EnsureClient.
 	ReportFlows(ctx context.Context, in *ReportFlowsRequest, opts ...grpc.CallOption) (*ReportFlowsResponse, error)
 	// CheckFlows tells those programs which connections an outage silences. It needs the same permission.
 	CheckFlows(ctx context.Context, in *CheckFlowsRequest, opts ...grpc.CallOption) (*CheckFlowsResponse, error)
+	// WatchOutages tells those programs when to check their open connections again. It needs the same permission.
+	WatchOutages(ctx context.Context, in *WatchOutagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchOutagesResponse], error)
 	// ReadLogs returns the requests that a stage has logged, from all edges.
 	ReadLogs(ctx context.Context, in *ReadLogsRequest, opts ...grpc.CallOption) (*ReadLogsResponse, error)
 	// ExplainName returns what every place answers for a name, from which source,
@@ -530,6 +533,25 @@ func (c *adminClient) CheckFlows(ctx context.Context, in *CheckFlowsRequest, opt
 	return out, nil
 }
 
+func (c *adminClient) WatchOutages(ctx context.Context, in *WatchOutagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchOutagesResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Admin_ServiceDesc.Streams[1], Admin_WatchOutages_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[WatchOutagesRequest, WatchOutagesResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Admin_WatchOutagesClient = grpc.ServerStreamingClient[WatchOutagesResponse]
+
 func (c *adminClient) ReadLogs(ctx context.Context, in *ReadLogsRequest, opts ...grpc.CallOption) (*ReadLogsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReadLogsResponse)
@@ -642,7 +664,7 @@ func (c *adminClient) UseConsoleLink(ctx context.Context, in *UseConsoleLinkRequ
 
 func (c *adminClient) SaveSnapshot(ctx context.Context, in *SaveSnapshotRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SaveSnapshotResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Admin_ServiceDesc.Streams[1], Admin_SaveSnapshot_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Admin_ServiceDesc.Streams[2], Admin_SaveSnapshot_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -747,14 +769,16 @@ type AdminServer interface {
 	GetTraffic(context.Context, *GetTrafficRequest) (*GetTrafficResponse, error)
 	// ReadRequests returns the requests that the APIs and load balancers of all edges have finished since the previous call.
 	ReadRequests(context.Context, *ReadRequestsRequest) (*ReadRequestsResponse, error)
-	// ListFlows returns the connections, lookups and calls that are open or were used recently, from all nodes. With
-	// authentication, an account gets its own.
+	// ListFlows returns the connections, lookups and calls that are open or were used recently, from all nodes and
+	// accounts.
 	ListFlows(context.Context, *ListFlowsRequest) (*ListFlowsResponse, error)
 	// ReportFlows adds to that record. It is for the programs that carry connections, and needs the permission
 	// postern:EnsureClient.
 	ReportFlows(context.Context, *ReportFlowsRequest) (*ReportFlowsResponse, error)
 	// CheckFlows tells those programs which connections an outage silences. It needs the same permission.
 	CheckFlows(context.Context, *CheckFlowsRequest) (*CheckFlowsResponse, error)
+	// WatchOutages tells those programs when to check their open connections again. It needs the same permission.
+	WatchOutages(*WatchOutagesRequest, grpc.ServerStreamingServer[WatchOutagesResponse]) error
 	// ReadLogs returns the requests that a stage has logged, from all edges.
 	ReadLogs(context.Context, *ReadLogsRequest) (*ReadLogsResponse, error)
 	// ExplainName returns what every place answers for a name, from which source,
@@ -898,6 +922,9 @@ func (UnimplementedAdminServer) ReportFlows(context.Context, *ReportFlowsRequest
 }
 func (UnimplementedAdminServer) CheckFlows(context.Context, *CheckFlowsRequest) (*CheckFlowsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CheckFlows not implemented")
+}
+func (UnimplementedAdminServer) WatchOutages(*WatchOutagesRequest, grpc.ServerStreamingServer[WatchOutagesResponse]) error {
+	return status.Error(codes.Unimplemented, "method WatchOutages not implemented")
 }
 func (UnimplementedAdminServer) ReadLogs(context.Context, *ReadLogsRequest) (*ReadLogsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadLogs not implemented")
@@ -1549,6 +1576,17 @@ func _Admin_CheckFlows_Handler(srv interface{}, ctx context.Context, dec func(in
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Admin_WatchOutages_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(WatchOutagesRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(AdminServer).WatchOutages(m, &grpc.GenericServerStream[WatchOutagesRequest, WatchOutagesResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Admin_WatchOutagesServer = grpc.ServerStreamingServer[WatchOutagesResponse]
+
 func _Admin_ReadLogs_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReadLogsRequest)
 	if err := dec(in); err != nil {
@@ -1986,6 +2024,11 @@ var Admin_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "Wait",
 			Handler:       _Admin_Wait_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "WatchOutages",
+			Handler:       _Admin_WatchOutages_Handler,
 			ServerStreams: true,
 		},
 		{

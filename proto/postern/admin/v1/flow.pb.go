@@ -108,8 +108,10 @@ type Flow struct {
 	UsedMsAgo int64 `protobuf:"varint,13,opt,name=used_ms_ago,json=usedMsAgo,proto3" json:"used_ms_ago,omitempty"`
 	// The time since the client last met an outage: it used a silenced connection, or a lookup got SERVFAIL or no response.
 	FailedMsAgo *int64 `protobuf:"varint,14,opt,name=failed_ms_ago,json=failedMsAgo,proto3,oneof" json:"failed_ms_ago,omitempty"`
-	// The number of connections, lookups or calls so far.
-	Count         uint64 `protobuf:"varint,15,opt,name=count,proto3" json:"count,omitempty"`
+	// How often the flow has been registered. Both a node and a function runner can register the same invocation.
+	Count uint64 `protobuf:"varint,15,opt,name=count,proto3" json:"count,omitempty"`
+	// The ID of the client's VPC, or empty if the client is in none.
+	Vpc           string `protobuf:"bytes,16,opt,name=vpc,proto3" json:"vpc,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -247,6 +249,13 @@ func (x *Flow) GetCount() uint64 {
 		return x.Count
 	}
 	return 0
+}
+
+func (x *Flow) GetVpc() string {
+	if x != nil {
+		return x.Vpc
+	}
+	return ""
 }
 
 type ListFlowsRequest struct {
@@ -458,10 +467,7 @@ func (*ReportFlowsResponse) Descriptor() ([]byte, []int) {
 type CheckFlowsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Connections that are open, or are about to be opened.
-	Flows []*Flow `protobuf:"bytes,1,rep,name=flows,proto3" json:"flows,omitempty"`
-	// The node responds once its outages differ from this version, or after wait_ms.
-	KnownVersion  string `protobuf:"bytes,2,opt,name=known_version,json=knownVersion,proto3" json:"known_version,omitempty"`
-	WaitMs        int64  `protobuf:"varint,3,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	Flows         []*Flow `protobuf:"bytes,1,rep,name=flows,proto3" json:"flows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -503,26 +509,10 @@ func (x *CheckFlowsRequest) GetFlows() []*Flow {
 	return nil
 }
 
-func (x *CheckFlowsRequest) GetKnownVersion() string {
-	if x != nil {
-		return x.KnownVersion
-	}
-	return ""
-}
-
-func (x *CheckFlowsRequest) GetWaitMs() int64 {
-	if x != nil {
-		return x.WaitMs
-	}
-	return 0
-}
-
 type CheckFlowsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Identifies the total outages that are in force. It is empty if there are none.
-	Version string `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
 	// For each flow of the request, the fault that silences it, or "".
-	Faults        []string `protobuf:"bytes,2,rep,name=faults,proto3" json:"faults,omitempty"`
+	Faults        []string `protobuf:"bytes,1,rep,name=faults,proto3" json:"faults,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -557,13 +547,6 @@ func (*CheckFlowsResponse) Descriptor() ([]byte, []int) {
 	return file_postern_admin_v1_flow_proto_rawDescGZIP(), []int{6}
 }
 
-func (x *CheckFlowsResponse) GetVersion() string {
-	if x != nil {
-		return x.Version
-	}
-	return ""
-}
-
 func (x *CheckFlowsResponse) GetFaults() []string {
 	if x != nil {
 		return x.Faults
@@ -571,11 +554,101 @@ func (x *CheckFlowsResponse) GetFaults() []string {
 	return nil
 }
 
+type WatchOutagesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchOutagesRequest) Reset() {
+	*x = WatchOutagesRequest{}
+	mi := &file_postern_admin_v1_flow_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchOutagesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchOutagesRequest) ProtoMessage() {}
+
+func (x *WatchOutagesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_flow_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchOutagesRequest.ProtoReflect.Descriptor instead.
+func (*WatchOutagesRequest) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_flow_proto_rawDescGZIP(), []int{7}
+}
+
+type WatchOutagesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Set if any total outage is in force.
+	InForce bool `protobuf:"varint,1,opt,name=in_force,json=inForce,proto3" json:"in_force,omitempty"`
+	// Set if the total outages differ from those at the stream's previous message.
+	Changed       bool `protobuf:"varint,2,opt,name=changed,proto3" json:"changed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchOutagesResponse) Reset() {
+	*x = WatchOutagesResponse{}
+	mi := &file_postern_admin_v1_flow_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchOutagesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchOutagesResponse) ProtoMessage() {}
+
+func (x *WatchOutagesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_flow_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchOutagesResponse.ProtoReflect.Descriptor instead.
+func (*WatchOutagesResponse) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_flow_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *WatchOutagesResponse) GetInForce() bool {
+	if x != nil {
+		return x.InForce
+	}
+	return false
+}
+
+func (x *WatchOutagesResponse) GetChanged() bool {
+	if x != nil {
+		return x.Changed
+	}
+	return false
+}
+
 var File_postern_admin_v1_flow_proto protoreflect.FileDescriptor
 
 const file_postern_admin_v1_flow_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpostern/admin/v1/flow.proto\x12\x10postern.admin.v1\"\xc9\x03\n" +
+	"\x1bpostern/admin/v1/flow.proto\x12\x10postern.admin.v1\"\xdb\x03\n" +
 	"\x04Flow\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.postern.admin.v1.FlowKindR\x04kind\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12\x16\n" +
@@ -592,7 +665,8 @@ const file_postern_admin_v1_flow_proto_rawDesc = "" +
 	"\x04open\x18\f \x01(\rR\x04open\x12\x1e\n" +
 	"\vused_ms_ago\x18\r \x01(\x03R\tusedMsAgo\x12'\n" +
 	"\rfailed_ms_ago\x18\x0e \x01(\x03H\x00R\vfailedMsAgo\x88\x01\x01\x12\x14\n" +
-	"\x05count\x18\x0f \x01(\x04R\x05countB\x10\n" +
+	"\x05count\x18\x0f \x01(\x04R\x05count\x12\x10\n" +
+	"\x03vpc\x18\x10 \x01(\tR\x03vpcB\x10\n" +
 	"\x0e_failed_ms_ago\"E\n" +
 	"\x10ListFlowsRequest\x12\x1b\n" +
 	"\twithin_ms\x18\x01 \x01(\x03R\bwithinMs\x12\x14\n" +
@@ -608,14 +682,15 @@ const file_postern_admin_v1_flow_proto_rawDesc = "" +
 	"\n" +
 	"incomplete\x18\x03 \x01(\bR\n" +
 	"incomplete\"\x15\n" +
-	"\x13ReportFlowsResponse\"\x7f\n" +
+	"\x13ReportFlowsResponse\"A\n" +
 	"\x11CheckFlowsRequest\x12,\n" +
-	"\x05flows\x18\x01 \x03(\v2\x16.postern.admin.v1.FlowR\x05flows\x12#\n" +
-	"\rknown_version\x18\x02 \x01(\tR\fknownVersion\x12\x17\n" +
-	"\await_ms\x18\x03 \x01(\x03R\x06waitMs\"F\n" +
-	"\x12CheckFlowsResponse\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
-	"\x06faults\x18\x02 \x03(\tR\x06faults*\x87\x01\n" +
+	"\x05flows\x18\x01 \x03(\v2\x16.postern.admin.v1.FlowR\x05flows\",\n" +
+	"\x12CheckFlowsResponse\x12\x16\n" +
+	"\x06faults\x18\x01 \x03(\tR\x06faults\"\x15\n" +
+	"\x13WatchOutagesRequest\"K\n" +
+	"\x14WatchOutagesResponse\x12\x19\n" +
+	"\bin_force\x18\x01 \x01(\bR\ainForce\x12\x18\n" +
+	"\achanged\x18\x02 \x01(\bR\achanged*\x87\x01\n" +
 	"\bFlowKind\x12\x19\n" +
 	"\x15FLOW_KIND_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14FLOW_KIND_CONNECTION\x10\x01\x12\x14\n" +
@@ -636,16 +711,18 @@ func file_postern_admin_v1_flow_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_admin_v1_flow_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_postern_admin_v1_flow_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_postern_admin_v1_flow_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_postern_admin_v1_flow_proto_goTypes = []any{
-	(FlowKind)(0),               // 0: postern.admin.v1.FlowKind
-	(*Flow)(nil),                // 1: postern.admin.v1.Flow
-	(*ListFlowsRequest)(nil),    // 2: postern.admin.v1.ListFlowsRequest
-	(*ListFlowsResponse)(nil),   // 3: postern.admin.v1.ListFlowsResponse
-	(*ReportFlowsRequest)(nil),  // 4: postern.admin.v1.ReportFlowsRequest
-	(*ReportFlowsResponse)(nil), // 5: postern.admin.v1.ReportFlowsResponse
-	(*CheckFlowsRequest)(nil),   // 6: postern.admin.v1.CheckFlowsRequest
-	(*CheckFlowsResponse)(nil),  // 7: postern.admin.v1.CheckFlowsResponse
+	(FlowKind)(0),                // 0: postern.admin.v1.FlowKind
+	(*Flow)(nil),                 // 1: postern.admin.v1.Flow
+	(*ListFlowsRequest)(nil),     // 2: postern.admin.v1.ListFlowsRequest
+	(*ListFlowsResponse)(nil),    // 3: postern.admin.v1.ListFlowsResponse
+	(*ReportFlowsRequest)(nil),   // 4: postern.admin.v1.ReportFlowsRequest
+	(*ReportFlowsResponse)(nil),  // 5: postern.admin.v1.ReportFlowsResponse
+	(*CheckFlowsRequest)(nil),    // 6: postern.admin.v1.CheckFlowsRequest
+	(*CheckFlowsResponse)(nil),   // 7: postern.admin.v1.CheckFlowsResponse
+	(*WatchOutagesRequest)(nil),  // 8: postern.admin.v1.WatchOutagesRequest
+	(*WatchOutagesResponse)(nil), // 9: postern.admin.v1.WatchOutagesResponse
 }
 var file_postern_admin_v1_flow_proto_depIdxs = []int32{
 	0, // 0: postern.admin.v1.Flow.kind:type_name -> postern.admin.v1.FlowKind
@@ -671,7 +748,7 @@ func file_postern_admin_v1_flow_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_admin_v1_flow_proto_rawDesc), len(file_postern_admin_v1_flow_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   7,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

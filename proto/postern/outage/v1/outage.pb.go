@@ -197,7 +197,9 @@ type StoredOutage struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Outage *Outage                `protobuf:"bytes,1,opt,name=outage,proto3" json:"outage,omitempty"`
 	// The wall time at which the leader ends the outage, in Unix nanoseconds, or 0 if it lasts until it is cleared.
-	EndsAt        int64 `protobuf:"varint,2,opt,name=ends_at,json=endsAt,proto3" json:"ends_at,omitempty"`
+	EndsAt int64 `protobuf:"varint,2,opt,name=ends_at,json=endsAt,proto3" json:"ends_at,omitempty"`
+	// The wall time at which the outage was added, in Unix nanoseconds. Earlier releases have stored 0.
+	BeganAt       int64 `protobuf:"varint,3,opt,name=began_at,json=beganAt,proto3" json:"began_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -246,6 +248,13 @@ func (x *StoredOutage) GetEndsAt() int64 {
 	return 0
 }
 
+func (x *StoredOutage) GetBeganAt() int64 {
+	if x != nil {
+		return x.BeganAt
+	}
+	return 0
+}
+
 var File_postern_outage_v1_outage_proto protoreflect.FileDescriptor
 
 const file_postern_outage_v1_outage_proto_rawDesc = "" +
@@ -267,10 +276,11 @@ const file_postern_outage_v1_outage_proto_rawDesc = "" +
 	"\fjitter_nanos\x18\f \x01(\x03R\vjitterNanos\x12\x16\n" +
 	"\x06status\x18\r \x01(\rR\x06status\">\n" +
 	"\aOutages\x123\n" +
-	"\aoutages\x18\x01 \x03(\v2\x19.postern.outage.v1.OutageR\aoutages\"Z\n" +
+	"\aoutages\x18\x01 \x03(\v2\x19.postern.outage.v1.OutageR\aoutages\"u\n" +
 	"\fStoredOutage\x121\n" +
 	"\x06outage\x18\x01 \x01(\v2\x19.postern.outage.v1.OutageR\x06outage\x12\x17\n" +
-	"\aends_at\x18\x02 \x01(\x03R\x06endsAtB?Z=github.com/posternhq/postern/proto/postern/outage/v1;outagev1b\x06proto3"
+	"\aends_at\x18\x02 \x01(\x03R\x06endsAt\x12\x19\n" +
+	"\bbegan_at\x18\x03 \x01(\x03R\abeganAtB?Z=github.com/posternhq/postern/proto/postern/outage/v1;outagev1b\x06proto3"
 
 var (
 	file_postern_outage_v1_outage_proto_rawDescOnce sync.Once

@@ -1,0 +1,99 @@
+package relay
+
+import (
+	"context"
+	"net"
+	"sync"
+
+	"github.com/posternhq/postern/internal/outage"
+)
+
+// Gate holds back the bytes of connections while it is shut, as a network does that drops their packets. The bytes arrive
+// when it opens, because TCP repeats them. The zero Gate is open. It is safe for concurrent use.
+type Gate struct {
+	mu sync.Mutex
+	// opened is nil while the gate is open, and is closed when the gate opens.
+	opened chan struct{}
+}
+
+// Set shuts or opens the gate.
+func (g *Gate) Set(shut bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch {
+	case shut && g.opened == nil:
+		g.opened = make(chan struct{})
+	case !shut && g.opened != nil:
+		close(g.opened)
+		g.opened = nil
+	}
+}
+
+// Wait waits until the gate is open. It gives up when ctx ends, or after outage.Silence.
+func (g *Gate) Wait(ctx context.Context) error {
+	g.mu.Lock()
+	opened := g.opened
+	g.mu.Unlock()
+	if opened == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, outage.Silence)
+	defer cancel()
+	select {
+	case <-opened:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Guard returns a connection that passes neither bytes nor their end while the gate is shut. onWrite is called before
+// each write, and onClose once. Both may be nil.
+func (g *Gate) Guard(conn net.Conn, onWrite, onClose func()) net.Conn {
+	ctx, cancel := context.WithCancel(context.Background())
+	if onClose != nil {
+		context.AfterFunc(ctx, onClose)
+	}
+	return &guarded{Conn: conn, wait: func() error { return g.Wait(ctx) }, stopWaiting: cancel, onWrite: onWrite}
+}
+
+type guarded struct {
+	net.Conn
+	wait        func() error
+	stopWaiting func()
+	onWrite     func()
+}
+
+func (c *guarded) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if gaveUp := c.wait(); gaveUp != nil {
+		return 0, gaveUp
+	}
+	return n, err
+}
+
+func (c *guarded) Write(p []byte) (int, error) {
+	if c.onWrite != nil {
+		c.onWrite()
+	}
+	if err := c.wait(); err != nil {
+		return 0, err
+	}
+	return c.Conn.Write(p)
+}
+
+// CloseWrite half-closes the connection, which Both needs.
+func (c *guarded) CloseWrite() error {
+	if err := c.wait(); err != nil {
+		return err
+	}
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return c.Close()
+}
+
+func (c *guarded) Close() error {
+	c.stopWaiting()
+	return c.Conn.Close()
+}

@@ -1,0 +1,72 @@
+package vpcserver
+
+import (
+	"context"
+	"net/netip"
+	"time"
+
+	"github.com/posternhq/postern/internal/vpc/flow"
+	"github.com/posternhq/postern/internal/vpc/relay"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+// maxPause is how long connections pause after a change of the outages, while the server asks which of them are affected.
+const maxPause = time.Second
+
+// openConn is a client's connection to a port of the server.
+type openConn struct {
+	source netip.Addr
+	port   uint16
+	gate   relay.Gate
+}
+
+// register makes outages apply to a connection, until the caller passes the result to unregister.
+func (s *Server) register(source netip.Addr, port uint16) *openConn {
+	c := &openConn{source: source, port: port}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.open[c] = true
+	s.applyOutagesTo(c)
+	return c
+}
+
+func (s *Server) unregister(c *openConn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.open, c)
+}
+
+// applyOutagesTo silences or releases a connection as the control plane has last decided. The caller holds mu.
+func (s *Server) applyOutagesTo(c *openConn) {
+	c.gate.Set(decisionFor(s.known, c.source, c.port).GetOutage())
+}
+
+func (s *Server) applyOutages() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.open {
+		s.applyOutagesTo(c)
+	}
+}
+
+// watchOutages fetches the control plane's decisions whenever outages change, until ctx ends.
+func (s *Server) watchOutages(ctx context.Context) {
+	flow.WatchOutages(ctx, s.cfg.Admin, func(update *adminv1.WatchOutagesResponse) error {
+		if update.GetChanged() && update.GetInForce() {
+			// The command that has added the outage may return before the decisions arrive.
+			s.pause()
+			defer time.AfterFunc(maxPause, s.applyOutages).Stop()
+		}
+		defer s.applyOutages()
+		_, err := s.keep(ctx, time.Now())
+		return err
+	})
+}
+
+func (s *Server) pause() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.open {
+		c.gate.Set(true)
+	}
+}
