@@ -24,6 +24,8 @@ CHAOS ?=
 SEARCH ?= -for 30m
 # Flags for make agreement.
 AGREEMENT ?=
+# Flags for make sweeps.
+SWEEPS ?=
 # The product and its tests are pure Go; only the race detector needs C.
 export CGO_ENABLED ?= 0
 # The compiler and the linker are a sixth faster if they collect garbage less often. Their output is the same, so
@@ -133,6 +135,10 @@ search-mutants: ## check that the search finds three known faults without their 
 agreement: ## 5,000 explanations beside real requests, then dry runs that lack a step; AGREEMENT="-seed 7" repeats a run
 	$(GO) test -count=1 -v -timeout 60m ./test/agreement -comparisons 5000 -remove-steps $(AGREEMENT)
 
+.PHONY: sweeps
+sweeps: ## sweep 100 generated applications, half of them with one planted weakness; SWEEPS="-seed 7 -applications 1" repeats one
+	$(GO) test -count=1 -v -timeout 3h -run TestGeneratedApplications ./test/examples -applications 100 $(SWEEPS)
+
 .PHONY: chaos
 chaos: build ## all experiments on real processes, some minutes; CHAOS="-sim 1" simulates them, CHAOS="-only disk" runs some of them
 	$(GO) test -count=1 -v -timeout 60m -run TestLibrary ./chaos -library $(CURDIR)/bin/postern $(CHAOS)
@@ -180,6 +186,7 @@ pre-release: ## what CI leaves out: fuzzing, the benchmarks and the comparisons 
 	$(MAKE) fuzz FUZZTIME=10s
 	$(MAKE) reference
 	$(MAKE) agreement
+	$(MAKE) sweeps
 	$(MAKE) search
 	$(MAKE) search-mutants
 	$(MAKE) chaos

@@ -9,11 +9,22 @@ import (
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/report"
 	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/fault"
 )
 
 // RunOnApplication is like Run for an experiment that has a client. It tests the user's application and not the cluster,
 // so it sends no load of its own, and checks no guarantee.
 func RunOnApplication(ctx context.Context, app *application.Application, cfg Config) (*Result, error) {
+	var faults []fault.Fault
+	for _, a := range cfg.Experiment.Activities() {
+		if step := a.Provider.Postern; step != nil && step.Fault.IsTotalOutage() {
+			faults = append(faults, step.Fault)
+		}
+	}
+	if err := app.PlaceClientFor(ctx, faults); err != nil {
+		return nil, err
+	}
 	if err := cfg.createResultsDirectory(); err != nil {
 		return nil, err
 	}
@@ -34,11 +45,9 @@ func RunOnApplication(ctx context.Context, app *application.Application, cfg Con
 	if err := errors.Join(err, trial.Close()); err != nil {
 		return nil, err
 	}
+	cfg.Judged.AddEvidence = func(result *evidence.Result) { app.AddEvidence(result, trial.Recovery) }
 	result := newResult(cfg.Experiment, journal, []check.Verdict{}, cfg.Judged)
 	result.Recovery = trial.Recovery
-	for _, text := range app.NotCovered() {
-		result.Outcome.Evidence.Exclude("%s", text)
-	}
 	return result, result.Write(cfg.Out, report.Input{
 		Title:       cfg.Experiment.Title,
 		Description: cfg.Experiment.Description,

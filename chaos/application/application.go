@@ -2,7 +2,8 @@
 //
 // A client calls the application without a pause. Its successes alone prove little, because a cache or a slow health
 // check can postpone a failure. A measurement therefore also surveys the cluster, with the code behind `postern vpc why`,
-// and ends only when health has settled and the survey agrees with the client.
+// and ends only when health has settled and the survey agrees with the client. The survey covers the client's request,
+// and every call that the application's functions and servers have been seen to make.
 //
 // The package needs only the cluster's API, so it works with `postern dev` and with `postern cluster up`.
 package application
@@ -12,7 +13,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strings"
 	"sync"
 	"time"
 
@@ -21,6 +21,7 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/runner"
 	dnsclient "github.com/posternhq/postern/dnsprop/client"
+	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
@@ -41,6 +42,8 @@ type Config struct {
 	Exec []string
 	// Environment is the environment of the user's programs.
 	Environment []string
+	// Accept holds the names of the doubts that the user accepts.
+	Accept []string
 	// Progress receives a clause that says what a measurement is waiting for.
 	Progress func(string)
 }
@@ -48,21 +51,43 @@ type Config struct {
 // Application is a deployed application with a running client. The client outlives single experiments, so that it keeps
 // its connections and cached addresses as a real client does. Only one goroutine may call the methods.
 type Application struct {
-	cfg   Config
-	clock clock
-	cache dnsclient.Cache
+	cfg    Config
+	clock  clock
+	labels labels
+	cache  dnsclient.Cache
+	home   home
+	// moved is true while the client runs in another subnet than the user has chosen.
+	moved bool
+
+	// These fields accumulate what all measurements have found.
+	dependencies  dependencyList
+	externalCalls []string
+	findings      evidence.Result
+
+	*session
+}
+
+// session is the state of one running client.
+type session struct {
 	place vpcclient.Placement
+	// source is the client's address.
+	source string
 	// resolver looks names up without a client's cache.
 	resolver *vpcclient.Proxy
 	requests requestLog
 	served   servedCounter
 	activity activityLog
+	calls    callRecord
+	// reached holds the resources at which any trace has arrived, and servesWhenHealthy those that are no standby.
+	reached, servesWhenHealthy map[resourceKey]bool
 	// countingSince is when the counts of served were reset.
 	countingSince time.Time
 	// sending is read-locked during each request. Locking it pauses the client, unless the client is persistent.
 	sending sync.RWMutex
 	// healthy is the survey from before the first fault.
 	healthy *survey
+	// faultBegan is when the first fault of the current trial began. It is zero between trials.
+	faultBegan time.Time
 	// failedOver is true if the client may have cached an answer from the time of a fault.
 	failedOver bool
 
@@ -72,25 +97,47 @@ type Application struct {
 
 // Open starts the client, and waits until the application is healthy. The caller must call Close.
 func Open(ctx context.Context, cfg Config) (*Application, error) {
-	a := &Application{cfg: cfg, served: servedCounter{admin: cfg.Admin}}
+	a := &Application{cfg: cfg}
 	if err := a.prepare(ctx); err != nil {
 		return nil, err
 	}
-	a.awaitSettledDNS(ctx)
-	calling, stop := context.WithCancel(ctx)
-	a.stop = stop
-	err := a.startClient(calling)
-	if err == nil {
-		err = a.awaitFirstHealth(ctx)
-	}
-	if err != nil {
+	if err := a.start(ctx); err != nil {
 		a.Close()
 		return nil, err
 	}
+	a.home = home{client: a.cfg.Client, survey: a.healthy.Survey}
 	return a, nil
 }
 
-// prepare reads the cluster's settings, and places the client.
+// start places and starts a new client, which runs until ctx ends or Close is called, and waits for health.
+func (a *Application) start(ctx context.Context) (err error) {
+	calling, stop := context.WithCancel(ctx)
+	a.session = &session{stop: stop, reached: map[resourceKey]bool{}, servesWhenHealthy: map[resourceKey]bool{}}
+	placer := &vpcclient.Placer{
+		Admin:     a.cfg.Admin,
+		Elsewhere: func(w vpcclient.Where) netx.Network { return vpcclient.Through(a.cfg.Connect, w) },
+	}
+	c := a.cfg.Client
+	where := vpcclient.Where{VPC: c.From, Subnet: c.Subnet, SecurityGroups: c.SecurityGroups, Routes: c.Routes}
+	if a.place, err = placer.Place(ctx, where); err != nil {
+		return err
+	}
+	if a.resolver, err = a.newResolver(nil); err != nil {
+		return err
+	}
+	a.awaitSettledDNS(ctx)
+	if err := a.readServed(ctx); err != nil {
+		return err
+	}
+	began := time.Now()
+	a.calls.readAt = began
+	if err := a.startClient(calling); err != nil {
+		return err
+	}
+	return a.awaitFirstHealth(ctx, began)
+}
+
+// prepare reads the cluster's settings, and resolves the names in the client's settings.
 func (a *Application) prepare(ctx context.Context) (err error) {
 	c := a.cfg.Client
 	settings, err := a.cfg.Admin.GetSettings(ctx, &adminv1.GetSettingsRequest{})
@@ -122,18 +169,11 @@ func (a *Application) prepare(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	placer := &vpcclient.Placer{
-		Admin:     a.cfg.Admin,
-		Elsewhere: func(w vpcclient.Where) netx.Network { return vpcclient.Through(a.cfg.Connect, w) },
-	}
-	where := vpcclient.Where{VPC: c.From, Subnet: c.Subnet, SecurityGroups: c.SecurityGroups, Routes: c.Routes}
-	if a.place, err = placer.Place(ctx, where); err != nil {
+	if a.labels, err = readLabels(ctx, a.cfg.Admin); err != nil {
 		return err
 	}
-	if a.resolver, err = a.newResolver(nil); err != nil {
-		return err
-	}
-	return a.served.update(ctx)
+	a.cfg.Client, err = a.labels.resolve(c)
+	return err
 }
 
 // Close stops the client.
@@ -143,11 +183,17 @@ func (a *Application) Close() {
 	a.activity.remove()
 }
 
-// Client returns the client's settings. They include the URL that a command was seen to call.
-func (a *Application) Client() experiment.Client { return a.cfg.Client.WithDefaults() }
+// Client returns the user's client, with names that work on any cluster to which the application is deployed. It
+// includes the URL that a command was seen to call.
+func (a *Application) Client() experiment.Client {
+	return a.labels.makePortable(a.home.client.WithDefaults())
+}
 
-// Survey returns what the healthy application depends on.
-func (a *Application) Survey() *adminv1.Survey { return a.healthy.Survey }
+// URL returns the URL of the client's request on this cluster.
+func (a *Application) URL() string { return a.home.client.URL }
+
+// client returns the settings of the running client.
+func (a *Application) client() experiment.Client { return a.cfg.Client.WithDefaults() }
 
 // DNSSpeed returns how many times as fast as real time the DNS clock runs.
 func (a *Application) DNSSpeed() float64 { return a.clock.speed }
@@ -155,29 +201,6 @@ func (a *Application) DNSSpeed() float64 { return a.clock.speed }
 // ProgramSettings returns what the steps of an experiment need to run programs in the cluster's VPCs.
 func (a *Application) ProgramSettings() (inside runner.VPCAccess, environment []string) {
 	return runner.VPCAccess{Command: a.cfg.Exec}, a.cfg.Environment
-}
-
-// NotCovered returns sentences about what no measurement of this application covers.
-func (a *Application) NotCovered() []string {
-	gaps := append([]string{"Other requests and callers, the bodies of responses, and latencies below the timeout."}, a.healthy.GetGaps()...)
-	if !a.hasCommand() {
-		gaps = append(gaps, "Your own client's retries and open connections. The built-in client has neither.")
-	}
-	if a.cfg.Client.Persistent {
-		gaps = append(gaps, "Requests for which the program prints no line on standard output, for example because a thread hangs or dies.",
-			"Addresses to which the program had no connection.")
-	}
-	if a.hasCommand() && len(a.served.routes) > 1 {
-		var urls []string
-		for _, r := range a.served.routes {
-			urls = append(urls, r.method+" "+r.url)
-		}
-		gaps = append(gaps, fmt.Sprintf("The paths of URLs other than %s. The edges saw %s; sweep each.", a.cfg.Client.URL, strings.Join(urls, ", ")))
-	}
-	if a.clock.profile == "instant" {
-		gaps = append(gaps, "DNS delays and caches, which the DNS profile instant turns off. Recovery takes longer on AWS.")
-	}
-	return gaps
 }
 
 func (a *Application) hasCommand() bool { return len(a.cfg.Client.Command) > 0 }

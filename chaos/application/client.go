@@ -30,7 +30,7 @@ const maxProgramInterval = 2 * time.Second
 
 // startClient starts to send requests until ctx ends.
 func (a *Application) startClient(ctx context.Context) error {
-	c := a.Client()
+	c := a.client()
 	if c.Persistent {
 		return a.startPersistentCommand(ctx, c)
 	}
@@ -60,7 +60,7 @@ func (a *Application) startClient(ctx context.Context) error {
 		// A program that starts more often than it can finish would overload the machine, and fail for that reason.
 		a.cfg.Client.Interval = min(max(c.Interval, 2*time.Since(began).Round(50*time.Millisecond)), maxProgramInterval)
 	}
-	schedule := pace.Schedule{Every: a.Client().Interval, InFlight: maxInFlight}
+	schedule := pace.Schedule{Every: a.client().Interval, InFlight: maxInFlight}
 	a.running.Go(func() { schedule.Run(ctx, call) })
 	return nil
 }
@@ -76,7 +76,7 @@ func (a *Application) newResolver(cache *vpcclient.Cache) (*vpcclient.Proxy, err
 
 // newHTTPClient returns the built-in client. It opens a connection for each request, and never retries.
 func (a *Application) newHTTPClient() (send func(context.Context) error, err error) {
-	c := a.Client()
+	c := a.client()
 	u, err := url.Parse(c.URL)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, fmt.Errorf("the URL %q must begin with https:// or http://, followed by a host name", c.URL)

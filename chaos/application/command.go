@@ -2,13 +2,13 @@ package application
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +16,7 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/internal/sched"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 // startCommand starts the user's command at the client's place. The function wait returns its result.
@@ -113,34 +114,55 @@ func resultOfLine(line string) error {
 	return fmt.Errorf("the command printed %.200q, which begins with neither ok nor a 2xx status", line)
 }
 
-// adoptCommandURL finds out which request the user's command sends, from its arguments or else from the edges.
-func (a *Application) adoptCommandURL() error {
+// adoptCommandURL chooses the request of the user's command that a survey follows first: the first URL among the
+// arguments, or else the first request that the edges have seen from the client. Its other requests become calls.
+func (a *Application) adoptCommandURL(ctx context.Context) error {
 	c := &a.cfg.Client
-	routes := a.served.routes
-	if c.Method == "" && len(routes) == 1 {
-		c.Method = routes[0].method
+	isURL := func(word string) bool {
+		return strings.HasPrefix(word, "https://") || strings.HasPrefix(word, "http://")
 	}
-	if c.URL != "" {
-		return nil
+	if i := slices.IndexFunc(c.Command, isURL); c.URL == "" && i >= 0 {
+		c.URL = c.Command[i]
 	}
-	var urls []string
-	for _, word := range c.Command {
-		if strings.HasPrefix(word, "https://") || strings.HasPrefix(word, "http://") {
-			urls = append(urls, word)
+	routes, err := a.routesOfClient(ctx)
+	if err != nil {
+		return err
+	}
+	if c.URL == "" && len(routes) == 0 {
+		return errors.New("the edges saw no request of the command; name the command's URL before --")
+	}
+	if c.URL == "" {
+		c.URL = routes[0].example()
+	}
+	for _, r := range routes {
+		if c.Method == "" && (len(routes) == 1 || r.matches(r.method, c.URL)) {
+			c.Method = r.method
 		}
 	}
-	if len(urls) != 1 {
-		urls = nil
-		for _, r := range routes {
-			// Any value of a path parameter leads to the same method.
-			urls = append(urls, regexp.MustCompile(`\{[^}]*\}`).ReplaceAllString(r.url, "1"))
-		}
-	}
-	if len(urls) != 1 {
-		return fmt.Errorf("the edges saw %d different URLs %q while the command ran; name the command's URL before --", len(urls), urls)
-	}
-	c.URL = urls[0]
 	return nil
+}
+
+// routesOfClient returns the requests that have succeeded at the edges, sorted by their URLs. If the edges have seen
+// the client's address, it leaves out the requests of others.
+func (a *Application) routesOfClient(ctx context.Context) ([]route, error) {
+	c := a.cfg.Client
+	question := &adminv1.ExplainConnectionRequest{Client: c.From, Subnet: c.Subnet, SecurityGroups: c.SecurityGroups, Routes: c.Routes, Survey: true}
+	response, err := a.explain(ctx, question)
+	if err != nil {
+		return nil, err
+	}
+	var all, own []route
+	for _, r := range a.served.routes {
+		all = append(all, r.route)
+		if r.source == response.GetSurvey().GetClient().GetAddress() {
+			own = append(own, r.route)
+		}
+	}
+	if len(own) == 0 {
+		own = all
+	}
+	slices.SortFunc(own, func(a, b route) int { return cmp.Or(cmp.Compare(a.url, b.url), cmp.Compare(a.method, b.method)) })
+	return slices.Compact(own), nil
 }
 
 // tail is a writer that stores the end of what it receives.

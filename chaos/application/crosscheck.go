@@ -19,7 +19,8 @@ const recordingDelay = 100 * time.Millisecond
 func (a *Application) resetCounts(ctx context.Context) error {
 	a.sending.Lock()
 	defer a.sending.Unlock()
-	err := a.served.reset(ctx)
+	err := a.readServed(ctx)
+	a.served.servedCounts = servedCounts{}
 	a.countingSince = time.Now()
 	return err
 }
@@ -39,7 +40,7 @@ func (a *Application) findHiddenErrors(ctx context.Context) (string, error) {
 		}
 	}
 	sched.Sleep(ctx, recordingDelay)
-	if err := a.served.update(ctx); err != nil {
+	if err := a.readServed(ctx); err != nil {
 		return "", err
 	}
 	switch {

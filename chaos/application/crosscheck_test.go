@@ -22,7 +22,7 @@ func (s servingAdmin) ReadRequests(context.Context, *adminv1.ReadRequestsRequest
 
 func TestOneHiddenErrorIsFound(t *testing.T) {
 	for successes, want := range map[int]bool{19: true, 20: false} {
-		a := &Application{healthy: scenario{}.surveyAt(-1), served: servedCounter{admin: servingAdmin{successes: successes}}}
+		a := &Application{cfg: Config{Admin: servingAdmin{successes: successes}}, session: &session{healthy: scenario{}.surveyAt(-1)}}
 		for range 20 {
 			a.requests.begin()(nil)
 		}

@@ -33,6 +33,9 @@ type measurement struct {
 	// persistent is true if that command keeps running, and so can keep its connections.
 	persistent  bool
 	clientCache time.Duration
+	// clientCacheOnAWS is the time for which the client would cache an answer under the DNS profile aws.
+	clientCacheOnAWS time.Duration
+	labels           labels
 
 	requests tally
 	// sent also counts the requests in flight.
@@ -46,6 +49,8 @@ type measurement struct {
 	worksSince, resolvedSince, exposedSince time.Time
 	// repairedSince is the time since which no address that the name servers select has had a broken path, or zero.
 	repairedSince time.Time
+	// provenSince is the time since which every call has either worked, or failed in a way that its caller has met.
+	provenSince time.Time
 	// activity is what a persistent program has done since resolvedSince.
 	activity activity
 }
@@ -70,11 +75,12 @@ func (m *measurement) addSurvey(s *survey, now time.Time) {
 			*since = now
 		}
 	}
-	broken := s.stopAmong(s.resolved) != nil
+	broken := s.stopAmong(s.resolved) != nil || s.hasLostName()
+	follow(&m.provenSince, s.unprovenCall() == nil)
 	follow(&m.worksSince, s.works())
 	follow(&m.repairedSince, s.stopAmong(s.selected) == nil)
 	follow(&m.resolvedSince, !broken)
-	follow(&m.exposedSince, broken && s.settled && s.resolverIsCurrent())
+	follow(&m.exposedSince, broken && s.settled && (s.resolverIsCurrent() || s.hasLostName()))
 }
 
 // sinceFault returns the time on the DNS clock from the fault until a real time.
@@ -100,9 +106,9 @@ func (m *measurement) judge(timedOut bool) *Recovery {
 			return m.result(evidence.Missing, "the client opens connections without resolving the name again, so it still has a broken address")
 		}
 	case t.stableSince(m.worksSince):
-		return m.judgeRecovered()
+		return m.judgeCalls(timedOut)
 	case hadFallbackTime && stop.GetKind() != hopkind.Authorizer && t.stableSince(m.exposedSince) && m.clientAvoidsBrokenPath():
-		return m.judgeRecovered()
+		return m.judgeCalls(timedOut)
 	case stop != nil && pastBound && !m.ownClient && m.current.settled:
 		// The built-in client cannot cope with a broken path, so only luck or a cache has spared its requests.
 		return m.result(evidence.Failed, m.cause()+"; the broken path was still in use when the time was up")
@@ -112,9 +118,35 @@ func (m *measurement) judge(timedOut bool) *Recovery {
 	return nil
 }
 
+// judgeCalls judges an application whose client succeeds. The successes count only once the application has shown that it
+// copes with each call that the fault stops. It returns nil if more evidence is needed.
+func (m *measurement) judgeCalls(timedOut bool) *Recovery {
+	if m.requests.stableSince(m.provenSince) {
+		return m.judgeRecovered()
+	}
+	c := m.current.unprovenCall()
+	if c == nil {
+		return nil
+	}
+	// A resolver's cache can postpone the failure beyond the bound.
+	waitEnd := m.realTimeAfter(max(m.bound, time.Duration(c.before.GetRouting().GetTtl())))
+	givesUp := timedOut && m.now.After(m.boundEnd())
+	switch {
+	case !givesUp && (c.stop == nil || !m.requests.stableSince(waitEnd)):
+		return nil
+	case c.stop == nil:
+		return m.result(evidence.Missing, c.text+", whose health checks have not settled")
+	}
+	return m.result(evidence.Missing, c.text+", and "+m.causeOfStop(c.before, c.now, c.stop)+
+		"; no request has failed, but the caller has not tried the broken path")
+}
+
 // boundEnd returns the real time at which the bound ends.
-func (m *measurement) boundEnd() time.Time {
-	return m.began.Add(time.Duration(float64(m.bound) / m.clock.speed))
+func (m *measurement) boundEnd() time.Time { return m.realTimeAfter(m.bound) }
+
+// realTimeAfter returns the real time at which a time on the DNS clock has passed since the fault.
+func (m *measurement) realTimeAfter(d time.Duration) time.Time {
+	return m.began.Add(time.Duration(float64(d) / m.clock.speed))
 }
 
 // clientAvoidsBrokenPath reports whether there is evidence that the user's client meets the broken path, and gets around it.
@@ -134,6 +166,10 @@ func (m *measurement) judgeRecovered() *Recovery {
 	r := m.result(evidence.Observed, "")
 	r.Time = new(staleness.Duration(took))
 	r.Phases = m.phasesOf(took)
+	r.needsHealthChecks = m.needsHealthChecks()
+	if longest := m.longestOnAWS(took); longest > 0 {
+		r.LongestOnAWS = new(staleness.Duration(longest))
+	}
 	if ended := m.requests.endOfLastStall(m.boundEnd()); ended.After(m.boundEnd()) {
 		r.Status = evidence.Missing
 		r.Cause = fmt.Sprintf("a request stalled until %v after the fault; if the client waits in real time, lower --dns-speed",
@@ -148,7 +184,7 @@ func (m *measurement) judgeRecovered() *Recovery {
 		r.Status = evidence.Missing
 		r.Cause = fmt.Sprintf("the client recovered after %v, but with a newer answer in its caches, it can exceed the limit of %v by %v",
 			r.Time, m.bound, staleness.Duration(longest-m.bound))
-		if m.clientCache == dnsclient.Forever {
+		if m.clientCache == dnsclient.Forever && m.current.movedAwayFrom(m.healthy) {
 			r.Status = evidence.Failed
 			r.Cause = "the client does not resolve the name again, and succeeds only because it had cached another address"
 		}
@@ -176,6 +212,7 @@ func (m *measurement) mayHaveMissedOutage() bool {
 
 func (m *measurement) result(status evidence.Status, cause string) *Recovery {
 	r := &Recovery{Status: status, Cause: cause, Began: m.began.UTC(), Requests: m.requests.total, Failed: m.requests.failed}
+	r.bound = m.bound
 	if m.healthy.passesEdges() && !m.served.incomplete {
 		r.Attempts = new(float64(m.served.attempts) / float64(max(m.sent, 1)))
 	}
@@ -204,15 +241,4 @@ func (m *measurement) phasesOf(took time.Duration) *Phases {
 		ResolverCache: until(m.sinceFault(m.resolvedSince)),
 		ClientCache:   until(took),
 	}
-}
-
-// longestRecovery returns the recovery time if every cache had fetched the old answer at the last moment. The measured
-// time is shorter by chance, so it alone does not prove the bound.
-func (m *measurement) longestRecovery(took time.Duration) time.Duration {
-	const forever = 365 * 24 * time.Hour
-	if !m.current.movedAwayFrom(m.healthy) || m.ownClient && !m.persistent && m.requests.failed == 0 {
-		return took
-	}
-	routing := m.current.GetRouting()
-	return max(took, m.sinceFaultAt(routing.GetShownAt())+time.Duration(routing.GetTtl())+min(m.clientCache, forever))
 }

@@ -113,7 +113,7 @@ func TestJudge(t *testing.T) {
 		{"a failover", scenario{shown: 10, resolved: 25, recovered: 30}, evidence.Observed, ""},
 		{"a cache that expires early by luck", scenario{shown: 50, resolved: 51, recovered: 51}, evidence.Missing, "limit of 1m0s by 10s"},
 		{"a slow resolver", scenario{shown: 50, resolved: 70, recovered: 70}, evidence.Failed, "the resolver still gives"},
-		{"a client that keeps its address", scenario{shown: 10, resolved: 20, recovered: never}, evidence.Failed, "does not resolve"},
+		{"a client that keeps its address", scenario{shown: 10, resolved: 20, recovered: never}, evidence.Failed, "still fail"},
 		{"no health check", scenario{shown: never, resolved: never, recovered: never}, evidence.Failed, "the primary stays healthy"},
 		{"a slow check", scenario{shown: 90, resolved: 90, recovered: 90, settles: 90}, evidence.Failed, "in time"},
 		{"a broken standby", scenario{shown: 10, resolved: 20, recovered: never, brokenStandby: true}, evidence.Failed, "at policies"},

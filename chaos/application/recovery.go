@@ -4,13 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/staleness"
 	dnsclient "github.com/posternhq/postern/dnsprop/client"
 	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 // Recovery describes how the application behaved under one fault. Its durations are on the DNS clock.
@@ -29,6 +33,15 @@ type Recovery struct {
 	// Time and Phases are nil if the application did not recover.
 	Time   *staleness.Duration `json:"recovery_ms"`
 	Phases *Phases             `json:"phases,omitempty"`
+	// LongestOnAWS is how long the recovery can take with AWS's DNS delays. It is nil if the cluster has those delays,
+	// or if DNS has played no part.
+	LongestOnAWS *staleness.Duration `json:"longest_on_aws_ms,omitempty"`
+	// Idle is true if the faults have hit nothing that serves the healthy application.
+	Idle bool `json:"idle"`
+
+	bound time.Duration
+	// needsHealthChecks is true if a health check or DNS has led requests away from the fault.
+	needsHealthChecks bool
 }
 
 // Phases divides a recovery time.
@@ -56,7 +69,7 @@ func (t *Trial) MeasureRecovery(ctx context.Context, bound time.Duration) (time.
 	if len(t.leases) == 0 {
 		return 0, runner.Inconclusive(errors.New("no fault is in force"))
 	}
-	r, err := t.app.measure(ctx, t.leases[len(t.leases)-1], bound)
+	r, err := t.app.measure(ctx, t.leases, bound)
 	if err != nil {
 		return 0, runner.Inconclusive(err)
 	}
@@ -78,7 +91,13 @@ func (t *Trial) MeasureRecovery(ctx context.Context, bound time.Duration) (time.
 	return 0, runner.Inconclusive(errors.New(r.Cause))
 }
 
-func (a *Application) measure(ctx context.Context, l *lease, bound time.Duration) (*Recovery, error) {
+// measure waits for the result of the last of the outages in force.
+func (a *Application) measure(ctx context.Context, leases []*lease, bound time.Duration) (*Recovery, error) {
+	l := leases[len(leases)-1]
+	cacheOnAWS := a.cache
+	if a.cfg.Client.Cache == "" {
+		cacheOnAWS = dnsclient.OfProfile(awsProfile)
+	}
 	m := &measurement{
 		fault:       l.injection.Fault,
 		began:       l.injection.Began,
@@ -87,18 +106,22 @@ func (a *Application) measure(ctx context.Context, l *lease, bound time.Duration
 		healthy:     a.healthy,
 		ownClient:   a.hasCommand(),
 		persistent:  a.cfg.Client.Persistent,
-		clientCache: a.clientCacheTime(a.healthy),
+		clientCache: a.clientCacheTime(a.cache, a.healthy),
+		labels:      a.labels,
+
+		clientCacheOnAWS: a.clientCacheTime(cacheOnAWS, a.healthy),
 	}
 	for sched.Sleep(ctx, surveyInterval) {
 		m.requests = tallyOf(a.requests.since(m.began))
-		if err := a.served.update(ctx); err != nil {
-			return nil, err
-		}
-		m.served = a.served.servedCounts
 		m.sent = a.requests.sentSince(m.began)
 		s, err := a.takeSurvey(ctx)
 		if err != nil {
 			return nil, err
+		}
+		m.served = a.served.servedCounts
+		a.recordDependencies(s, nil, false)
+		for _, l := range leases {
+			a.recordHits(l, s)
 		}
 		recent, err := a.activity.readNew(a.cfg.Client.URL, a.healthy.selected)
 		if err != nil {
@@ -108,12 +131,58 @@ func (a *Application) measure(ctx context.Context, l *lease, bound time.Duration
 		m.addSurvey(s, time.Now())
 		a.failedOver = a.failedOver || s.movedAwayFrom(a.healthy) && a.cache.Positive.Min != dnsclient.Forever
 		if r := m.judge(a.timedOut(m.began)); r != nil {
+			a.qualify(r, leases, s)
 			return r, a.checkUndisturbed(ctx, l)
 		}
 		elapsed := m.sinceFault(m.now).Round(time.Second)
 		a.cfg.Progress(fmt.Sprintf("after %v, %d of %d requests have failed", elapsed, m.requests.failed, m.requests.total))
 	}
 	return nil, context.Cause(ctx)
+}
+
+// recordHits notes whether an outage affects anything that a survey has reached.
+func (a *Application) recordHits(l *lease, request *survey) {
+	for _, s := range a.withCalls(request) {
+		for _, d := range append([]*adminv1.Dependency{s.GetClient()}, s.GetDependencies()...) {
+			if slices.Contains(d.GetFaults(), l.text) {
+				l.hitsAnything = true
+				l.hitsServing = l.hitsServing || a.servesWhenHealthy[keyOf(d)]
+			}
+		}
+	}
+	f := l.injection.Fault
+	if zone, _ := a.Location(); f.Kind == fault.Zone && f.On[0] == zone {
+		l.hitsAnything = true
+	}
+	if f.Kind == fault.Region && slices.ContainsFunc(a.calls.awsCalls, func(d Dependency) bool { return d.Region == f.On[0] }) {
+		l.hitsAnything = true
+		l.hitsServing = true
+	}
+}
+
+// qualify withdraws a result that says nothing about the application on AWS.
+func (a *Application) qualify(r *Recovery, leases []*lease, request *survey) {
+	r.Idle = !slices.ContainsFunc(leases, func(l *lease) bool { return l.hitsServing })
+	for _, l := range leases {
+		if !l.hitsAnything && r.Status == evidence.Observed {
+			r.Status = evidence.Missing
+			r.Cause = fmt.Sprintf("the fault %q hit nothing on the paths of the request, so it proves nothing", l.injection.Fault)
+		}
+	}
+	// The name's health checks decide only if another path works.
+	broken := request
+	if c := request.brokenCall(); c != nil && request.stopAmong(request.selected) == nil {
+		broken = c.now
+	}
+	if r.Status != evidence.Failed || !broken.reachable || broken.stopAmong(broken.selected) == nil {
+		return
+	}
+	for _, doubt := range broken.doubts {
+		if doubt.GetName() == doubtAlarmWithoutData && !slices.Contains(a.cfg.Accept, doubtAlarmWithoutData) {
+			r.Status = evidence.Missing
+			r.Cause = "DNS kept the broken path, but may not on AWS: " + strings.TrimSuffix(doubt.GetText(), ".")
+		}
+	}
 }
 
 // checkUndisturbed returns an error if somebody else has invalidated a measurement.

@@ -1,13 +1,9 @@
 package application
 
 import (
-	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
-
-	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 // request is one request of the client.
@@ -133,53 +129,4 @@ func (t tally) endOfLastStall(sentBefore time.Time) (ended time.Time) {
 		}
 	}
 	return ended
-}
-
-// servedCounts counts requests as the APIs and load balancers saw them. They cannot tell the clients apart.
-type servedCounts struct {
-	attempts, successes, failures int
-	incomplete                    bool
-}
-
-// servedCounter reads the requests that the edges have served.
-type servedCounter struct {
-	servedCounts
-	admin  adminv1.AdminClient
-	cursor []byte
-	// routes holds the first few distinct requests that have succeeded.
-	routes []route
-}
-
-type route struct{ method, url string }
-
-func (c *servedCounter) update(ctx context.Context) error {
-	const maxRoutes = 5
-	response, err := c.admin.ReadRequests(ctx, &adminv1.ReadRequestsRequest{Cursor: c.cursor})
-	if err != nil {
-		return fmt.Errorf("read the edges' requests: %w", err)
-	}
-	c.cursor = response.GetCursor()
-	c.incomplete = c.incomplete || response.GetIncomplete()
-	for _, r := range response.GetRequests() {
-		if r.GetReachedBackend() {
-			c.attempts++
-		}
-		if !r.GetSucceeded() {
-			c.failures++
-			continue
-		}
-		c.successes++
-		seen := route{method: r.GetMethod(), url: r.GetUrl()}
-		if seen.url != "" && len(c.routes) < maxRoutes && !slices.Contains(c.routes, seen) {
-			c.routes = append(c.routes, seen)
-		}
-	}
-	return nil
-}
-
-// reset makes the counts begin now.
-func (c *servedCounter) reset(ctx context.Context) error {
-	err := c.update(ctx)
-	c.servedCounts = servedCounts{}
-	return err
 }

@@ -3,6 +3,7 @@ package application
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/traffic"
 	"github.com/posternhq/postern/internal/headerlines"
 	"github.com/posternhq/postern/internal/sched"
@@ -18,7 +20,7 @@ import (
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 )
 
-// survey is what the cluster says about the client's request at one moment.
+// survey is what the cluster says about the client's request, or about a call of the application, at one moment.
 type survey struct {
 	*adminv1.Survey
 	// stops holds, for each address at which some requests fail, the hop that stops them.
@@ -31,15 +33,78 @@ type survey struct {
 	selected, resolved []string
 	// settled is true if every edge has answered, and DNS has no change of health ahead.
 	settled bool
+	// endsBeforeRequest is true if the trace needs a URL to go on, because it has reached an endpoint or a listener's rules.
+	endsBeforeRequest bool
+	paths             []*adminv1.ConnectionPath
+	doubts            []*adminv1.Doubt
+	// calls describes the further calls that the application needs. Only the survey of the client's request has any.
+	calls []callState
 }
 
+// takeSurvey surveys the client's request, and the calls that the application has been seen to make.
 func (a *Application) takeSurvey(ctx context.Context) (*survey, error) {
-	c := a.Client()
+	s, err := a.surveyRequest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := a.readServed(ctx); err != nil {
+		return nil, err
+	}
+	if err := a.traceCalls(ctx); err != nil {
+		return nil, err
+	}
+	for _, each := range a.withCalls(s) {
+		for _, d := range each.GetDependencies() {
+			a.reached[keyOf(d)] = true
+		}
+	}
+	s.calls = a.statesOfCalls(a.servingCalls(s))
+	return s, nil
+}
+
+// withCalls returns the survey of the client's request, followed by the latest surveys of all calls.
+func (a *Application) withCalls(request *survey) []*survey {
+	all := []*survey{request}
+	for _, c := range a.calls.calls {
+		all = append(all, c.current...)
+	}
+	return all
+}
+
+// surveyRequest surveys only the client's request.
+func (a *Application) surveyRequest(ctx context.Context) (*survey, error) {
+	response, err := a.explainRequest(ctx, a.cfg.Client)
+	if err != nil {
+		return nil, err
+	}
+	u, err := url.Parse(a.cfg.Client.URL)
+	if err != nil {
+		return nil, err
+	}
+	s := surveyOf(response)
+	if len(s.paths) > 0 {
+		a.source = s.paths[0].GetSource()
+	}
+	// A name that does not resolve leaves the list empty, which no caller takes for health.
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	addresses, _ := a.resolver.Lookup(ctx, a.place, u.Hostname())
+	for _, address := range addresses {
+		s.resolved = append(s.resolved, address.Unmap().String())
+	}
+	return s, nil
+}
+
+// lookupTimeout keeps a resolver that an outage has silenced from delaying a survey.
+const lookupTimeout = time.Second
+
+func (a *Application) explainRequest(ctx context.Context, c experiment.Client) (*adminv1.ExplainConnectionResponse, error) {
+	c = c.WithDefaults()
 	header, err := traffic.ParseHeaders(c.Headers)
 	if err != nil {
 		return nil, err
 	}
-	question := &adminv1.ExplainConnectionRequest{
+	return a.explain(ctx, &adminv1.ExplainConnectionRequest{
 		Client:         c.From,
 		Subnet:         c.Subnet,
 		SecurityGroups: c.SecurityGroups,
@@ -49,22 +114,7 @@ func (a *Application) takeSurvey(ctx context.Context) (*survey, error) {
 		Headers:        headerlines.Join(header),
 		Signer:         c.As,
 		Survey:         true,
-	}
-	response, err := a.explain(ctx, question)
-	if err != nil {
-		return nil, err
-	}
-	u, err := url.Parse(c.URL)
-	if err != nil {
-		return nil, err
-	}
-	s := surveyOf(response)
-	// A name that does not resolve leaves the list empty, which no caller takes for health.
-	addresses, _ := a.resolver.Lookup(ctx, a.place, u.Hostname())
-	for _, address := range addresses {
-		s.resolved = append(s.resolved, address.Unmap().String())
-	}
-	return s, nil
+	})
 }
 
 // explain repeats a question while the cluster is briefly unavailable, for example during an election.
@@ -83,7 +133,8 @@ func (a *Application) explain(ctx context.Context, q *adminv1.ExplainConnectionR
 }
 
 func surveyOf(response *adminv1.ExplainConnectionResponse) *survey {
-	s := &survey{Survey: response.GetSurvey(), stops: map[string]*adminv1.Hop{}}
+	s := &survey{Survey: response.GetSurvey(), stops: map[string]*adminv1.Hop{}, paths: response.GetPaths(), doubts: response.GetDoubts()}
+	s.endsBeforeRequest = s.dependsOn(adminv1.DependencyKind_DEPENDENCY_KIND_ENDPOINT)
 	s.settled = s.GetRouting().GetSettled() && len(response.GetUnaskedEdges()) == 0
 	for _, c := range s.candidates() {
 		s.selected = append(s.selected, c.GetSelected()...)
@@ -93,7 +144,7 @@ func surveyOf(response *adminv1.ExplainConnectionResponse) *survey {
 			s.reachable = true
 			s.working = append(s.working, p.GetAddress())
 		}
-		if len(s.candidates()) == 0 {
+		if len(s.candidates()) == 0 || isName(p.GetAddress()) {
 			// The URL has an address, or a name that does not resolve.
 			s.selected = append(s.selected, p.GetAddress())
 		}
@@ -101,11 +152,80 @@ func surveyOf(response *adminv1.ExplainConnectionResponse) *survey {
 			if !hop.GetPasses() || hop.GetPartial() {
 				s.stops[p.GetAddress()] = hop
 			}
+			s.endsBeforeRequest = s.endsBeforeRequest || hop.GetUnchecked() && hop.GetKind() == listenerRuleHop
 		}
 	}
 	slices.Sort(s.selected)
 	s.selected = slices.Compact(s.selected)
 	return s
+}
+
+// listenerRuleHop is the kind of the hop at which an application load balancer chooses a rule.
+const listenerRuleHop = "listener rule"
+
+// isName reports whether the address of a path is a name, which has not been resolved.
+func isName(address string) bool {
+	_, err := netip.ParseAddr(address)
+	return err != nil
+}
+
+// selectedStops returns the hops that stop requests to the addresses that the name servers give.
+func (s *survey) selectedStops() (stops []*adminv1.Hop) {
+	for _, p := range s.paths {
+		for _, hop := range p.GetHops() {
+			if (!hop.GetPasses() || hop.GetPartial()) && slices.Contains(s.selected, p.GetAddress()) {
+				stops = append(stops, hop)
+			}
+		}
+	}
+	return stops
+}
+
+// stopsAt reports whether the same check stops requests in this survey as at a hop of another survey.
+func (s *survey) stopsAt(other *adminv1.Hop) bool {
+	return slices.ContainsFunc(s.selectedStops(), func(hop *adminv1.Hop) bool {
+		return hop.GetKind() == other.GetKind() && hop.GetSubject() == other.GetSubject()
+	})
+}
+
+// brokenCall returns a call that the fault stops, or nil. It prefers a call whose caller has run into the failure.
+func (s *survey) brokenCall() (broken *callState) {
+	for i, c := range s.calls {
+		if c.stop != nil && (broken == nil || c.met && !broken.met) {
+			broken = &s.calls[i]
+		}
+	}
+	return broken
+}
+
+// unprovenCall returns a call about which the client's successes say nothing yet, or nil.
+func (s *survey) unprovenCall() *callState {
+	if i := slices.IndexFunc(s.calls, callState.isUnproven); i >= 0 {
+		return &s.calls[i]
+	}
+	return nil
+}
+
+// find returns this survey's entry for a dependency of another survey, or nil.
+func (s *survey) find(other *adminv1.Dependency) *adminv1.Dependency {
+	for _, d := range s.GetDependencies() {
+		if d.GetKind() == other.GetKind() && keyOf(d) == keyOf(other) {
+			return d
+		}
+	}
+	return nil
+}
+
+// hasHealthyTarget reports whether any target in the group of a target is healthy.
+func (s *survey) hasHealthyTarget(target *adminv1.Dependency) bool {
+	return slices.ContainsFunc(s.GetDependencies(), func(d *adminv1.Dependency) bool {
+		return d.GetTargetGroup() == target.GetTargetGroup() && d.GetRegion() == target.GetRegion() && !d.GetUnhealthy()
+	})
+}
+
+// hasLostName reports whether the name can no longer be resolved, and the client's resolver has dropped its answer.
+func (s *survey) hasLostName() bool {
+	return len(s.resolved) == 0 && slices.ContainsFunc(s.selected, func(address string) bool { return isName(address) && s.stops[address] != nil })
 }
 
 func (s *survey) candidates() []*dnsv1.Candidate { return s.GetRouting().GetCandidates() }

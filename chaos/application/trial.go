@@ -37,9 +37,13 @@ type Trial struct {
 
 // lease is an outage that a Trial has injected.
 type lease struct {
-	id        string
+	id string
+	// text is the fault as the cluster words it.
+	text      string
 	injection *runner.Injection
-	stop      context.CancelFunc
+	// hitsAnything is true if the outage affects a dependency, and hitsServing if that is no standby.
+	hitsAnything, hitsServing bool
+	stop                      context.CancelFunc
 	// done is closed when the renewals have ended, which they do early if the outage was interrupted.
 	done chan struct{}
 }
@@ -47,9 +51,12 @@ type lease struct {
 // BeginTrial waits until the application is healthy, and creates the history of an experiment in a file.
 func (a *Application) BeginTrial(ctx context.Context, historyFile string) (*Trial, error) {
 	a.requests.forgetFinished()
-	if _, err := a.awaitHealth(ctx); err != nil {
+	s, err := a.awaitHealth(ctx)
+	if err != nil {
 		return nil, err
 	}
+	a.recordDependencies(s, a.servingCalls(s), true)
+	a.recordDoubts(s)
 	recorder, err := history.Create(historyFile, func(history.Line) {})
 	if err != nil {
 		return nil, err
@@ -67,9 +74,6 @@ func (t *Trial) Close() error { return t.recorder.Close() }
 func (t *Trial) InjectFault(ctx context.Context, f fault.Fault, _ time.Duration) (*runner.Injection, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if RemovesClient(t.app.Survey(), f) {
-		return nil, errors.New("the fault removes the client itself, so it proves nothing")
-	}
 	if err := t.app.resetCounts(ctx); err != nil {
 		return nil, err
 	}
@@ -82,6 +86,11 @@ func (t *Trial) InjectFault(ctx context.Context, f fault.Fault, _ time.Duration)
 		return nil, err
 	}
 	l.id = response.GetFault().GetId()
+	l.text = fault.Words(response.GetFault())
+	if t.app.faultBegan.IsZero() {
+		t.app.faultBegan = l.injection.Began
+	}
+	t.app.calls.tracedAt = time.Time{}
 	ctx, l.stop = context.WithCancel(context.WithoutCancel(ctx))
 	t.leases = append(t.leases, l)
 	go func() {
@@ -124,12 +133,13 @@ func (t *Trial) EndAllFaults(ctx context.Context) error {
 		}
 	}
 	t.leases = nil
+	t.app.faultBegan = time.Time{}
 	return errors.Join(errs...)
 }
 
 // recordRequests copies the client's finished requests to the history.
 func (t *Trial) recordRequests() {
-	c := t.app.Client()
+	c := t.app.client()
 	for _, r := range t.app.requests.since(t.Start()) {
 		line := history.Line{
 			Kind:    history.UserRequest,
@@ -161,8 +171,3 @@ func (*Trial) GuaranteeHolds(context.Context, int) (bool, any, error) {
 
 // CallStats implements runner.Cluster.
 func (*Trial) CallStats(string) calls.Stats { return calls.Stats{} }
-
-// RemovesClient reports whether a fault takes down the zone or the region in which the client runs.
-func RemovesClient(s *adminv1.Survey, f fault.Fault) bool {
-	return f.Kind == fault.Zone && f.On[0] == s.GetClientZone() || f.Kind == fault.Region && f.On[0] == s.GetClientRegion()
-}

@@ -2,6 +2,9 @@ package experiment
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/posternhq/postern/internal/file/document"
@@ -124,7 +127,9 @@ func (p *parser) checkClientSteps(e *Experiment) {
 		case step == nil, step.Program != "":
 		case step.Recovery && e.Client == nil:
 			p.errorf(a.At, "the probe recovery needs a client in the extension postern")
-		case e.Client != nil && !step.Recovery && (!step.Fault.IsTotalOutage() || step.For != 0):
+		case step.Recovery:
+			p.checkRecoveryTolerance(a.At.Get("tolerance"))
+		case e.Client != nil && (!step.Fault.IsTotalOutage() || step.For != 0):
 			p.errorf(a.At, "with a client, a step of type postern must be the probe recovery, "+
 				"or an outage such as `zone us-west-2a down`, without for or a percentage")
 		}
@@ -142,5 +147,27 @@ func (p *parser) checkClientSteps(e *Experiment) {
 	}
 	if !measured {
 		p.errorf(e.Document, "nothing judges the client: end the method with the probe `recovery: client` and its tolerance")
+	}
+}
+
+// checkRecoveryTolerance requires the two bounds from which the probe recovery takes its time limit. The value may be nil.
+func (p *parser) checkRecoveryTolerance(v *document.Value) {
+	const form = "the tolerance of the probe recovery must be two numbers of milliseconds, without units or separators, such as [0, 120000]"
+	if v == nil {
+		return
+	}
+	if v.Kind != document.List || len(v.Items) != 2 {
+		p.errorf(v, form)
+		return
+	}
+	for _, bound := range v.Items {
+		p.validateOrDefer(bound, func(value any) error {
+			milliseconds, err := strconv.ParseFloat(fmt.Sprint(value), 64)
+			if err != nil || milliseconds < 0 {
+				return errors.New(form)
+			}
+			_, err = SecondsToDuration(milliseconds / 1000)
+			return err
+		})
 	}
 }

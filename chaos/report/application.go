@@ -95,6 +95,8 @@ type Sweep struct {
 	Evidence evidence.Result
 	DNSSpeed float64
 	Rows     []SweepRow
+
+	Dependencies []application.Dependency
 }
 
 // SweepRow is one failure of a sweep.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -12,48 +13,57 @@ import (
 	"github.com/posternhq/postern/chaos/application"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/internal/fault"
-	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 // Kinds lists the kinds of failure, in the order in which a sweep tries them.
 var Kinds = []fault.Kind{fault.Zone, fault.Region, fault.Endpoint, fault.Target, fault.Function, fault.Peering, fault.Attachment}
 
-var faultKinds = map[adminv1.DependencyKind]fault.Kind{
-	adminv1.DependencyKind_DEPENDENCY_KIND_ENDPOINT:   fault.Endpoint,
-	adminv1.DependencyKind_DEPENDENCY_KIND_TARGET:     fault.Target,
-	adminv1.DependencyKind_DEPENDENCY_KIND_FUNCTION:   fault.Function,
-	adminv1.DependencyKind_DEPENDENCY_KIND_PEERING:    fault.Peering,
-	adminv1.DependencyKind_DEPENDENCY_KIND_ATTACHMENT: fault.Attachment,
+// failure is the loss of a zone, a region or a resource.
+type failure struct {
+	kind fault.Kind
+	// id identifies the resource on this cluster, and name on every cluster to which the application is deployed.
+	id, name string
 }
 
-// failuresOf returns the single failures that can affect a request, including those that remove its client.
-func failuresOf(s *adminv1.Survey) []fault.Fault {
-	var all []fault.Fault
-	add := func(kind fault.Kind, target string) {
-		if target != "" {
-			all = append(all, fault.Fault{Kind: kind, On: fault.Targets{target}, Effect: fault.Down, Percent: 100})
-		}
-	}
-	add(fault.Zone, s.GetClientZone())
-	add(fault.Region, s.GetClientRegion())
-	for _, d := range s.GetDependencies() {
-		for _, zone := range d.GetZones() {
-			add(fault.Zone, zone)
-		}
-		add(fault.Region, d.GetRegion())
-		add(faultKinds[d.GetKind()], d.GetFaultTarget())
-	}
-	slices.SortFunc(all, func(a, b fault.Fault) int {
-		return cmp.Or(cmp.Compare(slices.Index(Kinds, a.Kind), slices.Index(Kinds, b.Kind)), cmp.Compare(a.On[0], b.On[0]))
-	})
-	return slices.CompactFunc(all, func(a, b fault.Fault) bool { return a.OutageID() == b.OutageID() })
+func (f failure) faultOn(target string) fault.Fault {
+	return fault.Fault{Kind: f.kind, On: fault.Targets{target}, Effect: fault.Down, Percent: 100}
 }
 
-// onlyBesideCaller describes a resource that exists only in the caller's zone, or returns an empty string. A sweep cannot
-// try that zone, and must not pass over such a likely weakness. A NAT device is meant to be in its clients' zone.
-func onlyBesideCaller(s *adminv1.Survey) string {
-	for _, d := range s.GetDependencies() {
-		if clause := application.OnlyInZone(d, s.GetClientZone()); clause != "" && d.GetKind() != adminv1.DependencyKind_DEPENDENCY_KIND_NAT {
+// acceptName returns the name under which the user accepts the failure.
+func (f failure) acceptName() string {
+	return string(f.kind) + ":" + strings.ReplaceAll(f.name, ",", " ")
+}
+
+func compareFailures(a, b failure) int {
+	return cmp.Or(cmp.Compare(slices.Index(Kinds, a.kind), slices.Index(Kinds, b.kind)), cmp.Compare(a.name, b.name))
+}
+
+// failuresOf returns the single failures that can affect an application, including those of its client's zone and region.
+func failuresOf(dependencies []application.Dependency, clientZone, clientRegion string) []failure {
+	var all []failure
+	add := func(kind fault.Kind, id, name string) {
+		if kind != "" && id != "" {
+			all = append(all, failure{kind, id, name})
+		}
+	}
+	add(fault.Zone, clientZone, clientZone)
+	add(fault.Region, clientRegion, clientRegion)
+	for _, d := range dependencies {
+		for _, zone := range d.Zones {
+			add(fault.Zone, zone, zone)
+		}
+		add(fault.Region, d.Region, d.Region)
+		add(d.Fault, d.ID, d.Name)
+	}
+	slices.SortFunc(all, compareFailures)
+	return slices.Compact(all)
+}
+
+// onlyInZone describes a resource that exists only in the caller's zone, or returns an empty string. If a sweep cannot
+// try that zone, it must not pass over such a likely weakness. A NAT device is meant to be in its clients' zone.
+func onlyInZone(dependencies []application.Dependency, zone string) string {
+	for _, d := range dependencies {
+		if clause := d.OnlyInZone(zone); clause != "" && !d.IsNAT() {
 			return clause
 		}
 	}

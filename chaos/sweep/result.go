@@ -7,9 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
-	"time"
 
 	"github.com/posternhq/postern/chaos"
 	"github.com/posternhq/postern/chaos/application"
@@ -27,19 +24,37 @@ const (
 	NotSurvived   Verdict = "not survived"
 	Inconclusive  Verdict = "inconclusive"
 	RemovesCaller Verdict = "removes the caller"
+	Accepted      Verdict = "accepted"
 )
 
 // Row is the result of one failure.
 type Row struct {
-	Fault   string     `json:"fault"`
+	// Fault names a resource by its ID, and NamedFault by its label.
+	Fault      string `json:"fault"`
+	NamedFault string `json:"named_fault"`
+	// Name is the name with which the user can accept the failure.
+	Name    string     `json:"name"`
 	Kind    fault.Kind `json:"kind"`
 	Verdict Verdict    `json:"result"`
-	// Cause is a clause that explains any verdict but Survived.
+	// Cause is a clause that explains any verdict but Survived and Accepted.
 	Cause string `json:"cause,omitempty"`
 	// Recovery is nil if nothing was measured.
 	Recovery *application.Recovery `json:"measurement,omitempty"`
 	// Experiment is the path of the file that repeats the row.
 	Experiment string `json:"experiment,omitempty"`
+
+	failure failure
+}
+
+func newRow(f failure) Row {
+	return Row{
+		Fault:      f.faultOn(f.id).String(),
+		NamedFault: f.faultOn(f.name).String(),
+		Name:       f.acceptName(),
+		Kind:       f.kind,
+		Verdict:    Inconclusive,
+		failure:    f,
+	}
 }
 
 // Figures returns the share of failed requests, the recovery time and the attempts per request, for a table.
@@ -67,60 +82,21 @@ type Result struct {
 	DNSSpeed float64         `json:"dns_speed"`
 	Rows     []Row           `json:"failures"`
 	Evidence evidence.Result `json:"evidence"`
+	// Dependencies lists the resources from which the failures were derived.
+	Dependencies []application.Dependency `json:"dependencies"`
+	// ExternalCalls describes each connection that has left the simulation.
+	ExternalCalls []string `json:"external_calls"`
 	// Report is the path of the HTML report.
 	Report string `json:"report"`
 }
 
-func evidenceOf(rows []Row, only []fault.Kind, bound time.Duration) evidence.Result {
-	var result evidence.Result
-	counts := map[Verdict]int{}
-	triedKinds := map[fault.Kind]bool{}
-	var skipped []string
-	for _, row := range rows {
-		counts[row.Verdict]++
-		if row.Verdict == RemovesCaller {
-			skipped = append(skipped, row.Fault)
-		} else {
-			triedKinds[row.Kind] = true
-		}
-	}
-	tried := len(rows) - len(skipped)
-	survives := result.Require("The application recovers from each single failure within %v", bound)
-	switch {
-	case counts[NotSurvived] > 0:
-		survives.Fail("The application does not survive %d of %d failures.", counts[NotSurvived], tried)
-	case counts[Inconclusive] > 0:
-		survives.Miss("There is no result for %d of %d failures.", counts[Inconclusive], tried)
-	case tried == 0:
-		survives.Miss("No failure was tried. Call from another zone or region, or select other kinds of failure.")
-	default:
-		survives.Observe("The application survives %d of %d failures.", tried, tried)
-	}
-	var others []string
-	for _, kind := range Kinds {
-		if !slices.Contains(only, kind) {
-			others = append(others, string(kind))
-		} else if !triedKinds[kind] {
-			survives.Miss("No failure of the kind %s was tried: the request meets none, or each removes the caller.", kind)
-		}
-	}
-	if len(skipped) > 0 {
-		result.Exclude("The failures that remove the caller: %s. Try them with another --subnet or --from.", strings.Join(skipped, ", "))
-	}
-	if len(only) > 0 && len(others) > 0 {
-		result.Exclude("These kinds of failure: %s.", strings.Join(others, ", "))
-	}
-	result.Exclude("Several failures at once, partial failures, and the return after a failure.")
-	return result
-}
-
 // write writes the result to a directory, as JSON and as a page.
 func (r *Result) write(out string) error {
-	page := report.Sweep{Title: r.Request + " from " + r.From, Evidence: r.Evidence, DNSSpeed: r.DNSSpeed}
+	page := report.Sweep{Title: r.Request + " from " + r.From, Evidence: r.Evidence, DNSSpeed: r.DNSSpeed, Dependencies: r.Dependencies}
 	statuses := map[Verdict]evidence.Status{Survived: evidence.Observed, NotSurvived: evidence.Failed}
 	for _, row := range r.Rows {
 		shown := report.SweepRow{
-			Fault:    row.Fault,
+			Fault:    row.NamedFault,
 			Verdict:  string(row.Verdict),
 			Status:   statuses[row.Verdict],
 			Cause:    row.Cause,

@@ -68,6 +68,9 @@ func evidenceOf(e *experiment.Experiment, j *runner.Journal, findings []Finding,
 	if e.Client == nil {
 		noteTrafficCoverageLimits(&result, j, cfg.Traffic)
 	}
+	if cfg.AddEvidence != nil {
+		cfg.AddEvidence(&result)
+	}
 	return result
 }
 

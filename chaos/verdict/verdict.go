@@ -98,6 +98,8 @@ type Config struct {
 	StaleEdges []string
 	// Traffic describes the user's requests. It is nil if the run cannot have any, as in a simulation.
 	Traffic *usertraffic.Coverage
+	// AddEvidence, if set, adds the doubts, the scope and the limits that only the caller knows.
+	AddEvidence func(*evidence.Result)
 }
 
 // ComputeOutcome computes the outcome of a run from its journal and the verdicts on the guarantees.

@@ -176,9 +176,15 @@ func (a *account) deploy(stack, template string, parameters map[string]string, e
 	if err != nil {
 		a.Fatal(err)
 	}
+	return a.deployText(stack, strings.NewReplacer(edits...).Replace(string(body)), parameters)
+}
+
+// deployText is like deploy, for the text of a template.
+func (a *account) deployText(stack, template string, parameters map[string]string) map[string]string {
+	a.Helper()
 	input := &cloudformation.CreateStackInput{
 		StackName:    &stack,
-		TemplateBody: new(strings.NewReplacer(edits...).Replace(string(body))),
+		TemplateBody: &template,
 		Capabilities: []types.Capability{types.CapabilityCapabilityNamedIam, types.CapabilityCapabilityAutoExpand},
 	}
 	for name, value := range parameters {

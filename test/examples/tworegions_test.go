@@ -101,7 +101,7 @@ func TestTwoRegionsSurvive(t *testing.T) {
 	rows := a.sweep(0, "--only", "zone,region", "--max-recovery", "20m", shopURL)
 	failures := stop()
 
-	want := map[string]string{"zone us-east-2a down": "removes the caller", "region us-east-2 down": "removes the caller"}
+	want := map[string]string{"zone us-east-2a down": "survived", "region us-east-2 down": "removes the caller"}
 	for _, region := range []string{"us-west-2", "us-east-1"} {
 		for _, lost := range []string{"region " + region, "zone " + region + "a", "zone " + region + "b"} {
 			want[lost+" down"] = "survived"

@@ -13,16 +13,17 @@ import (
 
 	"github.com/posternhq/postern/chaos"
 	"github.com/posternhq/postern/chaos/application"
-	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/lab"
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/deploy/processes"
 )
 
-// openApplication starts a client in a running cluster. If dir is not empty, it names the cluster instead of api.
+// openApplication completes cfg with the means to reach a running cluster, and starts its client there. If dir is not
+// empty, it names the cluster instead of api.
 func openApplication(
-	ctx context.Context, api cli.Client, dir string, client experiment.Client, progress func(string),
+	ctx context.Context, api cli.Client, dir string, cfg application.Config,
 ) (app *application.Application, end func(), err error) {
+	client := cfg.Client
 	if dir != "" {
 		cluster, err := processes.Find(dir)
 		if err != nil {
@@ -39,7 +40,7 @@ func openApplication(
 	if err != nil {
 		return nil, nil, fmt.Errorf("find the postern binary: %w", err)
 	}
-	cfg := application.Config{Client: client, Connect: api.Connect, Progress: progress}
+	cfg.Connect = api.Connect
 	if cfg.CA, err = api.FetchCA(ctx); err != nil {
 		return nil, nil, err
 	}
@@ -91,7 +92,7 @@ func (c *runCmd) runOnApplication(ctx context.Context, g *cli.Globals, name stri
 	}
 	shown := newLive(g)
 	defer shown.end()
-	app, end, err := openApplication(ctx, c.Client, c.Dir, *cfg.Experiment.Client, shown.status)
+	app, end, err := openApplication(ctx, c.Client, c.Dir, application.Config{Client: *cfg.Experiment.Client, Progress: shown.status})
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/posternhq/postern/chaos/application"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/sweep"
 	"github.com/posternhq/postern/cmd/postern/cli"
@@ -22,7 +24,7 @@ type sweepCmd struct {
 	URL     string   `arg:"" help:"The URL to call. It may be omitted before a program."`
 	Command []string `arg:"" optional:"" help:"Your own client and its arguments, after --."`
 
-	From          string   `required:"" once:"" help:"Where the client runs: a VPC or an EC2 instance (its id or its Name tag), onprem or internet." placeholder:"CALLER"`
+	From          string   `required:"" once:"" help:"Where the client runs: a VPC or an EC2 instance (its id, Name tag or logical ID), onprem or internet." placeholder:"CALLER"`
 	Subnet        string   `once:"" help:"Subnet of the client; the VPC's first one by default." placeholder:"ID"`
 	SecurityGroup []string `help:"Security groups of the client; the VPC's default group by default." placeholder:"ID"`
 	Route         []string `help:"VPCs that an onprem client has a route to." placeholder:"VPC"`
@@ -36,6 +38,7 @@ type sweepCmd struct {
 	Persistent  bool     `help:"Start the program once. It must print a line for each request, which begins with ok or a 2xx status on success."`
 
 	Only        []fault.Kind  `help:"Kinds of failure to try: zone, region, endpoint, target, function, peering or attachment. The default is all." placeholder:"KIND"`
+	Accept      []string      `help:"Failures and doubts to accept, by the names that the sweep prints, such as function:orders." placeholder:"NAME"`
 	MaxRecovery time.Duration `once:"" default:"5m" help:"Longest acceptable recovery time, on the DNS clock."`
 	Interval    time.Duration `help:"Time between two requests. The default is 100ms. For a program, it is twice the time of the first run, from 250ms to 2s." placeholder:"DURATION"`
 	Timeout     time.Duration `help:"Time after which a request has failed. The default is 2s, or 10s for a program." placeholder:"DURATION"`
@@ -44,20 +47,27 @@ type sweepCmd struct {
 
 // Help is shown by `postern chaos sweep --help`.
 func (sweepCmd) Help() string {
-	return `Finds the zones, regions and resources that a request depends on, including its standby paths. It takes each down in turn
-while a client sends the request, and waits for health in between. Each failure is saved as an experiment.
+	return `Finds the zones, regions and resources that a request depends on: those on its own paths, including standbys, and those
+that your functions and servers are seen to call. It takes each down in turn while a client sends the request, and waits
+for health in between. For the caller's own zone, the client moves to another subnet. Each failure is saved as an experiment.
 
 With a program, each run is one request, and exit code 0 is a success. Runs can overlap. If the request needs headers or
 a signature, also describe them with -H and --as, so that the sweep can follow its path.
 
-Health checks and DNS caches take minutes. To shorten the wait, first run postern dns clock --speed 10.
+Health checks and DNS caches take minutes. For AWS's times with a short wait, start the cluster with
+--dns-profile aws --dns-speed 30.
+
+A sweep says nothing about other requests and callers, the bodies of responses, calls that the application does not
+make meanwhile, several failures at once, partial failures, or the return after a failure. The built-in client has no
+retries and no open connections.
 
 Exit codes: 0 if the application survived every failure that was tried; 1 if it did not recover from one within
---max-recovery; 2 if evidence is missing. A failure that removes the caller itself is listed as not covered.
+--max-recovery; 2 if evidence is missing, or a doubt is not accepted.
 
 Examples:
   postern chaos sweep --from clients https://api.shop.example/orders
-  postern chaos sweep --from clients --only zone,region --max-recovery 2m --junit sweep.xml https://api.shop.example/orders
+  postern chaos sweep --from clients --accept endpoint:Endpoint,function:orders https://api.shop.example/orders
+  postern chaos sweep --from clients --only zone,region --max-recovery 4m --junit sweep.xml https://api.shop.example/orders
   postern chaos sweep --from clients -- curl -fsS -m 2 --retry 2 https://api.shop.example/orders
   postern chaos sweep --from clients --persistent https://api.shop.example/orders -- java -jar client.jar`
 }
@@ -114,7 +124,11 @@ func (c *sweepCmd) Run(ctx context.Context, g *cli.Globals) error {
 	shown := newLive(g)
 	defer shown.end()
 	step := ""
-	app, end, err := openApplication(ctx, c.Client, c.Dir, c.client(), func(text string) { shown.status(step + text) })
+	app, end, err := openApplication(ctx, c.Client, c.Dir, application.Config{
+		Client:   c.client(),
+		Accept:   c.Accept,
+		Progress: func(text string) { shown.status(step + text) },
+	})
 	if err != nil {
 		return err
 	}
@@ -125,6 +139,7 @@ func (c *sweepCmd) Run(ctx context.Context, g *cli.Globals) error {
 	result, err := sweep.Run(ctx, sweep.Config{
 		Application: app,
 		Only:        c.Only,
+		Accept:      c.Accept,
 		MaxRecovery: c.MaxRecovery,
 		Out:         out,
 		Begin:       func(f fault.Fault, n, total int) { step = fmt.Sprintf("%d/%d %s: ", n, total, f) },
@@ -150,15 +165,22 @@ func printSweep(g *cli.Globals, r *sweep.Result) {
 	if r.DNSSpeed != 1 {
 		cli.Fprintf(g.Stdout, "times are on the DNS clock, which runs at %g times real time\n", r.DNSSpeed)
 	}
+	var calls []string
+	for _, d := range r.Dependencies {
+		if d.SeenIn != "" && !slices.Contains(calls, d.SeenIn) {
+			calls = append(calls, d.SeenIn)
+			cli.Fprintln(g.Stdout, d.SeenIn)
+		}
+	}
 	rows := [][]string{{"FAILURE", "RESULT", "FAILED", "RECOVERY", "ATTEMPTS"}}
 	for _, row := range r.Rows {
-		rows = append(rows, append([]string{row.Fault, string(row.Verdict)}, row.Figures()...))
+		rows = append(rows, append([]string{row.NamedFault, string(row.Verdict)}, row.Figures()...))
 	}
 	cli.Fprintln(g.Stdout)
 	cli.Table(g.Stdout, rows)
 	for _, row := range r.Rows {
 		if row.Verdict == sweep.NotSurvived || row.Verdict == sweep.Inconclusive {
-			cli.Fprintf(g.Stdout, "\n%s: %s.\n", row.Fault, row.Cause)
+			cli.Fprintf(g.Stdout, "\n%s: %s.\n", row.NamedFault, row.Cause)
 		}
 	}
 	cli.Fprintf(g.Stdout, "\nreport: %s\n\n", r.Report)
@@ -169,7 +191,7 @@ func printSweep(g *cli.Globals, r *sweep.Result) {
 func suiteOfSweep(r *sweep.Result, took time.Duration) testSuite {
 	suite := testSuite{Name: r.Request, Time: took.Seconds(), Warnings: "Not covered:\n" + strings.Join(r.Evidence.NotCovered, "\n")}
 	for _, row := range r.Rows {
-		one := testCase{Name: row.Fault, Class: string(row.Kind)}
+		one := testCase{Name: row.NamedFault, Class: string(row.Kind)}
 		switch cause := (&message{Message: row.Cause}); row.Verdict {
 		case sweep.NotSurvived:
 			one.Failure = cause
@@ -177,8 +199,8 @@ func suiteOfSweep(r *sweep.Result, took time.Duration) testSuite {
 		case sweep.Inconclusive:
 			one.Error = cause
 			suite.Errors++
-		case sweep.RemovesCaller:
-			one.Skipped = cause
+		case sweep.RemovesCaller, sweep.Accepted:
+			one.Skipped = &message{Message: cmp.Or(row.Cause, string(row.Verdict))}
 			suite.Skipped++
 		}
 		suite.Cases = append(suite.Cases, one)
@@ -186,6 +208,12 @@ func suiteOfSweep(r *sweep.Result, took time.Duration) testSuite {
 	if r.Evidence.Status() == evidence.Missing && suite.Errors == 0 {
 		suite.Cases = append(suite.Cases, testCase{Name: "the sweep has a result", Class: "run", Error: &message{Message: r.Evidence.Summary()}})
 		suite.Errors++
+	}
+	for _, doubt := range r.Evidence.Doubts {
+		if !doubt.Accepted {
+			suite.Cases = append(suite.Cases, testCase{Name: doubt.Name, Class: "doubt", Error: &message{Message: doubt.Text}})
+			suite.Errors++
+		}
 	}
 	suite.Tests = len(suite.Cases)
 	return suite

@@ -146,7 +146,7 @@ func (s *survey) addCarriers(from, to topology.End) {
 		case topology.Source, topology.Destination:
 			continue
 		case topology.Translator:
-			d = s.add(adminv1.DependencyKind_DEPENDENCY_KIND_NAT, "in "+c.Subnet, c.Region, "")
+			d = s.add(adminv1.DependencyKind_DEPENDENCY_KIND_NAT, cmp.Or(c.ID, "in "+c.Subnet), c.Region, "")
 		case topology.Peering:
 			d = s.add(adminv1.DependencyKind_DEPENDENCY_KIND_PEERING, c.ID, "", "")
 			d.FaultTarget = c.ID

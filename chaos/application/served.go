@@ -1,0 +1,77 @@
+package application
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+// servedCounts counts the client's requests as the APIs and load balancers saw them. The counts include the requests
+// of any other client whose connections the cluster does not record.
+type servedCounts struct {
+	attempts, successes, failures int
+	incomplete                    bool
+}
+
+// servedCounter holds what was read from the edges' feed of requests.
+type servedCounter struct {
+	servedCounts
+	cursor []byte
+	// routes holds the first few distinct requests that have succeeded.
+	routes []routeFromSource
+}
+
+type routeFromSource struct {
+	route
+	source string
+}
+
+// readServed reads the requests that the edges have finished since the previous call.
+func (a *Application) readServed(ctx context.Context) error {
+	const maxRoutes = 32
+	c := &a.served
+	response, err := a.cfg.Admin.ReadRequests(ctx, &adminv1.ReadRequestsRequest{Cursor: c.cursor})
+	if err != nil {
+		return fmt.Errorf("read the edges' requests: %w", err)
+	}
+	c.cursor = response.GetCursor()
+	c.incomplete = c.incomplete || response.GetIncomplete()
+	for _, r := range response.GetRequests() {
+		seen := routeFromSource{route{method: r.GetMethod(), url: r.GetUrl()}, r.GetSourceAddress()}
+		a.recordDoubtsAboutRequest(r)
+		if !a.isOwnRequest(r) && a.calls.addRequest(r) && seen.source != a.source {
+			continue
+		}
+		if r.GetReachedBackend() {
+			c.attempts++
+		}
+		if !r.GetSucceeded() {
+			c.failures++
+			continue
+		}
+		c.successes++
+		if seen.url != "" && len(c.routes) < maxRoutes && !slices.Contains(c.routes, seen) {
+			c.routes = append(c.routes, seen)
+		}
+	}
+	return nil
+}
+
+// isOwnRequest reports whether a served request is the one that the client's settings describe.
+func (a *Application) isOwnRequest(r *adminv1.ServedRequest) bool {
+	return route{method: r.GetMethod(), url: r.GetUrl()}.matches(a.client().Method, a.cfg.Client.URL)
+}
+
+// recordDoubtsAboutRequest adds a doubt if a request has succeeded only because something had not run out yet.
+func (a *Application) recordDoubtsAboutRequest(r *adminv1.ServedRequest) {
+	if r.GetFromCache() && !a.faultBegan.IsZero() {
+		a.findings.AddDoubt(doubtStageCache, "A stage's cache has served %s during a failure, and hides the backend until its entry expires. "+
+			"Turn the cache off for a sweep.", r.GetUrl())
+	}
+	if r.GetUsedBurst() {
+		a.findings.AddDoubt(doubtBurst, "The requests to %s have exceeded a rate limit, and only its burst has allowed them. "+
+			"Raise the limit, or --interval.", r.GetUrl())
+	}
+}

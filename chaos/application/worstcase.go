@@ -1,0 +1,85 @@
+package application
+
+import (
+	"slices"
+	"time"
+
+	"github.com/posternhq/postern/dnsprop/propagation"
+	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
+)
+
+// A measured recovery time is one sample, and is short if the caches happened to be about to expire. The functions in
+// this file compute how long the same failover can take.
+
+const (
+	instantProfile = "instant"
+	awsProfile     = "aws"
+	// awsQuantile selects the delay of AWS's name servers that an estimate assumes.
+	awsQuantile = 0.99
+	// longestCache stands for a cache that never expires, and cannot overflow a sum.
+	longestCache = 365 * 24 * time.Hour
+)
+
+// failover is a name from which DNS has withdrawn a broken address.
+type failover struct {
+	routing *dnsv1.Routing
+	// isOwn is true for the name of the client's own request, whose DNS cache is known.
+	isOwn bool
+}
+
+// failovers returns the failovers whose duration can delay the recovery. A program that runs once for each request, and
+// has never failed, has shown that it copes with a broken address.
+func (m *measurement) failovers() (found []failover) {
+	if m.current.movedAwayFrom(m.healthy) && (!m.ownClient || m.persistent || m.requests.failed > 0) {
+		found = append(found, failover{routing: m.current.GetRouting(), isOwn: true})
+	}
+	for _, c := range m.current.calls {
+		if c.now.movedAwayFrom(c.before) && (!c.met || m.requests.failed > 0) {
+			found = append(found, failover{routing: c.now.GetRouting()})
+		}
+	}
+	return found
+}
+
+// longestRecovery returns the recovery time if every cache had fetched the old answer at the last moment.
+func (m *measurement) longestRecovery(took time.Duration) time.Duration {
+	for _, f := range m.failovers() {
+		longest := m.sinceFaultAt(f.routing.GetShownAt()) + time.Duration(f.routing.GetTtl())
+		if f.isOwn {
+			longest += min(m.clientCache, longestCache)
+		}
+		took = max(took, longest)
+	}
+	return took
+}
+
+// longestOnAWS is like longestRecovery, with the delays of the profile aws in place of the cluster's. It returns 0 if DNS
+// has played no part, or if the cluster's delays are not shorter.
+func (m *measurement) longestOnAWS(took time.Duration) (longest time.Duration) {
+	// The profile aws is built in, and a profile that is not counts as having no delays.
+	aws, _ := propagation.LookupProfile(awsProfile)
+	if own, err := propagation.LookupProfile(m.clock.profile); err == nil && own.Sync.Max() >= aws.Sync.Max() {
+		return 0
+	}
+	for _, f := range m.failovers() {
+		detection := m.sinceFaultAt(f.routing.GetDetectedAt())
+		hasOwnCheck := func(c *dnsv1.Candidate) bool { return !c.GetHealthy() && c.GetHealthCheckId() != "" }
+		if !slices.ContainsFunc(f.routing.GetCandidates(), hasOwnCheck) {
+			detection = max(detection, aws.Detection.Max())
+		}
+		estimate := detection + aws.Sync.Quantile(awsQuantile) + time.Duration(f.routing.GetTtl())
+		if f.isOwn {
+			estimate += min(m.clientCacheOnAWS, longestCache)
+		}
+		longest = max(longest, estimate.Round(time.Second), took)
+	}
+	return longest
+}
+
+// needsHealthChecks reports whether a health check or DNS has led requests away from the fault.
+func (m *measurement) needsHealthChecks() bool {
+	movedAway := func(before, now *survey) bool {
+		return now.movedAwayFrom(before) || !containsAll(before.unhealthyTargets(), now.unhealthyTargets())
+	}
+	return movedAway(m.healthy, m.current) || slices.ContainsFunc(m.current.calls, func(c callState) bool { return movedAway(c.before, c.now) })
+}
