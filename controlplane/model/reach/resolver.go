@@ -10,11 +10,12 @@ import (
 	"github.com/posternhq/postern/internal/vpc/topology"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
+	resolverv1 "github.com/posternhq/postern/proto/postern/route53resolver/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// dnsPort is the only port on which an inbound Resolver endpoint listens.
-const dnsPort = 53
+// DNSPort is the only port on which an inbound Resolver endpoint listens.
+const DNSPort = 53
 
 // Forwarding is the way of the queries that a Resolver rule sends to one of its targets.
 type Forwarding struct {
@@ -46,7 +47,7 @@ func Forwards(v *state.View, rule *statev1.Record, target string, port int32) Fo
 	outside.address, _ = netip.ParseAddr(target)
 	found := outside
 	for r := range v.All(statev1.Type_TYPE_RESOLVER_ENDPOINT) {
-		if !isInbound(r) || port != dnsPort {
+		if !isInbound(r) || port != DNSPort {
 			continue
 		}
 		for _, to := range resolverInterfaces(v, r, target) {
@@ -163,6 +164,18 @@ func InboundInterfaces(v *state.View, vpc string) []Interface {
 		all = append(all, resolverInterfaces(v, r, "")...)
 	}
 	return all
+}
+
+// InboundEndpointAt returns the ID of the inbound Resolver endpoint that has an interface, or "".
+func InboundEndpointAt(v *state.View, at Interface) string {
+	hasAddress := func(a *resolverv1.IpAddressResponse) bool { return a.GetIp() == at.address.String() }
+	for r := range v.List(statev1.Type_TYPE_RESOLVER_ENDPOINT, at.VPC().GetAccount(), at.VPC().GetRegion(), "") {
+		e := r.GetResolverEndpoint()
+		if isInbound(r) && e.GetEndpoint().GetHostVpcId() == at.VPC().GetId() && slices.ContainsFunc(e.GetAddresses(), hasAddress) {
+			return r.GetKey().GetId()
+		}
+	}
+	return ""
 }
 
 // CutOffClients returns the clients whose path to an interface is out.

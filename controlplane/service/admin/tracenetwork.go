@@ -77,6 +77,10 @@ func (t *trace) followInterface(p *adminv1.ConnectionPath, to reach.Interface) e
 	if b := reach.BalancerAt(t.view, to); b != nil {
 		return t.enterBalancer(p, b, to, false)
 	}
+	if id := reach.InboundEndpointAt(t.view, to); id != "" {
+		t.followDirectQuery(p, id, to)
+		return nil
+	}
 	endpoint := endpointOf(t.view, to)
 	t.edges.needed = t.edges.needed || endpoint != nil
 	// For a URL, the edge finds out which API the request names.

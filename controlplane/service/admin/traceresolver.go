@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/model/reach"
@@ -45,6 +46,25 @@ func (t *trace) followForwardings(explained *adminv1.ExplainNameResponse) (stopp
 		}
 	}
 	return stopped
+}
+
+// followDirectQuery adds to p the hops from the client to an interface of an inbound Resolver endpoint. Routes and outages
+// apply to the queries, but network ACLs and security groups do not.
+func (t *trace) followDirectQuery(p *adminv1.ConnectionPath, endpoint string, to reach.Interface) {
+	if t.survey != nil {
+		t.survey.addResolverEndpoint(endpoint, to)
+	}
+	addHops(p, slices.DeleteFunc(t.network(to, reach.DNSPort), func(hop reach.Hop) bool {
+		return hop.Kind == reach.KindACL || hop.Kind == reach.KindEgress || hop.Kind == reach.KindIngress
+	})...)
+	switch {
+	case !p.GetReached():
+	case t.target.port != reach.DNSPort:
+		addHops(p, reach.Hop{Kind: hopkind.Port, Detail: "an inbound Resolver endpoint answers only on port 53"})
+	default:
+		addUnchecked(p, reach.KindIngress, "", "Postern does not filter DNS queries. On AWS, security groups and network ACLs must allow them")
+	}
+	p.ConnectionFails = !p.GetReached()
 }
 
 // addResolverRule records what carries the queries of a rule to each of its targets, whether or not it works now.
