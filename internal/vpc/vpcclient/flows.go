@@ -108,6 +108,10 @@ func (p *Proxy) recordLookup(place Placement, query []byte) (finish func(respons
 		return func([]byte) {}
 	}
 	key := flow.Key{Kind: flow.Lookup, Client: p.flowClient(place), Name: plainName(questionName(query))}
+	if place.queriedEndpoint.IsValid() {
+		// The query depends on the path to the endpoint, and not on the client's own resolver.
+		key = flow.Key{Kind: flow.Connection, Client: key.Client, To: netip.AddrPortFrom(place.queriedEndpoint, portDNS)}
+	}
 	p.cfg.Flows.Use(key)
 	// A program may give up and exit long before the query times out.
 	overdue := time.AfterFunc(resolverTurn, func() { p.cfg.Flows.Fail(key) })

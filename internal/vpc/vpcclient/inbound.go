@@ -9,6 +9,7 @@ func (p Placement) querying(server netip.Addr) Placement {
 	if err != nil {
 		return p
 	}
+	p.queriedEndpoint = server
 	p.Resolver = netip.AddrPortFrom(local, p.Resolver.Port())
 	fallbacks := p.Fallbacks
 	p.Fallbacks = nil

@@ -137,6 +137,8 @@ type Placement struct {
 	// InboundResolvers maps the addresses of the inbound Resolver endpoints that the client can query to their
 	// addresses on this host.
 	InboundResolvers map[string]string
+	// queriedEndpoint is the address of the inbound Resolver endpoint for which Resolver stands, if any.
+	queriedEndpoint netip.Addr
 	// EdgePort is the port on which the edges listen. Connections to port 443 of a loopback address go to
 	// this port instead.
 	EdgePort uint16
