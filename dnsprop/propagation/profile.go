@@ -139,6 +139,17 @@ func (p Profile) NewPrincipalDelay(seed uint64, id string) time.Duration {
 	return p.Principal.Quantile(hashToUnitInterval(seed, id, 0, stagePrincipal, 0))
 }
 
+// FunctionDelay returns how long a revision of a Lambda function takes to be ready. That is as long as for a new
+// principal, or as for a new endpoint if the function needs network interfaces. A profile that does not delay principals
+// does not delay functions either.
+func (p Profile) FunctionDelay(seed uint64, revision string, needsInterfaces bool) time.Duration {
+	delay := p.NewPrincipalDelay(seed, revision)
+	if delay > 0 && needsInterfaces {
+		return max(delay, p.EndpointPendingDuration(seed, revision))
+	}
+	return delay
+}
+
 // DetectionDelay returns how long a change of health goes unnoticed. event identifies the change.
 func (p Profile) DetectionDelay(seed uint64, event string) time.Duration {
 	return p.Detection.Quantile(hashToUnitInterval(seed, event, 0, stageDetection, 0))

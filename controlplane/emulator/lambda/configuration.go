@@ -163,10 +163,14 @@ func (s *server) shown(c service.Caller, f *statev1.Function) (*lambdav1.Functio
 
 // answered returns the result of a write operation whose response is the function's configuration.
 func (s *server) answered(
-	txn *statev1.Txn, c service.Caller, f *statev1.Function, warnings ...string,
+	v *state.View, txn *statev1.Txn, c service.Caller, f *statev1.Function, warnings ...string,
 ) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
 	cfg, err := s.shown(c, f)
-	return service.NewDecision(txn, cfg, warnings...), err
+	if err != nil {
+		return nil, err
+	}
+	s.showState(v, f, cfg)
+	return service.NewDecision(txn, cfg, warnings...), nil
 }
 
 func (s *server) UpdateFunctionConfiguration(
@@ -176,6 +180,9 @@ func (s *server) UpdateFunctionConfiguration(
 		v *state.View, c service.Caller, r *statev1.Record,
 	) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
 		f := proto.CloneOf(r.GetFunction())
+		if err := s.requireSettled(v, f); err != nil {
+			return nil, err
+		}
 		if err := checkRevision(req.RevisionId, f.GetConfiguration().GetRevisionId()); err != nil {
 			return nil, err
 		}
@@ -192,10 +199,15 @@ func (s *server) UpdateFunctionConfiguration(
 			return nil, err
 		}
 		s.changed(f)
+		vpc := f.GetConfiguration().GetVpcConfig()
+		entersVPC := vpc != nil && !proto.Equal(vpc, r.GetFunction().GetConfiguration().GetVpcConfig())
+		if f.UpdatedAt, err = s.completionTime(v, f, entersVPC); err != nil {
+			return nil, err
+		}
 		txn := service.ReplaceTxn(r, f)
 		if err := s.updateInterfaces(v, c, txn); err != nil {
 			return nil, err
 		}
-		return s.answered(txn, c, f, warnings...)
+		return s.answered(v, txn, c, f, warnings...)
 	}))
 }

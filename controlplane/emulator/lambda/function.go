@@ -75,6 +75,11 @@ func (s *server) createFunction(
 	if err != nil {
 		return nil, err
 	}
+	if cfg.GetVpcConfig() != nil {
+		if f.ActiveAt, err = s.completionTime(v, f, true); err != nil {
+			return nil, err
+		}
+	}
 	txn := &statev1.Txn{Guards: []*statev1.Guard{service.GuardAbsent(key)}}
 	f.LastVersion = lastDeleted(v, txn, functionVersions(c, name))
 	answer := f
@@ -85,7 +90,7 @@ func (s *server) createFunction(
 	if err := s.updateInterfaces(v, c, txn); err != nil {
 		return nil, err
 	}
-	return s.answered(txn, c, answer, append(warnings, more...)...)
+	return s.answered(v, txn, c, answer, append(warnings, more...)...)
 }
 
 // supply replaces the code of a function.
@@ -112,6 +117,9 @@ func (s *server) UpdateFunctionCode(ctx context.Context, req *lambdav1.UpdateFun
 		v *state.View, c service.Caller, r *statev1.Record,
 	) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
 		f := proto.CloneOf(r.GetFunction())
+		if err := s.requireSettled(v, f); err != nil {
+			return nil, err
+		}
 		if err := checkRevision(req.RevisionId, f.GetConfiguration().GetRevisionId()); err != nil {
 			return nil, err
 		}
@@ -128,13 +136,16 @@ func (s *server) UpdateFunctionCode(ctx context.Context, req *lambdav1.UpdateFun
 			return nil, err
 		}
 		if req.GetDryRun() {
-			return s.answered(nil, c, f, warnings...)
+			return s.answered(v, nil, c, f, warnings...)
+		}
+		if f.UpdatedAt, err = s.completionTime(v, f, false); err != nil {
+			return nil, err
 		}
 		txn, answer := service.ReplaceTxn(r, f), f
 		if req.GetPublish() {
 			answer = s.publish(c, txn, f, "")
 		}
-		return s.answered(txn, c, answer, warnings...)
+		return s.answered(v, txn, c, answer, warnings...)
 	}))
 }
 
@@ -149,7 +160,7 @@ func (s *server) GetFunction(ctx context.Context, req *lambdav1.GetFunctionReque
 		return nil, err
 	}
 	f := version.GetFunction()
-	cfg, err := s.qualified(c, f, req.GetFunctionName(), req.GetQualifier())
+	cfg, err := s.qualified(v, c, f, req.GetFunctionName(), req.GetQualifier())
 	if err != nil {
 		return nil, err
 	}
@@ -192,7 +203,9 @@ func (s *server) GetFunction(ctx context.Context, req *lambdav1.GetFunctionReque
 
 // qualified returns the configuration of a function's version. Its ARN ends in the same qualifier (version
 // or alias) that the request used.
-func (s *server) qualified(c service.Caller, f *statev1.Function, function, qualifier string) (*lambdav1.FunctionConfiguration, error) {
+func (s *server) qualified(
+	v *state.View, c service.Caller, f *statev1.Function, function, qualifier string,
+) (*lambdav1.FunctionConfiguration, error) {
 	name, qualifier, err := named(c, function, qualifier)
 	if err != nil {
 		return nil, err
@@ -201,6 +214,7 @@ func (s *server) qualified(c service.Caller, f *statev1.Function, function, qual
 	if err != nil {
 		return nil, err
 	}
+	s.showState(v, f, cfg)
 	cfg.FunctionArn = new(arnOf(c, name, qualifier))
 	// Postern always uses the machine's own runtime, so the runtime version depends only on the runtime's
 	// name.
@@ -223,7 +237,7 @@ func (s *server) GetFunctionConfiguration(
 	if err != nil {
 		return nil, err
 	}
-	cfg, err := s.qualified(c, version.GetFunction(), req.GetFunctionName(), req.GetQualifier())
+	cfg, err := s.qualified(v, c, version.GetFunction(), req.GetFunctionName(), req.GetQualifier())
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/vpc/flow"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // Invoke calls a Lambda function at the same address that edges use for it. That also works for a function
@@ -30,6 +31,9 @@ func (s *server) Invoke(ctx context.Context, req *lambdav1.InvokeRequest) (*lamb
 		return nil, apierr.Unsupported("Postern has neither tenants nor durable executions of functions")
 	case len(req.GetPayload()) > lambda.MaxPayload:
 		return nil, apierr.New(apierr.KindTooLarge, "RequestTooLargeException", "Request must be smaller than %d bytes for the InvokeFunction operation", lambda.MaxPayload)
+	}
+	if err := s.requireActive(v, v.Get(c.Key(statev1.Type_TYPE_FUNCTION, name)).GetFunction()); err != nil {
+		return nil, err
 	}
 	if req.GetInvocationType() == "Event" {
 		warnings, err := enforce(v, name, execution.AsyncEventProblems(req.GetPayload()))

@@ -21,6 +21,9 @@ func (s *server) PublishVersion(ctx context.Context, req *lambdav1.PublishVersio
 		v *state.View, c service.Caller, r *statev1.Record,
 	) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
 		f := proto.CloneOf(r.GetFunction())
+		if err := s.requireSettled(v, f); err != nil {
+			return nil, err
+		}
 		cfg := f.GetConfiguration()
 		if err := checkRevision(req.RevisionId, cfg.GetRevisionId()); err != nil {
 			return nil, err
@@ -33,10 +36,10 @@ func (s *server) PublishVersion(ctx context.Context, req *lambdav1.PublishVersio
 		if last != nil && f.GetPublishedRevision() == cfg.GetRevisionId() {
 			// The function has not changed since its last version was published, so return that version
 			// instead of publishing a new one.
-			return s.answered(nil, c, last.GetFunction())
+			return s.answered(v, nil, c, last.GetFunction())
 		}
 		txn := service.ReplaceTxn(r, f)
-		return s.answered(txn, c, s.publish(c, txn, f, req.GetDescription()))
+		return s.answered(v, txn, c, s.publish(c, txn, f, req.GetDescription()))
 	}))
 }
 
@@ -58,6 +61,8 @@ func (s *server) publish(c service.Caller, txn *statev1.Txn, f *statev1.Function
 		LayerCode:     f.GetLayerCode(),
 		ImageUri:      f.GetImageUri(),
 		Environment:   f.GetEnvironment(),
+		ActiveAt:      f.GetActiveAt(),
+		UpdatedAt:     f.GetUpdatedAt(),
 	}
 	txn.Puts = append(txn.Puts, &statev1.Record{
 		Key:   c.Key(statev1.Type_TYPE_FUNCTION_VERSION, execution.VersionID(cfg.GetFunctionName(), f.GetLastVersion())).Proto(),

@@ -37,7 +37,8 @@ type source struct {
 	start func(*statev1.Record) int64
 }
 
-// sources must contain every stored instant at which the behavior of a resource changes.
+// sources must contain every stored instant at which the behavior of a resource changes. The exception is the end of
+// a target's deregistration delay, which can be an hour away and changes nothing for new connections.
 var sources = []source{
 	{statev1.Type_TYPE_VPC_ENDPOINT, inDNS, "the endpoint is pending", func(r *statev1.Record) int64 {
 		return liveEndpoint(r).GetAvailableAt()
@@ -58,6 +59,12 @@ var sources = []source{
 	}},
 	{statev1.Type_TYPE_RESOLVER_RULE_ASSOCIATION, inDNS, "the Resolver rule is being associated", func(r *statev1.Record) int64 {
 		return r.GetResolverRuleAssociation().GetReadyAt()
+	}},
+	{statev1.Type_TYPE_FUNCTION, inAPI, "the function is pending", func(r *statev1.Record) int64 {
+		return r.GetFunction().GetActiveAt()
+	}},
+	{statev1.Type_TYPE_FUNCTION, inAPI, "the function is being updated", func(r *statev1.Record) int64 {
+		return r.GetFunction().GetUpdatedAt()
 	}},
 	{statev1.Type_TYPE_USER, inAPI, "policies cannot name the new user yet", func(r *statev1.Record) int64 {
 		return r.GetUser().GetKnownAt()

@@ -140,6 +140,8 @@ func (r *Runner) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		r.invoke(w, req, one)
 	case req.Context().Err() != nil:
 		// The client has disconnected, so no response is needed.
+	case errors.Is(err, errPending):
+		function.Complain(w, http.StatusConflict, "ResourceConflictException", err.Error())
 	case status.Code(err) == codes.NotFound:
 		function.Complain(w, http.StatusNotFound, "ResourceNotFoundException", "Function not found: "+called+
 			": deploy it, start it with postern function serve, or name its server with postern function set")
@@ -157,6 +159,8 @@ const (
 	loadPatience = 10 * time.Second
 )
 
+var errPending = errors.New("the function cannot be invoked, because it is in the state Pending")
+
 // find returns the running instance of a function's currently deployed revision, and loads that revision if
 // necessary. ctx carries the function's account and region. The caller must pass the instance to release
 // after the call.
@@ -170,6 +174,11 @@ func (r *Runner) find(ctx context.Context, called string) (*running, error) {
 	asked := time.Now()
 	now, err := r.cluster.GetFunctionConfiguration(ask, &lambdav1.GetFunctionConfigurationRequest{FunctionName: &called})
 	switch {
+	case now.GetState() == "Pending":
+		if known != nil {
+			r.release(known)
+		}
+		return nil, errPending
 	case known == nil:
 	case unreachable(err):
 		return known, nil

@@ -36,20 +36,36 @@ func removeLayer(s *Step) {
 
 func createFunction(s *Step) {
 	s.checkInlineCode()
-	s.make("CreateFunction", values{"Code": s.code()})
+	s.awaitFunction(s.make("CreateFunction", values{"Code": s.code()}))
+}
+
+// awaitFunction waits until the function that a response describes is neither being created nor being updated.
+func (s *Step) awaitFunction(described Answer) {
+	isSettled := func(a Answer) bool { return a.Get("State") != "Pending" && a.Get("LastUpdateStatus") != "InProgress" }
+	if isSettled(described) {
+		return
+	}
+	// A step that is repeated after a change of leader must give its writes the same numbers, however often it polls.
+	calls := s.calls
+	s.await(func() bool { return isSettled(s.read()) })
+	s.calls = calls
 }
 
 func updateFunction(s *Step) {
 	changed := s.changed()
+	if s.restoring {
+		// The canceled update may still be in progress.
+		s.awaitFunction(s.read())
+	}
 	if slices.Contains(changed, "Code") || slices.Contains(changed, "Runtime") {
 		s.checkInlineCode()
 	}
 	if slices.Contains(changed, "Code") || slices.Contains(changed, "Architectures") {
 		architectures := tree.Or(s.values["Architectures"], initial("Architectures", nil))
-		s.do("UpdateFunctionCode", tree.Merged(s.code(), values{"Architectures": architectures}))
+		s.awaitFunction(s.do("UpdateFunctionCode", tree.Merged(s.code(), values{"Architectures": architectures})))
 		s.old = tree.Merged(s.old, values{"Code": s.values["Code"], "Architectures": s.values["Architectures"]})
 	}
-	s.change("UpdateFunctionConfiguration")
+	s.awaitFunction(s.change("UpdateFunctionConfiguration"))
 }
 
 // checkInlineCode fails the step under --strict if the function's runtime cannot have inline code. Lambda cannot

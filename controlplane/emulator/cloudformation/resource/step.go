@@ -237,14 +237,15 @@ func (s *Step) changes() []string {
 }
 
 // change calls an operation to apply the changed properties, as patch operations if the request accepts
-// them. A property that the operation does not accept fails the step.
-func (s *Step) change(operation string) {
+// them. A property that the operation does not accept fails the step. It returns the response to a
+// request without patch operations, or nil.
+func (s *Step) change(operation string) Answer {
 	changes := s.changes()
 	more := values{}
 	method, err := methodOf(s.service() + "." + operation)
 	if err != nil {
 		s.err = cmp.Or[error](s.err, apierr.Unsupported("Postern can't change %s of %s in place", strings.Join(changes, ", "), s.kind))
-		return
+		return nil
 	}
 	if fieldOf(method.Input(), "PatchOperations") != nil {
 		var patches []any
@@ -256,14 +257,15 @@ func (s *Step) change(operation string) {
 		if len(patches) > 0 {
 			s.learnAttributes(s.do(operation, values{"PatchOperations": patches}))
 		}
-		return
+		return nil
 	}
 	for _, name := range changes {
 		more[cmp.Or(otherNames[name], name)] = tree.Or(s.values[name], initial(name, s.old[name]))
 	}
-	if len(more) > 0 {
-		s.do(operation, more)
+	if len(more) == 0 {
+		return nil
 	}
+	return s.do(operation, more)
 }
 
 // initial returns the default value for a property that was removed from the template. was is the
@@ -362,11 +364,11 @@ func making(operation string) func(*Step) {
 }
 
 // make calls the operation that creates the resource. It records in s.old the properties that this
-// operation accepted, so that the update that follows sets only the remaining properties.
-func (s *Step) make(operation string, more values) {
+// operation accepted, so that the update that follows sets only the remaining properties. It returns the response.
+func (s *Step) make(operation string, more values) Answer {
 	made := s.do(operation, more)
 	if s.err != nil {
-		return
+		return nil
 	}
 	s.learn(made)
 	input := s.input(operation)
@@ -374,6 +376,7 @@ func (s *Step) make(operation string, more values) {
 	maps.DeleteFunc(s.old, func(name string, _ any) bool {
 		return fieldOf(input, cmp.Or(otherNames[name], name)) == nil && (name != "Tags" || fieldOf(input, "TagSpecifications") == nil)
 	})
+	return made
 }
 
 var placeholder = pattern.Lazy(`\{(\w+)\}`)

@@ -928,36 +928,40 @@ func (x *LoggingConfig) GetLogGroup() string {
 }
 
 type FunctionConfiguration struct {
-	state                protoimpl.MessageState `protogen:"open.v1"`
-	FunctionName         *string                `protobuf:"bytes,1,opt,name=function_name,json=functionName,proto3,oneof" json:"function_name,omitempty"`
-	FunctionArn          *string                `protobuf:"bytes,2,opt,name=function_arn,json=functionArn,proto3,oneof" json:"function_arn,omitempty"`
-	Runtime              *string                `protobuf:"bytes,3,opt,name=runtime,proto3,oneof" json:"runtime,omitempty"`
-	Role                 *string                `protobuf:"bytes,4,opt,name=role,proto3,oneof" json:"role,omitempty"`
-	Handler              *string                `protobuf:"bytes,5,opt,name=handler,proto3,oneof" json:"handler,omitempty"`
-	CodeSize             *int64                 `protobuf:"varint,6,opt,name=code_size,json=codeSize,proto3,oneof" json:"code_size,omitempty"`
-	Description          *string                `protobuf:"bytes,7,opt,name=description,proto3,oneof" json:"description,omitempty"`
-	Timeout              *int32                 `protobuf:"varint,8,opt,name=timeout,proto3,oneof" json:"timeout,omitempty"`
-	MemorySize           *int32                 `protobuf:"varint,9,opt,name=memory_size,json=memorySize,proto3,oneof" json:"memory_size,omitempty"`
-	LastModified         *string                `protobuf:"bytes,10,opt,name=last_modified,json=lastModified,proto3,oneof" json:"last_modified,omitempty"`
-	CodeSha256           *string                `protobuf:"bytes,11,opt,name=code_sha256,json=codeSha256,proto3,oneof" json:"code_sha256,omitempty"`
-	Version              *string                `protobuf:"bytes,12,opt,name=version,proto3,oneof" json:"version,omitempty"`
-	VpcConfig            *VpcConfig             `protobuf:"bytes,13,opt,name=vpc_config,json=vpcConfig,proto3" json:"vpc_config,omitempty"`
-	DeadLetterConfig     *DeadLetterConfig      `protobuf:"bytes,14,opt,name=dead_letter_config,json=deadLetterConfig,proto3" json:"dead_letter_config,omitempty"`
-	Environment          *Environment           `protobuf:"bytes,15,opt,name=environment,proto3" json:"environment,omitempty"`
-	KmsKeyArn            *string                `protobuf:"bytes,16,opt,name=kms_key_arn,json=kMSKeyArn,proto3,oneof" json:"kms_key_arn,omitempty"`
-	TracingConfig        *TracingConfig         `protobuf:"bytes,17,opt,name=tracing_config,json=tracingConfig,proto3" json:"tracing_config,omitempty"`
-	RevisionId           *string                `protobuf:"bytes,18,opt,name=revision_id,json=revisionId,proto3,oneof" json:"revision_id,omitempty"`
-	Layers               []*Layer               `protobuf:"bytes,19,rep,name=layers,proto3" json:"layers,omitempty"`
-	State                *string                `protobuf:"bytes,20,opt,name=state,proto3,oneof" json:"state,omitempty"`
-	LastUpdateStatus     *string                `protobuf:"bytes,21,opt,name=last_update_status,json=lastUpdateStatus,proto3,oneof" json:"last_update_status,omitempty"`
-	FileSystemConfigs    []*FileSystemConfig    `protobuf:"bytes,22,rep,name=file_system_configs,json=fileSystemConfigs,proto3" json:"file_system_configs,omitempty"`
-	PackageType          *string                `protobuf:"bytes,23,opt,name=package_type,json=packageType,proto3,oneof" json:"package_type,omitempty"`
-	ImageConfigResponse  *ImageConfigResponse   `protobuf:"bytes,24,opt,name=image_config_response,json=imageConfigResponse,proto3" json:"image_config_response,omitempty"`
-	Architectures        []string               `protobuf:"bytes,25,rep,name=architectures,proto3" json:"architectures,omitempty"`
-	EphemeralStorage     *EphemeralStorage      `protobuf:"bytes,26,opt,name=ephemeral_storage,json=ephemeralStorage,proto3" json:"ephemeral_storage,omitempty"`
-	SnapStart            *SnapStart             `protobuf:"bytes,27,opt,name=snap_start,json=snapStart,proto3" json:"snap_start,omitempty"`
-	LoggingConfig        *LoggingConfig         `protobuf:"bytes,28,opt,name=logging_config,json=loggingConfig,proto3" json:"logging_config,omitempty"`
-	RuntimeVersionConfig *RuntimeVersionConfig  `protobuf:"bytes,29,opt,name=runtime_version_config,json=runtimeVersionConfig,proto3" json:"runtime_version_config,omitempty"`
+	state                      protoimpl.MessageState `protogen:"open.v1"`
+	FunctionName               *string                `protobuf:"bytes,1,opt,name=function_name,json=functionName,proto3,oneof" json:"function_name,omitempty"`
+	FunctionArn                *string                `protobuf:"bytes,2,opt,name=function_arn,json=functionArn,proto3,oneof" json:"function_arn,omitempty"`
+	Runtime                    *string                `protobuf:"bytes,3,opt,name=runtime,proto3,oneof" json:"runtime,omitempty"`
+	Role                       *string                `protobuf:"bytes,4,opt,name=role,proto3,oneof" json:"role,omitempty"`
+	Handler                    *string                `protobuf:"bytes,5,opt,name=handler,proto3,oneof" json:"handler,omitempty"`
+	CodeSize                   *int64                 `protobuf:"varint,6,opt,name=code_size,json=codeSize,proto3,oneof" json:"code_size,omitempty"`
+	Description                *string                `protobuf:"bytes,7,opt,name=description,proto3,oneof" json:"description,omitempty"`
+	Timeout                    *int32                 `protobuf:"varint,8,opt,name=timeout,proto3,oneof" json:"timeout,omitempty"`
+	MemorySize                 *int32                 `protobuf:"varint,9,opt,name=memory_size,json=memorySize,proto3,oneof" json:"memory_size,omitempty"`
+	LastModified               *string                `protobuf:"bytes,10,opt,name=last_modified,json=lastModified,proto3,oneof" json:"last_modified,omitempty"`
+	CodeSha256                 *string                `protobuf:"bytes,11,opt,name=code_sha256,json=codeSha256,proto3,oneof" json:"code_sha256,omitempty"`
+	Version                    *string                `protobuf:"bytes,12,opt,name=version,proto3,oneof" json:"version,omitempty"`
+	VpcConfig                  *VpcConfig             `protobuf:"bytes,13,opt,name=vpc_config,json=vpcConfig,proto3" json:"vpc_config,omitempty"`
+	DeadLetterConfig           *DeadLetterConfig      `protobuf:"bytes,14,opt,name=dead_letter_config,json=deadLetterConfig,proto3" json:"dead_letter_config,omitempty"`
+	Environment                *Environment           `protobuf:"bytes,15,opt,name=environment,proto3" json:"environment,omitempty"`
+	KmsKeyArn                  *string                `protobuf:"bytes,16,opt,name=kms_key_arn,json=kMSKeyArn,proto3,oneof" json:"kms_key_arn,omitempty"`
+	TracingConfig              *TracingConfig         `protobuf:"bytes,17,opt,name=tracing_config,json=tracingConfig,proto3" json:"tracing_config,omitempty"`
+	RevisionId                 *string                `protobuf:"bytes,18,opt,name=revision_id,json=revisionId,proto3,oneof" json:"revision_id,omitempty"`
+	Layers                     []*Layer               `protobuf:"bytes,19,rep,name=layers,proto3" json:"layers,omitempty"`
+	State                      *string                `protobuf:"bytes,20,opt,name=state,proto3,oneof" json:"state,omitempty"`
+	LastUpdateStatus           *string                `protobuf:"bytes,21,opt,name=last_update_status,json=lastUpdateStatus,proto3,oneof" json:"last_update_status,omitempty"`
+	FileSystemConfigs          []*FileSystemConfig    `protobuf:"bytes,22,rep,name=file_system_configs,json=fileSystemConfigs,proto3" json:"file_system_configs,omitempty"`
+	PackageType                *string                `protobuf:"bytes,23,opt,name=package_type,json=packageType,proto3,oneof" json:"package_type,omitempty"`
+	ImageConfigResponse        *ImageConfigResponse   `protobuf:"bytes,24,opt,name=image_config_response,json=imageConfigResponse,proto3" json:"image_config_response,omitempty"`
+	Architectures              []string               `protobuf:"bytes,25,rep,name=architectures,proto3" json:"architectures,omitempty"`
+	EphemeralStorage           *EphemeralStorage      `protobuf:"bytes,26,opt,name=ephemeral_storage,json=ephemeralStorage,proto3" json:"ephemeral_storage,omitempty"`
+	SnapStart                  *SnapStart             `protobuf:"bytes,27,opt,name=snap_start,json=snapStart,proto3" json:"snap_start,omitempty"`
+	LoggingConfig              *LoggingConfig         `protobuf:"bytes,28,opt,name=logging_config,json=loggingConfig,proto3" json:"logging_config,omitempty"`
+	RuntimeVersionConfig       *RuntimeVersionConfig  `protobuf:"bytes,29,opt,name=runtime_version_config,json=runtimeVersionConfig,proto3" json:"runtime_version_config,omitempty"`
+	StateReason                *string                `protobuf:"bytes,30,opt,name=state_reason,json=stateReason,proto3,oneof" json:"state_reason,omitempty"`
+	StateReasonCode            *string                `protobuf:"bytes,31,opt,name=state_reason_code,json=stateReasonCode,proto3,oneof" json:"state_reason_code,omitempty"`
+	LastUpdateStatusReason     *string                `protobuf:"bytes,32,opt,name=last_update_status_reason,json=lastUpdateStatusReason,proto3,oneof" json:"last_update_status_reason,omitempty"`
+	LastUpdateStatusReasonCode *string                `protobuf:"bytes,33,opt,name=last_update_status_reason_code,json=lastUpdateStatusReasonCode,proto3,oneof" json:"last_update_status_reason_code,omitempty"`
 	// Only GetFunctionConfiguration sets this member, for the program that runs the function.
 	Execution     *Execution `protobuf:"bytes,150,opt,name=execution,proto3" json:"execution,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1195,6 +1199,34 @@ func (x *FunctionConfiguration) GetRuntimeVersionConfig() *RuntimeVersionConfig 
 		return x.RuntimeVersionConfig
 	}
 	return nil
+}
+
+func (x *FunctionConfiguration) GetStateReason() string {
+	if x != nil && x.StateReason != nil {
+		return *x.StateReason
+	}
+	return ""
+}
+
+func (x *FunctionConfiguration) GetStateReasonCode() string {
+	if x != nil && x.StateReasonCode != nil {
+		return *x.StateReasonCode
+	}
+	return ""
+}
+
+func (x *FunctionConfiguration) GetLastUpdateStatusReason() string {
+	if x != nil && x.LastUpdateStatusReason != nil {
+		return *x.LastUpdateStatusReason
+	}
+	return ""
+}
+
+func (x *FunctionConfiguration) GetLastUpdateStatusReasonCode() string {
+	if x != nil && x.LastUpdateStatusReasonCode != nil {
+		return *x.LastUpdateStatusReasonCode
+	}
+	return ""
 }
 
 func (x *FunctionConfiguration) GetExecution() *Execution {
@@ -6061,7 +6093,7 @@ const file_postern_lambda_v1_lambda_proto_rawDesc = "" +
 	"\x16_application_log_levelB\x13\n" +
 	"\x11_system_log_levelB\f\n" +
 	"\n" +
-	"_log_group\"\x9c\x0e\n" +
+	"_log_group\"\xe6\x10\n" +
 	"\x15FunctionConfiguration\x12(\n" +
 	"\rfunction_name\x18\x01 \x01(\tH\x00R\ffunctionName\x88\x01\x01\x12&\n" +
 	"\ffunction_arn\x18\x02 \x01(\tH\x01R\vfunctionArn\x88\x01\x01\x12\x1d\n" +
@@ -6098,7 +6130,11 @@ const file_postern_lambda_v1_lambda_proto_rawDesc = "" +
 	"\n" +
 	"snap_start\x18\x1b \x01(\v2\x1c.postern.lambda.v1.SnapStartR\tsnapStart\x12G\n" +
 	"\x0elogging_config\x18\x1c \x01(\v2 .postern.lambda.v1.LoggingConfigR\rloggingConfig\x12]\n" +
-	"\x16runtime_version_config\x18\x1d \x01(\v2'.postern.lambda.v1.RuntimeVersionConfigR\x14runtimeVersionConfig\x12C\n" +
+	"\x16runtime_version_config\x18\x1d \x01(\v2'.postern.lambda.v1.RuntimeVersionConfigR\x14runtimeVersionConfig\x12&\n" +
+	"\fstate_reason\x18\x1e \x01(\tH\x11R\vstateReason\x88\x01\x01\x12/\n" +
+	"\x11state_reason_code\x18\x1f \x01(\tH\x12R\x0fstateReasonCode\x88\x01\x01\x12>\n" +
+	"\x19last_update_status_reason\x18  \x01(\tH\x13R\x16lastUpdateStatusReason\x88\x01\x01\x12G\n" +
+	"\x1elast_update_status_reason_code\x18! \x01(\tH\x14R\x1alastUpdateStatusReasonCode\x88\x01\x01\x12C\n" +
 	"\texecution\x18\x96\x01 \x01(\v2\x1c.postern.lambda.v1.ExecutionB\x06\xaa\xbb\x18\x02@\x01R\texecutionB\x10\n" +
 	"\x0e_function_nameB\x0f\n" +
 	"\r_function_arnB\n" +
@@ -6121,7 +6157,11 @@ const file_postern_lambda_v1_lambda_proto_rawDesc = "" +
 	"\f_revision_idB\b\n" +
 	"\x06_stateB\x15\n" +
 	"\x13_last_update_statusB\x0f\n" +
-	"\r_package_type\"c\n" +
+	"\r_package_typeB\x0f\n" +
+	"\r_state_reasonB\x14\n" +
+	"\x12_state_reason_codeB\x1c\n" +
+	"\x1a_last_update_status_reasonB!\n" +
+	"\x1f_last_update_status_reason_code\"c\n" +
 	"\x14RuntimeVersionConfig\x123\n" +
 	"\x13runtime_version_arn\x18\x01 \x01(\tH\x00R\x11runtimeVersionArn\x88\x01\x01B\x16\n" +
 	"\x14_runtime_version_arn\"V\n" +

@@ -2906,8 +2906,12 @@ type Function struct {
 	UnzippedCodeSize   int64 `protobuf:"varint,13,opt,name=unzipped_code_size,json=unzippedCodeSize,proto3" json:"unzipped_code_size,omitempty"`
 	UnzippedLayersSize int64 `protobuf:"varint,14,opt,name=unzipped_layers_size,json=unzippedLayersSize,proto3" json:"unzipped_layers_size,omitempty"`
 	EnvironmentSize    int64 `protobuf:"varint,15,opt,name=environment_size,json=environmentSize,proto3" json:"environment_size,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The DNS-clock instants, in Unix nanoseconds, until which the function is pending, and until which its last update
+	// is in progress.
+	ActiveAt      int64 `protobuf:"varint,16,opt,name=active_at,json=activeAt,proto3" json:"active_at,omitempty"`
+	UpdatedAt     int64 `protobuf:"varint,17,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Function) Reset() {
@@ -3041,6 +3045,20 @@ func (x *Function) GetUnzippedLayersSize() int64 {
 func (x *Function) GetEnvironmentSize() int64 {
 	if x != nil {
 		return x.EnvironmentSize
+	}
+	return 0
+}
+
+func (x *Function) GetActiveAt() int64 {
+	if x != nil {
+		return x.ActiveAt
+	}
+	return 0
+}
+
+func (x *Function) GetUpdatedAt() int64 {
+	if x != nil {
+		return x.UpdatedAt
 	}
 	return 0
 }
@@ -6885,7 +6903,7 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\atrailer\x18\x03 \x01(\v2%.postern.state.v1.RaftSnapshotTrailerH\x00R\atrailerB\a\n" +
 	"\x05frame\"*\n" +
 	"\x0eEncodedRecords\x12\x18\n" +
-	"\arecords\x18\x01 \x03(\fR\arecords\"\xb2\a\n" +
+	"\arecords\x18\x01 \x03(\fR\arecords\"\xee\a\n" +
 	"\bFunction\x12N\n" +
 	"\rconfiguration\x18\x01 \x01(\v2(.postern.lambda.v1.FunctionConfigurationR\rconfiguration\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\fR\x04code\x12\x1b\n" +
@@ -6903,7 +6921,10 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"layer_code\x18\f \x03(\v2).postern.state.v1.Function.LayerCodeEntryR\tlayerCode\x12,\n" +
 	"\x12unzipped_code_size\x18\r \x01(\x03R\x10unzippedCodeSize\x120\n" +
 	"\x14unzipped_layers_size\x18\x0e \x01(\x03R\x12unzippedLayersSize\x12)\n" +
-	"\x10environment_size\x18\x0f \x01(\x03R\x0fenvironmentSize\x1a7\n" +
+	"\x10environment_size\x18\x0f \x01(\x03R\x0fenvironmentSize\x12\x1b\n" +
+	"\tactive_at\x18\x10 \x01(\x03R\bactiveAt\x12\x1d\n" +
+	"\n" +
+	"updated_at\x18\x11 \x01(\x03R\tupdatedAt\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
