@@ -12,6 +12,7 @@ import (
 	"github.com/posternhq/postern/controlplane/service/admin"
 	"github.com/posternhq/postern/controlplane/service/apigateway"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
+	"github.com/posternhq/postern/controlplane/service/elbv2"
 	"github.com/posternhq/postern/controlplane/service/iam"
 	"github.com/posternhq/postern/internal/clock"
 	"github.com/posternhq/postern/internal/pki"
@@ -72,6 +73,24 @@ func (s *Server) runOutageExpiryLoop(ctx context.Context) error {
 		attempt, cancel := context.WithTimeout(ctx, time.Minute)
 		if err := admin.ExpireOutages(attempt, s.serviceConfig); err != nil && ctx.Err() == nil {
 			s.cfg.Logger.Info("expired outages can't be ended; retrying", "component", "upkeep", "node", s.cfg.ID, "error", err)
+		}
+		cancel()
+	}
+	return nil
+}
+
+// drainingExpiryInterval is how much longer than its group's delay a deregistered target can keep its connections.
+const drainingExpiryInterval = 250 * time.Millisecond
+
+// runDrainingExpiryLoop removes the targets that have drained, while this node is the leader.
+func (s *Server) runDrainingExpiryLoop(ctx context.Context) error {
+	for sched.Sleep(ctx, drainingExpiryInterval) {
+		if !s.node.IsLeader() {
+			continue
+		}
+		attempt, cancel := context.WithTimeout(ctx, time.Minute)
+		if err := elbv2.ExpireDraining(attempt, s.serviceConfig); err != nil && ctx.Err() == nil {
+			s.cfg.Logger.Info("drained targets can't be removed; retrying", "component", "upkeep", "node", s.cfg.ID, "error", err)
 		}
 		cancel()
 	}

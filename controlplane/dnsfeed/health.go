@@ -53,23 +53,25 @@ func balancerServices(v *state.View, vpc string) []*dnsv1.Service {
 			address := cmp.Or(i.GetPublicAddress(), i.GetAddress())
 			service.Interfaces = append(service.Interfaces, &dnsv1.ServiceInterface{Id: i.GetId(), Zone: i.GetZone(), Address: address})
 		}
+		service.Application = b.GetBalancer().GetType() == balancing.Application
 		service.Groups, service.CrossZoneGroups = targetGroups(v, r)
 		services = append(services, service)
 	}
 	return sortedByID(services)
 }
 
-// targetGroups returns the target groups of a load balancer. Only a network load balancer has zonal groups.
+// targetGroups returns the target groups of a load balancer.
 func targetGroups(v *state.View, balancer *statev1.Record) (zonal, crossZone []*dnsv1.ServiceGroup) {
 	b := balancer.GetLoadBalancer()
 	for _, arn := range balancing.Groups(b) {
 		r := balancing.Beside(v, balancer, arn)
-		group := &dnsv1.ServiceGroup{Arn: arn}
+		attributes := balancing.GroupAttributes(r.GetTargetGroup())
+		threshold := loadbalancer.DNSThreshold(attributes)
+		group := &dnsv1.ServiceGroup{Arn: arn, ExtraHealthy: threshold.Extra, PercentHealthy: threshold.Percent}
 		for _, m := range balancing.Members(v, b, r) {
 			group.Targets = append(group.Targets, &dnsv1.ServiceTarget{Address: m.Address, Port: uint32(m.Target.GetPort()), Zone: m.Zone})
 		}
-		crosses := loadbalancer.CrossesZones(balancing.BalancerAttributes(b), balancing.GroupAttributes(r.GetTargetGroup()))
-		if crosses || b.GetBalancer().GetType() != balancing.Network {
+		if loadbalancer.CrossesZones(balancing.BalancerAttributes(b), attributes) {
 			crossZone = append(crossZone, group)
 		} else {
 			zonal = append(zonal, group)

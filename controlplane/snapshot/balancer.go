@@ -8,6 +8,7 @@ import (
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dnsprop/propagation"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -112,30 +113,45 @@ func buildTargetGroup(v *state.View, lb *reach.Balancer, r *statev1.Record) *edg
 		Attributes: balancing.GroupAttributes(g),
 		Instant:    v.Settings().GetDnsProfile() == "instant",
 	}
-	if speed := propagation.ClockOf(v.Settings().GetDnsClock()).Speed; speed > 0 {
+	speed := propagation.ClockOf(v.Settings().GetDnsClock()).Speed
+	if speed > 0 {
 		interval := time.Duration(g.GetGroup().GetHealthCheckIntervalSeconds()) * time.Second
 		m.CheckInterval = int64(max(time.Duration(float64(interval)/speed), minCheckInterval))
 	}
-	preserves := balancing.PreservesClients(g)
+	if interval := balancing.Seconds(g, loadbalancer.UnhealthyDrainingInterval); interval > 0 {
+		// A frozen clock makes the quotient infinite.
+		m.UnhealthyDraining = int64(min(float64(interval)/speed, float64(maxDrainingInterval)))
+	}
 	for _, member := range balancing.Members(v, lb.LoadBalancer, r) {
-		address, port := member.Address, member.Target.GetPort()
-		target := &edgev1.Target{
-			Address:    address,
-			Port:       uint32(port),
-			Zone:       member.Zone,
-			Traffic:    map[string]*edgev1.Path{},
-			Checks:     map[string]*edgev1.Path{},
-			Unfiltered: map[string]*edgev1.Path{},
-		}
-		for i, node := range lb.Nodes {
-			id := lb.GetInterfaces()[i].GetId()
-			target.Traffic[id] = lb.Target(node, address, port).Path()
-			target.Checks[id] = lb.Target(node, address, balancing.CheckPort(g.GetGroup(), member.Target)).Path()
-			if preserves {
-				target.Unfiltered[id] = lb.Unfiltered(node, address, port).Path()
-			}
-		}
-		m.Targets = append(m.Targets, target)
+		m.Targets = append(m.Targets, buildTarget(lb, g, member))
+	}
+	for _, member := range balancing.DrainingMembers(v, lb.LoadBalancer, r) {
+		m.DrainingTargets = append(m.DrainingTargets, buildTarget(lb, g, member))
 	}
 	return m
+}
+
+// maxDrainingInterval is the draining interval on the wall clock while the DNS clock is frozen.
+const maxDrainingInterval = 365 * 24 * time.Hour
+
+func buildTarget(lb *reach.Balancer, g *statev1.TargetGroup, member balancing.Member) *edgev1.Target {
+	address, port := member.Address, member.Target.GetPort()
+	target := &edgev1.Target{
+		Address:    address,
+		Port:       uint32(port),
+		Zone:       member.Zone,
+		Traffic:    map[string]*edgev1.Path{},
+		Checks:     map[string]*edgev1.Path{},
+		Unfiltered: map[string]*edgev1.Path{},
+	}
+	preserves := balancing.PreservesClients(g)
+	for i, node := range lb.Nodes {
+		id := lb.GetInterfaces()[i].GetId()
+		target.Traffic[id] = lb.Target(node, address, port).Path()
+		target.Checks[id] = lb.Target(node, address, balancing.CheckPort(g.GetGroup(), member.Target)).Path()
+		if preserves {
+			target.Unfiltered[id] = lb.Unfiltered(node, address, port).Path()
+		}
+	}
+	return target
 }

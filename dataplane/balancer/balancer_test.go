@@ -1,7 +1,6 @@
 package balancer
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"io"
@@ -289,24 +288,7 @@ func TestOpenConnectionsFollowTheConfiguration(t *testing.T) {
 		} {
 			t.Run(protocol+"/"+c.name, func(t *testing.T) {
 				l := newLab(t, protocol, backend(t, "10.0.0.1", 200))
-				conn, err := netx.Host().Dial(t.Context(), "tcp", strings.TrimPrefix(l.url, "http://"))
-				if err != nil {
-					t.Fatal(err)
-				}
-				defer conn.Close()
-				in := bufio.NewReader(conn)
-				passes := func() bool {
-					if _, err := io.WriteString(conn, "GET / HTTP/1.1\r\nHost: shop.example\r\n\r\n"); err != nil {
-						return false
-					}
-					response, err := http.ReadResponse(in, nil)
-					if err != nil {
-						return false
-					}
-					defer response.Body.Close()
-					_, err = io.Copy(io.Discard, response.Body)
-					return err == nil && response.StatusCode == http.StatusOK
-				}
+				passes := l.connect().passes
 				if !passes() {
 					t.Fatal("the first request failed")
 				}

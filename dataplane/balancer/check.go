@@ -87,7 +87,7 @@ func probe(conn net.Conn, m *member) (status int, err error) {
 	case loadbalancer.TCP:
 		return 0, nil
 	case loadbalancer.HTTPS:
-		conn = tls.Client(conn, targetTLS())
+		conn = tls.Client(conn, m.group.balancer.targetTLS())
 	}
 	port := g.GetHealthCheckPort()
 	if _, err := strconv.Atoi(port); err != nil {

@@ -141,7 +141,9 @@ func (s *Server) serveTCP(ctx context.Context, f flow, c client) error {
 	e := f.entrance
 	g := e.balancer.chooseGroup(e.defaultAction())
 	current := s.current.Load()
-	t := g.chooseTarget(e.node, !current.table.IsVPCLink(e.Entrance, c.source.Addr()))
+	f.chosenAt = time.Now()
+	f.usesDNS = !current.table.IsVPCLink(e.Entrance, c.source.Addr())
+	t := g.chooseTarget(e.node, f.usesDNS)
 	if t == nil {
 		return errNoTargets
 	}
@@ -176,7 +178,7 @@ func (s *Server) serveTCP(ctx context.Context, f flow, c client) error {
 		}
 	}
 	if g.GetGroup().GetProtocol() == loadbalancer.TLS {
-		config := targetTLS()
+		config := e.balancer.targetTLS()
 		if protocol := c.negotiatedProtocol(); protocol != "" {
 			config.NextProtos = []string{protocol}
 		}

@@ -3,6 +3,7 @@ package balancer
 import (
 	"net/netip"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -26,6 +27,9 @@ type flow struct {
 	source netip.Addr
 	// path leads to target.
 	path *edgev1.Path
+	// chosenAt is when target was chosen, and usesDNS is the argument of chooseTarget.
+	chosenAt time.Time
+	usesDNS  bool
 }
 
 // track records a flow until release is called. If the current configuration already forbids the flow, track
@@ -55,6 +59,8 @@ func (s *Server) closeForbidden(c *configuration) {
 // silently instead.
 func (c *configuration) endIfForbidden(f *flow) {
 	switch {
+	case c.resets(f):
+		f.conn.reset()
 	case c.allows(f):
 	case c.isDown(f):
 		f.cutSilently()
@@ -108,8 +114,8 @@ func (e *entrance) forwardsTo(key targetKey) *member {
 	if g == nil || !slices.ContainsFunc(e.defaultAction().GetForwardConfig().GetTargetGroups(), used) {
 		return nil
 	}
-	for _, m := range g.members {
-		if m.key() == key && g.mayChoose(e.node, m) {
+	for _, m := range g.withDraining {
+		if m.key() == key && (m.draining || g.mayChoose(e.node, m)) {
 			return m
 		}
 	}

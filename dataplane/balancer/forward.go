@@ -24,13 +24,14 @@ type transport struct{ http.Transport }
 // pathKey is the context key of the path along which a request reaches its target.
 type pathKey struct{}
 
-func (s *Server) newTransport(idle time.Duration) *transport {
+func (s *Server) newTransport(b *balancer) *transport {
+	idle := b.idleTimeout()
 	return &transport{http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			path, _ := ctx.Value(pathKey{}).(*edgev1.Path)
 			return s.dial(ctx, path)
 		},
-		TLSClientConfig:        targetTLS(),
+		TLSClientConfig:        b.targetTLS(),
 		TLSHandshakeTimeout:    connectTimeout,
 		ResponseHeaderTimeout:  idle,
 		IdleConnTimeout:        idle,
@@ -60,6 +61,7 @@ func (s *Server) forward(w http.ResponseWriter, r *request, g *group) {
 	}
 	ctx, cancel := context.WithCancel(context.WithValue(r.Context(), pathKey{}, path))
 	defer cancel()
+	defer context.AfterFunc(t.health.drained, cancel)()
 	proxy := &httputil.ReverseProxy{
 		Transport:     r.balancer.transports[node],
 		FlushInterval: -1,

@@ -16,6 +16,10 @@ type group struct {
 	*edgev1.TargetGroup
 	balancer *balancer
 	members  []*member
+	// withDraining holds members, followed by the deregistered targets that keep their open connections.
+	withDraining []*member
+	// node holds the part of loadbalancer.Node that is the same at all network interfaces.
+	node loadbalancer.Node
 	// turns counts the choices of a target at each network interface, for round-robin selection.
 	turns map[string]*atomic.Uint64
 }
@@ -26,11 +30,14 @@ type member struct {
 	group *group
 	// health outlives the member.
 	health *target
+	// draining is set if the target is deregistered.
+	draining bool
 }
 
 // newGroup returns a group, and starts or updates the health checks of its targets. The caller holds mu.
 func (s *Server) newGroup(b *balancer, m *edgev1.TargetGroup) *group {
 	g := &group{TargetGroup: m, balancer: b, turns: map[string]*atomic.Uint64{}}
+	g.node = loadbalancer.NewNode("", m.GetGroup().GetProtocol(), b.GetAttributes(), m.GetAttributes())
 	for _, node := range b.nodes {
 		g.turns[node.GetId()] = &atomic.Uint64{}
 	}
@@ -38,6 +45,15 @@ func (s *Server) newGroup(b *balancer, m *edgev1.TargetGroup) *group {
 		one := &member{Target: t, group: g}
 		s.watch(one)
 		g.members = append(g.members, one)
+	}
+	g.withDraining = slices.Clone(g.members)
+	for _, t := range m.GetDrainingTargets() {
+		one := &member{Target: t, group: g, draining: true}
+		// A new instance can have the address of a deregistered one.
+		if !slices.ContainsFunc(g.withDraining, func(other *member) bool { return other.key() == one.key() }) {
+			s.watch(one)
+			g.withDraining = append(g.withDraining, one)
+		}
 	}
 	return g
 }
@@ -62,15 +78,20 @@ func (g *group) chooseTarget(arrival *edgev1.BalancerInterface, usesDNS bool) *m
 	if g == nil {
 		return nil
 	}
-	node := g.at(arrival)
-	node.FollowsHealth = usesDNS && g.balancer.GetDnsFollowsHealth()
-	candidates := loadbalancer.Select(node, g.members, func(m *member) (string, string) {
-		return m.GetZone(), m.health.state().GetState()
-	})
+	candidates := g.candidates(arrival, usesDNS)
 	if len(candidates) == 0 {
 		return g.downTargetAt(arrival)
 	}
 	return candidates[g.turns[arrival.GetId()].Add(1)%uint64(len(candidates))]
+}
+
+// candidates returns the targets among which a network interface distributes its traffic now.
+func (g *group) candidates(arrival *edgev1.BalancerInterface, usesDNS bool) []*member {
+	node := g.at(arrival)
+	node.FollowsHealth = usesDNS && g.balancer.GetDnsFollowsHealth()
+	return loadbalancer.Select(node, g.members, func(m *member) (string, string) {
+		return m.GetZone(), m.health.state().GetState()
+	})
 }
 
 // downTargetAt returns a target in an interface's zone that an outage has taken down, or nil. A connection that must fail
@@ -87,7 +108,7 @@ func (g *group) downTargetAt(arrival *edgev1.BalancerInterface) *member {
 // mayChoose reports whether chooseTarget can return a member, given suitable results of the health checks.
 func (g *group) mayChoose(arrival *edgev1.BalancerInterface, m *member) bool {
 	return slices.Contains(loadbalancer.Select(g.at(arrival), g.members, func(other *member) (string, string) {
-		if other == m {
+		if other.GetZone() == m.GetZone() {
 			return other.GetZone(), loadbalancer.Healthy
 		}
 		return other.GetZone(), loadbalancer.Unhealthy
@@ -95,12 +116,10 @@ func (g *group) mayChoose(arrival *edgev1.BalancerInterface, m *member) bool {
 }
 
 func (g *group) at(arrival *edgev1.BalancerInterface) loadbalancer.Node {
-	return loadbalancer.Node{
-		Zone:      arrival.GetZone(),
-		Protocol:  g.GetGroup().GetProtocol(),
-		CrossZone: loadbalancer.CrossesZones(g.balancer.GetAttributes(), g.GetAttributes()),
-		Zonal:     arrival.GetZonal(),
-	}
+	node := g.node
+	node.Zone = arrival.GetZone()
+	node.Zonal = arrival.GetZonal()
+	return node
 }
 
 // sourceOf returns the network interface from which to connect to a target, for a client that has arrived at

@@ -30,11 +30,16 @@ func (m *member) key() targetKey {
 type target struct {
 	// wake requests a check at once. stop is closed when the target is no longer registered.
 	wake, stop chan struct{}
+	// drained is canceled when the target's deregistration delay has passed.
+	drained     context.Context
+	endDraining context.CancelFunc
 
 	mu     sync.Mutex
 	member *member
 	// health is nil until the first result is known.
 	health *elbv2v1.TargetHealth
+	// failedAt is when the target became unhealthy. It is zero in any other state.
+	failedAt time.Time
 	// streak counts the consecutive results that contradict health.
 	streak int32
 	// next is closed when a check that has not begun yet has ended.
@@ -58,6 +63,7 @@ func (s *Server) watch(m *member) {
 	if t == nil {
 		t = &target{wake: make(chan struct{}, 1), stop: make(chan struct{}), member: m, next: make(chan struct{})}
 		t.unchecked = since
+		t.drained, t.endDraining = context.WithCancel(context.Background())
 		m.health = t
 		s.targets[m.key()] = t
 		s.spawn(func(ctx context.Context) { s.runChecks(ctx, t) })
@@ -83,7 +89,7 @@ func (s *Server) watch(m *member) {
 func (s *Server) dropTargets(c *configuration) {
 	wanted := map[targetKey]bool{}
 	for _, g := range c.groups {
-		for _, m := range g.members {
+		for _, m := range g.withDraining {
 			wanted[m.key()] = true
 		}
 	}
@@ -91,6 +97,10 @@ func (s *Server) dropTargets(c *configuration) {
 		if !wanted[key] {
 			delete(s.targets, key)
 			close(t.stop)
+			// Requests in flight may finish if a target has left for another reason, such as a changed rule.
+			if t.member.draining && c.groups[key.group] != nil {
+				t.endDraining()
+			}
 		}
 	}
 }
@@ -107,6 +117,11 @@ func (t *target) record(g *group, result *elbv2v1.TargetHealth) {
 	if result.GetState() == t.health.GetState() || g.GetInstant() || healthy && t.health == nil || t.streak >= threshold {
 		t.health = result
 		t.streak = 0
+		if healthy {
+			t.failedAt = time.Time{}
+		} else if t.failedAt.IsZero() {
+			t.failedAt = time.Now()
+		}
 	}
 }
 
@@ -207,6 +222,10 @@ func (s *Server) Health(q *edgev1.HealthQuery) *edgev1.HealthReport {
 	}
 	for _, m := range g.members {
 		if health := m.health.state(); health != nil {
+			if m.isDrainingUnhealthy() {
+				health = proto.CloneOf(health)
+				health.State = new(loadbalancer.UnhealthyDraining)
+			}
 			target := &elbv2v1.TargetDescription{Id: new(m.GetAddress()), Port: new(int32(m.GetPort()))}
 			report.Targets = append(report.Targets, &elbv2v1.TargetHealthDescription{Target: target, TargetHealth: health})
 		}

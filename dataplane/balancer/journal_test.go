@@ -62,8 +62,7 @@ func TestJournalOmitsTLSHandshakes(t *testing.T) {
 	l := newLab(t, loadbalancer.TCP, targetAt("10.0.0.1", &edgev1.Path{To: to}))
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 		l.wantJournal("one request over "+tls.VersionName(version), func() {
-			config := targetTLS().Clone()
-			config.MaxVersion = version
+			config := &tls.Config{MaxVersion: version, InsecureSkipVerify: true}
 			client := &http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
 			response, err := client.Get(strings.Replace(l.url, "http", "https", 1))
 			if err != nil {

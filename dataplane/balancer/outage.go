@@ -75,11 +75,16 @@ func closeWrite(conn io.Writer) error {
 	return errors.ErrUnsupported
 }
 
-// holdIfCut keeps a cut connection open until the client gives up or its way is no longer down.
+// holdIfCut keeps a cut connection open until the client gives up, its way is no longer down, or the load balancer
+// resets it.
 func (s *Server) holdIfCut(c *clientConn) {
 	const pollInterval = 100 * time.Millisecond
 	for began := time.Now(); c.isCut() && s.current.Load().isDown(c.cut.Load()) && time.Since(began) < outage.Silence; {
 		if s.stop.closed.Err() != nil {
+			return
+		}
+		if s.current.Load().resets(c.cut.Load()) {
+			c.reset()
 			return
 		}
 		c.Conn.SetDeadline(time.Now().Add(pollInterval))
@@ -186,7 +191,7 @@ func (x exchange) isDownIn(c *configuration) bool {
 	}
 	key := x.target.key()
 	g := c.groups[key.group]
-	return g != nil && slices.ContainsFunc(g.members, func(m *member) bool {
+	return g != nil && slices.ContainsFunc(g.withDraining, func(m *member) bool {
 		return m.key() == key && m.GetTraffic()[x.request.node.GetId()].GetDown()
 	})
 }

@@ -3,6 +3,7 @@ package balancer
 import (
 	"cmp"
 	"context"
+	"math"
 	"time"
 
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
@@ -40,11 +41,17 @@ func (s *Server) runChecks(ctx context.Context, t *target) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	running := make(chan struct{}, maxOverlappingChecks)
+	// resetter runs after each check that leaves the target unhealthy, but not before its draining interval is over.
+	resetter := time.AfterFunc(math.MaxInt64, s.resetUnhealthy)
+	defer resetter.Stop()
 	for {
 		running <- struct{}{}
 		r := t.beginCheck(s.current.Load().outages())
 		s.work.Go(func() {
 			t.endCheck(r, s.checkInTime(ctx, r))
+			if failedAt := t.failureTime(); !failedAt.IsZero() && !loadbalancer.IsHTTP(r.member.group.GetGroup().GetProtocol()) {
+				resetter.Reset(time.Until(failedAt.Add(time.Duration(r.member.group.GetUnhealthyDraining()))))
+			}
 			<-running
 		})
 		var due, overdue <-chan time.Time

@@ -216,7 +216,7 @@ func (s *Server) newBalancer(compiled *compile.Balancer) *balancer {
 	for _, node := range compiled.GetInterfaces() {
 		if partition.Covers(s.cfg.AZs, node.GetZone()) {
 			b.nodes = append(b.nodes, node)
-			b.transports[node.GetId()] = s.newTransport(b.idleTimeout())
+			b.transports[node.GetId()] = s.newTransport(b)
 		}
 	}
 	if len(b.nodes) == 0 {

@@ -23,7 +23,7 @@ func (s *Server) tlsConfig(e *entrance) *tls.Config {
 	switch policy := e.listener.GetSslPolicy(); {
 	case strings.Contains(policy, "-TLS13-1-3"):
 		config.MinVersion = tls.VersionTLS13
-	case !strings.Contains(policy, "-TLS13-"):
+	case !hasTLS13(policy):
 		config.MaxVersion = tls.VersionTLS12
 	}
 	if e.listener.GetProtocol() == loadbalancer.HTTPS {
@@ -49,7 +49,15 @@ func (s *Server) tlsConfig(e *entrance) *tls.Config {
 }
 
 // targetTLS returns the configuration for a handshake with a target. As on AWS, the target's certificate is not
-// verified.
-func targetTLS() *tls.Config {
-	return &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}
+// verified, and TLS 1.3 is offered only if the security policy of a listener has it.
+func (b *balancer) targetTLS() *tls.Config {
+	config := &tls.Config{MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS12, InsecureSkipVerify: true}
+	for _, l := range b.Listeners {
+		if loadbalancer.IsEncrypted(l.GetProtocol()) && hasTLS13(l.GetSslPolicy()) {
+			config.MaxVersion = tls.VersionTLS13
+		}
+	}
+	return config
 }
+
+func hasTLS13(policy string) bool { return strings.Contains(policy, "-TLS13-") }

@@ -11,7 +11,7 @@ import (
 
 // resolveDomain finds the API and the name of the stage by the routing rules and base path mappings of a custom domain name.
 func (q *request) resolveDomain(r *http.Request) verdict {
-	if (q.path == "/ping" || q.path == "/sping") && q.snapshot.Strict() {
+	if route.IsReservedPath(q.path) && q.snapshot.Strict() {
 		return reservedPath
 	}
 	rules := q.snapshot.RoutingRules(q.domain)

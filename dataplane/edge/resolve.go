@@ -89,6 +89,10 @@ func resolveAPI(_ *Edge, q *request, r *http.Request) verdict {
 		return unknownAPI
 	}
 	id, region, ok := route.ResolveAPI(host, header)
+	if route.IsReservedPath(q.path) && (!ok || q.snapshot.Strict()) {
+		// A load balancer's health check of an endpoint names no API.
+		return reservedPath
+	}
 	if !ok {
 		return unknownAPI
 	}

@@ -135,7 +135,7 @@ var refusals = [numVerdicts]refusal{
 	wrongRegion:       {forbidden, "forbidden", "the API is in another region than the host name or the VPC endpoint"},
 	wrongServerName: {forbidden, "forbidden",
 		"the API's endpointAccessMode is STRICT, and the Host header differs from the name in the TLS handshake"},
-	reservedPath:       {reply{200, "", "", "healthy"}, "forbidden", "AWS answers /ping and /sping of a custom domain name itself"},
+	reservedPath:       {reply{200, "", "", "healthy"}, "forbidden", "AWS answers /ping and /sping itself"},
 	unknownStage:       {forbidden, "forbidden", "the API has no such stage"},
 	endpointDisabled:   {forbidden, "forbidden", "the API's default endpoint is disabled"},
 	noRoute:            {missingAuthentication, "no_route", "no resource has this path and method"},

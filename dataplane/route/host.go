@@ -171,3 +171,6 @@ func OneSlash(rawPath string) string {
 	}
 	return "/" + strings.TrimLeft(rawPath, "/")
 }
+
+// IsReservedPath reports whether AWS answers the requests for a path itself, because it serves health checks.
+func IsReservedPath(path string) bool { return path == "/ping" || path == "/sping" }

@@ -1,7 +1,7 @@
 // Package health decides which interfaces of VPC endpoints and load balancers leave their DNS names, and when.
 //
 // An interface is unhealthy if an outage has taken it down, if no running edge serves its availability zone, or if a
-// target group has no healthy target in that zone. Each DNS server decides for itself, from its snapshot and from what
+// target group has too few healthy targets for it. Each DNS server decides for itself, from its snapshot and from what
 // the edges tell it directly. Health therefore needs no control plane, and losing contact with one changes nothing.
 //
 // An alias that evaluates its target's health also needs the health of whole load balancers, and of the regions of APIs.
@@ -108,7 +108,7 @@ type Conditions struct {
 
 // Update returns the health that name servers must follow from now on, and reports whether it has changed.
 func (m *Monitor) Update(c Conditions) (health zone.Health, changed bool) {
-	if len(m.health) == 0 && len(c.Outages) == 0 && len(m.failures) == 0 && len(m.unhealthyTargets) == 0 {
+	if len(m.health) == 0 && len(c.Outages) == 0 && len(m.failures) == 0 && len(m.unhealthyTargets) == 0 && !m.needsSeveralTargets() {
 		return nil, false
 	}
 	next := zone.Health{}
@@ -151,21 +151,8 @@ func (m *Monitor) observe(c Conditions, region string, service *dnsv1.Service, i
 	if c.Outages.AtInterface(region, i.GetZone(), i.GetId()).Total() != nil || m.hasLostEdges(c.Edges, i.GetZone()) {
 		return down
 	}
-	for _, g := range service.GetGroups() {
-		// The control plane has already removed the interfaces in zones without any target.
-		local, failing := 0, 0
-		for _, t := range g.GetTargets() {
-			if t.GetZone() != "" && t.GetZone() != i.GetZone() {
-				continue
-			}
-			local++
-			if m.isUnhealthy(g, t) {
-				failing++
-			}
-		}
-		if local > 0 && failing == local {
-			return withoutTargets
-		}
+	if m.lacksTargets(service, i.GetZone()) {
+		return withoutTargets
 	}
 	return healthy
 }

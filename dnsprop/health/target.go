@@ -27,7 +27,7 @@ func (m *Monitor) UpdateTargets(c Conditions) (targets map[string]zone.Timeline,
 	}
 	for _, balancers := range m.balancers {
 		for _, b := range balancers {
-			isHealthy := !slices.ContainsFunc(groupsOf(b), m.lacksHealthyTarget)
+			isHealthy := !m.failsAsAliasTarget(b)
 			if timeline := c.Advance(m.targets[b.GetName()], b.GetId(), isHealthy, c.Now); len(timeline) > 0 {
 				next[b.GetName()] = timeline
 			}
@@ -36,18 +36,6 @@ func (m *Monitor) UpdateTargets(c Conditions) (targets map[string]zone.Timeline,
 	changed = !maps.EqualFunc(m.targets, next, slices.Equal)
 	m.targets = next
 	return next, changed
-}
-
-func groupsOf(s *dnsv1.Service) []*dnsv1.ServiceGroup {
-	return slices.Concat(s.GetGroups(), s.GetCrossZoneGroups())
-}
-
-func (m *Monitor) lacksHealthyTarget(g *dnsv1.ServiceGroup) bool {
-	return !slices.ContainsFunc(g.GetTargets(), func(t *dnsv1.ServiceTarget) bool { return !m.isUnhealthy(g, t) })
-}
-
-func (m *Monitor) isUnhealthy(g *dnsv1.ServiceGroup, t *dnsv1.ServiceTarget) bool {
-	return m.unhealthyTargets[edgehealth.Target{Group: g.GetArn(), Address: t.GetAddress(), Port: t.GetPort()}]
 }
 
 // Unsettled returns the keys in zone.Health of the services whose health may change although nothing else happens.

@@ -105,8 +105,8 @@ func (p *Probe) exchange(ctx context.Context, network netx.Network, limit *deadl
 	if !strings.HasPrefix(config.GetType(), "HTTPS") {
 		return p.request(conn, limit)
 	}
-	// Route 53 does not verify certificates.
-	settings := &tls.Config{InsecureSkipVerify: true}
+	// Route 53 does not verify certificates, and does not offer TLS 1.3.
+	settings := &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12}
 	if config.GetEnableSni() {
 		settings.ServerName = config.GetFullyQualifiedDomainName()
 	}

@@ -2,6 +2,8 @@ package balancing
 
 import (
 	"maps"
+	"strconv"
+	"time"
 
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -52,14 +54,14 @@ var (
 	}
 
 	everyGroup = Attributes{
-		"deregistration_delay.timeout_seconds": "300",
-		loadbalancer.CrossZone:                 "use_load_balancer_configuration",
-		"stickiness.enabled":                   "false",
+		loadbalancer.DeregistrationDelay: "300",
+		loadbalancer.CrossZone:           "use_load_balancer_configuration",
+		"stickiness.enabled":             "false",
 
-		"target_group_health.dns_failover.minimum_healthy_targets.count":                 "1",
-		"target_group_health.dns_failover.minimum_healthy_targets.percentage":            "off",
-		"target_group_health.unhealthy_state_routing.minimum_healthy_targets.count":      "1",
-		"target_group_health.unhealthy_state_routing.minimum_healthy_targets.percentage": "off",
+		loadbalancer.DNSFailoverCount:   "1",
+		loadbalancer.DNSFailoverPercent: "off",
+		loadbalancer.RoutingCount:       "1",
+		loadbalancer.RoutingPercent:     "off",
 	}
 	applicationGroup = Attributes{
 		"load_balancing.algorithm.anomaly_mitigation": "off",
@@ -71,13 +73,13 @@ var (
 		"stickiness.type":                             "lb_cookie",
 	}
 	networkGroup = Attributes{
-		"deregistration_delay.connection_termination.enabled": "false",
-		PreserveClientIP:           "false",
-		loadbalancer.ProxyProtocol: "false",
-		"stickiness.type":          "source_ip",
+		loadbalancer.DeregistrationTermination: "false",
+		PreserveClientIP:                       "false",
+		loadbalancer.ProxyProtocol:             "false",
+		"stickiness.type":                      "source_ip",
 
-		"target_health_state.unhealthy.connection_termination.enabled": "true",
-		"target_health_state.unhealthy.draining_interval_seconds":      "0",
+		loadbalancer.UnhealthyTermination:      "true",
+		loadbalancer.UnhealthyDrainingInterval: "0",
 	}
 
 	tcpListener  = Attributes{loadbalancer.TCPIdleTimeout: "350"}
@@ -114,6 +116,15 @@ func GroupAttributes(g *statev1.TargetGroup) Attributes {
 		return merged(everyGroup, networkGroup, Attributes{PreserveClientIP: "true"}, g.GetAttributes())
 	}
 	return merged(everyGroup, networkGroup, g.GetAttributes())
+}
+
+// Seconds returns the value of a target group's attribute that holds a number of seconds, or 0 if it is invalid.
+func Seconds(g *statev1.TargetGroup, key string) time.Duration {
+	n, err := strconv.ParseUint(GroupAttributes(g)[key], 10, 31)
+	if err != nil {
+		return 0
+	}
+	return time.Duration(n) * time.Second
 }
 
 // ListenerAttributes returns all attributes of a listener, including those with default values.

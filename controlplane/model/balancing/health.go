@@ -15,10 +15,16 @@ import (
 // IndexOf returns the position of a target in a group, or -1 if it is not registered. A target without a
 // port has the group's port.
 func IndexOf(g *statev1.TargetGroup, target *elbv2v1.TargetDescription) int {
-	port := cmp.Or(target.GetPort(), g.GetGroup().GetPort())
-	return slices.IndexFunc(g.GetTargets(), func(t *elbv2v1.TargetDescription) bool {
-		return t.GetId() == target.GetId() && t.GetPort() == port
-	})
+	return slices.IndexFunc(g.GetTargets(), func(t *elbv2v1.TargetDescription) bool { return isSame(g, t, target) })
+}
+
+// DrainingIndexOf is like IndexOf, for the group's deregistered targets that are draining.
+func DrainingIndexOf(g *statev1.TargetGroup, target *elbv2v1.TargetDescription) int {
+	return slices.IndexFunc(g.GetDraining(), func(d *statev1.DrainingTarget) bool { return isSame(g, d.GetTarget(), target) })
+}
+
+func isSame(g *statev1.TargetGroup, stored, given *elbv2v1.TargetDescription) bool {
+	return stored.GetId() == given.GetId() && stored.GetPort() == cmp.Or(given.GetPort(), g.GetGroup().GetPort())
 }
 
 // Health returns the health of a target. user is the load balancer that forwards to the group, or nil.
@@ -36,6 +42,10 @@ func Health(
 			HealthCheckPort: new(strconv.Itoa(int(cmp.Or(CheckPort(g.GetGroup(), target), g.GetGroup().GetPort())))),
 			TargetHealth:    &elbv2v1.TargetHealth{State: &state, Reason: &reason, Description: &text},
 		}
+	}
+	if i := DrainingIndexOf(g, target); i >= 0 {
+		target = g.GetDraining()[i].GetTarget()
+		return described(loadbalancer.Draining, "Target.DeregistrationInProgress", "Target deregistration is in progress")
 	}
 	i := IndexOf(g, target)
 	if i < 0 {
@@ -56,7 +66,7 @@ func Health(
 	out := described(loadbalancer.Initial, "Elb.InitialHealthChecking", "Initial health checks in progress")
 	for _, report := range reports {
 		for _, m := range members {
-			if health := m.HealthIn(report); health != nil && out.GetTargetHealth().GetState() != loadbalancer.Unhealthy {
+			if health := m.HealthIn(report); health != nil && !loadbalancer.HasFailed(out.GetTargetHealth().GetState()) {
 				out.TargetHealth = health
 			}
 		}

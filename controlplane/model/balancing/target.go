@@ -70,6 +70,15 @@ func Members(v *state.View, b *statev1.LoadBalancer, group *statev1.Record) []Me
 	return all
 }
 
+// DrainingMembers returns the members of a group's deregistered targets that keep their open connections.
+func DrainingMembers(v *state.View, b *statev1.LoadBalancer, group *statev1.Record) []Member {
+	var all []Member
+	for _, d := range group.GetTargetGroup().GetDraining() {
+		all = append(all, inEnabledZones(b, Resolve(v, group, d.GetTarget()))...)
+	}
+	return all
+}
+
 // inEnabledZones removes the members in availability zones where a load balancer has no subnet.
 func inEnabledZones(b *statev1.LoadBalancer, members []Member) []Member {
 	return slices.DeleteFunc(members, func(m Member) bool { return !slices.ContainsFunc(b.GetInterfaces(), m.isLocalTo) })

@@ -70,6 +70,9 @@ func (g *gapSearch) functionSettings(f *statev1.Function) {
 var effectiveAttributes = []string{
 	balancing.DeletionProtection, balancing.PreserveClientIP, loadbalancer.ClientPort, loadbalancer.CrossZone,
 	loadbalancer.ForwardedFor, loadbalancer.HTTP2, loadbalancer.IdleTimeout, loadbalancer.PreserveHost, loadbalancer.ProxyProtocol,
+	loadbalancer.DeregistrationDelay, loadbalancer.DeregistrationTermination, loadbalancer.DNSFailoverCount,
+	loadbalancer.DNSFailoverPercent, loadbalancer.RoutingCount, loadbalancer.RoutingPercent,
+	loadbalancer.UnhealthyDrainingInterval, loadbalancer.UnhealthyTermination,
 }
 
 func (g *gapSearch) attributes(given, defaults balancing.Attributes) {

@@ -8,13 +8,14 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/model/balancing"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
 )
 
 // These attributes depend on others, or on their own earlier value.
 const (
 	algorithm         = "load_balancing.algorithm.type"
 	anomalyMitigation = "load_balancing.algorithm.anomaly_mitigation"
-	drainingInterval  = "target_health_state.unhealthy.draining_interval_seconds"
+	drainingInterval  = loadbalancer.UnhealthyDrainingInterval
 	secondaryIPs      = "secondary_ips.auto_assigned.per_subnet"
 	slowStart         = "slow_start.duration_seconds"
 )
@@ -60,7 +61,7 @@ var attributeSets = map[string]valueSet{
 	slowStart:         numbers(30, 900, "0"),
 
 	"client_keep_alive.seconds":              numbers(60, weekSeconds),
-	"deregistration_delay.timeout_seconds":   numbers(0, 3600),
+	loadbalancer.DeregistrationDelay:         numbers(0, 3600),
 	"routing.http.desync_mitigation_mode":    words("monitor", "defensive", "strictest"),
 	"stickiness.app_cookie.duration_seconds": numbers(1, weekSeconds),
 	"stickiness.lb_cookie.duration_seconds":  numbers(1, weekSeconds),
@@ -71,10 +72,10 @@ var attributeSets = map[string]valueSet{
 	"routing.http.response.access_control_max_age.header_value":           numbers(0, 86400, ""),
 	"routing.http.response.x_content_type_options.header_value":           words("", "nosniff"),
 
-	"target_group_health.dns_failover.minimum_healthy_targets.count":                 numbers(1, maxTargets, "off"),
-	"target_group_health.dns_failover.minimum_healthy_targets.percentage":            numbers(1, 100, "off"),
-	"target_group_health.unhealthy_state_routing.minimum_healthy_targets.count":      numbers(1, maxTargets),
-	"target_group_health.unhealthy_state_routing.minimum_healthy_targets.percentage": numbers(1, 100, "off"),
+	loadbalancer.DNSFailoverCount:   numbers(1, maxTargets, "off"),
+	loadbalancer.DNSFailoverPercent: numbers(1, 100, "off"),
+	loadbalancer.RoutingCount:       numbers(1, maxTargets),
+	loadbalancer.RoutingPercent:     numbers(1, 100, "off"),
 }
 
 func (c *checker) attributeValues(attributes balancing.Attributes) {

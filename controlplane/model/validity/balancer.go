@@ -74,7 +74,7 @@ func checkTargetGroup(c *checker, r *statev1.Record) {
 	c.oneOf("stickiness.type", attributes["stickiness.type"], "source_ip")
 	c.require(attributes["stickiness.enabled"] != "true" || g.GetGroup().GetProtocol() != loadbalancer.TLS,
 		"a group with the protocol TLS cannot have stickiness")
-	const terminates = "target_health_state.unhealthy.connection_termination.enabled"
+	const terminates = loadbalancer.UnhealthyTermination
 	c.require(attributes[drainingInterval] == "0" || attributes[terminates] == "false", "%s requires %s to be false", drainingInterval, terminates)
 }
 

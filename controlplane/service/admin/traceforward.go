@@ -71,12 +71,9 @@ func (f forwarding) followGroup(p *adminv1.ConnectionPath, group *statev1.Record
 		return err
 	}
 	f.survey.addTargets(b, group, reports)
-	node := loadbalancer.Node{
-		Zone:      f.node.Zone(),
-		Protocol:  g.GetGroup().GetProtocol(),
-		CrossZone: loadbalancer.CrossesZones(balancing.BalancerAttributes(b.LoadBalancer), balancing.GroupAttributes(g)),
-		Zonal:     balancing.ZonalNodes(f.view, b.Record)[f.nodeIn(f.node.Zone())],
-	}
+	attributes := balancing.BalancerAttributes(b.LoadBalancer)
+	node := loadbalancer.NewNode(f.node.Zone(), g.GetGroup().GetProtocol(), attributes, balancing.GroupAttributes(g))
+	node.Zonal = balancing.ZonalNodes(f.view, b.Record)[f.nodeIn(f.node.Zone())]
 	node.FollowsHealth = balancing.DNSFollowsHealth(f.view, b.LoadBalancer) && !topology.IsVPCLink(f.node.End(f.view), f.source)
 	selected := f.selectable(node, group, reports)
 	addHops(p, f.healthHop(node, group, selected, reports))
@@ -170,10 +167,21 @@ func (f forwarding) healthHop(
 	default:
 		hop.Detail = fmt.Sprintf("%d of %d targets are healthy", states[loadbalancer.Healthy], len(targets))
 	}
+	hasFailed := func(m balancing.Member) bool {
+		health := balancing.Health(f.view, f.balancer.LoadBalancer, group, m.Target, reports)
+		return loadbalancer.HasFailed(health.GetTargetHealth().GetState())
+	}
+	if states[loadbalancer.Healthy] > 0 && node.Routing != (loadbalancer.Threshold{}) && slices.ContainsFunc(selected, hasFailed) {
+		hop.Detail += ", which is below the group's threshold for unhealthy_state_routing, so unhealthy targets get traffic too"
+	}
 	if slices.ContainsFunc(selected, func(m balancing.Member) bool { return node.SourceZone(m.Zone) != node.Zone }) {
 		// By name, a client on AWS would not have come to this node. By address, it would fail here.
 		_, hop.Ignored = parseAddress(f.target.host)
-		hop.Detail += "; " + node.Zone + " has no healthy target, so AWS removes this address from the name, and Postern uses another zone"
+		lack := " has no healthy target"
+		if node.DNS != (loadbalancer.Threshold{}) {
+			lack = " has too few healthy targets"
+		}
+		hop.Detail += "; " + node.Zone + lack + ", so AWS removes this address from the name, and Postern uses another zone"
 	}
 	return hop
 }

@@ -21,7 +21,7 @@ func (l *lab) becomeStrict(t *testing.T) {
 
 // A broken rule is a warning by default and an error in strict mode, where the resource can still be repaired.
 func TestInvalidSettingByMode(t *testing.T) {
-	const delay = "deregistration_delay.timeout_seconds"
+	const delay, slowStart = "deregistration_delay.timeout_seconds", "slow_start.duration_seconds"
 	l := newLab(t)
 	set := func(ctx context.Context, key, value string) error {
 		_, err := l.elb.ModifyTargetGroupAttributes(ctx, &elbv2v1.ModifyTargetGroupAttributesRequest{
@@ -39,15 +39,15 @@ func TestInvalidSettingByMode(t *testing.T) {
 
 	l.becomeStrict(t)
 	servicetest.WantCode(t, set(l.ctx, delay, "3601"), "ValidationError")
-	if err := errors.Join(set(l.ctx, "stickiness.enabled", "false"), set(l.ctx, delay, "30")); err != nil {
+	if err := errors.Join(set(l.ctx, slowStart, "30"), set(l.ctx, delay, "30")); err != nil {
 		t.Errorf("an unrelated change and the repair: %v", err)
 	}
 	v := l.cluster.StaleView()
 	if got := leniency.Find(v, ""); len(got) != 0 {
 		t.Errorf("got the findings %v after the repair, want none", got)
 	}
-	if got := leniency.Gaps(v, "123456789012", leniency.GapSources{}); len(got) != 1 || !strings.HasSuffix(got[0].Message, delay+".") {
-		t.Errorf("got the gaps %v, want one about the delay", got)
+	if got := leniency.Gaps(v, "123456789012", leniency.GapSources{}); len(got) != 1 || !strings.HasSuffix(got[0].Message, ": "+slowStart+".") {
+		t.Errorf("got the gaps %v, want one about the slow start alone", got)
 	}
 	if got := leniency.Gaps(v, "444455556666", leniency.GapSources{}); len(got) != 0 {
 		t.Errorf("another account sees the gaps %v, want none", got)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/model/balancing"
+	"github.com/posternhq/postern/controlplane/service/dnschange"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -27,6 +28,9 @@ func (s *server) RegisterTargets(ctx context.Context, req *elbv2v1.RegisterTarge
 			}
 			if balancing.IndexOf(g, target) < 0 {
 				g.Targets = append(g.Targets, target)
+			}
+			if i := balancing.DrainingIndexOf(g, target); i >= 0 {
+				g.Draining = slices.Delete(g.Draining, i, i+1)
 			}
 		}
 		if g.GetGroup().GetTargetType() == balancing.TargetALB && len(g.Targets) > 1 {
@@ -125,11 +129,12 @@ func (s scope) newAddressTarget(g *elbv2v1.TargetGroup, given *elbv2v1.TargetDes
 	return target, nil
 }
 
-// DeregisterTargets removes targets at once. Their open connections may finish.
+// DeregisterTargets takes targets out of service at once. Their open connections last for the deregistration delay.
 func (s *server) DeregisterTargets(ctx context.Context, req *elbv2v1.DeregisterTargetsRequest) (*elbv2v1.DeregisterTargetsResponse, error) {
-	return editGroup(ctx, s, req, req.GetTargetGroupArn(), func(_ *write, g *statev1.TargetGroup) (*elbv2v1.DeregisterTargetsResponse, error) {
+	return editGroup(ctx, s, req, req.GetTargetGroupArn(), func(w *write, g *statev1.TargetGroup) (*elbv2v1.DeregisterTargetsResponse, error) {
 		for _, target := range req.GetTargets() {
 			if i := balancing.IndexOf(g, target); i >= 0 {
+				w.beginDraining(g, g.Targets[i])
 				g.Targets = slices.Delete(g.Targets, i, i+1)
 			}
 		}
@@ -148,6 +153,7 @@ func (s *server) DescribeTargetHealth(
 	if err != nil {
 		return nil, err
 	}
+	r = withoutDrained(r, dnschange.Now(s.cfg.Config, in.view))
 	g := r.GetTargetGroup()
 	user := balancing.UserOf(in.view, r).GetLoadBalancer()
 	var reports []*edgev1.HealthReport
@@ -160,6 +166,9 @@ func (s *server) DescribeTargetHealth(
 	targets := req.GetTargets()
 	if len(targets) == 0 {
 		targets = g.GetTargets()
+		for _, d := range g.GetDraining() {
+			targets = append(targets, d.GetTarget())
+		}
 	}
 	answer := &elbv2v1.DescribeTargetHealthResponse{}
 	for _, target := range targets {

@@ -119,8 +119,9 @@ func (w *write) newGroup(req *elbv2v1.CreateTargetGroupRequest) (*elbv2v1.Target
 	}
 	if loadbalancer.IsHTTP(protocol) {
 		g.ProtocolVersion = new("HTTP1")
+		g.HealthCheckProtocol = &protocol
 	}
-	if loadbalancer.IsHTTP(protocol) || kind == balancing.TargetALB {
+	if kind == balancing.TargetALB {
 		g.HealthCheckProtocol = new(loadbalancer.HTTP)
 	}
 	return g, setHealthCheck(g, &elbv2v1.ModifyTargetGroupRequest{

@@ -26,7 +26,14 @@ const (
 	Healthy   = "healthy"
 	Unhealthy = "unhealthy"
 	Unused    = "unused"
+	// Draining is the state of a deregistered target, and UnhealthyDraining that of an unhealthy target, while it keeps
+	// its open connections.
+	Draining          = "draining"
+	UnhealthyDraining = "unhealthy.draining"
 )
+
+// HasFailed reports whether a target in a state has failed its health checks.
+func HasFailed(state string) bool { return state == Unhealthy || state == UnhealthyDraining }
 
 // The attributes that affect how a load balancer treats traffic.
 const (
@@ -39,6 +46,11 @@ const (
 	ClientPort     = "routing.http.xff_client_port.enabled"
 	ProxyProtocol  = "proxy_protocol_v2.enabled"
 	ServerHeader   = "routing.http.response.server.enabled"
+
+	DeregistrationDelay       = "deregistration_delay.timeout_seconds"
+	DeregistrationTermination = "deregistration_delay.connection_termination.enabled"
+	UnhealthyTermination      = "target_health_state.unhealthy.connection_termination.enabled"
+	UnhealthyDrainingInterval = "target_health_state.unhealthy.draining_interval_seconds"
 )
 
 // Domain returns the domain that contains the DNS names of a region's application load balancers, or of

@@ -105,7 +105,7 @@ var healthCheckDefaults = values{
 func updateTargetGroup(s *Step) {
 	kind := cmp.Or(s.text("TargetType"), balancing.TargetInstance)
 	if s.hasChanged(tree.Keys(healthCheckDefaults)...) {
-		defaults := healthCheckDefaults
+		defaults := tree.Merged(healthCheckDefaults, values{"HealthCheckProtocol": s.text("Protocol")})
 		if !loadbalancer.IsHTTP(s.text("Protocol")) {
 			defaults = tree.Merged(defaults, values{"HealthCheckProtocol": "TCP", "Matcher": values{"HttpCode": "200-399"}})
 		}

@@ -261,12 +261,14 @@ type Service struct {
 	// The DNS name of a load balancer, in lower case with a trailing dot.
 	Name       string              `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Interfaces []*ServiceInterface `protobuf:"bytes,3,rep,name=interfaces,proto3" json:"interfaces,omitempty"`
-	// The target groups without cross-zone load balancing, of a network load balancer.
+	// The target groups without cross-zone load balancing.
 	Groups []*ServiceGroup `protobuf:"bytes,4,rep,name=groups,proto3" json:"groups,omitempty"`
-	// A load balancer's other target groups. They affect only aliases that evaluate their target's health.
+	// A load balancer's other target groups.
 	CrossZoneGroups []*ServiceGroup `protobuf:"bytes,170,rep,name=cross_zone_groups,json=crossZoneGroups,proto3" json:"cross_zone_groups,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Set for an application load balancer, whose interface stays healthy while any of its groups is healthy.
+	Application   bool `protobuf:"varint,171,opt,name=application,proto3" json:"application,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Service) Reset() {
@@ -334,6 +336,13 @@ func (x *Service) GetCrossZoneGroups() []*ServiceGroup {
 	return nil
 }
 
+func (x *Service) GetApplication() bool {
+	if x != nil {
+		return x.Application
+	}
+	return false
+}
+
 type ServiceInterface struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -395,13 +404,17 @@ func (x *ServiceInterface) GetAddress() string {
 	return ""
 }
 
-// ServiceGroup is a target group. An interface is unhealthy if the group has no healthy target in the interface's zone.
+// ServiceGroup is a target group. It is unhealthy at an interface that can use too few of its healthy targets.
 type ServiceGroup struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Arn           string                 `protobuf:"bytes,1,opt,name=arn,proto3" json:"arn,omitempty"`
-	Targets       []*ServiceTarget       `protobuf:"bytes,2,rep,name=targets,proto3" json:"targets,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Arn     string                 `protobuf:"bytes,1,opt,name=arn,proto3" json:"arn,omitempty"`
+	Targets []*ServiceTarget       `protobuf:"bytes,2,rep,name=targets,proto3" json:"targets,omitempty"`
+	// The threshold for DNS failover: the minimum count of healthy targets less one, or -1 if the count is off, and the
+	// minimum percentage, or 0.
+	ExtraHealthy   int32 `protobuf:"varint,3,opt,name=extra_healthy,json=extraHealthy,proto3" json:"extra_healthy,omitempty"`
+	PercentHealthy int32 `protobuf:"varint,4,opt,name=percent_healthy,json=percentHealthy,proto3" json:"percent_healthy,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ServiceGroup) Reset() {
@@ -446,6 +459,20 @@ func (x *ServiceGroup) GetTargets() []*ServiceTarget {
 		return x.Targets
 	}
 	return nil
+}
+
+func (x *ServiceGroup) GetExtraHealthy() int32 {
+	if x != nil {
+		return x.ExtraHealthy
+	}
+	return 0
+}
+
+func (x *ServiceGroup) GetPercentHealthy() int32 {
+	if x != nil {
+		return x.PercentHealthy
+	}
+	return 0
 }
 
 type ServiceTarget struct {
@@ -1147,7 +1174,7 @@ const file_postern_dns_v1_dns_proto_rawDesc = "" +
 	"\x11inbound_addresses\x18= \x03(\tR\x10inboundAddresses\x12F\n" +
 	"\x0finbound_outages\x18> \x03(\v2\x1d.postern.dns.v1.InboundOutageR\x0einboundOutages\x12\x16\n" +
 	"\x06outage\x18? \x01(\tR\x06outage\x124\n" +
-	"\bservices\x18\xa0\x01 \x03(\v2\x17.postern.dns.v1.ServiceR\bservices\"\xf0\x01\n" +
+	"\bservices\x18\xa0\x01 \x03(\v2\x17.postern.dns.v1.ServiceR\bservices\"\x93\x02\n" +
 	"\aService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12@\n" +
@@ -1155,14 +1182,17 @@ const file_postern_dns_v1_dns_proto_rawDesc = "" +
 	"interfaces\x18\x03 \x03(\v2 .postern.dns.v1.ServiceInterfaceR\n" +
 	"interfaces\x124\n" +
 	"\x06groups\x18\x04 \x03(\v2\x1c.postern.dns.v1.ServiceGroupR\x06groups\x12I\n" +
-	"\x11cross_zone_groups\x18\xaa\x01 \x03(\v2\x1c.postern.dns.v1.ServiceGroupR\x0fcrossZoneGroups\"P\n" +
+	"\x11cross_zone_groups\x18\xaa\x01 \x03(\v2\x1c.postern.dns.v1.ServiceGroupR\x0fcrossZoneGroups\x12!\n" +
+	"\vapplication\x18\xab\x01 \x01(\bR\vapplication\"P\n" +
 	"\x10ServiceInterface\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x18\n" +
-	"\aaddress\x18\x03 \x01(\tR\aaddress\"Y\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\"\xa7\x01\n" +
 	"\fServiceGroup\x12\x10\n" +
 	"\x03arn\x18\x01 \x01(\tR\x03arn\x127\n" +
-	"\atargets\x18\x02 \x03(\v2\x1d.postern.dns.v1.ServiceTargetR\atargets\"Q\n" +
+	"\atargets\x18\x02 \x03(\v2\x1d.postern.dns.v1.ServiceTargetR\atargets\x12#\n" +
+	"\rextra_healthy\x18\x03 \x01(\x05R\fextraHealthy\x12'\n" +
+	"\x0fpercent_healthy\x18\x04 \x01(\x05R\x0epercentHealthy\"Q\n" +
 	"\rServiceTarget\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\x12\x12\n" +

@@ -536,9 +536,13 @@ type TargetGroup struct {
 	// The time between health checks on the wall clock, in nanoseconds; 0 while the DNS clock is frozen.
 	CheckInterval int64 `protobuf:"varint,4,opt,name=check_interval,json=checkInterval,proto3" json:"check_interval,omitempty"`
 	// Set if every health check decides a target's state, regardless of the group's thresholds.
-	Instant       bool `protobuf:"varint,5,opt,name=instant,proto3" json:"instant,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Instant bool `protobuf:"varint,5,opt,name=instant,proto3" json:"instant,omitempty"`
+	// The deregistered targets that keep their open connections.
+	DrainingTargets []*Target `protobuf:"bytes,6,rep,name=draining_targets,json=drainingTargets,proto3" json:"draining_targets,omitempty"`
+	// The group's draining interval for unhealthy targets on the wall clock, in nanoseconds.
+	UnhealthyDraining int64 `protobuf:"varint,7,opt,name=unhealthy_draining,json=unhealthyDraining,proto3" json:"unhealthy_draining,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *TargetGroup) Reset() {
@@ -604,6 +608,20 @@ func (x *TargetGroup) GetInstant() bool {
 		return x.Instant
 	}
 	return false
+}
+
+func (x *TargetGroup) GetDrainingTargets() []*Target {
+	if x != nil {
+		return x.DrainingTargets
+	}
+	return nil
+}
+
+func (x *TargetGroup) GetUnhealthyDraining() int64 {
+	if x != nil {
+		return x.UnhealthyDraining
+	}
+	return 0
 }
 
 type Target struct {
@@ -1026,7 +1044,7 @@ const file_postern_edge_v1_balancer_proto_rawDesc = "" +
 	"\vprivate_key\x18\x03 \x01(\tR\n" +
 	"privateKey\x12\x1d\n" +
 	"\n" +
-	"private_ca\x18\x04 \x01(\bR\tprivateCa\"\xc3\x02\n" +
+	"private_ca\x18\x04 \x01(\bR\tprivateCa\"\xb6\x03\n" +
 	"\vTargetGroup\x123\n" +
 	"\x05group\x18\x01 \x01(\v2\x1d.postern.elbv2.v1.TargetGroupR\x05group\x12L\n" +
 	"\n" +
@@ -1034,7 +1052,9 @@ const file_postern_edge_v1_balancer_proto_rawDesc = "" +
 	"attributes\x121\n" +
 	"\atargets\x18\x03 \x03(\v2\x17.postern.edge.v1.TargetR\atargets\x12%\n" +
 	"\x0echeck_interval\x18\x04 \x01(\x03R\rcheckInterval\x12\x18\n" +
-	"\ainstant\x18\x05 \x01(\bR\ainstant\x1a=\n" +
+	"\ainstant\x18\x05 \x01(\bR\ainstant\x12B\n" +
+	"\x10draining_targets\x18\x06 \x03(\v2\x17.postern.edge.v1.TargetR\x0fdrainingTargets\x12-\n" +
+	"\x12unhealthy_draining\x18\a \x01(\x03R\x11unhealthyDraining\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8b\x04\n" +
@@ -1128,22 +1148,23 @@ var file_postern_edge_v1_balancer_proto_depIdxs = []int32{
 	20, // 10: postern.edge.v1.TargetGroup.group:type_name -> postern.elbv2.v1.TargetGroup
 	15, // 11: postern.edge.v1.TargetGroup.attributes:type_name -> postern.edge.v1.TargetGroup.AttributesEntry
 	7,  // 12: postern.edge.v1.TargetGroup.targets:type_name -> postern.edge.v1.Target
-	16, // 13: postern.edge.v1.Target.traffic:type_name -> postern.edge.v1.Target.TrafficEntry
-	17, // 14: postern.edge.v1.Target.checks:type_name -> postern.edge.v1.Target.ChecksEntry
-	18, // 15: postern.edge.v1.Target.unfiltered:type_name -> postern.edge.v1.Target.UnfilteredEntry
-	2,  // 16: postern.edge.v1.Path.to:type_name -> postern.edge.v1.Socket
-	21, // 17: postern.edge.v1.Path.degradations:type_name -> postern.outage.v1.Outage
-	8,  // 18: postern.edge.v1.LinkRoute.paths:type_name -> postern.edge.v1.Path
-	5,  // 19: postern.edge.v1.LinkRoute.certificates:type_name -> postern.edge.v1.BalancerCertificate
-	22, // 20: postern.edge.v1.HealthReport.targets:type_name -> postern.elbv2.v1.TargetHealthDescription
-	8,  // 21: postern.edge.v1.Target.TrafficEntry.value:type_name -> postern.edge.v1.Path
-	8,  // 22: postern.edge.v1.Target.ChecksEntry.value:type_name -> postern.edge.v1.Path
-	8,  // 23: postern.edge.v1.Target.UnfilteredEntry.value:type_name -> postern.edge.v1.Path
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	7,  // 13: postern.edge.v1.TargetGroup.draining_targets:type_name -> postern.edge.v1.Target
+	16, // 14: postern.edge.v1.Target.traffic:type_name -> postern.edge.v1.Target.TrafficEntry
+	17, // 15: postern.edge.v1.Target.checks:type_name -> postern.edge.v1.Target.ChecksEntry
+	18, // 16: postern.edge.v1.Target.unfiltered:type_name -> postern.edge.v1.Target.UnfilteredEntry
+	2,  // 17: postern.edge.v1.Path.to:type_name -> postern.edge.v1.Socket
+	21, // 18: postern.edge.v1.Path.degradations:type_name -> postern.outage.v1.Outage
+	8,  // 19: postern.edge.v1.LinkRoute.paths:type_name -> postern.edge.v1.Path
+	5,  // 20: postern.edge.v1.LinkRoute.certificates:type_name -> postern.edge.v1.BalancerCertificate
+	22, // 21: postern.edge.v1.HealthReport.targets:type_name -> postern.elbv2.v1.TargetHealthDescription
+	8,  // 22: postern.edge.v1.Target.TrafficEntry.value:type_name -> postern.edge.v1.Path
+	8,  // 23: postern.edge.v1.Target.ChecksEntry.value:type_name -> postern.edge.v1.Path
+	8,  // 24: postern.edge.v1.Target.UnfilteredEntry.value:type_name -> postern.edge.v1.Path
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_postern_edge_v1_balancer_proto_init() }

@@ -413,6 +413,7 @@ type TargetGroup struct {
 	Attributes    map[string]string       `protobuf:"bytes,2,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Tags          map[string]string       `protobuf:"bytes,3,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Targets       []*v1.TargetDescription `protobuf:"bytes,4,rep,name=targets,proto3" json:"targets,omitempty"`
+	Draining      []*DrainingTarget       `protobuf:"bytes,5,rep,name=draining,proto3" json:"draining,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -475,6 +476,67 @@ func (x *TargetGroup) GetTargets() []*v1.TargetDescription {
 	return nil
 }
 
+func (x *TargetGroup) GetDraining() []*DrainingTarget {
+	if x != nil {
+		return x.Draining
+	}
+	return nil
+}
+
+// DrainingTarget is a deregistered target that keeps its open connections.
+type DrainingTarget struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Target *v1.TargetDescription  `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
+	// The DNS-clock instant, in Unix nanoseconds, at which the group's deregistration delay has passed.
+	Until         int64 `protobuf:"varint,2,opt,name=until,proto3" json:"until,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DrainingTarget) Reset() {
+	*x = DrainingTarget{}
+	mi := &file_postern_state_v1_balancer_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DrainingTarget) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DrainingTarget) ProtoMessage() {}
+
+func (x *DrainingTarget) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_state_v1_balancer_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DrainingTarget.ProtoReflect.Descriptor instead.
+func (*DrainingTarget) Descriptor() ([]byte, []int) {
+	return file_postern_state_v1_balancer_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *DrainingTarget) GetTarget() *v1.TargetDescription {
+	if x != nil {
+		return x.Target
+	}
+	return nil
+}
+
+func (x *DrainingTarget) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
 // VpcLinkV2 is a VPC link that has a network interface in each of its subnets.
 type VpcLinkV2 struct {
 	state               protoimpl.MessageState `protogen:"open.v1"`
@@ -487,7 +549,7 @@ type VpcLinkV2 struct {
 
 func (x *VpcLinkV2) Reset() {
 	*x = VpcLinkV2{}
-	mi := &file_postern_state_v1_balancer_proto_msgTypes[6]
+	mi := &file_postern_state_v1_balancer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -499,7 +561,7 @@ func (x *VpcLinkV2) String() string {
 func (*VpcLinkV2) ProtoMessage() {}
 
 func (x *VpcLinkV2) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_balancer_proto_msgTypes[6]
+	mi := &file_postern_state_v1_balancer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -512,7 +574,7 @@ func (x *VpcLinkV2) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VpcLinkV2.ProtoReflect.Descriptor instead.
 func (*VpcLinkV2) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_balancer_proto_rawDescGZIP(), []int{6}
+	return file_postern_state_v1_balancer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *VpcLinkV2) GetLink() *v11.VpcLink {
@@ -551,7 +613,7 @@ type AcmCertificate struct {
 
 func (x *AcmCertificate) Reset() {
 	*x = AcmCertificate{}
-	mi := &file_postern_state_v1_balancer_proto_msgTypes[7]
+	mi := &file_postern_state_v1_balancer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -563,7 +625,7 @@ func (x *AcmCertificate) String() string {
 func (*AcmCertificate) ProtoMessage() {}
 
 func (x *AcmCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_balancer_proto_msgTypes[7]
+	mi := &file_postern_state_v1_balancer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -576,7 +638,7 @@ func (x *AcmCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcmCertificate.ProtoReflect.Descriptor instead.
 func (*AcmCertificate) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_balancer_proto_rawDescGZIP(), []int{7}
+	return file_postern_state_v1_balancer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AcmCertificate) GetDetail() *v12.CertificateDetail {
@@ -660,20 +722,24 @@ const file_postern_state_v1_balancer_proto_rawDesc = "" +
 	"\x04tags\x18\x02 \x03(\v2(.postern.state.v1.ListenerRule.TagsEntryR\x04tags\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x85\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc3\x03\n" +
 	"\vTargetGroup\x123\n" +
 	"\x05group\x18\x01 \x01(\v2\x1d.postern.elbv2.v1.TargetGroupR\x05group\x12M\n" +
 	"\n" +
 	"attributes\x18\x02 \x03(\v2-.postern.state.v1.TargetGroup.AttributesEntryR\n" +
 	"attributes\x12;\n" +
 	"\x04tags\x18\x03 \x03(\v2'.postern.state.v1.TargetGroup.TagsEntryR\x04tags\x12=\n" +
-	"\atargets\x18\x04 \x03(\v2#.postern.elbv2.v1.TargetDescriptionR\atargets\x1a=\n" +
+	"\atargets\x18\x04 \x03(\v2#.postern.elbv2.v1.TargetDescriptionR\atargets\x12<\n" +
+	"\bdraining\x18\x05 \x03(\v2 .postern.state.v1.DrainingTargetR\bdraining\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8c\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"c\n" +
+	"\x0eDrainingTarget\x12;\n" +
+	"\x06target\x18\x01 \x01(\v2#.postern.elbv2.v1.TargetDescriptionR\x06target\x12\x14\n" +
+	"\x05until\x18\x02 \x01(\x03R\x05until\"\x8c\x01\n" +
 	"\tVpcLinkV2\x124\n" +
 	"\x04link\x18\x01 \x01(\v2 .postern.apigatewayv2.v1.VpcLinkR\x04link\x12\x15\n" +
 	"\x06vpc_id\x18\x02 \x01(\tR\x05vpcId\x122\n" +
@@ -700,7 +766,7 @@ func file_postern_state_v1_balancer_proto_rawDescGZIP() []byte {
 	return file_postern_state_v1_balancer_proto_rawDescData
 }
 
-var file_postern_state_v1_balancer_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_postern_state_v1_balancer_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_postern_state_v1_balancer_proto_goTypes = []any{
 	(*LoadBalancer)(nil),          // 0: postern.state.v1.LoadBalancer
 	(*BalancerInterface)(nil),     // 1: postern.state.v1.BalancerInterface
@@ -708,51 +774,54 @@ var file_postern_state_v1_balancer_proto_goTypes = []any{
 	(*Listener)(nil),              // 3: postern.state.v1.Listener
 	(*ListenerRule)(nil),          // 4: postern.state.v1.ListenerRule
 	(*TargetGroup)(nil),           // 5: postern.state.v1.TargetGroup
-	(*VpcLinkV2)(nil),             // 6: postern.state.v1.VpcLinkV2
-	(*AcmCertificate)(nil),        // 7: postern.state.v1.AcmCertificate
-	nil,                           // 8: postern.state.v1.LoadBalancer.AttributesEntry
-	nil,                           // 9: postern.state.v1.LoadBalancer.TagsEntry
-	nil,                           // 10: postern.state.v1.Listener.AttributesEntry
-	nil,                           // 11: postern.state.v1.Listener.TagsEntry
-	nil,                           // 12: postern.state.v1.ListenerRule.TagsEntry
-	nil,                           // 13: postern.state.v1.TargetGroup.AttributesEntry
-	nil,                           // 14: postern.state.v1.TargetGroup.TagsEntry
-	nil,                           // 15: postern.state.v1.AcmCertificate.TagsEntry
-	(*v1.LoadBalancer)(nil),       // 16: postern.elbv2.v1.LoadBalancer
-	(*v1.Listener)(nil),           // 17: postern.elbv2.v1.Listener
-	(*v1.Rule)(nil),               // 18: postern.elbv2.v1.Rule
-	(*v1.TargetGroup)(nil),        // 19: postern.elbv2.v1.TargetGroup
-	(*v1.TargetDescription)(nil),  // 20: postern.elbv2.v1.TargetDescription
-	(*v11.VpcLink)(nil),           // 21: postern.apigatewayv2.v1.VpcLink
-	(*v12.CertificateDetail)(nil), // 22: postern.acm.v1.CertificateDetail
-	(*Sealed)(nil),                // 23: postern.state.v1.Sealed
+	(*DrainingTarget)(nil),        // 6: postern.state.v1.DrainingTarget
+	(*VpcLinkV2)(nil),             // 7: postern.state.v1.VpcLinkV2
+	(*AcmCertificate)(nil),        // 8: postern.state.v1.AcmCertificate
+	nil,                           // 9: postern.state.v1.LoadBalancer.AttributesEntry
+	nil,                           // 10: postern.state.v1.LoadBalancer.TagsEntry
+	nil,                           // 11: postern.state.v1.Listener.AttributesEntry
+	nil,                           // 12: postern.state.v1.Listener.TagsEntry
+	nil,                           // 13: postern.state.v1.ListenerRule.TagsEntry
+	nil,                           // 14: postern.state.v1.TargetGroup.AttributesEntry
+	nil,                           // 15: postern.state.v1.TargetGroup.TagsEntry
+	nil,                           // 16: postern.state.v1.AcmCertificate.TagsEntry
+	(*v1.LoadBalancer)(nil),       // 17: postern.elbv2.v1.LoadBalancer
+	(*v1.Listener)(nil),           // 18: postern.elbv2.v1.Listener
+	(*v1.Rule)(nil),               // 19: postern.elbv2.v1.Rule
+	(*v1.TargetGroup)(nil),        // 20: postern.elbv2.v1.TargetGroup
+	(*v1.TargetDescription)(nil),  // 21: postern.elbv2.v1.TargetDescription
+	(*v11.VpcLink)(nil),           // 22: postern.apigatewayv2.v1.VpcLink
+	(*v12.CertificateDetail)(nil), // 23: postern.acm.v1.CertificateDetail
+	(*Sealed)(nil),                // 24: postern.state.v1.Sealed
 }
 var file_postern_state_v1_balancer_proto_depIdxs = []int32{
-	16, // 0: postern.state.v1.LoadBalancer.balancer:type_name -> postern.elbv2.v1.LoadBalancer
-	8,  // 1: postern.state.v1.LoadBalancer.attributes:type_name -> postern.state.v1.LoadBalancer.AttributesEntry
-	9,  // 2: postern.state.v1.LoadBalancer.tags:type_name -> postern.state.v1.LoadBalancer.TagsEntry
+	17, // 0: postern.state.v1.LoadBalancer.balancer:type_name -> postern.elbv2.v1.LoadBalancer
+	9,  // 1: postern.state.v1.LoadBalancer.attributes:type_name -> postern.state.v1.LoadBalancer.AttributesEntry
+	10, // 2: postern.state.v1.LoadBalancer.tags:type_name -> postern.state.v1.LoadBalancer.TagsEntry
 	1,  // 3: postern.state.v1.LoadBalancer.interfaces:type_name -> postern.state.v1.BalancerInterface
 	3,  // 4: postern.state.v1.LoadBalancer.listeners:type_name -> postern.state.v1.Listener
 	2,  // 5: postern.state.v1.LoadBalancer.sockets:type_name -> postern.state.v1.BalancerSocket
-	17, // 6: postern.state.v1.Listener.listener:type_name -> postern.elbv2.v1.Listener
-	10, // 7: postern.state.v1.Listener.attributes:type_name -> postern.state.v1.Listener.AttributesEntry
-	11, // 8: postern.state.v1.Listener.tags:type_name -> postern.state.v1.Listener.TagsEntry
+	18, // 6: postern.state.v1.Listener.listener:type_name -> postern.elbv2.v1.Listener
+	11, // 7: postern.state.v1.Listener.attributes:type_name -> postern.state.v1.Listener.AttributesEntry
+	12, // 8: postern.state.v1.Listener.tags:type_name -> postern.state.v1.Listener.TagsEntry
 	4,  // 9: postern.state.v1.Listener.rules:type_name -> postern.state.v1.ListenerRule
-	18, // 10: postern.state.v1.ListenerRule.rule:type_name -> postern.elbv2.v1.Rule
-	12, // 11: postern.state.v1.ListenerRule.tags:type_name -> postern.state.v1.ListenerRule.TagsEntry
-	19, // 12: postern.state.v1.TargetGroup.group:type_name -> postern.elbv2.v1.TargetGroup
-	13, // 13: postern.state.v1.TargetGroup.attributes:type_name -> postern.state.v1.TargetGroup.AttributesEntry
-	14, // 14: postern.state.v1.TargetGroup.tags:type_name -> postern.state.v1.TargetGroup.TagsEntry
-	20, // 15: postern.state.v1.TargetGroup.targets:type_name -> postern.elbv2.v1.TargetDescription
-	21, // 16: postern.state.v1.VpcLinkV2.link:type_name -> postern.apigatewayv2.v1.VpcLink
-	22, // 17: postern.state.v1.AcmCertificate.detail:type_name -> postern.acm.v1.CertificateDetail
-	15, // 18: postern.state.v1.AcmCertificate.tags:type_name -> postern.state.v1.AcmCertificate.TagsEntry
-	23, // 19: postern.state.v1.AcmCertificate.private_key:type_name -> postern.state.v1.Sealed
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	19, // 10: postern.state.v1.ListenerRule.rule:type_name -> postern.elbv2.v1.Rule
+	13, // 11: postern.state.v1.ListenerRule.tags:type_name -> postern.state.v1.ListenerRule.TagsEntry
+	20, // 12: postern.state.v1.TargetGroup.group:type_name -> postern.elbv2.v1.TargetGroup
+	14, // 13: postern.state.v1.TargetGroup.attributes:type_name -> postern.state.v1.TargetGroup.AttributesEntry
+	15, // 14: postern.state.v1.TargetGroup.tags:type_name -> postern.state.v1.TargetGroup.TagsEntry
+	21, // 15: postern.state.v1.TargetGroup.targets:type_name -> postern.elbv2.v1.TargetDescription
+	6,  // 16: postern.state.v1.TargetGroup.draining:type_name -> postern.state.v1.DrainingTarget
+	21, // 17: postern.state.v1.DrainingTarget.target:type_name -> postern.elbv2.v1.TargetDescription
+	22, // 18: postern.state.v1.VpcLinkV2.link:type_name -> postern.apigatewayv2.v1.VpcLink
+	23, // 19: postern.state.v1.AcmCertificate.detail:type_name -> postern.acm.v1.CertificateDetail
+	16, // 20: postern.state.v1.AcmCertificate.tags:type_name -> postern.state.v1.AcmCertificate.TagsEntry
+	24, // 21: postern.state.v1.AcmCertificate.private_key:type_name -> postern.state.v1.Sealed
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_postern_state_v1_balancer_proto_init() }
@@ -767,7 +836,7 @@ func file_postern_state_v1_balancer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_state_v1_balancer_proto_rawDesc), len(file_postern_state_v1_balancer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
