@@ -70,7 +70,7 @@ func TestALBWithCustomDomain(t *testing.T) {
 	wantSource(t, get(url), a.addresses(network["BalancerGroupId"]))
 	wantParts(t, get("-i", url+"admin/users"), " 404", "Not here")
 	wantParts(t, get("-i", "http://orders.example.com/a?b=c"), " 301", "https://orders.example.com:443/a?b=c")
-	wantParts(t, a.postern("vpc", "why", vpc, url),
+	wantParts(t, a.explain(vpc, url),
 		"HTTPS on port 443", "forwards the request", "2 of 2 targets are healthy", "allow the request")
 
 	a.remove("balancer")
@@ -84,7 +84,7 @@ func TestPublicToPrivate(t *testing.T) {
 	url, group := front["Url"], network["BalancerGroupId"]
 
 	wantSource(t, a.postern("vpc", "exec", "internet", "--", curl, "-sS", "-m", "60", url), a.addresses(group))
-	wantParts(t, a.postern("vpc", "why", "internet", url), "VPC link", "TCP on port 443", "2 of 2 targets are healthy", network["ApiId"])
+	wantParts(t, a.explain("internet", url), "VPC link", "TCP on port 443", "2 of 2 targets are healthy", network["ApiId"])
 
 	// Without its egress rule, the load balancer cannot reach the endpoint.
 	_, err := ec2.NewFromConfig(a.config()).RevokeSecurityGroupEgress(a.Context(), &ec2.RevokeSecurityGroupEgressInput{

@@ -43,7 +43,8 @@ func callAcrossAccounts(consumer, provider *account) {
 	if got, log := consumer.invokeFunction(function, map[string]any{"url": url}); got != want {
 		t.Fatalf("got %s, want %s\n%s", got, want, log)
 	}
-	if why := consumer.postern("vpc", "why", function, network["EndpointId"]); !strings.Contains(why, network["EndpointGroupId"]) {
+	consumer.explain(function, url)
+	if why := consumer.explain(function, network["EndpointId"]); !strings.Contains(why, network["EndpointGroupId"]) {
 		t.Errorf("vpc why does not show the endpoint's security group:\n%s", why)
 	}
 

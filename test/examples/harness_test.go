@@ -167,6 +167,16 @@ func (a *account) postern(args ...string) string {
 	return stdout
 }
 
+// explain returns the output of postern vpc why for a request that must succeed without any doubt.
+func (a *account) explain(client, target string) string {
+	a.Helper()
+	explanation := a.postern("vpc", "why", client, target)
+	if strings.Contains(explanation, "Doubt (") {
+		a.Errorf("vpc why has doubts about a healthy application:\n%s", explanation)
+	}
+	return explanation
+}
+
 // deploy creates a stack from a template, whose path is relative to the directory examples. It waits until
 // edges and DNS show the stack's resources, and returns the stack's outputs. The edits are pairs of old and new strings
 // for the template.

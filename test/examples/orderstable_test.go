@@ -33,6 +33,7 @@ func TestOrdersTable(t *testing.T) {
 	call(`{"message": "No such order"} 404`, "/orders/7")
 	call(`{"id": "7", "item": "tea"} 201`, "/orders/7", "-X", "PUT", "-H", "Content-Type: application/json", "-d", `{"item": "tea"}`)
 	call(`{"id": "7", "item": "tea"} 200`, "/orders/7")
+	a.explain(outputs["VpcId"], outputs["Url"]+"/orders/7")
 	if !hasTable(a) || hasTable(first) {
 		t.Error("the table must exist in the stack's account, and only there")
 	}

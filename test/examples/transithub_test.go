@@ -65,6 +65,10 @@ func TestTransitHub(t *testing.T) {
 		t.Errorf("the API answers %s, want the session and the address of the instance in %v", body, edge)
 	}
 
+	if hops, _ := spoke.try("vpc", "why", "client", url); strings.Contains(hops, "Doubt (") {
+		t.Errorf("vpc why has doubts about a healthy application:\n%s", hops)
+	}
+
 	hub.postern("admin", "settings", "--organization", spoke.ID+"=o-elsewhere00")
 	hub.postern("wait", "--latest")
 	if body, err := call("60"); err != nil || !strings.Contains(body, "not authorized") {

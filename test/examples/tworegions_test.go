@@ -97,6 +97,8 @@ func exitCode(err error) int {
 func TestTwoRegionsSurvive(t *testing.T) {
 	t.Parallel()
 	a := deployShop(t, shopVariant{})
+	a.postern("wait", "--latest")
+	a.explain("clients", shopURL)
 	stop := a.callIndependently()
 	rows := a.sweep(0, "--only", "zone,region", "--max-recovery", "20m", shopURL)
 	failures := stop()

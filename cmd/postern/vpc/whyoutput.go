@@ -16,6 +16,12 @@ type explanation struct {
 	UnaskedEdges map[string]string `json:"unasked_edges,omitempty"`
 	Paths        []explainedPath   `json:"paths"`
 	CapturedAPIs []string          `json:"captured_apis,omitempty"`
+	Doubts       []explainedDoubt  `json:"doubts,omitempty"`
+}
+
+type explainedDoubt struct {
+	Name string `json:"name"`
+	Text string `json:"text"`
 }
 
 type explainedPath struct {
@@ -57,6 +63,9 @@ func explanationOf(answer *adminv1.ExplainConnectionResponse) explanation {
 		Paths:        []explainedPath{},
 		CapturedAPIs: answer.GetCapturedApis(),
 	}
+	for _, d := range answer.GetDoubts() {
+		out.Doubts = append(out.Doubts, explainedDoubt{Name: d.GetName(), Text: d.GetText()})
+	}
 	for _, p := range answer.GetPaths() {
 		path := explainedPath{
 			Source:          p.GetSource(),
@@ -96,6 +105,9 @@ func printExplanation(g *cli.Globals, answer *adminv1.ExplainConnectionResponse)
 	if captured := answer.GetCapturedApis(); len(captured) > 0 {
 		cli.Fprintln(g.Stdout, "The private DNS of the endpoint keeps clients in its VPC from calling these public APIs "+
 			"by their usual names: "+strings.Join(captured, ", "))
+	}
+	for _, d := range answer.GetDoubts() {
+		cli.Fprintf(g.Stdout, "Doubt (%s): %s\n", d.GetName(), d.GetText())
 	}
 	if summary := answer.GetSummary(); summary != "" {
 		cli.Fprintln(g.Stdout, summary)

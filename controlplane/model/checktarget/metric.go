@@ -1,6 +1,7 @@
 package checktarget
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -45,6 +46,21 @@ func addMetric(v *state.View, r *statev1.Record, m *dnsv1.HealthCheck) {
 			Maximum: p.GetMaximum(),
 		})
 	}
+}
+
+// MissingData describes the metric of an alarm check if Postern neither produces it nor has received any data for it. It
+// returns "" for any other record.
+func MissingData(v *state.View, r *statev1.Record) string {
+	if r.GetHealthCheck().GetCheck().GetHealthCheckConfig().GetType() != "CLOUDWATCH_METRIC" {
+		return ""
+	}
+	m := Describe(v, r)
+	if m.GetCounted() != nil || len(m.GetData()) > 0 {
+		return ""
+	}
+	metric := m.GetCheck().GetCloudWatchAlarmConfiguration()
+	return fmt.Sprintf("The health check %s follows an alarm on the metric %s of %s, for which Postern has no data. "+
+		"On AWS, the alarm may change its state.", m.GetCheck().GetId(), metric.GetMetricName(), metric.GetNamespace())
 }
 
 // countedTargets returns the targets that a metric counts. It returns nil if no load balancer reports the metric with

@@ -78,14 +78,17 @@ func callKey(finding Finding, call *statev1.ObservedCall) state.Key {
 	return state.Key{Type: statev1.Type_TYPE_TOKEN, ID: fmt.Sprintf("%s%s/%x", callPrefix, finding.Subject.Account, sum[:12])}
 }
 
-func failingCalls(v *state.View, account string) []Finding {
-	return slices.DeleteFunc(observedCalls(v, account), func(f Finding) bool { return f.Kind == FunctionResource })
+func failingCalls(v *state.View, within scope) []Finding {
+	return slices.DeleteFunc(observedCalls(v, within), func(f Finding) bool { return f.Kind == FunctionResource })
 }
 
-func observedCalls(v *state.View, account string) []Finding {
+func observedCalls(v *state.View, within scope) []Finding {
+	if within.only != nil && within.only.GetFunction() == nil {
+		return nil
+	}
 	var found []Finding
-	for r := range v.List(statev1.Type_TYPE_TOKEN, "", "", callPrefix+account) {
-		if finding, fails := judgeRecord(v, r); fails {
+	for r := range v.List(statev1.Type_TYPE_TOKEN, "", "", callPrefix+within.account) {
+		if finding, fails := judgeRecord(v, r); fails && within.contains(finding.Subject) {
 			found = append(found, finding)
 		}
 	}

@@ -22,9 +22,9 @@ const (
 )
 
 // domainNames finds the custom domain names that would not work on AWS as they do here.
-func domainNames(v *state.View, account string) []Finding {
+func domainNames(v *state.View, within scope) []Finding {
 	var found []Finding
-	for r := range records(v, statev1.Type_TYPE_DOMAIN_NAME, account) {
+	for r := range records(v, statev1.Type_TYPE_DOMAIN_NAME, within) {
 		d, k := r.GetDomainName().GetDomain(), r.GetKey()
 		if d == nil {
 			// The record only reserves a name.

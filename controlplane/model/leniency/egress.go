@@ -16,9 +16,13 @@ const EgressRules Kind = "egress-rules"
 const httpsPort = 443
 
 // egressRules finds the clients that only their own egress rules keep from an execute-api endpoint.
-func egressRules(v *state.View, account string) []Finding {
+func egressRules(v *state.View, within scope) []Finding {
+	if within.only != nil {
+		// The finding is about clients, and the trace of a client shows its egress rules as a hop.
+		return nil
+	}
 	clients := slices.DeleteFunc(reach.Restricted(v), func(c reach.Interface) bool {
-		return account != "" && c.VPC().GetAccount() != account
+		return !within.contains(state.KeyOf(c.VPC()))
 	})
 	if len(clients) == 0 {
 		return nil

@@ -20,9 +20,9 @@ var functionKinds = map[execution.Rule]Kind{
 }
 
 // functions finds the Lambda functions that AWS would not accept.
-func functions(v *state.View, account string) []Finding {
+func functions(v *state.View, within scope) []Finding {
 	var found []Finding
-	for r := range records(v, statev1.Type_TYPE_FUNCTION, account) {
+	for r := range records(v, statev1.Type_TYPE_FUNCTION, within) {
 		for _, problem := range execution.Problems(v, r) {
 			found = append(found, Finding{
 				Kind:    functionKinds[problem.Rule],

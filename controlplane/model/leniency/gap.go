@@ -84,9 +84,13 @@ var gapChecks = map[statev1.Type]func(*gapSearch){
 // Gaps returns the gaps on which an account's objects rely, or those of all objects if account is empty. The order is
 // stable.
 func Gaps(v *state.View, account string, sources GapSources) []Finding {
-	g := &gapSearch{GapSources: sources, view: v, found: undecidedCalls(v, account)}
+	return gaps(v, scope{account: account}, sources)
+}
+
+func gaps(v *state.View, within scope, sources GapSources) []Finding {
+	g := &gapSearch{GapSources: sources, view: v, found: undecidedCalls(v, within)}
 	for t, check := range gapChecks {
-		for r := range v.All(t) {
+		for r := range within.candidates(v, t) {
 			g.record = r
 			g.key = state.KeyOf(r.GetKey())
 			if b := r.GetBucket(); b != nil {
@@ -94,7 +98,7 @@ func Gaps(v *state.View, account string, sources GapSources) []Finding {
 				g.key.Account = b.GetAccount()
 				g.key.Region = b.GetRegion()
 			}
-			if account != "" && g.key.Account != account {
+			if !within.contains(g.key) {
 				continue
 			}
 			for _, describe := range sources.Ineffective {

@@ -110,3 +110,41 @@ func TestStageLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestDoubts(t *testing.T) {
+	const alarm = `check {health_check_config {type: "CLOUDWATCH_METRIC"} cloud_watch_alarm_configuration {namespace: %q metric_name: "Errors"}}`
+	const primary = `routing {failover: "PRIMARY"} alias {dns_name: "a.execute-api.us-west-2.vpce.amazonaws.com." evaluate_target_health: %t}`
+	const function = `configuration {runtime: "nodejs22.x" handler: "a.b" architectures: "arm64" memory_size: 128 timeout: 3
+		ephemeral_storage {size: 512} tracing_config {mode: "Active"} logging_config {log_format: "Text"}}`
+	attribute := func(key, value string) string {
+		return fmt.Sprintf(`group {protocol: "HTTP"} attributes {key: %q value: %q}`, key, value)
+	}
+	for _, c := range []struct{ kind, text, want string }{
+		{"target_group", attribute("stickiness.enabled", "true"), "stickiness.enabled"},
+		{"target_group", attribute("stickiness.lb_cookie.duration_seconds", "60"), ""},
+		{"target_group", attribute("target_group_health.dns_failover.minimum_healthy_targets.count", "2"), ""},
+		{"target_group", attribute("deregistration_delay.timeout_seconds", "9999"), "invalid-setting"},
+		{"health_check", fmt.Sprintf(alarm, "AWS/Lambda"), "alarm-without-data"},
+		{"health_check", fmt.Sprintf(alarm, "Shop"), "alarm-without-data"},
+		{"rrset", fmt.Sprintf(primary, true), "unchecked-primary"},
+		{"rrset", fmt.Sprintf(primary, false), ""},
+		{"function", function, "function-role"},
+		{"function", function + `aliases {routing_config {additional_version_weights {key: "1" value: 0.5}}}`, "function-role RoutingConfig"},
+	} {
+		cluster := servicetest.NewCluster()
+		r := record(t, c.kind, c.text)
+		if c.kind == "health_check" || c.kind == "rrset" {
+			r.Key.Region = ""
+		}
+		cluster.Put(t, r)
+		// The findings about another record must not count.
+		cluster.Put(t, record(t, "load_balancer", `attributes {key: "client_keep_alive.seconds" value: "1"}`))
+		var names []string
+		for _, d := range leniency.Doubts(cluster.StaleView(), r, leniency.GapSources{}) {
+			names = append(names, d.Name)
+		}
+		if got := strings.Join(names, " "); got != c.want {
+			t.Errorf("%s {%s}: got the doubts %q, want %q", c.kind, c.text, got, c.want)
+		}
+	}
+}

@@ -48,6 +48,6 @@ func (g *gapSearch) serviceEndpoint() {
 		endpoint.GetVpcEndpointId(), endpoint.GetServiceName())
 }
 
-func undecidedCalls(v *state.View, account string) []Finding {
-	return slices.DeleteFunc(observedCalls(v, account), func(f Finding) bool { return f.Kind != FunctionResource })
+func undecidedCalls(v *state.View, within scope) []Finding {
+	return slices.DeleteFunc(observedCalls(v, within), func(f Finding) bool { return f.Kind != FunctionResource })
 }

@@ -19,11 +19,15 @@ func (g *gapSearch) noEffect(settings ...string) {
 	if len(settings) == 0 {
 		return
 	}
-	subject := state.TypeName(g.key.Type) + " " + g.key.ID
-	if g.key.Type == statev1.Type_TYPE_ACCOUNT {
-		subject = "account " + g.key.Account
+	g.add(NoEffect, "These settings of the %s have no effect: %s.", describeKey(g.key), strings.Join(settings, "; "))
+	g.found[len(g.found)-1].settings = settings
+}
+
+func describeKey(k state.Key) string {
+	if k.Type == statev1.Type_TYPE_ACCOUNT {
+		return "account " + k.Account
 	}
-	g.add(NoEffect, "These settings of the %s have no effect: %s.", subject, strings.Join(settings, "; "))
+	return state.TypeName(k.Type) + " " + k.ID
 }
 
 // onlyStored returns the check for a type whose records have no effect at all.

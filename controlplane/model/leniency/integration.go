@@ -28,9 +28,9 @@ const (
 var anyVerbs = []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"}
 
 // integrations finds the deployed methods that cannot call their backend or authorizer on AWS.
-func integrations(v *state.View, account string) []Finding {
+func integrations(v *state.View, within scope) []Finding {
 	var found []Finding
-	for r := range records(v, statev1.Type_TYPE_STAGE, account) {
+	for r := range records(v, statev1.Type_TYPE_STAGE, within) {
 		for _, s := range servedBy(v, r) {
 			found = append(found, s.check()...)
 		}

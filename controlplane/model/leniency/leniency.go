@@ -28,6 +28,8 @@ type Finding struct {
 	Related []string
 	// Message says what happens on AWS and how to fix it, in full sentences.
 	Message string
+	// settings lists the settings of a gap of the kind NoEffect. Each is a name, which a colon and a reason can follow.
+	settings []string
 }
 
 // Concerns reports whether the finding involves the object with this ID.
@@ -35,8 +37,35 @@ func (f Finding) Concerns(id string) bool {
 	return f.Subject.ID == id || slices.Contains(f.Related, id)
 }
 
-// checks lists the functions that look for findings in an account. An empty account stands for all accounts.
-var checks = []func(v *state.View, account string) []Finding{
+// scope selects the objects to examine.
+type scope struct {
+	// account is empty for all accounts.
+	account string
+	// only limits the scope to one record of the account, unless it is nil.
+	only *statev1.Record
+}
+
+func (s scope) contains(k state.Key) bool {
+	if s.only != nil {
+		return k == state.KeyOf(s.only.GetKey())
+	}
+	return s.account == "" || k.Account == s.account
+}
+
+// candidates returns the records of a type that the scope may contain.
+func (s scope) candidates(v *state.View, t statev1.Type) iter.Seq[*statev1.Record] {
+	if s.only == nil {
+		return v.All(t)
+	}
+	return func(yield func(*statev1.Record) bool) {
+		if s.only.GetKey().GetType() == t {
+			yield(s.only)
+		}
+	}
+}
+
+// checks lists the functions that look for findings.
+var checks = []func(*state.View, scope) []Finding{
 	integrations,
 	functions,
 	failingCalls,
@@ -50,10 +79,12 @@ var checks = []func(v *state.View, account string) []Finding{
 }
 
 // Find returns the findings about an account's objects, or about all objects if account is empty. The order is stable.
-func Find(v *state.View, account string) []Finding {
+func Find(v *state.View, account string) []Finding { return find(v, scope{account: account}) }
+
+func find(v *state.View, within scope) []Finding {
 	var all []Finding
 	for _, check := range checks {
-		all = append(all, check(v, account)...)
+		all = append(all, check(v, within)...)
 	}
 	return sorted(all)
 }
@@ -66,11 +97,11 @@ func sorted(all []Finding) []Finding {
 	return slices.CompactFunc(all, func(a, b Finding) bool { return a.Subject == b.Subject && a.Message == b.Message })
 }
 
-// records returns an account's records of a type, or those of all accounts if account is empty.
-func records(v *state.View, t statev1.Type, account string) iter.Seq[*statev1.Record] {
+// records returns the records of a type in a scope.
+func records(v *state.View, t statev1.Type, within scope) iter.Seq[*statev1.Record] {
 	return func(yield func(*statev1.Record) bool) {
-		for r := range v.All(t) {
-			if (account == "" || r.GetKey().GetAccount() == account) && !yield(r) {
+		for r := range within.candidates(v, t) {
+			if within.contains(state.KeyOf(r.GetKey())) && !yield(r) {
 				return
 			}
 		}

@@ -13,9 +13,9 @@ import (
 const LinkTarget Kind = "link-target"
 
 // linkTargets finds the VPC links of version 1 that lead to no load balancer, or share one.
-func linkTargets(v *state.View, account string) []Finding {
+func linkTargets(v *state.View, within scope) []Finding {
 	var found []Finding
-	for r := range records(v, statev1.Type_TYPE_VPC_LINK, account) {
+	for r := range records(v, statev1.Type_TYPE_VPC_LINK, within) {
 		k := state.KeyOf(r.GetKey())
 		for _, arn := range r.GetVpcLink().GetTargetArns() {
 			if other := balancing.OtherLinkTo(v, k, arn); other != "" {

@@ -11,9 +11,9 @@ import (
 // ResolverRoute is the leniency that lets a Resolver rule reach a target that its queries would not reach on AWS.
 const ResolverRoute Kind = "resolver-route"
 
-func resolverRoutes(v *state.View, account string) []Finding {
+func resolverRoutes(v *state.View, within scope) []Finding {
 	var all []Finding
-	for r := range records(v, statev1.Type_TYPE_RESOLVER_RULE, account) {
+	for r := range records(v, statev1.Type_TYPE_RESOLVER_RULE, within) {
 		for _, target := range r.GetResolverRule().GetRule().GetTargetIps() {
 			way := reach.Forwards(v, r, target.GetIp()+target.GetIpv6(), target.GetPort())
 			if way.Blocked == nil {

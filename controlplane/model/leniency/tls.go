@@ -19,12 +19,12 @@ const (
 
 // securityPolicies finds the APIs whose TLS settings refuse clients on AWS that Postern accepts without --strict. Under
 // --strict there is nothing to report, because these settings are meant to refuse those clients.
-func securityPolicies(v *state.View, account string) []Finding {
+func securityPolicies(v *state.View, within scope) []Finding {
 	if v.Settings().GetStrict() {
 		return nil
 	}
 	var found []Finding
-	for r := range records(v, statev1.Type_TYPE_REST_API, account) {
+	for r := range records(v, statev1.Type_TYPE_REST_API, within) {
 		api := r.GetRestApi()
 		add := func(kind Kind, format string, args ...any) {
 			found = append(found, Finding{Kind: kind, Subject: state.KeyOf(r.GetKey()), Message: fmt.Sprintf(format, args...)})

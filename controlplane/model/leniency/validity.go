@@ -12,10 +12,10 @@ import (
 const InvalidSetting Kind = "invalid-setting"
 
 // invalidSettings finds the resources that strict mode would not have accepted.
-func invalidSettings(v *state.View, account string) []Finding {
+func invalidSettings(v *state.View, within scope) []Finding {
 	var found []Finding
 	for t := range validity.Types() {
-		for r := range records(v, t, account) {
+		for r := range records(v, t, within) {
 			for _, violation := range validity.OfRecord(v, r) {
 				found = append(found, Finding{
 					Kind:    InvalidSetting,
@@ -30,9 +30,9 @@ func invalidSettings(v *state.View, account string) []Finding {
 }
 
 // inlineCode finds the functions of stacks that have inline code for a runtime which does not support it.
-func inlineCode(v *state.View, account string) []Finding {
+func inlineCode(v *state.View, within scope) []Finding {
 	var found []Finding
-	for r := range records(v, statev1.Type_TYPE_STACK_RESOURCE, account) {
+	for r := range records(v, statev1.Type_TYPE_STACK_RESOURCE, within) {
 		resource := r.GetStackResource()
 		if resource.GetType() != "AWS::Lambda::Function" || resource.GetStatus() == "DELETE_COMPLETE" {
 			continue

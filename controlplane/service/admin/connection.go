@@ -35,6 +35,8 @@ type trace struct {
 	// response collects the paths. The traces behind load balancers and VPC links share it.
 	response *adminv1.ExplainConnectionResponse
 	edges    *edgeSurvey
+	// passed collects the records on all paths, from which the doubts follow.
+	passed map[state.Key]*statev1.Record
 	// survey is nil unless the request asks for one.
 	survey *survey
 	// balancers counts the load balancers that the trace has passed.
@@ -69,6 +71,7 @@ func (a *server) ExplainConnection(ctx context.Context, req *adminv1.ExplainConn
 		return nil, apierr.BadRequest("A method, headers and a signer apply only to a request: give a URL as the target")
 	}
 	t.response = &adminv1.ExplainConnectionResponse{}
+	t.passed = map[state.Key]*statev1.Record{}
 	if req.GetSurvey() {
 		t.survey = t.newSurvey()
 		t.response.Survey = t.survey.result
@@ -99,6 +102,7 @@ func (a *server) ExplainConnection(ctx context.Context, req *adminv1.ExplainConn
 	t.addDoubtAboutRealNetwork()
 	t.survey.addFaults()
 	conclude(t.response)
+	t.addDoubts()
 	return t.response, nil
 }
 

@@ -51,6 +51,7 @@ func (t *trace) enterBalancer(p *adminv1.ConnectionPath, b *reach.Balancer, node
 				return nil
 			}
 		}
+		t.passInternetGateway(node.VPC())
 		source = netip.MustParseAddr(publicHost)
 		hops = b.FromOutside(source, node, port, true).Hops
 	case t.client.inVPC:
@@ -82,6 +83,7 @@ func (t *trace) followListener(p *adminv1.ConnectionPath, b *reach.Balancer, nod
 		addHops(p, reach.Hop{Kind: reach.KindListener, Subject: b.Name(), Detail: "the path leads through load balancers in a loop"})
 		return nil
 	}
+	t.pass(b.Record)
 	l := balancing.ListenerOn(b.LoadBalancer, t.target.port)
 	if t.addListenerTLS(p, b, l); !p.GetReached() {
 		return nil

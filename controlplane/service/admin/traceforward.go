@@ -71,6 +71,7 @@ func (f forwarding) followGroup(p *adminv1.ConnectionPath, group *statev1.Record
 		return err
 	}
 	f.survey.addTargets(b, group, reports)
+	f.pass(group)
 	attributes := balancing.BalancerAttributes(b.LoadBalancer)
 	node := loadbalancer.NewNode(f.node.Zone(), g.GetGroup().GetProtocol(), attributes, balancing.GroupAttributes(g))
 	node.Zonal = balancing.ZonalNodes(f.view, b.Record)[f.nodeIn(f.node.Zone())]

@@ -48,6 +48,7 @@ func (t *trace) followAnswers() error {
 	if err != nil {
 		return err
 	}
+	t.passAnswers(explained)
 	faulty := lookupFaultHop(explained)
 	if faulty != nil && !faulty.GetPasses() {
 		t.newPath(t.target.host).Hops = []*adminv1.Hop{faulty}

@@ -88,6 +88,7 @@ func (t *trace) followDryRun(p *adminv1.ConnectionPath, run *dryRun) error {
 		return nil
 	}
 	t.survey.addDryRun(run.result)
+	t.passDryRun(run)
 	if hop, stops := t.survey.lostAuthorizer(run.result); stops {
 		addHops(p, hop)
 		return nil

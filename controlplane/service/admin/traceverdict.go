@@ -8,6 +8,8 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
+const reachedInPart = "Reached, as far as it was checked."
+
 // conclude merges the paths that end alike, and sets the verdict and the summary. The command and the console only
 // display the result, so they cannot disagree.
 func conclude(response *adminv1.ExplainConnectionResponse) {
@@ -42,7 +44,7 @@ func conclude(response *adminv1.ExplainConnectionResponse) {
 		response.Summary = "Not reached. Stopped at: " + where + "."
 	case len(unchecked) > 0:
 		response.Verdict = adminv1.Verdict_VERDICT_UNCHECKED
-		response.Summary = "Reached, as far as it was checked."
+		response.Summary = reachedInPart
 	default:
 		response.Verdict = adminv1.Verdict_VERDICT_REACHED
 		response.Summary = "Reached. Every hop was checked."

@@ -18,12 +18,13 @@ func (a *server) ListWarnings(ctx context.Context, req *adminv1.ListWarningsRequ
 	account := a.onlyOf(ctx, v)
 	answer := &adminv1.ListWarningsResponse{Strict: v.Settings().GetStrict(), Warnings: warningsOf(leniency.Find(v, account))}
 	if req.GetWithGaps() {
-		answer.Gaps = warningsOf(leniency.Gaps(v, account, leniency.GapSources{
-			Authenticates: a.cfg.Guarded,
-			Ineffective:   a.cfg.Ineffective,
-		}))
+		answer.Gaps = warningsOf(leniency.Gaps(v, account, a.gapSources()))
 	}
 	return answer, nil
+}
+
+func (a *server) gapSources() leniency.GapSources {
+	return leniency.GapSources{Authenticates: a.cfg.Guarded, Ineffective: a.cfg.Ineffective}
 }
 
 func warningsOf(findings []leniency.Finding) []*adminv1.Warning {

@@ -1,0 +1,165 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/model/execution"
+	"github.com/posternhq/postern/controlplane/model/leniency"
+	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/dataplane/route"
+	"github.com/posternhq/postern/dnsprop/rdata"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// pass notes that a path of the request passes a record, which may be nil. It reports whether the record is new to the
+// trace, and visible to the caller.
+func (t *trace) pass(r *statev1.Record) bool {
+	key := state.KeyOf(r.GetKey())
+	if r == nil || t.passed[key] != nil || !t.admin.mayUse(t.caller, r) {
+		return false
+	}
+	t.passed[key] = r
+	return true
+}
+
+// passBeside is like pass, for the record with a type and an ID in the account and region of a key.
+func (t *trace) passBeside(k *statev1.Key, of statev1.Type, id string) {
+	t.pass(t.view.Get(state.Key{Type: of, Account: k.GetAccount(), Region: k.GetRegion(), ID: id}))
+}
+
+// passInternetGateway notes that the request enters or leaves a VPC through its internet gateway.
+func (t *trace) passInternetGateway(vpc *statev1.Key) {
+	t.passBeside(vpc, statev1.Type_TYPE_VPC_BLOCK_PUBLIC_ACCESS_OPTIONS, "options")
+}
+
+// passDryRun notes the resources with which an edge serves the request.
+func (t *trace) passDryRun(run *dryRun) {
+	decision := run.result.GetDecision()
+	t.pass(t.view.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", run.probe.GetEndpoint()))
+	api := t.view.Find(statev1.Type_TYPE_REST_API, "", decision.GetApiId())
+	if api == nil || !t.admin.mayUse(t.caller, api) {
+		return
+	}
+	k := api.GetKey()
+	t.pass(api)
+	t.passBeside(k, statev1.Type_TYPE_STAGE, k.GetId()+"/"+decision.GetStage())
+	host := route.Name(run.probe.GetHost())
+	_, parent, _ := strings.Cut(host, ".")
+	for _, name := range []string{host, "*." + parent} {
+		t.passBeside(k, statev1.Type_TYPE_DOMAIN_NAME, name)
+		for r := range t.view.List(statev1.Type_TYPE_DOMAIN_NAME, k.GetAccount(), k.GetRegion(), name+"+") {
+			t.pass(r)
+		}
+	}
+	backend := run.result.GetBackend()
+	t.pass(reach.FindLink(t.view, k.GetAccount(), k.GetRegion(), backend.GetLinkId()))
+	t.pass(t.view.Get(execution.KeyOf(backend.GetFunctionArn())))
+	t.pass(t.view.Get(execution.KeyOf(run.result.GetAuthorizerFunctionArn())))
+}
+
+// passAnswers notes the records that can decide the answers for a name.
+func (t *trace) passAnswers(explained *adminv1.ExplainNameResponse) {
+	for _, server := range explained.GetServers() {
+		place := server.GetExplanation().GetPlaces()[0]
+		for _, outcome := range place.GetOutcomes() {
+			for _, link := range outcome.GetLinks() {
+				t.passLink(link)
+			}
+		}
+		// A standby's CNAME record can lead to a zone that no current answer uses.
+		for _, candidate := range place.GetRouting().GetCandidates() {
+			t.passHealthCheck(t.view.Find(statev1.Type_TYPE_HEALTH_CHECK, "", candidate.GetHealthCheckId()))
+		}
+	}
+}
+
+func (t *trace) passLink(link *dnsv1.Link) {
+	if zone := t.view.Find(statev1.Type_TYPE_HOSTED_ZONE, "", link.GetZoneId()); zone != nil {
+		t.passRecords(zone.GetKey(), cmp.Or(link.GetBy(), link.GetName()))
+	}
+}
+
+// passRecords notes the A and CNAME records of a name, with their health checks and their targets in the same zone.
+func (t *trace) passRecords(zone *statev1.Key, name string) {
+	labels := rdata.Labels(canonical(name))
+	slices.Reverse(labels)
+	for r := range t.view.List(statev1.Type_TYPE_RRSET, zone.GetAccount(), "", zone.GetId()+" "+strings.Join(labels, ".")+". ") {
+		set := r.GetRrset()
+		if set.GetType() != "A" && set.GetType() != "CNAME" || !t.pass(r) {
+			continue
+		}
+		t.passHealthCheck(t.view.Find(statev1.Type_TYPE_HEALTH_CHECK, "", set.GetHealthCheckId()))
+		if alias := set.GetAlias(); alias != nil {
+			t.passRecords(zone, alias.GetDnsName())
+		} else if set.GetType() == "CNAME" && len(set.GetValues()) > 0 {
+			t.passRecords(zone, set.GetValues()[0])
+		}
+	}
+}
+
+func (t *trace) passHealthCheck(r *statev1.Record) {
+	if !t.pass(r) {
+		return
+	}
+	for _, id := range r.GetHealthCheck().GetCheck().GetHealthCheckConfig().GetChildHealthChecks().GetValues() {
+		t.passHealthCheck(t.view.Find(statev1.Type_TYPE_HEALTH_CHECK, "", id))
+	}
+}
+
+// passClient notes the resources that decide how the client connects.
+func (t *trace) passClient() {
+	t.pass(t.view.Get(execution.KeyOf(t.client.function.GetFunction().GetConfiguration().GetFunctionArn())))
+	if !t.client.inVPC {
+		return
+	}
+	vpc := t.client.at.VPC()
+	t.pass(t.view.Get(state.KeyOf(vpc)))
+	if _, isAddress := parseAddress(t.target.host); !isAddress && strings.Contains(t.target.host, ".") {
+		t.passBeside(vpc, statev1.Type_TYPE_DHCP_OPTIONS, t.client.at.DHCPOptions(t.view).GetDhcpOptionsId())
+	}
+}
+
+// addDoubts lists the reasons why AWS could treat the request differently. It follows conclude, because a gap also
+// weakens the verdict.
+func (t *trace) addDoubts() {
+	t.passClient()
+	var doubts []leniency.Doubt
+	for _, r := range t.passed {
+		doubts = append(doubts, leniency.Doubts(t.view, r, t.admin.gapSources())...)
+	}
+	if !t.client.inVPC && !t.client.onPremises {
+		// The policy sees the true address of a client on the internet.
+		doubts = slices.DeleteFunc(doubts, func(d leniency.Doubt) bool { return d.Name == string(leniency.PublicSource) })
+	}
+	for _, p := range t.response.GetPaths() {
+		for _, hop := range p.GetHops() {
+			if hop.GetIgnored() {
+				doubts = append(doubts, doubtOfHop(hop))
+			}
+		}
+	}
+	slices.SortFunc(doubts, func(a, b leniency.Doubt) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Text, b.Text)) })
+	for _, d := range slices.Compact(doubts) {
+		t.response.Doubts = append(t.response.Doubts, &adminv1.Doubt{Name: d.Name, Text: d.Text})
+		if d.IsGap && t.response.GetVerdict() == adminv1.Verdict_VERDICT_REACHED {
+			t.response.Verdict = adminv1.Verdict_VERDICT_UNCHECKED
+			t.response.Summary = reachedInPart
+		}
+	}
+}
+
+// doubtOfHop describes a hop that passes although it would stop the request on AWS.
+func doubtOfHop(hop *adminv1.Hop) leniency.Doubt {
+	words := strings.FieldsFunc(strings.ToLower(hop.GetKind()), func(r rune) bool { return r == ' ' || r == ',' })
+	detail := strings.TrimSpace(hop.GetSubject() + " " + strings.TrimSuffix(hop.GetDetail(), "."))
+	return leniency.Doubt{
+		Name: strings.Join(words, "-"),
+		Text: fmt.Sprintf("On AWS, the request is stopped at the hop %q: %s.", hop.GetKind(), detail),
+	}
+}
