@@ -41,7 +41,14 @@ func (a *Application) startClient(ctx context.Context) error {
 			return err
 		}
 	}
+	var inFlight atomic.Int32
 	call := func(int, time.Time) {
+		// Without a fault, requests do not overlap. Each one could start another instance of a function, and a slow start
+		// would then make the next ones slower still.
+		defer inFlight.Add(-1)
+		if inFlight.Add(1) > 1 && !a.overlapsRequests.Load() {
+			return
+		}
 		a.sending.RLock()
 		defer a.sending.RUnlock()
 		finish := a.requests.begin()

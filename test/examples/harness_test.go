@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -47,7 +48,14 @@ func TestMain(m *testing.M) {
 	os.Exit(status)
 }
 
-var buildOnce = sync.OnceValues(func() (string, error) { return clusters.Build(context.Background(), buildDir) })
+var binaryFlag = flag.String("binary", "", "path of the postern binary; by default the tests build it")
+
+var buildOnce = sync.OnceValues(func() (string, error) {
+	if *binaryFlag != "" {
+		return *binaryFlag, nil
+	}
+	return clusters.Build(context.Background(), buildDir)
+})
 
 // build returns the path of the postern binary. It skips the test under -short.
 func build(t *testing.T) string {
