@@ -5,7 +5,6 @@ import (
 	"context"
 	"net"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/internal/pattern"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -223,27 +223,27 @@ func (c *call) addRequest(s servedRequest) {
 // route is a method with a URL, which has {name} in place of each of an API's path parameters.
 type route struct{ method, url string }
 
-var pathParameter = regexp.MustCompile(`\{[^}]*\}`)
+var pathParameter = pattern.Lazy(`\{[^}]*\}`)
 
 // example returns a URL of the route. Any value of a path parameter leads to the same method.
-func (r route) example() string { return pathParameter.ReplaceAllString(r.url, "1") }
+func (r route) example() string { return pathParameter().ReplaceAllString(r.url, "1") }
 
 // matches reports whether a request belongs to the route.
 func (r route) matches(method, target string) bool {
 	target, _, _ = strings.Cut(target, "?")
 	parts := strings.Split(strings.TrimSuffix(target, "/"), "/")
-	pattern := strings.Split(strings.TrimSuffix(r.url, "/"), "/")
-	for i, part := range pattern {
+	template := strings.Split(strings.TrimSuffix(r.url, "/"), "/")
+	for i, part := range template {
 		switch {
 		case i == len(parts):
 			return false
 		case strings.HasSuffix(part, "+}"):
 			return r.method == method
-		case part != parts[i] && !pathParameter.MatchString(part):
+		case part != parts[i] && !pathParameter().MatchString(part):
 			return false
 		}
 	}
-	return r.method == method && len(parts) == len(pattern)
+	return r.method == method && len(parts) == len(template)
 }
 
 func later(a, b time.Time) time.Time {

@@ -58,6 +58,9 @@ func (a *Application) traceCall(ctx context.Context, c *call) (surveys []*survey
 		question.Target = ""
 	case c.external:
 		question.Target = c.address
+	case c.kind == adminv1.FlowKind_FLOW_KIND_LOOKUP && !strings.Contains(c.host, "."):
+		// A trace would take a name without a dot for the name of an API.
+		question.Target = ""
 	}
 	for i := range max(len(c.routes), 1) {
 		if len(c.routes) > 0 {

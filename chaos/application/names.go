@@ -3,7 +3,6 @@ package application
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/internal/pattern"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -49,7 +49,7 @@ func generatedText(label *adminv1.Label) string {
 }
 
 // reference matches the text that stands for a generated text in a saved experiment, such as {{api:orders}}.
-var reference = regexp.MustCompile(`\{\{(api|endpoint|load-balancer):[^{}]+\}\}`)
+var reference = pattern.Lazy(`\{\{(api|endpoint|load-balancer):[^{}]+\}\}`)
 
 func referenceTo(label *adminv1.Label) string {
 	return "{{" + label.GetKind() + ":" + label.GetLabel() + "}}"
@@ -59,7 +59,7 @@ func referenceTo(label *adminv1.Label) string {
 func (l labels) makePortable(c experiment.Client) experiment.Client {
 	var pairs []string
 	for _, label := range l {
-		if text := generatedText(label); text != "" && reference.MatchString(referenceTo(label)) {
+		if text := generatedText(label); text != "" && reference().MatchString(referenceTo(label)) {
 			pairs = append(pairs, text, referenceTo(label))
 		}
 	}
@@ -75,7 +75,7 @@ func (l labels) makePortable(c experiment.Client) experiment.Client {
 // resolve undoes makePortable for this cluster.
 func (l labels) resolve(c experiment.Client) (_ experiment.Client, err error) {
 	c = replaceInRequest(c, func(text string) string {
-		return reference.ReplaceAllStringFunc(text, func(found string) string {
+		return reference().ReplaceAllStringFunc(text, func(found string) string {
 			i := slices.IndexFunc(l, func(label *adminv1.Label) bool { return referenceTo(label) == found })
 			if i < 0 {
 				err = fmt.Errorf("the client refers to %s, but no resource or several resources have that name; deploy the application first", found)

@@ -152,7 +152,12 @@ func surveyOf(response *adminv1.ExplainConnectionResponse) *survey {
 			if !hop.GetPasses() || hop.GetPartial() {
 				s.stops[p.GetAddress()] = hop
 			}
-			s.endsBeforeRequest = s.endsBeforeRequest || hop.GetUnchecked() && hop.GetKind() == listenerRuleHop
+			switch {
+			case hop.GetKind() == listenerRuleHop && hop.GetUnchecked():
+				s.endsBeforeRequest = true
+			case hop.GetKind() == serviceEndpointHop:
+				s.endsBeforeRequest = false
+			}
 		}
 	}
 	slices.Sort(s.selected)
@@ -160,8 +165,12 @@ func surveyOf(response *adminv1.ExplainConnectionResponse) *survey {
 	return s
 }
 
-// listenerRuleHop is the kind of the hop at which an application load balancer chooses a rule.
-const listenerRuleHop = "listener rule"
+// These are the kinds of the hops at which an application load balancer chooses a rule, and at which a call enters the
+// endpoint of an AWS service other than API Gateway.
+const (
+	listenerRuleHop    = "listener rule"
+	serviceEndpointHop = "service endpoint"
+)
 
 // isName reports whether the address of a path is a name, which has not been resolved.
 func isName(address string) bool {

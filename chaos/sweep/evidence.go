@@ -1,13 +1,13 @@
 package sweep
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/pattern"
 )
 
 // evidenceOf returns the verdict on all rows.
@@ -59,10 +59,10 @@ func evidenceOf(rows []Row, only []fault.Kind, bound time.Duration) evidence.Res
 	return result
 }
 
-var plainWord = regexp.MustCompile(`^[\w:,./@%+=-]+$`)
+var plainWord = pattern.Lazy(`^[\w:,./@%+=-]+$`)
 
 func quoteForShell(word string) string {
-	if plainWord.MatchString(word) {
+	if plainWord().MatchString(word) {
 		return word
 	}
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"

@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/pattern"
 )
 
 // Config configures a sweep.
@@ -101,7 +101,7 @@ func (cfg Config) failuresLeft(rows []Row) []failure {
 }
 
 // unsafeInFileName matches the characters of a name that some file system refuses, or that a shell needs quoted.
-var unsafeInFileName = regexp.MustCompile(`[^\pL\pN._-]+`)
+var unsafeInFileName = pattern.Lazy(`[^\pL\pN._-]+`)
 
 // try runs the experiment for the failure with a number, and completes its row.
 func (cfg Config) try(ctx context.Context, f failure, n int, row *Row) error {
@@ -126,7 +126,7 @@ func (cfg Config) try(ctx context.Context, f failure, n int, row *Row) error {
 		return fmt.Errorf("the generated experiment is invalid: %w", problems[0])
 	}
 	// The name in an ARN follows the last colon.
-	name := unsafeInFileName.ReplaceAllString(f.name[strings.LastIndex(f.name, ":")+1:], "-")
+	name := unsafeInFileName().ReplaceAllString(f.name[strings.LastIndex(f.name, ":")+1:], "-")
 	out := filepath.Join(cfg.Out, fmt.Sprintf("%02d-%s-%.64s", n, f.kind, name))
 	row.Experiment = filepath.Join(out, chaos.ExperimentFile)
 	run, err := chaos.RunOnApplication(ctx, cfg.Application, chaos.Config{

@@ -90,13 +90,7 @@ func (w *Way) useEndpoint(from Interface, id, detail string) {
 // toInterfaceEndpoint follows a connection to each interface of an endpoint, because its name resolves to them all.
 func (w *Way) toInterfaceEndpoint(from Interface, id string, port int32) {
 	r := w.view.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", id)
-	e := r.GetVpcEndpoint().GetEndpoint()
-	var ends []Interface
-	for _, eni := range e.GetNetworkInterfaceIds() {
-		if at, ok := At(w.view, r.GetKey(), interfaceIn(w.view, r.GetKey(), e.GetVpcId(), eni)); ok {
-			ends = append(ends, at)
-		}
-	}
+	ends := EndpointInterfaces(w.view, r)
 	if len(ends) == 0 || r.GetVpcEndpoint().GetDeletedAt() != 0 {
 		w.add(Hop{Kind: KindServiceEndpoint, Subject: id, Detail: "does not exist, or has no subnet"})
 		return
@@ -114,6 +108,17 @@ func (w *Way) toInterfaceEndpoint(from Interface, id string, port int32) {
 			return
 		}
 	}
+}
+
+// EndpointInterfaces returns the network interfaces of a VPC endpoint's record, which may be nil.
+func EndpointInterfaces(v *state.View, r *statev1.Record) (interfaces []Interface) {
+	e := r.GetVpcEndpoint().GetEndpoint()
+	for _, eni := range e.GetNetworkInterfaceIds() {
+		if at, ok := At(v, r.GetKey(), interfaceIn(v, r.GetKey(), e.GetVpcId(), eni)); ok {
+			interfaces = append(interfaces, at)
+		}
+	}
+	return interfaces
 }
 
 // aliasedEndpoint returns the ID of the endpoint to which a private hosted zone of a VPC points a name, or "". That is

@@ -25,7 +25,7 @@ func (t *trace) followOutside(p *adminv1.ConnectionPath, address netip.Addr) err
 }
 
 func (t *trace) arriveOutside(p *adminv1.ConnectionPath, address netip.Addr) error {
-	t.survey.addWayOut(t.client, netip.Addr{})
+	t.survey.addWayOut(t.client, publicAddressOrNone(address.String()))
 	if t.client.inVPC && t.client.function == nil {
 		addHops(p, reach.ToInternet(t.view, t.client.at, netip.Addr{}, httpsPort)...)
 	}
@@ -71,6 +71,11 @@ func (t *trace) leaveVPC(p *adminv1.ConnectionPath, host string, next func(*admi
 		return next(p)
 	}
 	way := reach.WayOut(t.view, t.client.at, host, t.target.port)
+	if endpoint := way.Origin().GetEndpoint(); endpoint != "" {
+		t.survey.addServiceEndpoint(t.client.at, endpoint)
+	} else {
+		t.survey.addWayOut(t.client, publicAddressOrNone(host))
+	}
 	addHops(p, t.withheld(t.client.at, way.Hops)...)
 	if way.Stopped() {
 		p.ConnectionFails = true
@@ -80,4 +85,13 @@ func (t *trace) leaveVPC(p *adminv1.ConnectionPath, host string, next func(*admi
 		addUnchecked(p, reach.KindNAT, "", way.Unchecked)
 	}
 	return next(p)
+}
+
+// publicAddressOrNone returns the address that decides the route to a host. It is invalid for a name, and for the
+// loopback address that stands for public APIs.
+func publicAddressOrNone(host string) netip.Addr {
+	if address, ok := parseAddress(host); ok && !address.IsLoopback() {
+		return address
+	}
+	return netip.Addr{}
 }

@@ -162,6 +162,19 @@ func (s *survey) addCarriers(from, to topology.End) {
 	}
 }
 
+// addServiceEndpoint records the VPC endpoint through which a function calls an AWS service. A gateway endpoint has no
+// interface, and outlives every zone.
+func (s *survey) addServiceEndpoint(from reach.Interface, id string) {
+	if s == nil {
+		return
+	}
+	r := s.view.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", id)
+	for _, to := range reach.EndpointInterfaces(s.view, r) {
+		s.addCarriers(from.End(s.view), to.End(s.view))
+		s.addHost(adminv1.DependencyKind_DEPENDENCY_KIND_ENDPOINT, id, to).FaultTarget = id
+	}
+}
+
 // addWayOut records the attachments and the NAT devices through which a client reaches a public address.
 func (s *survey) addWayOut(c client, to netip.Addr) {
 	if s != nil && c.inVPC {
