@@ -65,13 +65,14 @@ func (m *measurement) singlePointsOfFailure(before, now *survey) (clauses []stri
 		return []string{"every path leads through " + target}
 	}
 	for _, d := range before.GetDependencies() {
-		if len(now.find(d).GetFaults()) == 0 {
+		// A trace ends where it is stopped, so a resource that was in use need not appear in it any more.
+		if d.GetStandby() && len(now.find(d).GetFaults()) == 0 {
 			continue
 		}
 		described := m.labels.describe(d)
 		if clause := described.OnlyInZone(target); clause != "" {
 			clauses = append(clauses, clause)
-		} else if described.Fault == m.fault.Kind && onlyPath {
+		} else if described.Fault == m.fault.Kind && described.isHitBy(m.fault) && onlyPath {
 			clauses = append(clauses, fmt.Sprintf("every path leads through the %s %s", described.Kind, described.Name))
 		}
 	}

@@ -96,6 +96,18 @@ func (d Dependency) OnlyInZone(zone string) string {
 	return ""
 }
 
+// isHitBy reports whether a fault names the resource, its region or one of its zones.
+func (d Dependency) isHitBy(f fault.Fault) bool {
+	switch target := f.On[0]; f.Kind {
+	case fault.Zone:
+		return slices.Contains(d.Zones, target)
+	case fault.Region:
+		return d.Region == target
+	default:
+		return d.Fault == f.Kind && (d.ID == target || d.Name == target)
+	}
+}
+
 // IsNAT reports whether the resource is a NAT gateway or a NAT instance.
 func (d Dependency) IsNAT() bool { return d.Kind == natNoun }
 

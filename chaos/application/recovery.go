@@ -140,7 +140,8 @@ func (a *Application) measure(ctx context.Context, leases []*lease, bound time.D
 	return nil, context.Cause(ctx)
 }
 
-// recordHits notes whether an outage affects anything that a survey has reached.
+// recordHits notes whether an outage affects a dependency. A fault can name a resource in several ways, so the surveys
+// under the fault are asked too.
 func (a *Application) recordHits(l *lease, request *survey) {
 	for _, s := range a.withCalls(request) {
 		for _, d := range append([]*adminv1.Dependency{s.GetClient()}, s.GetDependencies()...) {
@@ -154,9 +155,11 @@ func (a *Application) recordHits(l *lease, request *survey) {
 	if zone, _ := a.Location(); f.Kind == fault.Zone && f.On[0] == zone {
 		l.hitsAnything = true
 	}
-	if f.Kind == fault.Region && slices.ContainsFunc(a.calls.awsCalls, func(d Dependency) bool { return d.Region == f.On[0] }) {
-		l.hitsAnything = true
-		l.hitsServing = true
+	for _, d := range a.dependencies {
+		if d.isHitBy(f) {
+			l.hitsAnything = true
+			l.hitsServing = l.hitsServing || !d.Standby
+		}
 	}
 }
 
