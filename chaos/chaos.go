@@ -56,6 +56,8 @@ type Config struct {
 	Replay bool
 	// Judged contains the options for computing the run's outcome.
 	Judged verdict.Config
+	// Accept names the doubts that do not make the run inconclusive.
+	Accept []string
 	// Command is the command line that repeats the run.
 	Command string
 	// Binary is the path of the postern binary, which is used to run programs inside a VPC. If it is empty,
@@ -236,6 +238,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if cfg.Judging != nil {
 		cfg.Judging()
 	}
+	cfg.Judged.Accept = cfg.Accept
 	cfg.Judged.Traffic = traffic.Coverage(record.Epoch())
 	result := JudgeRun(cfg.Experiment, journal, judges, cfg.Judged)
 	result.Staleness = shown.staleness.Summary()

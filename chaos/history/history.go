@@ -194,6 +194,8 @@ type Line struct {
 	// Class says how a Request or a UserRequest has ended, and Reserves describes the caches and limits on its way.
 	Class    requestclass.Class    `json:"class,omitempty"`
 	Reserves requestclass.Reserves `json:"reserves,omitzero"`
+	// FromGate is true if a UserRequest came from a command such as `postern api bench`, which judges its own requests.
+	FromGate bool `json:"from_gate,omitempty"`
 	// Unreported is true if the response to a Request had no report, so that its class rests on the status.
 	Unreported bool `json:"unreported,omitempty"`
 	// Code is the response code of a DNS answer, such as NXDOMAIN.

@@ -203,7 +203,7 @@ func (p *page) groupFindings(c *historySummary) {
 			p.First = append(p.First, one)
 		case f.Result == verdict.Held:
 			p.Held = append(p.Held, one)
-		default:
+		case p.Outcome.Shows(f.Result):
 			one.Class = ""
 			p.Untested = append(p.Untested, one)
 		}

@@ -132,13 +132,13 @@ func TestWrite(t *testing.T) {
 		}
 	}
 	// Checks that held are listed after checks that did not.
-	order := []string{">deviated<", ">violated<", ">held<", ">not exercised<"}
+	order := []string{">deviated<", ">violated<", ">held<"}
 	for i, result := range order[1:] {
 		if strings.Index(page.String(), order[i]) > strings.Index(page.String(), result) {
 			t.Errorf("%s comes before %s", result, order[i])
 		}
 	}
-	for _, not := range []string{"<script>alert", "<i>a lost", "<b>shop", "http://", "https://", "NaN", "<script"} {
+	for _, not := range []string{">not exercised<", "<script>alert", "<i>a lost", "<b>shop", "http://", "https://", "NaN", "<script"} {
 		if strings.Contains(page.String(), not) {
 			t.Errorf("the page has %q", not)
 		}

@@ -131,9 +131,9 @@ func (f *SearchResult) Evidence(seeds int) evidence.Result {
 		}
 	}
 	if len(unexercised) > 0 {
-		result.Exclude("No seed exercised these guarantees: %s.", strings.Join(unexercised, ", "))
+		result.AddLimit("No seed exercised these guarantees: %s.", strings.Join(unexercised, ", "))
 	}
-	result.Exclude("Your own clients and APIs are not part of a simulation.")
+	result.AddLimit("Your own clients and APIs are not part of a simulation.")
 	return result
 }
 

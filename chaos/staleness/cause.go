@@ -123,7 +123,10 @@ func (c *ChangeTracker) doubtAboutCause(old, fresh answer, isNew func(answer) bo
 			"A changed policy or method takes effect only when the API is deployed."
 	case c.expected.Body != "" && c.expected.Status == 0 && fresh.status >= 400 && fresh.status != old.status:
 		return "The new answer is an error, " + fresh.text + ". If that is the intended effect, name its status with --expect."
-	case c.expected.Body == "" && fresh.decision == history.Rejected && fresh.status < 400:
+	case c.expected.Body == "" && fresh.masked && fresh.decision == history.Allowed:
+		return "The backend fails, although an integration response gives its error the status " + strconv.Itoa(fresh.status) +
+			". If that is the intended effect, name a part of the body with --expect-body."
+	case c.expected.Body == "" && fresh.masked:
 		return "The edges refuse the request, although a gateway response gives the refusal the status " + strconv.Itoa(fresh.status) +
 			". If that is the intended effect, name a part of the body with --expect-body."
 	case c.config.MethodRemoved && c.config.AccessChanged && c.expected.Body == "":

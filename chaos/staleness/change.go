@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/requestclass"
 )
 
 // ChangeTracker collects the history of one command's effect on an API. It is safe for concurrent use.
@@ -25,6 +26,8 @@ type ChangeTracker struct {
 	now     int64
 	commits []history.Line
 	request string
+	// lastClass is the class of the latest response.
+	lastClass requestclass.Class
 	// edges holds the responses of each edge, and names holds the answers for each name at each DNS server.
 	edges map[string]*sampleSeries
 	names map[dnsQuery]map[string]*sampleSeries
@@ -76,6 +79,8 @@ type answer struct {
 	text     string
 	status   int
 	decision string
+	// masked is true if the status of an HTTP response makes an error look like a success.
+	masked bool
 	// digest is the hash of an HTTP response's body, and matched is true if the body contains the expected text.
 	digest  string
 	matched bool
@@ -158,7 +163,12 @@ func (c *ChangeTracker) Add(l history.Line) {
 		c.request = l.Key
 		if s := seriesOf(c.edges, l.Target); l.Outcome == history.OK {
 			text := strconv.Itoa(l.Status) + " " + l.Value
-			s.add(l, answer{text: text, status: l.Status, decision: l.Value, digest: l.Digest, matched: l.Matched})
+			masked := l.Class.IsMaskedBy(l.Status)
+			if masked && l.Value == history.Allowed {
+				text += " (masks an error)"
+			}
+			c.lastClass = l.Class
+			s.add(l, answer{text: text, status: l.Status, decision: l.Value, masked: masked, digest: l.Digest, matched: l.Matched})
 		}
 	case history.Connect:
 		c.addConnection(l)

@@ -2,7 +2,6 @@ package staleness
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -13,7 +12,7 @@ import (
 // Judge compares the result with what a measurement must observe. The bound is nil if the user gave none.
 func (r Result) Judge(bound *time.Duration) evidence.Result {
 	var result evidence.Result
-	changes := result.Require("The command changes an answer")
+	changes := result.Require("The command changes an answer").Routine()
 	switch {
 	case r.Commits == 0:
 		changes.Miss("Nothing changed: the command wrote nothing to this cluster.")
@@ -26,8 +25,8 @@ func (r Result) Judge(bound *time.Duration) evidence.Result {
 		return result
 	}
 	r.requireNewAnswers(result.Require("Every affected edge and DNS server gives %s", r.describeNewAnswer()), bound)
-	stable := result.Require("The new answer is stable")
-	cause := result.Require("The command's commits are the cause")
+	stable := result.Require("The new answer is stable").Routine()
+	cause := result.Require("The command's commits are the cause").Routine()
 	if len(r.PlacesInStates(Changed, Alternating, MayRevert)) > 0 {
 		changes.Observe("")
 		r.requireStableAnswers(stable)
@@ -188,22 +187,19 @@ func (r Result) requireWithinBound(within *evidence.Requirement, bound time.Dura
 // addCoverageLimits lists what even a complete measurement says nothing about.
 func (r Result) addCoverageLimits(result *evidence.Result) {
 	request := r.Questions[0]
-	result.Exclude("Other requests than %s, other callers, and response streams that are already open.", request.Text)
-	result.Exclude("An old answer that returns after the measurement, which --for prolongs.")
+	result.AddLimit("Other requests than %s, other callers, and response streams that are already open.", request.Text)
+	result.AddLimit("An old answer that returns after the measurement, which --for prolongs.")
 	if request.delayed {
 		result.Exclude("Another cause of the new answer, such as a token that has expired. " +
 			"The answer did not change with the commit, but later.")
 	}
 	for _, q := range r.Questions {
 		if s := q.Stability; s != nil && s.stable() {
-			result.Exclude("An old answer to less than %.2g%% of %s.", 100*s.detectableShare(), q.describeSamples())
+			result.AddLimit("An old answer to less than %.2g%% of %s.", 100*s.detectableShare(), q.describeSamples())
 		}
 		if q.Text == connectionsText && q.Changed && !request.Changed {
 			result.Exclude("Connections that were already open, which a security group does not close.")
 		}
-	}
-	if r.expected.Status > 0 && r.expected.Status < http.StatusBadRequest {
-		result.Exclude("A backend's error to which an integration response gives the expected status.")
 	}
 	if r.expected == (Expectation{}) {
 		result.Exclude("Whether the new answer is the intended one. Name the intended answer with --expect.")

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/requestclass"
 )
 
 // TestJudge covers the results that look like a change, and must not pass unless the change is the intended one.
@@ -62,9 +63,19 @@ func TestJudge(t *testing.T) {
 		},
 		"a refusal with the expected status": {
 			places: places{
-				"edge1": always(history.Line{Kind: history.Request, Outcome: history.OK, Status: 204, Value: history.Rejected, Version: 2}),
+				"edge1": always(history.Line{
+					Kind: history.Request, Outcome: history.OK, Status: 204, Value: history.Rejected, Class: requestclass.Denied, Version: 2,
+				}),
 			},
 			expected: Expectation{Status: 204}, code: 2, says: "refuse the request",
+		},
+		"a backend's error with the expected status": {
+			places: places{
+				"edge1": always(history.Line{
+					Kind: history.Request, Outcome: history.OK, Status: 204, Value: history.Allowed, Class: requestclass.Failed, Version: 2,
+				}),
+			},
+			expected: Expectation{Status: 204}, code: 2, says: "The backend fails",
 		},
 		"a canary keeps access": {
 			places: places{"edge1": mostly(denied, stillOpen)}, config: Configuration{CanaryPercent: 93}, code: 1, says: "canary gets 93%",

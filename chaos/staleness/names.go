@@ -67,7 +67,7 @@ func (r Result) RequireNames(result *evidence.Result, names []string) {
 			exist.Miss("No DNS server has known the name %s. Check its spelling, and the VPC of --from.", name)
 		}
 	}
-	result.Exclude("Requests to the names of --name, which were only resolved, and their other records than A and AAAA.")
+	result.AddLimit("Requests to the names of --name, which were only resolved, and their other records than A and AAAA.")
 }
 
 // questionFor returns the zero Question if a query was not measured.

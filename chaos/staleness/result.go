@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/internal/requestclass"
 )
 
 // Duration is a time span. JSON shows it in milliseconds.
@@ -37,6 +38,8 @@ type Result struct {
 	Questions []Question `json:"questions"`
 
 	expected Expectation
+	// lastClass is the class of the last response.
+	lastClass requestclass.Class
 	// clientResolvers lists the places at which the measured client resolves names.
 	clientResolvers []string
 	// joined lists the places that registered too late to be sampled.
@@ -120,6 +123,9 @@ const (
 func (r Result) Changed() bool {
 	return slices.ContainsFunc(r.Questions, func(q Question) bool { return q.Changed })
 }
+
+// EndsInSuccess reports whether the last request of the measurement has succeeded.
+func (r Result) EndsInSuccess() bool { return !r.lastClass.IsError() }
 
 // PlacesInStates returns the sorted ids of the places that are in one of the given states for some question.
 func (r Result) PlacesInStates(states ...State) []string {

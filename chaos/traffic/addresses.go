@@ -96,5 +96,7 @@ func (c *Client) watchAddress(ctx, loading context.Context, address string) Addr
 func (c *Client) forAddress(address string) *Client {
 	cfg := c.cfg
 	cfg.Addresses = []string{address}
-	return New(cfg)
+	single := New(cfg)
+	single.counter = c.counter
+	return single
 }

@@ -44,6 +44,7 @@ type Config struct {
 type Client struct {
 	cfg       Config
 	transport *http.Transport
+	counter   *usageCounter
 
 	mu sync.Mutex
 	// found lists the edges that have responded.
@@ -75,7 +76,7 @@ func New(cfg Config) *Client {
 	if cfg.Timeout == 0 {
 		cfg.Timeout = calls.RequestTimeout
 	}
-	c := &Client{cfg: cfg, unlisted: map[string]bool{}}
+	c := &Client{cfg: cfg, counter: &usageCounter{}, unlisted: map[string]bool{}}
 	c.transport = &http.Transport{DialContext: cfg.Dial, TLSClientConfig: c.tlsConfig(), DisableCompression: true}
 	return c
 }
@@ -154,6 +155,7 @@ func (c *Client) send(ctx context.Context, conn *connection, id string) history.
 		line.Error = err.Error()
 		return line
 	}
+	c.counter.add(line)
 	c.putIdleConn(conn, line.Target, id)
 	return line
 }

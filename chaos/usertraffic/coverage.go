@@ -9,6 +9,7 @@ import (
 
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/requestclass"
 )
 
 // Period is an interval of time.
@@ -21,6 +22,9 @@ func (p Period) Duration() time.Duration { return p.To.Sub(p.From) }
 func (p Period) Overlaps(other Period) bool {
 	return !p.From.After(other.To) && !other.From.After(p.To)
 }
+
+// Contains reports whether the period includes an instant.
+func (p Period) Contains(t time.Time) bool { return p.Overlaps(Period{t, t}) }
 
 // Gap is a period in which the user's requests may have failed or waited without an edge reporting it.
 type Gap struct {
@@ -47,7 +51,15 @@ type Coverage struct {
 	Redirects int
 	Flows     []Flow
 	Gaps      []Gap
+	// Failures contains the times at which requests failed, and MoreFailures counts the failures beyond maxFailures. Both
+	// omit the requests of gates, as Usage does.
+	Failures     []time.Time
+	MoreFailures int
+	Usage        requestclass.Usage
+	Caches       []CacheUse
 }
+
+const maxFailures = 1 << 14
 
 // mergeDistance is the distance below which the periods of two requests are merged, to limit memory use.
 const mergeDistance = 20 * time.Millisecond
@@ -64,7 +76,11 @@ type Collector struct {
 	flows map[string]*Flow
 	gaps  []Gap
 	// open contains the indexes of the gaps of active faults, by the faults' keys.
-	open map[string][]int
+	open         map[string][]int
+	failures     []time.Time
+	moreFailures int
+	usage        requestclass.Usage
+	caches       map[cacheKey]*CacheUse
 }
 
 func timeAtOffset(microseconds int64) time.Time {
@@ -82,12 +98,14 @@ func (c *Collector) Add(l history.Line) {
 		c.flows = map[string]*Flow{}
 		c.responses = map[apiMethod]responseCounts{}
 		c.open = map[string][]int{}
+		c.caches = map[cacheKey]*CacheUse{}
 	}
 	period := Period{timeAtOffset(l.Call), timeAtOffset(l.Return)}
 	switch l.Kind {
 	case history.UserRequest:
 		c.addRequest(l, period)
 		c.countRedirects(l, period)
+		c.addReserves(l, period.From)
 	case history.Unseen:
 		c.gaps = append(c.gaps, Gap{Period: period, Edge: l.Target, Why: strings.TrimSpace(l.Target + " " + l.Value)})
 	case history.PathChange:
@@ -114,6 +132,13 @@ func (c *Collector) addRequest(l history.Line, period Period) {
 	c.requests++
 	if l.Outcome != history.OK {
 		c.errors++
+	}
+	switch {
+	case l.Outcome == history.OK || l.FromGate:
+	case len(c.failures) < maxFailures:
+		c.failures = append(c.failures, period.To)
+	default:
+		c.moreFailures++
 	}
 	name := "from " + l.Client
 	if l.Client == Public {
@@ -177,7 +202,15 @@ func (c *Collector) Coverage(epoch time.Time) *Coverage {
 	absolute := func(p Period) Period {
 		return Period{epoch.Add(p.From.Sub(time.Time{})), epoch.Add(p.To.Sub(time.Time{}))}
 	}
-	coverage := &Coverage{Requests: c.requests, Errors: c.errors, Redirects: c.redirects}
+	coverage := &Coverage{
+		Requests:     c.requests,
+		Errors:       c.errors,
+		Redirects:    c.redirects,
+		Failures:     absoluteTimes(epoch, c.failures),
+		MoreFailures: c.moreFailures,
+		Usage:        c.usage,
+		Caches:       c.cacheUses(epoch),
+	}
 	for _, gap := range c.gaps {
 		gap.Period = absolute(gap.Period)
 		coverage.Gaps = append(coverage.Gaps, gap)

@@ -146,6 +146,7 @@ func (r *feedReader) historyLine(request requestfeed.Request, now int64) history
 	line.Return = line.Call + request.Took.Microseconds()
 	line.Class = request.ClassOrFallback()
 	line.Reserves = request.Reserves
+	line.FromGate = request.FromGate
 	switch {
 	case line.Class == requestclass.Failed:
 		line.Outcome = history.Failed

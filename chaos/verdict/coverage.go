@@ -108,21 +108,16 @@ func faultExposureRequirementText(j *runner.Journal, findings []Finding) string 
 
 // noteProbeCoverageLimits lists the probes that judged nothing or missed a fault, and the programs that were the only check.
 func noteProbeCoverageLimits(result *evidence.Result, e *experiment.Experiment, j *runner.Journal, findings []Finding) {
-	exclude := func(format string, args ...any) {
-		if sentence := fmt.Sprintf(format, args...); !slices.Contains(result.NotCovered, sentence) {
-			result.Exclude("%s", sentence)
-		}
-	}
 	for _, runs := range passedChecks(j) {
 		if why := runs.describeMissedFaults(e, j); why != "" && isProbe(runs[0]) {
-			exclude("The probe %q %s.", runs[0].Name(), why)
+			result.Exclude("The probe %q %s.", runs[0].Name(), why)
 		}
 	}
 	if e.Hypothesis != nil {
 		// The journal has no run of a hypothesis's dry probe.
 		for _, probe := range e.Hypothesis.Probes {
 			if probe.Dry {
-				exclude("The probe %q is dry, so it checked nothing.", probe.Name)
+				result.Exclude("The probe %q is dry, so it checked nothing.", probe.Name)
 			}
 		}
 	}
@@ -133,17 +128,17 @@ func noteProbeCoverageLimits(result *evidence.Result, e *experiment.Experiment, 
 	for _, r := range runs {
 		switch {
 		case isProbe(r) && r.IsDry():
-			exclude("The probe %q is dry, so it checked nothing.", r.Name())
+			result.Exclude("The probe %q is dry, so it checked nothing.", r.Name())
 		case lacksTolerance(r) && storesSetting(r):
 			// The value may be a secret, so the sentence does not quote it.
-			exclude("The probe %q has no tolerance, so nothing judged the value that it passed on.", r.Name())
+			result.Exclude("The probe %q has no tolerance, so nothing judged the value that it passed on.", r.Name())
 		case lacksTolerance(r):
-			exclude("The probe %q has no tolerance, so nothing judged its result: %s.", r.Name(), describeUnjudgedResult(r))
+			result.Exclude("The probe %q has no tolerance, so nothing judged its result: %s.", r.Name(), describeUnjudgedResult(r))
 		}
 	}
 	for _, f := range findings {
 		if f.Kind == "program" && f.Result == Held {
-			exclude("Only the exit status of the program %q was checked. Failed requests that it ignores go unnoticed.", f.Name)
+			result.Exclude("Only the exit status of the program %q was checked. Failed requests that it ignores go unnoticed.", f.Name)
 		}
 	}
 }

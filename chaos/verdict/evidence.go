@@ -14,7 +14,7 @@ import (
 // evidenceOf states what a run must observe, and fills that in from the run's findings.
 func evidenceOf(e *experiment.Experiment, j *runner.Journal, findings []Finding, judged trafficVerdict, cfg Config) evidence.Result {
 	var result evidence.Result
-	completed := result.Require("The run completes, every step succeeds, and no process or program exits unexpectedly")
+	completed := result.Require("The run completes, every step succeeds, and no process or program exits unexpectedly").Routine()
 	if !cfg.Running {
 		completed.Observe("")
 	}
@@ -36,10 +36,10 @@ func evidenceOf(e *experiment.Experiment, j *runner.Journal, findings []Finding,
 		case f.Result == NotExercised:
 			result.Exclude("%s.", f)
 		case f.Kind == "hypothesis":
-			addEvidence(result.Require("The hypothesis %q holds", f.Name), f)
+			addEvidence(result.Require("The hypothesis %q holds", f.Name).Routine(), f)
 		case f.Kind == "guarantee":
 			if guarantees == nil {
-				guarantees = result.Require("The guarantees that the faults exercise hold")
+				guarantees = result.Require("The guarantees that the faults exercise hold").Routine()
 			}
 			addEvidence(guarantees, f)
 		case f.Kind == "traffic":
@@ -60,13 +60,14 @@ func evidenceOf(e *experiment.Experiment, j *runner.Journal, findings []Finding,
 	}
 	noteProbeCoverageLimits(&result, e, j, findings)
 	if len(unexercised) > 0 {
-		result.Exclude("No fault exercised these guarantees: %s.", strings.Join(unexercised, ", "))
+		result.AddLimit("No fault exercised these guarantees: %s.", strings.Join(unexercised, ", "))
 	}
 	for _, limit := range judged.limits {
 		result.Exclude("%s", limit)
 	}
 	if e.Client == nil {
-		noteTrafficCoverageLimits(&result, j, cfg.Traffic)
+		noteTrafficCoverageLimits(&result, e, j, cfg.Traffic)
+		addTrafficDoubts(&result, j, cfg.Traffic)
 	}
 	if cfg.AddEvidence != nil {
 		cfg.AddEvidence(&result)

@@ -356,24 +356,29 @@ func (t trafficAnalysis) longestIdleDuring(period usertraffic.Period) time.Durat
 }
 
 // noteTrafficCoverageLimits lists what the run says nothing about among the user's requests.
-func noteTrafficCoverageLimits(result *evidence.Result, j *runner.Journal, seen *usertraffic.Coverage) {
+func noteTrafficCoverageLimits(result *evidence.Result, e *experiment.Experiment, j *runner.Journal, seen *usertraffic.Coverage) {
 	switch {
 	case seen == nil:
-		result.Exclude("Your own clients and APIs are not part of this run.")
+		result.AddLimit("Your own clients and APIs are not part of this run.")
 		return
 	case seen.Requests == 0:
-		result.Exclude("No request of your own clients was seen at an edge.")
+		// The built-in experiments have no client, so for them this is no news.
+		note := result.AddLimit
+		if len(declaredClients(e)) > 0 {
+			note = result.Exclude
+		}
+		note("No request of your own clients was seen at an edge.")
 		if len(trafficProbes(j)) == 0 {
 			return
 		}
 	case len(trafficProbes(j)) == 0:
-		result.Exclude("No `errors` or `latency` probe judged your requests. The edges reported %s, and %s.",
+		result.AddLimit("No `errors` or `latency` probe judged your requests. The edges reported %s, and %s.",
 			pluralize(seen.Requests, "request"), pluralize(seen.Errors, "error"))
 	case !slices.ContainsFunc(trafficProbes(j), func(r *runner.Run) bool { return r.PosternProvider().Quantile == 0 }):
-		result.Exclude("No `errors` probe judged your requests, and a fast error passes a `latency` probe. The edges reported %s.",
+		result.AddLimit("No `errors` probe judged your requests, and a fast error passes a `latency` probe. The edges reported %s.",
 			pluralize(seen.Errors, "error"))
 	}
-	result.Exclude("Your requests count only if they reach an API at an edge. " +
+	result.AddLimit("Your requests count only if they reach an API at an edge. " +
 		"Errors of DNS, connections and TLS, and your calls of AWS operations, do not count.")
 	if seen.Redirects > 0 {
 		result.Exclude("Redirects count as successes, wherever they lead. The edges reported %s.", pluralize(seen.Redirects, "redirect"))

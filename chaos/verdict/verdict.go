@@ -100,6 +100,8 @@ type Config struct {
 	Traffic *usertraffic.Coverage
 	// AddEvidence, if set, adds the doubts, the scope and the limits that only the caller knows.
 	AddEvidence func(*evidence.Result)
+	// Accept names the doubts that do not make the run inconclusive.
+	Accept []string
 }
 
 // ComputeOutcome computes the outcome of a run from its journal and the verdicts on the guarantees.
@@ -175,7 +177,9 @@ func ComputeOutcome(e *experiment.Experiment, j *runner.Journal, guarantees []ch
 		all = markUntestedRun(e, j, all)
 	}
 	addStaleEdgesAsCause(all, cfg.StaleEdges)
-	out := summarizeFindings(all, evidenceOf(e, j, all, traffic, cfg))
+	result := evidenceOf(e, j, all, traffic, cfg)
+	result.Accept(cfg.Accept)
+	out := summarizeFindings(all, result)
 	out.Warnings = cfg.Warnings
 	if cfg.Running {
 		if len(all) == 0 {
@@ -334,6 +338,8 @@ func summarizeFindings(all []Finding, result evidence.Result) Outcome {
 	decisive := slices.IndexFunc(all, func(f Finding) bool { return f.Result != NotExercised && f.Result.Status() == status })
 	if decisive >= 0 {
 		out.Headline = capitalize(string(all[decisive].Result))
+	} else if result.Advice() != "" {
+		out.Headline = "Inconclusive"
 	}
 	count := map[Result]int{}
 	var said []string
@@ -348,14 +354,23 @@ func summarizeFindings(all []Finding, result evidence.Result) Outcome {
 	if held := count[Held]; held > 0 {
 		said = append(said, pluralize(held, "guarantee")+" held.")
 	}
-	if n := count[NotExercised]; n > 0 {
+	if n := count[NotExercised]; n > 0 && out.Headline == NothingTested {
 		said = append(said, "No fault exercised "+pluralize(n, "guarantee")+".")
 	}
 	if len(said) == 0 {
 		said = []string{"This run checked nothing: it has no hypothesis and no load."}
 	}
+	if advice := result.Advice(); advice != "" {
+		said = append(said, advice)
+	}
 	out.Sentence = strings.Join(said, " ")
 	return out
+}
+
+// Shows reports whether the output for people lists a guarantee with this result. A guarantee that no fault has exercised
+// matters only if the run has tested nothing else.
+func (o Outcome) Shows(guarantee Result) bool {
+	return guarantee != NotExercised || o.Headline == NothingTested
 }
 
 // PreventsPass reports whether the finding keeps the run from passing. A part that was not exercised is only not covered.

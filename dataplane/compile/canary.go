@@ -9,6 +9,9 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
+// MethodAdded is the reason for a method that only the canary has.
+const MethodAdded = "it was added"
+
 // changedMethods returns the methods that a canary may serve differently than its stage, each with the reason. The
 // keys have the form "GET /pets/{id}". A rollout requires requests to each of these methods.
 func changedMethods(stage, canary *edgev1.Stage) map[string]string {
@@ -26,7 +29,7 @@ func changedMethods(stage, canary *edgev1.Stage) map[string]string {
 		old := before[name]
 		switch {
 		case old == nil:
-			changed[name] = "it was added"
+			changed[name] = MethodAdded
 		case !proto.Equal(withoutIDs(old), withoutIDs(route)):
 			changed[name] = "its definition changed"
 		case !proto.Equal(authorizerSettings(stage, old), authorizerSettings(canary, route)):

@@ -20,6 +20,7 @@ func (e *Edge) feedEntry(q *request, class requestclass.Class) requestfeed.Reque
 		DefaultStatus: statuses.Gateway,
 		BackendStatus: statuses.Backend,
 		Reserves:      e.reservesOf(q),
+		FromGate:      q.out.reporter != nil,
 	}
 	if q.arrival != nil {
 		entry.VPC = q.arrival.VPC

@@ -75,6 +75,14 @@ type Requirement struct {
 	Status Status `json:"status"`
 	// Detail describes what the gate saw, in full sentences. For missing evidence, it also says how to get the evidence.
 	Detail string `json:"detail,omitempty"`
+	// IsRoutine is true if every healthy run observes the requirement, so that it is printed only if it is not observed.
+	IsRoutine bool `json:"-"`
+}
+
+// Routine sets IsRoutine, and returns the requirement.
+func (r *Requirement) Routine() *Requirement {
+	r.IsRoutine = true
+	return r
 }
 
 // Observe records that the requirement held. It does not replace an earlier call of Fail or Miss.
@@ -147,6 +155,18 @@ func (r *Result) AddDoubt(name, format string, args ...any) {
 	}
 }
 
+// Merge adds the requirements, the doubts, the scope and the limits of another result.
+func (r *Result) Merge(other Result) {
+	r.Requirements = append(r.Requirements, other.Requirements...)
+	r.Doubts = append(r.Doubts, other.Doubts...)
+	for _, text := range other.Scope {
+		r.Scope = appendNew(r.Scope, text)
+	}
+	for _, text := range other.NotCovered {
+		r.NotCovered = appendNew(r.NotCovered, text)
+	}
+}
+
 // Accept marks the doubts that have one of the names as accepted. It affects only the doubts recorded so far.
 func (r *Result) Accept(names []string) {
 	for i := range r.Doubts {
@@ -188,10 +208,19 @@ func (r Result) Summary() string {
 			sentences = append(sentences, requirement.Detail)
 		}
 	}
-	if names := r.OpenDoubts(); status == Missing && len(names) > 0 {
-		sentences = append(sentences, "Remove the doubts, or accept them with --accept "+strings.Join(names, ",")+".")
+	if advice := r.Advice(); advice != "" {
+		sentences = append(sentences, advice)
 	}
 	return strings.Join(sentences, " ")
+}
+
+// Advice says how to get past the open doubts of an inconclusive result. It is empty for any other result.
+func (r Result) Advice() string {
+	names := r.OpenDoubts()
+	if r.Status() != Missing || len(names) == 0 {
+		return ""
+	}
+	return "Remove the doubts, or accept them with --accept " + strings.Join(names, ",") + "."
 }
 
 // MarshalJSON implements json.Marshaler. It adds the status and the exit code, and writes empty lists instead of null.

@@ -62,5 +62,5 @@ func (c Class) IsError() bool { return c != Served && c != Redirected }
 
 // IsMaskedBy reports whether a response with the given status makes an error of this class look like a success.
 func (c Class) IsMaskedBy(status int) bool {
-	return c.IsError() && status != 0 && status < http.StatusBadRequest
+	return c != "" && c.IsError() && status != 0 && status < http.StatusBadRequest
 }

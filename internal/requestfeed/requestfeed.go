@@ -39,6 +39,8 @@ type Request struct {
 	// Class is empty if the edge is an older one. Readers call ClassOrFallback.
 	Class    requestclass.Class    `json:"class,omitempty"`
 	Reserves requestclass.Reserves `json:"reserves,omitzero"`
+	// FromGate is true if the client has requested a report, as `postern api bench` does.
+	FromGate bool `json:"from_gate,omitempty"`
 	// Status is 0 if the response was not completed.
 	Status int `json:"status"`
 	// DefaultStatus is the status of the edge's own error before a gateway response replaces it, or 0 without an error.

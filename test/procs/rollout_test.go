@@ -177,6 +177,19 @@ func TestRollout(t *testing.T) {
 	}
 	serving := *stage.get(t).DeploymentId
 
+	t.Run("a wider policy", func(t *testing.T) {
+		// The tenant's own policy denies all other endpoints.
+		stage.setPolicy(t, allowCallers)
+		report := rolloutReport(t, run(t, quick...), 2, rollout.Inconclusive)
+		if doubts := report.Evidence.OpenDoubts(); len(report.Steps) > 0 || !slices.Equal(doubts, []string{"wider-policy"}) {
+			t.Errorf("got %+v", report)
+		}
+		stage.wantServing(t, serving)
+		// The other rollouts start from the wider policy.
+		stage.patch(t, types.OpReplace, "/deploymentId", report.New)
+		serving = report.New
+	})
+
 	t.Run("too little traffic", func(t *testing.T) {
 		report := rolloutReport(t, run(t, "-o", "json", "--hold", "0s", "--timeout", "2s"), 2, rollout.Inconclusive)
 		if len(report.Steps) != 1 || report.Steps[0].Passed {

@@ -19,6 +19,7 @@ import (
 
 type benchCmd struct {
 	cli.Gate
+	cli.Doubts
 	callerFlags
 	Rate        *float64       `help:"Requests per second. Without this flag, the command finds the highest rate that the edges sustain." placeholder:"N"`
 	For         time.Duration  `limit:"" aliases:"duration" default:"10s" help:"How long to send requests. Also spelled --duration." placeholder:"DURATION"`
@@ -45,7 +46,11 @@ second half measures the latency on a fixed schedule, at 80% of that throughput.
 Exit code 0: every edge and address responded, the rate was kept, and the limits held; 1: a limit was exceeded, an
 address of the target is dead, or all responses of an edge were failures; 2: evidence is missing, for example because
 the rate was missed, an edge stalled, never responded or lacked the newest version, or requests failed without
---max-errors.
+--max-errors. The exit code is also 2 after a doubt that --accept does not name, for example if the run passed only
+because a throttle's burst, a quota or a cache had not run out yet.
+
+The command sends no other request, does not check bodies, and does not follow redirects. A failure that affects fewer
+than 7 of all requests on average can go unnoticed. The latency has no limit without --max-p99.
 
 Examples:
   postern api bench petstore/test
@@ -108,17 +113,16 @@ func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
 	report.addresses = checks
 	report.propagation = propagation
 	report.canaryPercent = target.canaryPercent
+	report.usage = client.Usage()
 	report.Evidence = c.judge(report, ctx.Err() != nil)
-	if target.changingName != "" {
-		report.Evidence.Require("The URL's name has its final addresses").Miss(
-			"A change of %s is still propagating, so the load may have gone to old addresses. Run `postern wait` first.", target.changingName)
+	report.Evidence.Merge(target.found)
+	if c.errorLimit() < 100 && ctx.Err() == nil {
+		client.CheckCaches(ctx, &report.Evidence)
 	}
 	if c.Body != "" && client.Request().Method == http.MethodGet {
 		report.Evidence.Exclude("The body was sent with GET, because --body does not imply POST. Choose the method with -X.")
 	}
-	for _, text := range target.notCovered {
-		report.Evidence.Exclude("%s", text)
-	}
+	report.Evidence.Accept(c.Accept)
 	report.Problems = problemsOf(report.Evidence)
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, report)
@@ -151,10 +155,10 @@ func (c *benchCmd) open(ctx context.Context, conn grpc.ClientConnInterface) (*be
 	if err != nil {
 		return nil, err
 	}
-	target := stageTarget(ctx, conn, r)
+	target := stageTarget(ctx, conn, r, c.Endpoint != "")
 	target.describeStage(&api.stageSettings)
-	target.notCovered = append(target.notCovered, r.describeOtherEndpoints()...)
-	target.notCovered = append(target.notCovered, r.client.DescribeUncovered(target.addresses)...)
+	excludeAll(&target.found, r.describeOtherEndpoints())
+	excludeAll(&target.found, r.client.DescribeUncovered(target.addresses))
 	return target, nil
 }
 

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
@@ -14,11 +15,12 @@ import (
 func healthyReport() *benchReport {
 	edges := map[string]int{"edge1": 10}
 	return &benchReport{
-		Edges:     edges,
-		successes: edges,
-		expected:  []string{"edge1"},
-		last:      &traffic.Totals{},
-		addresses: []traffic.AddressCheck{{Address: "10.1.1.4:443", Attempts: 10}},
+		Edges:      edges,
+		Throughput: 40,
+		successes:  edges,
+		expected:   []string{"edge1"},
+		last:       &traffic.Totals{},
+		addresses:  []traffic.AddressCheck{{Address: "10.1.1.4:443", Attempts: 10}},
 	}
 }
 
@@ -53,6 +55,12 @@ func TestBenchEvidence(t *testing.T) {
 	redirect := func(r *benchReport) {
 		r.Results = []benchResult{{Decision: "allowed", Status: 302, Class: requestclass.Redirected, Requests: 10}}
 	}
+	throttle := func(limit float64) func(*benchReport) {
+		return func(r *benchReport) { r.usage = requestclass.Usage{Limited: 100, RateLimit: limit} }
+	}
+	quota := func(left int64) func(*benchReport) {
+		return func(r *benchReport) { r.usage = requestclass.Usage{Metered: 100, QuotaLeft: left} }
+	}
 	for name, test := range map[string]struct {
 		change func(*benchReport)
 		code   int
@@ -67,7 +75,11 @@ func TestBenchEvidence(t *testing.T) {
 		"a short stall":             {stall(time.Second), 0, "first half"},
 		"a balancer redirects":      {balancer(301), 2, "no API was reached"},
 		"a balancer responds":       {balancer(200), 0, "show nothing about an API"},
-		"an API redirects":          {redirect, 0, "10 of 10 responses were redirects"},
+		"an API redirects":          {redirect, 2, "--accept redirects"},
+		"a burst hides a throttle":  {throttle(10), 2, "--accept burst"},
+		"throttling is tolerable":   {throttle(38), 0, "Passed"},
+		"a quota is running out":    {quota(1000), 2, "--accept quota"},
+		"a quota lasts":             {quota(1e6), 0, "Passed"},
 		"an edge is behind":         {version(6, "ready"), 2, "edge1 served version 6 instead of 7"},
 		"an edge is ahead":          {version(8, "ready"), 0, "Passed"},
 		"an edge rejected a part":   {version(7, "nacked"), 2, "edge1 has rejected"},
@@ -100,7 +112,7 @@ func TestCompareName(t *testing.T) {
 	} {
 		target := &benchTarget{addresses: []string{"10.1.1.4:443"}}
 		target.compareName("example.com", test.resolved, r)
-		if len(target.addresses) != test.checked || !strings.Contains(strings.Join(target.notCovered, " "), test.text) {
+		if len(target.addresses) != test.checked || !strings.Contains(fmt.Sprint(target.found.Scope, target.found.Doubts), test.text) {
 			t.Errorf("a name with the addresses %v gave %+v, want %d addresses and %q", test.resolved, target, test.checked, test.text)
 		}
 	}

@@ -24,11 +24,11 @@ const (
 // judge returns what a run has observed.
 func (c *benchCmd) judge(r *benchReport, interrupted bool) evidence.Result {
 	var result evidence.Result
-	complete := result.Require("The run completes")
-	if interrupted {
+	if complete := result.Require("The run completes").Routine(); interrupted {
 		complete.Miss("The run was interrupted.")
+	} else {
+		complete.Observe("")
 	}
-	complete.Observe("")
 	requireEdges(&result, r)
 	c.requireNewestVersion(&result, r)
 	requireBothDeployments(&result, r)
@@ -38,11 +38,12 @@ func (c *benchCmd) judge(r *benchReport, interrupted bool) evidence.Result {
 	c.requireRate(&result, r)
 	c.requireLatency(&result, r)
 	c.requireNoStall(&result, r)
+	c.doubtReserves(&result, r)
 	if r.Requests > 0 {
-		result.Exclude("A failure or a delay of less than %.2g%% of the requests can go unnoticed among %d requests.",
+		result.AddLimit("A failure or a delay of less than %.2g%% of the requests can go unnoticed among %d requests.",
 			100*(1-math.Pow(missProbability, 1/float64(r.Requests))), r.Requests)
 	}
-	result.Exclude("Other requests than %s were not sent, and response bodies were not checked.", r.Request)
+	result.AddLimit("Other requests than %s were not sent, and response bodies were not checked.", r.Request)
 	return result
 }
 
@@ -50,9 +51,9 @@ func requireEdges(result *evidence.Result, r *benchReport) {
 	text := "Every edge responds"
 	if r.byAddress {
 		text = "The URL responds"
-		result.Exclude("Requests were spread over connections to the URL's addresses, so some edges may have got none.")
+		result.AddLimit("Requests were spread over connections to the URL's addresses, so some edges may have got none.")
 	}
-	responds := result.Require("%s", text)
+	responds := result.Require("%s", text).Routine()
 	switch {
 	case len(r.Edges) == 0 && r.count(isFromNoEdge) == 0:
 		responds.Fail("No request got a response.")
@@ -80,8 +81,9 @@ func requireBothDeployments(result *evidence.Result, r *benchReport) {
 	if needed := math.Ceil(math.Log(missProbability) / math.Log1p(-smallerShare)); float64(r.Requests) < needed {
 		both.Miss("The stage's canary gets %g%% of the requests, so the run needs %.0f requests, but sent %d. Raise --rate or --for.",
 			r.canaryPercent, needed, r.Requests)
+	} else {
+		both.Observe("")
 	}
-	both.Observe("")
 	result.Exclude("The stage's canary gets %g%% of the requests, and was not judged separately.", r.canaryPercent)
 }
 
@@ -94,11 +96,12 @@ func (c *benchCmd) errorLimit() float64 {
 }
 
 func (c *benchCmd) requireAddresses(result *evidence.Result, r *benchReport) {
-	accepts := result.Require("Every address accepts connections")
+	accepts := result.Require("Every address accepts connections").Routine()
 	if len(r.addresses) == 0 {
 		accepts.Miss("No address was checked.")
 	}
 	var failed, missed []string
+	accepting := 0
 	for _, a := range r.addresses {
 		problem := fmt.Sprintf("%d of %d new connections to %s failed (%s).", a.Failures, a.Attempts, a.Address, a.Error)
 		exceeds := 100*float64(a.Failures) > c.errorLimit()*float64(a.Attempts)
@@ -112,7 +115,12 @@ func (c *benchCmd) requireAddresses(result *evidence.Result, r *benchReport) {
 		case a.Denied && r.count(isDenial) == 0 && c.errorLimit() < 100:
 			// The load met no denial, so its share of errors says nothing about this address.
 			failed = append(failed, fmt.Sprintf("The request was denied at %s.", a.Address))
+		default:
+			accepting++
 		}
+	}
+	if accepting == len(r.addresses) {
+		accepts.Observe("")
 	}
 	if len(failed) > 0 {
 		accepts.Fail("%s", strings.Join(failed, " "))
@@ -120,9 +128,8 @@ func (c *benchCmd) requireAddresses(result *evidence.Result, r *benchReport) {
 	if len(missed) > 0 {
 		accepts.Miss("%s", strings.Join(missed, " "))
 	}
-	accepts.Observe("")
 	if len(r.addresses) > 1 && !r.byAddress {
-		result.Exclude("The load was divided among edges and not among addresses, so the latency of some addresses may be unmeasured.")
+		result.AddLimit("The load was divided among edges and not among addresses, so the latency of some addresses may be unmeasured.")
 	}
 }
 
@@ -151,14 +158,19 @@ func isServed(r benchResult) bool { return r.Class == requestclass.Served }
 // run that met only a load balancer's redirects has tested nothing behind the load balancer.
 func requireMoreThanRedirects(result *evidence.Result, r *benchReport) {
 	responses := r.count(isResponse)
-	if n := r.count(isFromNoEdge); n > 0 {
-		result.Exclude("%d of %d responses came from a load balancer or another server, and show nothing about an API.", n, responses)
+	switch n := r.count(isFromNoEdge); {
+	case n > 0 && n < responses:
+		result.AddDoubt("not-from-api", "%d of %d responses came from a load balancer or another server instead of the API, "+
+			"and may be an error page.", n, responses)
+	case n > 0:
+		result.Exclude("The responses came from a load balancer or another server, and show nothing about an API.")
 	}
 	redirects := r.count(isRedirect)
 	if redirects == 0 {
 		return
 	}
-	result.Exclude("%d of %d responses were redirects, which were not followed.", redirects, responses)
+	result.AddDoubt("redirects", "%d of %d responses were redirects, which may lead to a login page or an error page. "+
+		"Pass the URL to which they lead.", redirects, responses)
 	if len(r.Edges) == 0 && r.count(isServed) == 0 {
 		reaches := result.Require("Requests get past redirects")
 		reaches.Miss("Only redirects succeeded, and no API was reached. Pass the URL to which they lead.")
@@ -170,6 +182,7 @@ func (c *benchCmd) requireSuccesses(result *evidence.Result, r *benchReport) {
 	succeeds := result.Require("At most %g%% of the requests fail", limit)
 	switch {
 	case r.ErrorPercent <= limit:
+		succeeds.Observe("%.3g%% of the requests failed.", r.ErrorPercent)
 	case r.failed == 0:
 		succeeds.Miss("Some requests were never sent.")
 	case c.MaxErrors != nil:
@@ -184,25 +197,25 @@ func (c *benchCmd) requireSuccesses(result *evidence.Result, r *benchReport) {
 			succeeds.Fail("Every request that %s answered failed.", edge)
 		}
 	}
-	succeeds.Observe("%.3g%% of the requests failed.", r.ErrorPercent)
 }
 
 func (c *benchCmd) requireRate(result *evidence.Result, r *benchReport) {
 	if c.Rate == nil {
-		result.Exclude("No rate was required. The throughput may be limited by --connections %d or by this command's CPU.", c.Connections)
+		result.AddLimit("No rate was required. The throughput may be limited by --connections %d or by this command's CPU.", c.Connections)
 		return
 	}
 	kept := result.Require("Requests start at %g per second", *c.Rate)
 	slack := max(time.Duration(rateTolerance*float64(c.For)), minRateSlack)
-	if r.Unsent > 0 || r.last.Behind > slack {
-		kept.Miss("The rate was missed, with %.4g responses per second. %s", r.Throughput, c.causeOfDelay(r))
+	if r.Unsent == 0 && r.last.Behind <= slack {
+		kept.Observe("")
+		return
 	}
-	kept.Observe("")
+	kept.Miss("The rate was missed, with %.4g responses per second. %s", r.Throughput, c.causeOfDelay(r))
 }
 
 func (c *benchCmd) requireLatency(result *evidence.Result, r *benchReport) {
 	if c.MaxP99 == nil {
-		result.Exclude("The latency has no limit. Set one with --max-p99.")
+		result.AddLimit("The latency has no limit. Set one with --max-p99.")
 		return
 	}
 	fast := result.Require("The p99 latency is at most %v", *c.MaxP99)
@@ -225,20 +238,46 @@ func (c *benchCmd) requireNoStall(result *evidence.Result, r *benchReport) {
 	if c.Rate != nil {
 		return
 	}
-	result.Exclude("The latency of single requests in the first half of the run was not measured. Pass --rate to measure the whole run.")
+	result.AddLimit("The latency of single requests in the first half of the run was not measured. Pass --rate to measure the whole run.")
 	if c.MaxP99 == nil {
 		return
 	}
 	steady := result.Require("No edge stalls for longer than %v", *c.MaxP99)
-	if r.stall.Length > *c.MaxP99 {
-		source := r.stall.Edge
-		if source == traffic.AnyEdge {
-			source = "one of the connections"
-		}
-		steady.Miss("No response came from %s for %v, which exceeds --max-p99 %v. Pass --rate to measure the effect on the p99 latency.",
-			source, r.stall.Length.Round(time.Microsecond), *c.MaxP99)
+	if r.stall.Length <= *c.MaxP99 {
+		steady.Observe("")
+		return
 	}
-	steady.Observe("")
+	source := r.stall.Edge
+	if source == traffic.AnyEdge {
+		source = "one of the connections"
+	}
+	steady.Miss("No response came from %s for %v, which exceeds --max-p99 %v. Pass --rate to measure the effect on the p99 latency.",
+		source, r.stall.Length.Round(time.Microsecond), *c.MaxP99)
+}
+
+// doubtReserves computes what the load would get once a throttle's burst or a quota has run out.
+func (c *benchCmd) doubtReserves(result *evidence.Result, r *benchReport) {
+	usage := r.usage
+	if usage.StageCache > 0 {
+		result.Exclude("The backend under load, because %d of %d successful responses came from the stage's cache.",
+			usage.StageCache, usage.Requests)
+	}
+	if c.errorLimit() == 100 {
+		return
+	}
+	rate := r.Throughput
+	if c.Rate != nil {
+		rate = *c.Rate
+	}
+	usage.AddQuotaDoubt(result, rate)
+	switch throttled := 100 * (1 - usage.RateLimit/rate); {
+	case usage.Limited > 0 && throttled > c.errorLimit() && r.ErrorPercent <= c.errorLimit():
+		result.AddDoubt(requestclass.DoubtBurst, "A throttle allows %g requests per second, so only its burst let this load through. "+
+			"In a longer run, %.3g%% of the requests would get 429. Lower --rate, or raise the limit.", usage.RateLimit, throttled)
+	case c.errorLimit() == 0 && r.failed == 0:
+		// Other clients can share the limit.
+		usage.AddBurstDoubt(result)
+	}
 }
 
 // causeOfDelay explains why requests started late.

@@ -50,6 +50,8 @@ type benchReport struct {
 	propagation *adminv1.WaitResponse
 	// canaryPercent is the share of the requests that go to the stage's canary.
 	canaryPercent float64
+	// usage describes the caches and limits that the successful requests have relied on.
+	usage requestclass.Usage
 	// failed counts the requests that were sent and failed.
 	failed int
 	// last is the phase in which the latency was measured.

@@ -68,10 +68,11 @@ func (f *callerFlags) connectURL(ctx context.Context, conn grpc.ClientConnInterf
 	if err != nil {
 		return nil, err
 	}
-	from, addresses, err := f.resolveURL(ctx, conn, port)
+	from, paths, err := f.resolveURL(ctx, conn, port)
 	if err != nil {
 		return nil, err
 	}
+	addresses := addressesOf(paths, port)
 	placer := &vpcclient.Placer{
 		Admin:           adminv1.NewAdminClient(conn),
 		Elsewhere:       func(w vpcclient.Where) netx.Network { return vpcclient.Through(f.Connect, w) },
@@ -110,7 +111,8 @@ func (f *callerFlags) connectURL(ctx context.Context, conn grpc.ClientConnInterf
 		return nil, fmt.Errorf("%s does not respond: %s; `%s` explains the path", f.Stage, last.Error, r.whyCommand(from, f.Stage))
 	}
 	target := &benchTarget{client: client, addresses: client.Addresses()}
-	target.notCovered = r.client.DescribeUncovered(target.addresses)
+	excludeAll(&target.found, r.client.DescribeUncovered(target.addresses))
+	addPathDoubts(&target.found, paths)
 	target.describeStage(f.stageOfURL(ctx, request))
 	target.checkName(ctx, adminv1.NewAdminClient(conn), request.Host, r.client.VPC)
 	return target, nil
@@ -125,12 +127,15 @@ func (t *benchTarget) checkName(ctx context.Context, admin adminv1.AdminClient, 
 	question := &dnsv1.Question{Name: name, Type: "A", Place: cmp.Or(vpc, "public"), FollowRules: true}
 	explained, err := admin.ExplainName(ctx, &adminv1.ExplainNameRequest{Question: question})
 	if err != nil {
-		t.exclude("A change of %s may still be propagating. The DNS servers could not be asked: %s.", name, status.Convert(err).Message())
+		t.found.Exclude("A change of %s may still be propagating. The DNS servers could not be asked: %s.",
+			name, status.Convert(err).Message())
 	}
 	for _, server := range explained.GetServers() {
 		for _, place := range server.GetExplanation().GetPlaces() {
 			if place.GetChangesAt() != 0 && !place.GetNotBefore() {
-				t.changingName = name
+				t.found.Require("The URL's name has its final addresses").Miss(
+					"A change of %s is still propagating, so the load may have gone to old addresses. Run `postern wait` first.", name)
+				return
 			}
 		}
 	}
@@ -154,9 +159,11 @@ func (f *callerFlags) stageOfURL(ctx context.Context, request traffic.Request) *
 	return new(settingsOf(stage))
 }
 
-// resolveURL returns the client's location, and the addresses that the URL has there. Without --from, it tries the only
+// resolveURL returns the client's location, and the URL's paths from there. Without --from, it tries the only
 // VPC that has an endpoint for APIs, and then the internet.
-func (f *callerFlags) resolveURL(ctx context.Context, conn grpc.ClientConnInterface, port uint16) (string, []netip.AddrPort, error) {
+func (f *callerFlags) resolveURL(
+	ctx context.Context, conn grpc.ClientConnInterface, port uint16,
+) (string, *adminv1.ExplainConnectionResponse, error) {
 	candidates := []string{cmp.Or(f.From, internet)}
 	if f.From == "" {
 		endpoints, err := apiEndpoints(ctx, ec2v1.NewEC2Client(conn))
@@ -174,9 +181,9 @@ func (f *callerFlags) resolveURL(ctx context.Context, conn grpc.ClientConnInterf
 		if err != nil {
 			return "", nil, err
 		}
-		if addresses := addressesOf(answer, port); len(addresses) > 0 {
+		if len(addressesOf(answer, port)) > 0 {
 			if answer.GetVerdict() != adminv1.Verdict_VERDICT_STOPPED || i == len(candidates)-1 || !f.reachedFromInternet(ctx, conn) {
-				return from, addresses, nil
+				return from, answer, nil
 			}
 		}
 		summary = answer.GetSummary()

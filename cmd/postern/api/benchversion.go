@@ -38,7 +38,7 @@ func (c *benchCmd) requireNewestVersion(result *evidence.Result, r *benchReport)
 		return
 	}
 	newest := r.propagation.GetIndex()
-	current := result.Require("Every edge serves the configuration that the cluster had at the start")
+	current := result.Require("Every edge serves the configuration that the cluster had at the start").Routine()
 	for _, edge := range slices.Sorted(maps.Keys(r.oldestVersions)) {
 		rejects := func(p *adminv1.Place) bool { return p.GetId() == edge && p.GetState() == "nacked" }
 		switch version := r.oldestVersions[edge]; {
@@ -49,7 +49,8 @@ func (c *benchCmd) requireNewestVersion(result *evidence.Result, r *benchReport)
 				"To test an edge that is cut off on purpose, pass --allow-stale.", edge, version, newest)
 		case slices.ContainsFunc(r.propagation.GetBlocking(), rejects):
 			current.Miss("%s has rejected a part of version %d. `postern status` shows why.", edge, newest)
+		default:
+			current.Observe("")
 		}
 	}
-	current.Observe("")
 }

@@ -50,12 +50,11 @@ type calledAPI struct {
 
 // stageSettings contains the settings of a stage that can hide how its deployment responds.
 type stageSettings struct {
-	cached        bool
 	canaryPercent float64
 }
 
 func settingsOf(stage *apigateway.GetStageOutput) stageSettings {
-	settings := stageSettings{cached: stage.CacheClusterEnabled}
+	var settings stageSettings
 	if stage.CanarySettings != nil {
 		settings.canaryPercent = stage.CanarySettings.PercentTraffic
 	}

@@ -15,6 +15,7 @@ import (
 
 type rolloutCmd struct {
 	cli.Gate
+	cli.Doubts
 	cli.Client
 	cli.Regional
 	Stage string `arg:"" name:"api/stage" help:"The API's id or name, and the stage, such as shop/prod."`
@@ -36,7 +37,12 @@ func (rolloutCmd) Help() string {
 	return `Deploys the API's current definition as the stage's canary, and gives the canary more requests step by step. Each step
 compares the successes of the new and the old deployment at all edges, method by method. If a method gets more errors or
 redirects, the command reverts and names the cause. The command sends no requests itself, so the stage needs traffic.
-Each changed method must succeed --min-requests times before the last step. A changed policy affects every method.
+Each changed method must succeed --min-requests times before the last step, unless it is new. A changed policy affects
+every method. A deployment that may admit more callers, for example because it removes an authorizer, gets no request
+unless --accept names that doubt.
+
+The command does not compare bodies, headers, latencies or different 2xx statuses, and does not test callers that send
+no request. With --min-requests 100, a fall of the successes by less than 10 percentage points can go unnoticed.
 
 Ctrl-C reverts. If the command is killed, the stage stays at the current step, and the same command resumes there.
 Exit code 0: every step passed, and every edge serves the new deployment; 1: the new deployment is worse; 2: evidence is
@@ -126,6 +132,7 @@ func (c *rolloutCmd) Run(ctx context.Context, g *cli.Globals) error {
 			AllowUntested: c.AllowUntested,
 			Ignore:        c.Ignore,
 		},
+		Accept:   c.Accept,
 		Notice:   progress.note,
 		Progress: progress.step,
 	})

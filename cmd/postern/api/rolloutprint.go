@@ -10,6 +10,7 @@ import (
 
 	"github.com/posternhq/postern/cmd/postern/api/rollout"
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/evidence"
 )
 
 // note prints a line that stays.
@@ -48,7 +49,11 @@ func printRollout(w io.Writer, r *rollout.Report) {
 	if len(r.Methods) > 0 {
 		printMethods(w, r.Methods)
 	}
+	cli.PrintFindings(w, r.Evidence)
 	words := outcomeWords[r.Outcome]
+	if r.Outcome == rollout.Inconclusive && len(r.Steps) == 0 && !r.Resumed {
+		words = "Stopped before the first step"
+	}
 	if r.Error != "" && r.Outcome != rollout.Promoted {
 		words = "Stopped, but not reverted"
 	}
@@ -74,8 +79,9 @@ func printRollout(w io.Writer, r *rollout.Report) {
 	if r.Outcome == rollout.Regressed {
 		cli.Fprintln(w, "The API's definition has not been reverted. Correct it before you deploy again.")
 	}
-	cli.Fprintln(w)
-	cli.PrintEvidence(w, r.Evidence)
+	if r.Evidence.Status() == evidence.Missing {
+		cli.Fprintf(w, "\n%s\n", r.Evidence.Summary())
+	}
 }
 
 func printSteps(w io.Writer, steps []rollout.Step) {

@@ -32,6 +32,7 @@ import (
 // Staleness is the command `postern staleness`.
 type Staleness struct {
 	cli.Gate
+	cli.Doubts
 	callerFlags
 	Command    []string       `arg:"" passthrough:"" help:"The program that makes the change, and its arguments, after --."`
 	Expect     *string        `once:"" help:"The intended new answer: an HTTP status such as 403, or the word blocked if new connections must fail." placeholder:"STATUS"`
@@ -56,7 +57,11 @@ The command's output goes to standard error. AWS_ENDPOINT_URL is set to the clus
 
 Exit codes: 0 if every place gave a stable new answer that the command caused, within --max if that is given; 1 if an
 old answer outlived --max or keeps returning, or if the answer is not the one of --expect; 2 if the evidence is missing,
-for example because nothing changed or the command failed.
+for example because nothing changed or the command failed, or after a doubt that --accept does not name. For example,
+a DNS change may meet --max only because the cluster's DNS profile is faster than AWS.
+
+The command measures one request of one caller, and no response stream that is already open. A rare old answer, or one
+that returns after the measurement, can go unnoticed; --for prolongs the measurement.
 
 Examples:
   postern staleness petstore/test --expect 403 --max 2s -- aws apigateway create-deployment --rest-api-id API --stage-name test
@@ -110,7 +115,8 @@ func (c *Staleness) expectation() (staleness.Expectation, error) {
 
 // Run implements the command.
 func (c *Staleness) Run(ctx context.Context, g *cli.Globals) error {
-	result, notCovered, err := c.measure(ctx, g)
+	var found evidence.Result
+	result, err := c.measure(ctx, g, &found)
 	if err == nil && c.SVG != "" {
 		err = os.WriteFile(c.SVG, []byte(result.RenderSVG(c.Max)), 0o644) // A chart is meant to be shared.
 	}
@@ -119,9 +125,8 @@ func (c *Staleness) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	verdict := result.Judge(c.Max)
 	result.RequireNames(&verdict, c.userNames())
-	for _, text := range notCovered {
-		verdict.Exclude("%s", text)
-	}
+	verdict.Merge(found)
+	verdict.Accept(c.Accept)
 	if ctx.Err() != nil {
 		verdict.Require("The measurement runs to its end").Miss("The measurement was interrupted.")
 	}
@@ -140,58 +145,61 @@ func (c *Staleness) Run(ctx context.Context, g *cli.Globals) error {
 	return cli.ExitCodeOf(verdict)
 }
 
-// measure runs the measurement. It also returns sentences about the paths to the API that it did not take.
-func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result staleness.Result, notCovered []string, err error) {
+// measure runs the measurement. It adds to found what the samples do not show, such as the paths that it did not take.
+func (c *Staleness) measure(ctx context.Context, g *cli.Globals, found *evidence.Result) (result staleness.Result, err error) {
 	command, err := c.program(g)
 	if err != nil {
-		return result, nil, err
+		return result, err
 	}
 	expected, err := c.expectation()
 	if err != nil {
-		return result, nil, err
+		return result, err
 	}
 	// A revocation needs a request that works now. Any other command may be about to deploy the request's method.
 	c.useSavedMethods = expected.Status < http.StatusBadRequest && !expected.Blocked
 	api, err := c.findAPI(ctx)
 	if err != nil {
-		return result, nil, err
+		return result, err
 	}
 	if expected.Blocked && !api.private {
-		return result, nil, cli.Usagef("--expect blocked is for private APIs, but %s is public", api.id)
+		return result, cli.Usagef("--expect blocked is for private APIs, but %s is public", api.id)
 	}
 	api.request.Expected = expected.Body
 	c.applyDomain(api)
 	conn, closeConn, err := c.Conn()
 	if err != nil {
-		return result, nil, err
+		return result, err
 	}
 	defer closeConn()
 	ctx = c.InRegion(ctx)
 	admin := adminv1.NewAdminClient(conn)
 	cluster, err := admin.Status(ctx, &adminv1.StatusRequest{VisibleOnly: true})
 	if err != nil {
-		return result, nil, err
+		return result, err
 	}
 	r, err := c.connect(ctx, conn, api, cluster.GetPlaces())
 	if err != nil {
-		return result, nil, err
+		return result, err
 	}
 	defer r.edges.Close()
 	if r.edges.SawUnnamedEdge() {
-		return result, nil, errors.New(
+		return result, errors.New(
 			"an edge does not send the header x-postern-edge: upgrade the edges, and run them with --postern-headers=on")
 	}
 	inspector, err := c.newInspector(ctx, admin, api, r)
 	if err != nil {
-		return result, nil, err
+		return result, err
 	}
 	change := staleness.NewChangeTracker(c.Interval, r.edges.EdgeIDs(), expected)
 	var record *history.Recorder
 	if record, err = newHistory(c.History, change.Add); err != nil {
-		return result, nil, err
+		return result, err
 	}
 	servers, notCovered := c.nameServers(r, cluster.GetPlaces())
-	notCovered = append(notCovered, r.client.DescribeUncovered(r.edges.Addresses())...)
+	excludeAll(found, slices.Concat(notCovered, r.client.DescribeUncovered(r.edges.Addresses()), r.describeOtherEndpoints()))
+	r.explainRequest(ctx, admin, found)
+	// Renew a cached result of the authorizer, which could otherwise expire early and shorten the window.
+	r.edges.SendUncached(ctx)
 	progress := newProgress(g)
 	defer progress.end()
 	// A process that registers after the command starts with the new answer, so one look at that moment finds all others.
@@ -228,7 +236,13 @@ func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result stalene
 		},
 	}).Run(ctx)
 	result.NoteJoinedPlaces(cluster.GetPlaces(), afterCommand.GetPlaces())
-	return result, append(notCovered, r.describeOtherEndpoints()...), errors.Join(err, record.Close())
+	if c.Max != nil {
+		result.AddProfileDoubt(found, cluster.GetDns().GetProfile(), *c.Max)
+	}
+	if err == nil && ctx.Err() == nil && result.EndsInSuccess() {
+		r.edges.CheckCaches(ctx, found)
+	}
+	return result, errors.Join(err, record.Close())
 }
 
 // outsideLimit wraps the user's command, which may take any time. The time limit starts again when the command ends.

@@ -92,7 +92,11 @@ func (c *runCmd) runOnApplication(ctx context.Context, g *cli.Globals, name stri
 	}
 	shown := newLive(g)
 	defer shown.end()
-	app, end, err := openApplication(ctx, c.Client, c.Dir, application.Config{Client: *cfg.Experiment.Client, Progress: shown.status})
+	app, end, err := openApplication(ctx, c.Client, c.Dir, application.Config{
+		Client:   *cfg.Experiment.Client,
+		Accept:   c.Accept,
+		Progress: shown.status,
+	})
 	if err != nil {
 		return err
 	}

@@ -49,10 +49,12 @@ func writeJUnit(name, title string, result *chaos.Result) error {
 	suite := testSuite{
 		Name:     title,
 		Time:     result.Journal.Duration,
-		Tests:    len(result.Outcome.Findings),
 		Warnings: strings.Join(result.Outcome.Warnings, "\n"),
 	}
 	for _, f := range result.Outcome.Findings {
+		if f.Guarantee > 0 && !result.Outcome.Shows(f.Result) {
+			continue
+		}
 		one := testCase{Name: f.Name, Class: f.Kind}
 		said := &message{Message: f.String()}
 		if f.Guarantee > 0 {
@@ -77,7 +79,24 @@ func writeJUnit(name, title string, result *chaos.Result) error {
 		}
 		suite.Cases = append(suite.Cases, one)
 	}
+	suite.addDoubts(result.Outcome.Evidence)
+	suite.Tests = len(suite.Cases)
 	return writeSuite(name, suite)
+}
+
+// addDoubts adds a test case for each doubt. An open doubt is an error, and an accepted one is skipped.
+func (s *testSuite) addDoubts(result evidence.Result) {
+	for _, doubt := range result.Doubts {
+		one := testCase{Name: doubt.Name, Class: "doubt"}
+		if doubt.Accepted {
+			one.Skipped = &message{Message: doubt.Text}
+			s.Skipped++
+		} else {
+			one.Error = &message{Message: doubt.Text}
+			s.Errors++
+		}
+		s.Cases = append(s.Cases, one)
+	}
 }
 
 func writeSuite(name string, suite testSuite) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/evidence"
 )
 
 // The file from an earlier run is removed before anything can abort this run.
@@ -42,4 +43,12 @@ func TestJUnit(t *testing.T) {
 		t.Fatal(err)
 	}
 	has(`<skipped message="Guarantee 1, writes survive, was not exercised: it takes a fault">`)
+
+	doubt := func(r *evidence.Result) { r.AddDoubt("burst", "Only the burst allowed the rate.") }
+	result.Outcome = verdict.ComputeOutcome(&experiment.Experiment{}, result.Journal, result.Verdicts, verdict.Config{AddEvidence: doubt})
+	if err := writeJUnit(file, "t", result); err != nil {
+		t.Fatal(err)
+	}
+	has(`tests="1" failures="0" errors="1" skipped="0"`)
+	has(`<error message="Only the burst allowed the rate.">`)
 }

@@ -26,6 +26,7 @@ import (
 // onCluster contains the flags of commands that run experiments.
 type onCluster struct {
 	cli.Gate
+	cli.Doubts
 	layout
 	Dir string `env:"POSTERN_CLUSTER_DIR" help:"Directory of a running cluster (see postern cluster up). By default the experiment runs on a new, temporary cluster." placeholder:"DIR" type:"path"`
 	resultFiles
@@ -114,7 +115,8 @@ An experiment with a client, such as one that postern chaos sweep has saved, run
 
 Exit codes: 0 if the run observed everything that it lists as required; 1 if the system failed (a deviation from the
 hypothesis, a violated guarantee, or a process that exited unexpectedly); 2 if evidence is missing, or if the experiment
-could not run. The command also prints what the run did not cover.
+could not run. The exit code is also 2 after a doubt that --accept does not name, for example if requests of your
+clients failed and no "errors" probe tolerates that. Your requests count only if they reach an API at an edge.
 
 An experiment that cuts the leader off for 20 seconds:
 
@@ -162,6 +164,9 @@ func (c *runCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if c.SkipControls {
 		c.again = append(c.again, "--skip-controls")
 	}
+	if len(c.Accept) > 0 {
+		c.again = append(c.again, "--accept", strings.Join(c.Accept, ","))
+	}
 	for _, setting := range slices.Sorted(maps.Keys(c.Variables)) {
 		c.again = append(c.again, "--var", setting+"="+c.Variables[setting])
 	}
@@ -178,7 +183,7 @@ func (c *runCmd) Run(ctx context.Context, g *cli.Globals) error {
 		})
 	}
 	if e.Client != nil {
-		return c.runOnApplication(ctx, g, name, text, chaos.Config{Experiment: e, Variables: variables, Command: command})
+		return c.runOnApplication(ctx, g, name, text, chaos.Config{Experiment: e, Variables: variables, Accept: c.Accept, Command: command})
 	}
 	dir, end, err := c.cluster(ctx, g)
 	if err != nil {
@@ -234,6 +239,7 @@ func (c *onCluster) one(
 		Rate:       c.rate(usualRate),
 		Seed:       c.Seed,
 		Judged:     verdict.Config{Drawn: c.drawn},
+		Accept:     c.Accept,
 		Replay:     c.Dir == "", Command: again, Watch: shown.step, Begun: begun, Judging: judging, Now: shown.show,
 	})
 	shown.end()
@@ -268,9 +274,11 @@ func (c *onCluster) tell(g *cli.Globals, e *experiment.Experiment, result *chaos
 	}
 	rows := [][]string{{"GUARANTEE", "RESULT", "OBSERVATIONS", ""}}
 	for _, v := range result.Verdicts {
-		rows = append(rows, []string{fmt.Sprint(v.Guarantee), string(v.Result), fmt.Sprint(v.Checked), v.Title})
+		if result.Outcome.Shows(verdict.Result(v.Result)) {
+			rows = append(rows, []string{fmt.Sprint(v.Guarantee), string(v.Result), fmt.Sprint(v.Checked), v.Title})
+		}
 	}
-	if len(result.Verdicts) > 0 {
+	if len(rows) > 1 {
 		cli.Table(g.Stdout, rows)
 	}
 	if r := result.Recovery; r != nil && r.Time != nil {
@@ -287,20 +295,11 @@ func (c *onCluster) tell(g *cli.Globals, e *experiment.Experiment, result *chaos
 	printLeadership(g.Stdout, result.Leadership)
 	printStaleness(g.Stdout, result.Staleness)
 	cli.Fprintln(g.Stdout)
-	cli.PrintEvidence(g.Stdout, withoutDetails(result.Outcome.Evidence))
+	cli.PrintFindings(g.Stdout, result.Outcome.Evidence)
 	cli.Fprintf(g.Stdout, "%s. %s\n", result.Outcome.Headline, result.Outcome.Sentence)
 	for _, warning := range result.Outcome.Warnings {
 		cli.Fprintln(g.Stdout, warning)
 	}
 	cli.Fprintf(g.Stdout, "\nreport: %s\n", page)
 	return nil
-}
-
-// withoutDetails returns a copy of a result for the terminal, where the outcome's sentence gives the details.
-func withoutDetails(result evidence.Result) evidence.Result {
-	brief := evidence.Result{Doubts: result.Doubts, Scope: result.Scope}
-	for _, requirement := range result.Requirements {
-		brief.Require("%s", requirement.Text).Status = requirement.Status
-	}
-	return brief
 }

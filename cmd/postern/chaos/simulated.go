@@ -145,6 +145,9 @@ func search(ctx context.Context, g *cli.Globals, s sim.Search, again func(seed u
 	}
 	rows := [][]string{{"GUARANTEE", "HELD", "VIOLATED", "NOT EXERCISED", ""}}
 	for n, results := range found.Results[1:] {
+		if results[check.NotExercised] == found.Seeds {
+			continue
+		}
 		rows = append(rows, []string{
 			fmt.Sprint(n + 1),
 			fmt.Sprint(results[check.Held]),
@@ -153,7 +156,9 @@ func search(ctx context.Context, g *cli.Globals, s sim.Search, again func(seed u
 			check.Titles[n+1],
 		})
 	}
-	cli.Table(g.Stdout, rows)
+	if len(rows) > 1 {
+		cli.Table(g.Stdout, rows)
+	}
 	if found.LongestStop > 0 {
 		cli.Fprintf(g.Stdout, "\nWrites stopped for %v at most, with seed %d.\n", found.LongestStop, found.LongestStopSeed)
 	}

@@ -209,12 +209,7 @@ func suiteOfSweep(r *sweep.Result, took time.Duration) testSuite {
 		suite.Cases = append(suite.Cases, testCase{Name: "the sweep has a result", Class: "run", Error: &message{Message: r.Evidence.Summary()}})
 		suite.Errors++
 	}
-	for _, doubt := range r.Evidence.Doubts {
-		if !doubt.Accepted {
-			suite.Cases = append(suite.Cases, testCase{Name: doubt.Name, Class: "doubt", Error: &message{Message: doubt.Text}})
-			suite.Errors++
-		}
-	}
+	suite.addDoubts(r.Evidence)
 	suite.Tests = len(suite.Cases)
 	return suite
 }

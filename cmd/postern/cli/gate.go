@@ -73,20 +73,33 @@ func ExitCodeOf(result evidence.Result) ExitCode { return ExitCode(result.Status
 
 // PrintEvidence prints what a gate had to observe, its doubts, its scope, and its conclusion as the last line.
 func PrintEvidence(w io.Writer, result evidence.Result) {
+	PrintFindings(w, result)
+	Fprintln(w, result.Summary())
+}
+
+// PrintFindings is like PrintEvidence, for a gate that words its own conclusion.
+func PrintFindings(w io.Writer, result evidence.Result) {
+	var lines [][2]string
 	labels := map[evidence.Status]string{evidence.Observed: "observed", evidence.Failed: "FAILED", evidence.Missing: "MISSING"}
 	for _, requirement := range result.Requirements {
-		Fprintf(w, "%-12s %s.\n", labels[requirement.Status], requirement.Text)
+		if !requirement.IsRoutine || requirement.Status != evidence.Observed {
+			lines = append(lines, [2]string{labels[requirement.Status], requirement.Text + "."})
+		}
 	}
 	for _, doubt := range result.Doubts {
 		label := "DOUBT"
 		if doubt.Accepted {
 			label = "accepted"
 		}
-		Fprintf(w, "%-12s %s: %s\n", label, doubt.Name, doubt.Text)
+		lines = append(lines, [2]string{label, doubt.Name + ": " + doubt.Text})
 	}
 	for _, text := range result.Scope {
-		Fprintf(w, "%-12s %s\n", "not covered", text)
+		lines = append(lines, [2]string{"not covered", text})
 	}
-	Fprintln(w)
-	Fprintln(w, result.Summary())
+	for _, line := range lines {
+		Fprintf(w, "%-12s %s\n", line[0], line[1])
+	}
+	if len(lines) > 0 {
+		Fprintln(w)
+	}
 }

@@ -29,6 +29,7 @@ type benchCmd struct {
 	MaxTime        *time.Duration `help:"Exit with 1 if a decision takes on average more CPU time than this, such as 500ns." placeholder:"DURATION"`
 	SVG            string         `once:"" name:"svg" help:"Also write a chart to this file." placeholder:"FILE"`
 	kindFlag
+	cli.Doubts
 }
 
 // Help is shown by `postern policy bench --help`.
@@ -48,7 +49,8 @@ CPU ns is that of the fastest run, and the other figures are medians of the runs
 of the runs' median CPU ns. --max-slowdown and --max-time compare a confidence interval of the median with the limit.
 The exit code is 0 if the whole interval is within the limit, and 1 if the whole interval is above it. The exit code is
 2 if the runs are too noisy to tell, if the baseline measured other requests or used another method, if no edge could
-see one of the requests, or after any error.
+see one of the requests, after a doubt that --accept does not name, or after any error. The limits apply to the mean of
+the measured requests, so single requests and other requests can take much longer. Verifying signatures is not measured.
 
 Examples:
   postern policy bench

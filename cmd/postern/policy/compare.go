@@ -59,18 +59,23 @@ type comparisons struct {
 // nil. It adds its requirements to those in result.
 func (c *benchCmd) compare(subjects []*subject, baseline *savedRuns, result evidence.Result) comparisons {
 	all := comparisons{Evidence: result}
-	measured := all.Evidence.Require("Every run measured the time of a decision")
-	measured.Observe("")
+	measured := all.Evidence.Require("Every run measured the time of a decision").Routine()
 	for _, s := range subjects {
 		if slices.ContainsFunc(s.series, (*series).unmeasured) {
 			measured.Miss("The system's clock is too coarse to time these decisions.")
+		} else {
+			measured.Observe("")
 		}
 	}
 	var oldPolicy *subject
 	if len(c.Policy) == 2 {
 		oldPolicy, subjects = subjects[0], subjects[1:]
-		if sameFile(c.Policy[0], c.Policy[1]) {
-			all.Evidence.Exclude("No change of the policy was measured, because --policy names the same file twice.")
+		const unchanged = "No change of the policy was measured, because --policy names the same file twice."
+		switch same := sameFile(c.Policy[0], c.Policy[1]); {
+		case same && c.MaxSlowdown != nil:
+			all.Evidence.AddDoubt("same-policy", unchanged)
+		case same:
+			all.Evidence.Exclude(unchanged)
 		}
 	}
 	for _, s := range subjects {
@@ -97,8 +102,9 @@ func (c *benchCmd) compare(subjects []*subject, baseline *savedRuns, result evid
 		all.Evidence.Require("The baseline was measured with the same method").
 			Miss("The baseline's times are not comparable, because it used another method; save it again with this version.")
 	}
+	all.Evidence.Accept(c.Accept)
 	if c.MaxTime != nil || c.MaxSlowdown != nil {
-		all.Evidence.Exclude("The limits apply to the mean of all requests, so single requests can take much longer.")
+		all.Evidence.AddLimit("The limits apply to the mean of all requests, so single requests can take much longer.")
 		all.Verdict = verdicts[all.Evidence.Status()]
 	}
 	return all

@@ -19,23 +19,23 @@ func (c *benchCmd) coverage(g *cli.Globals, subjects []*subject) evidence.Result
 			found.check(i, q)
 		}
 		found.require(&result)
-		excludeUnreached(&result, subjects)
-		result.Exclude("Requests other than those in %s can take longer.", c.Requests)
+		c.excludeUnreached(&result, subjects)
+		result.AddLimit("Requests other than those in %s can take longer.", c.Requests)
 	case len(c.Policy) > 0:
-		result.Exclude("The requests were generated, and real requests can take longer. Pass real requests with --requests.")
+		result.AddLimit("The requests were generated, and real requests can take longer. Pass real requests with --requests.")
 	}
 	if c.MaxSlowdown == nil && c.MaxTime == nil {
-		result.Exclude("No limit was checked. Set a limit with --max-time or --max-slowdown.")
+		result.AddLimit("No limit was checked. Set a limit with --max-time or --max-slowdown.")
 	}
 	if len(c.Bind) > 0 {
 		result.Exclude("An edge can be slower, because it binds only the action, the stage, the region, the endpoint and its VPC.")
 	}
-	result.Exclude("The times exclude building requests, verifying signatures and compiling policies.")
+	result.AddLimit("The times exclude building requests, verifying signatures and compiling policies.")
 	return result
 }
 
 // excludeUnreached names the statements whose cost the requests do not measure, such as those for another stage.
-func excludeUnreached(result *evidence.Result, subjects []*subject) {
+func (c *benchCmd) excludeUnreached(result *evidence.Result, subjects []*subject) {
 	const maxComparisons = 10_000_000
 	const maxListed = 5
 	var requests []*policy.Request
@@ -58,7 +58,11 @@ func excludeUnreached(result *evidence.Result, subjects []*subject) {
 		for _, i := range unreached[:min(len(unreached), maxListed)] {
 			names = append(names, statementName(doc, i))
 		}
-		if len(names) > 0 {
+		hasLimit := c.MaxSlowdown != nil || c.MaxTime != nil
+		if hasLimit && len(names) > 0 && len(unreached) == doc.Statements() {
+			result.AddDoubt("unreached-policy", "No request matches a resource of %s, so its conditions were not measured. "+
+				"Check the requests' API and stage.", s.main.name)
+		} else if len(names) > 0 {
 			result.Exclude("The cost of %s of %s, whose resources match no request: %s. Check the requests' API and stage.",
 				cli.Counted(len(unreached), "statement"), s.main.name, strings.Join(names, ", "))
 		}

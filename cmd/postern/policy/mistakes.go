@@ -50,7 +50,7 @@ func (m *mistakes) warn(position int, messages []string) {
 
 // require adds the requirement that all checked requests are possible.
 func (m *mistakes) require(result *evidence.Result) {
-	possible := result.Require("An edge could see every request")
+	possible := result.Require("An edge could see every request").Routine()
 	if m.impossible > 0 {
 		possible.Miss("No edge could see %s; correct the mistakes that the warnings name.", cli.Counted(m.impossible, "request"))
 		result.Exclude("Real requests have other values than those with a warning, and may meet a Deny that was missed here.")

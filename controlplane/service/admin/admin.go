@@ -94,6 +94,8 @@ type Config struct {
 	// EditedSince reports whether an API has been edited since one of its deployments was created. If it is
 	// nil, every canary is reported as outdated.
 	EditedSince func(v *state.View, api *statev1.Record, deploymentID string) bool
+	// CompareAccess compares who may call a stage now with who could call it if it served another deployment. It may be nil.
+	CompareAccess func(v *state.View, api *statev1.Record, stage, deploymentID string) (*adminv1.AccessComparison, error)
 }
 
 type server struct {

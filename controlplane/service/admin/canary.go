@@ -39,5 +39,10 @@ func (a *server) GetCanaryCounts(ctx context.Context, req *adminv1.GetCanaryCoun
 	if canary := stage.GetCanarySettings(); canary != nil {
 		answer.CanaryOutdated = a.cfg.EditedSince == nil || a.cfg.EditedSince(v, api, canary.GetDeploymentId())
 	}
+	if id := req.GetCompareDeploymentId(); id != "" && a.cfg.CompareAccess != nil {
+		if answer.Access, err = a.cfg.CompareAccess(v, api, stage.GetStageName(), id); err != nil {
+			return nil, err
+		}
+	}
 	return answer, nil
 }

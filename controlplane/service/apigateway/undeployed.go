@@ -3,9 +3,12 @@ package apigateway
 import (
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/apigateway/difference"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/partition"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -36,6 +39,34 @@ func Undeployed(v *state.View, who service.Caller, apiID, stageName string) ([]s
 		return nil, err
 	}
 	return d.Changes, nil
+}
+
+// CompareAccess compares who may call a stage now with who could call it if it served another deployment. It does not
+// check the caller's permissions.
+func CompareAccess(v *state.View, api *statev1.Record, stageName, deploymentID string) (*adminv1.AccessComparison, error) {
+	who := service.Caller{Account: api.GetKey().GetAccount(), Region: api.GetKey().GetRegion()}
+	a := &restAPI{RestApi: api.GetRestApi(), record: api, view: v, who: who}
+	stage := a.child(statev1.Type_TYPE_STAGE, stageName).GetStage()
+	served := a.child(statev1.Type_TYPE_DEPLOYMENT, stage.GetDeploymentId()).GetDeployment()
+	next := a.child(statev1.Type_TYPE_DEPLOYMENT, deploymentID).GetDeployment()
+	if served == nil || next == nil {
+		return nil, apierr.NotFound("Invalid Deployment identifier specified")
+	}
+	widenings, err := difference.Widenings(withNamesForIDs(served), withNamesForIDs(next), difference.Stage{
+		Private: isPrivate(a.RestApi),
+		ARN:     partition.ARN("execute-api", who.Region, who.Account, a.GetId()) + "/" + stageName + "/",
+	})
+	if err != nil {
+		widenings = append(widenings, difference.Widening{
+			Kind: difference.WiderPolicy,
+			Text: "The access rules of the two deployments could not be compared: " + err.Error() + ".",
+		})
+	}
+	comparison := &adminv1.AccessComparison{}
+	for _, w := range widenings {
+		comparison.Doubts = append(comparison.Doubts, &adminv1.Doubt{Name: w.Kind, Text: w.Text})
+	}
+	return comparison, nil
 }
 
 // withNamesForIDs returns a copy of c in which authorizers, request validators and models have their names

@@ -15,7 +15,11 @@ func (r *run) rolloutEvidence() evidence.Result {
 		result.Exclude("No requests were compared, because the stage already served the deployment.")
 		return result
 	}
-	steps := result.Require("The new deployment succeeds as often as the old one in every step")
+	result.Merge(r.access)
+	if len(result.OpenDoubts()) > 0 {
+		return result
+	}
+	steps := result.Require("The new deployment succeeds as often as the old one in every step").Routine()
 	switch r.report.Outcome {
 	case Promoted:
 		steps.Observe("Every step passed.")
@@ -34,15 +38,15 @@ func (r *run) rolloutEvidence() evidence.Result {
 	if r.cached {
 		result.Exclude("The stage's cache was not tested, because the canary does not use it. A wrong cache key goes unnoticed.")
 	}
-	result.Exclude("Successes that are less than %.2g percentage points below the old deployment's can go unnoticed. "+
+	result.AddLimit("Successes that are less than %.2g percentage points below the old deployment's can go unnoticed. "+
 		"A higher --min-requests narrows that.", 100*r.largeRise())
 	if old := r.passedOld; old.unsuccessful() > 0 {
 		result.Exclude("Errors were only compared, and not limited. The old deployment got errors for %s of its requests.",
 			rate{old.unsuccessful(), old.Requests})
 	}
-	result.Exclude("Response bodies, headers and latencies were not compared, and newly allowed requests count as successes.")
-	result.Exclude("All 2xx statuses count alike, so a 201 that becomes a 200 goes unnoticed, as does what the backend did with a request.")
-	result.Exclude("Callers that sent no request during the rollout were not tested.")
+	result.AddLimit("Response bodies, headers and latencies were not compared.")
+	result.AddLimit("All 2xx statuses count alike, so a 201 that becomes a 200 goes unnoticed, as does what the backend did with a request.")
+	result.AddLimit("Callers that sent no request during the rollout were not tested.")
 	return result
 }
 
@@ -50,13 +54,13 @@ func (r *run) rolloutEvidence() evidence.Result {
 func (r *run) revertEvidence() evidence.Result {
 	var result evidence.Result
 	r.requireServing(&result, r.report.Old)
-	result.Exclude("No requests were compared.")
+	result.AddLimit("No requests were compared.")
 	return result
 }
 
 // requireMethods adds the requirement that the changed methods were tested.
 func (r *run) requireMethods(result *evidence.Result) {
-	tested := result.Require("Every changed method gets enough requests")
+	tested := result.Require("Every changed method gets enough requests").Routine()
 	methods := r.report.Methods
 	if !r.methodsJudged {
 		return
@@ -64,31 +68,39 @@ func (r *run) requireMethods(result *evidence.Result) {
 	if lackingText(methods) != "" {
 		tested.Miss("Send more requests to the changed methods, or accept a method without traffic with --allow-untested. " +
 			"That flag does not accept a method whose few requests fail.")
+	} else {
+		tested.Observe("")
 	}
-	tested.Observe("")
 	if len(methods) == 0 && len(r.Ignore) == 0 {
 		result.Exclude("No method differs between the two deployments.")
 	}
-	var accepted []string
+	var added, accepted []string
 	for _, m := range methods {
-		if !m.Tested && m.lacks == "" {
+		switch {
+		case m.Tested || m.lacks != "":
+		case m.isAdded():
+			added = append(added, m.Name)
+		default:
 			accepted = append(accepted, m.Name)
 		}
+	}
+	if len(added) > 0 {
+		result.Exclude("These added methods got too few requests to test them: %s.", strings.Join(added, ", "))
 	}
 	if len(accepted) > 0 {
 		result.Exclude("--allow-untested accepted too few requests to %s.", strings.Join(accepted, ", "))
 	}
 	if slices.ContainsFunc(methods, func(m Method) bool { return strings.HasPrefix(m.Name, "ANY ") }) {
-		result.Exclude("An ANY method was compared only for the verbs that got requests.")
+		result.AddLimit("An ANY method was compared only for the verbs that got requests.")
 	}
 	if slices.ContainsFunc(methods, func(m Method) bool { return strings.Contains(m.Name, "{") }) {
-		result.Exclude("A method with a path parameter was tested as a whole, and not for each path.")
+		result.AddLimit("A method with a path parameter was tested as a whole, and not for each path.")
 	}
 }
 
 // requireServing adds the requirement that every edge serves a deployment without a canary.
 func (r *run) requireServing(result *evidence.Result, deployment string) {
-	serving := result.Require("Every edge serves deployment %s alone", deployment)
+	serving := result.Require("Every edge serves deployment %s alone", deployment).Routine()
 	switch report := r.report; {
 	case report.Error != "":
 		serving.Miss("The state of the stage is unknown: %s", sentence(report.Error))

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/posternhq/postern/dataplane/compile"
 )
 
 // AllMethods stands for every method in Limits.AllowUntested.
@@ -34,7 +36,7 @@ func (l Limits) judgeMethods(changed map[string]string, before, after sample) []
 		m := Method{Name: name, Change: changed[name], Old: before.of(name), New: after.of(name)}
 		m.lacks = l.lacks(m)
 		m.Tested = m.lacks == ""
-		if m.Tested || l.allowsUntested(name) {
+		if m.Tested || l.allowsUntested(m) {
 			m.lacks = l.looksWorse(name, before, after)
 		}
 		methods = append(methods, m)
@@ -46,7 +48,7 @@ func (l Limits) judgeMethods(changed map[string]string, before, after sample) []
 // arrive in any step.
 func (l Limits) judgeUntested(methods []Method, before, after sample) {
 	for i, m := range methods {
-		if !m.Tested && l.allowsUntested(m.Name) {
+		if !m.Tested && l.allowsUntested(m) {
 			methods[i].Old = before.of(m.Name)
 			methods[i].New = after.of(m.Name)
 			methods[i].lacks = l.looksWorse(m.Name, before, after)
@@ -54,8 +56,11 @@ func (l Limits) judgeUntested(methods []Method, before, after sample) {
 	}
 }
 
-func (l Limits) allowsUntested(method string) bool {
-	return slices.Contains(l.AllowUntested, method) || slices.Contains(l.AllowUntested, AllMethods)
+func (m Method) isAdded() bool { return m.Change == compile.MethodAdded }
+
+// allowsUntested reports whether a method needs no requests. An added method has no callers before it is promoted.
+func (l Limits) allowsUntested(m Method) bool {
+	return m.isAdded() || slices.Contains(l.AllowUntested, m.Name) || slices.Contains(l.AllowUntested, AllMethods)
 }
 
 // lacks says why the counts of a changed method are not enough, or returns "" if they are.

@@ -63,3 +63,10 @@ func TestBrokenVerbOfAnyMethod(t *testing.T) {
 		t.Errorf("the step waits for %q, want the requests to %s", got, want)
 	}
 }
+
+func TestAddedMethodNeedsNoRequests(t *testing.T) {
+	methods := Limits{MinRequests: 100}.judgeMethods(map[string]string{"GET /new": "it was added"}, sample{}, sample{})
+	if got := lackingText(methods); got != "" || methods[0].Tested {
+		t.Errorf("the step waits for %q, and the method is %+v", got, methods[0])
+	}
+}

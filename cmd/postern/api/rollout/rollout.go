@@ -16,6 +16,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/apigateway"
 
+	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/sched"
 	"github.com/posternhq/postern/internal/watchdog"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -46,6 +47,8 @@ type Config struct {
 	// Timeout is how much longer than Hold a step may wait for enough requests and for every edge's counts.
 	Timeout time.Duration
 	Limits
+	// Accept names the doubts that do not stop the rollout.
+	Accept []string
 
 	// Notice receives sentences about what the rollout does, and Progress receives the current step after
 	// every poll. Both are required.
@@ -85,6 +88,8 @@ type run struct {
 	passedOld, passedNew sample
 	// cached is true if the stage had a cache when it was last read.
 	cached bool
+	// access holds the doubts about who may call the new deployment.
+	access evidence.Result
 }
 
 func newRun(cfg Config) *run {
@@ -202,6 +207,13 @@ func remaining(steps []float64, percent float64) []float64 {
 
 // advance takes the steps and promotes the new deployment. It stops at the first step that does not pass.
 func (r *run) advance(ctx context.Context, steps []float64) (Outcome, string) {
+	var err error
+	if r.access, err = r.compareAccess(ctx); err != nil {
+		return stopped(ctx, err)
+	}
+	if len(r.access.OpenDoubts()) > 0 {
+		return Inconclusive, "the new deployment may admit callers whom the old one denies"
+	}
 	if !r.report.Resumed {
 		r.Notice(fmt.Sprintf("Rolling out deployment %s in place of %s.", r.report.New, r.report.Old))
 		// If this write were canceled, it could still commit after finish has looked for the canary.

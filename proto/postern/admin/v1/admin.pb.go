@@ -5016,9 +5016,11 @@ func (x *TryPolicyResponse) GetUnreached() map[string]string {
 type GetCanaryCountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// api_id can be the API's name, too.
-	Query         *v12.CanaryQuery `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Query *v12.CanaryQuery `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
+	// A deployment of the API whose access rules to compare with those of the stage's deployment.
+	CompareDeploymentId string `protobuf:"bytes,2,opt,name=compare_deployment_id,json=compareDeploymentId,proto3" json:"compare_deployment_id,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *GetCanaryCountsRequest) Reset() {
@@ -5058,6 +5060,58 @@ func (x *GetCanaryCountsRequest) GetQuery() *v12.CanaryQuery {
 	return nil
 }
 
+func (x *GetCanaryCountsRequest) GetCompareDeploymentId() string {
+	if x != nil {
+		return x.CompareDeploymentId
+	}
+	return ""
+}
+
+// AccessComparison says how a deployment may admit requests that another deployment denies.
+type AccessComparison struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Doubts        []*Doubt               `protobuf:"bytes,1,rep,name=doubts,proto3" json:"doubts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessComparison) Reset() {
+	*x = AccessComparison{}
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessComparison) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessComparison) ProtoMessage() {}
+
+func (x *AccessComparison) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessComparison.ProtoReflect.Descriptor instead.
+func (*AccessComparison) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{72}
+}
+
+func (x *AccessComparison) GetDoubts() []*Doubt {
+	if x != nil {
+		return x.Doubts
+	}
+	return nil
+}
+
 type GetCanaryCountsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The counts of each edge, keyed by the edge's id.
@@ -5066,13 +5120,15 @@ type GetCanaryCountsResponse struct {
 	Unreached map[string]string `protobuf:"bytes,2,rep,name=unreached,proto3" json:"unreached,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Whether the API has been edited since the canary's deployment was created.
 	CanaryOutdated bool `protobuf:"varint,3,opt,name=canary_outdated,json=canaryOutdated,proto3" json:"canary_outdated,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The result for compare_deployment_id. An older node omits it.
+	Access        *AccessComparison `protobuf:"bytes,4,opt,name=access,proto3" json:"access,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetCanaryCountsResponse) Reset() {
 	*x = GetCanaryCountsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5084,7 +5140,7 @@ func (x *GetCanaryCountsResponse) String() string {
 func (*GetCanaryCountsResponse) ProtoMessage() {}
 
 func (x *GetCanaryCountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5097,7 +5153,7 @@ func (x *GetCanaryCountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCanaryCountsResponse.ProtoReflect.Descriptor instead.
 func (*GetCanaryCountsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{72}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *GetCanaryCountsResponse) GetEdges() map[string]*v12.CanaryCounts {
@@ -5121,6 +5177,13 @@ func (x *GetCanaryCountsResponse) GetCanaryOutdated() bool {
 	return false
 }
 
+func (x *GetCanaryCountsResponse) GetAccess() *AccessComparison {
+	if x != nil {
+		return x.Access
+	}
+	return nil
+}
+
 type ReadRequestsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The cursor of the previous response. Without a cursor, the edges begin to record, and no request is returned.
@@ -5131,7 +5194,7 @@ type ReadRequestsRequest struct {
 
 func (x *ReadRequestsRequest) Reset() {
 	*x = ReadRequestsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5143,7 +5206,7 @@ func (x *ReadRequestsRequest) String() string {
 func (*ReadRequestsRequest) ProtoMessage() {}
 
 func (x *ReadRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5156,7 +5219,7 @@ func (x *ReadRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequestsRequest.ProtoReflect.Descriptor instead.
 func (*ReadRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{73}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ReadRequestsRequest) GetCursor() []byte {
@@ -5178,7 +5241,7 @@ type ReadRequestsResponse struct {
 
 func (x *ReadRequestsResponse) Reset() {
 	*x = ReadRequestsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5190,7 +5253,7 @@ func (x *ReadRequestsResponse) String() string {
 func (*ReadRequestsResponse) ProtoMessage() {}
 
 func (x *ReadRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5203,7 +5266,7 @@ func (x *ReadRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequestsResponse.ProtoReflect.Descriptor instead.
 func (*ReadRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{74}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ReadRequestsResponse) GetCursor() []byte {
@@ -5257,7 +5320,7 @@ type ServedRequest struct {
 
 func (x *ServedRequest) Reset() {
 	*x = ServedRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5269,7 +5332,7 @@ func (x *ServedRequest) String() string {
 func (*ServedRequest) ProtoMessage() {}
 
 func (x *ServedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5282,7 +5345,7 @@ func (x *ServedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServedRequest.ProtoReflect.Descriptor instead.
 func (*ServedRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{75}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ServedRequest) GetMethod() string {
@@ -5363,7 +5426,7 @@ type GetTrafficRequest struct {
 
 func (x *GetTrafficRequest) Reset() {
 	*x = GetTrafficRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5375,7 +5438,7 @@ func (x *GetTrafficRequest) String() string {
 func (*GetTrafficRequest) ProtoMessage() {}
 
 func (x *GetTrafficRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5388,7 +5451,7 @@ func (x *GetTrafficRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrafficRequest.ProtoReflect.Descriptor instead.
 func (*GetTrafficRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{76}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{77}
 }
 
 type GetTrafficResponse struct {
@@ -5402,7 +5465,7 @@ type GetTrafficResponse struct {
 
 func (x *GetTrafficResponse) Reset() {
 	*x = GetTrafficResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5414,7 +5477,7 @@ func (x *GetTrafficResponse) String() string {
 func (*GetTrafficResponse) ProtoMessage() {}
 
 func (x *GetTrafficResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5427,7 +5490,7 @@ func (x *GetTrafficResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrafficResponse.ProtoReflect.Descriptor instead.
 func (*GetTrafficResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{77}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *GetTrafficResponse) GetTraffic() *v12.Traffic {
@@ -5454,7 +5517,7 @@ type ReadLogsRequest struct {
 
 func (x *ReadLogsRequest) Reset() {
 	*x = ReadLogsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5466,7 +5529,7 @@ func (x *ReadLogsRequest) String() string {
 func (*ReadLogsRequest) ProtoMessage() {}
 
 func (x *ReadLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5479,7 +5542,7 @@ func (x *ReadLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{78}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ReadLogsRequest) GetQuery() *v12.LogQuery {
@@ -5503,7 +5566,7 @@ type ReadLogsResponse struct {
 
 func (x *ReadLogsResponse) Reset() {
 	*x = ReadLogsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5515,7 +5578,7 @@ func (x *ReadLogsResponse) String() string {
 func (*ReadLogsResponse) ProtoMessage() {}
 
 func (x *ReadLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5528,7 +5591,7 @@ func (x *ReadLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsResponse.ProtoReflect.Descriptor instead.
 func (*ReadLogsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{79}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ReadLogsResponse) GetPages() map[string]*v12.LogPage {
@@ -5561,7 +5624,7 @@ type ExplainNameRequest struct {
 
 func (x *ExplainNameRequest) Reset() {
 	*x = ExplainNameRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5573,7 +5636,7 @@ func (x *ExplainNameRequest) String() string {
 func (*ExplainNameRequest) ProtoMessage() {}
 
 func (x *ExplainNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5586,7 +5649,7 @@ func (x *ExplainNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNameRequest.ProtoReflect.Descriptor instead.
 func (*ExplainNameRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{80}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ExplainNameRequest) GetQuestion() *v13.Question {
@@ -5609,7 +5672,7 @@ type ExplainNameResponse struct {
 
 func (x *ExplainNameResponse) Reset() {
 	*x = ExplainNameResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5621,7 +5684,7 @@ func (x *ExplainNameResponse) String() string {
 func (*ExplainNameResponse) ProtoMessage() {}
 
 func (x *ExplainNameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5634,7 +5697,7 @@ func (x *ExplainNameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNameResponse.ProtoReflect.Descriptor instead.
 func (*ExplainNameResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{81}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ExplainNameResponse) GetCauses() []string {
@@ -5671,7 +5734,7 @@ type NameServer struct {
 
 func (x *NameServer) Reset() {
 	*x = NameServer{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5683,7 +5746,7 @@ func (x *NameServer) String() string {
 func (*NameServer) ProtoMessage() {}
 
 func (x *NameServer) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5696,7 +5759,7 @@ func (x *NameServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameServer.ProtoReflect.Descriptor instead.
 func (*NameServer) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{82}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *NameServer) GetId() string {
@@ -5753,7 +5816,7 @@ type ExplainConnectionRequest struct {
 
 func (x *ExplainConnectionRequest) Reset() {
 	*x = ExplainConnectionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5765,7 +5828,7 @@ func (x *ExplainConnectionRequest) String() string {
 func (*ExplainConnectionRequest) ProtoMessage() {}
 
 func (x *ExplainConnectionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5778,7 +5841,7 @@ func (x *ExplainConnectionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainConnectionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainConnectionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{83}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ExplainConnectionRequest) GetClient() string {
@@ -5888,7 +5951,7 @@ type ExplainConnectionResponse struct {
 
 func (x *ExplainConnectionResponse) Reset() {
 	*x = ExplainConnectionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5900,7 +5963,7 @@ func (x *ExplainConnectionResponse) String() string {
 func (*ExplainConnectionResponse) ProtoMessage() {}
 
 func (x *ExplainConnectionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5913,7 +5976,7 @@ func (x *ExplainConnectionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainConnectionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainConnectionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{84}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ExplainConnectionResponse) GetPaths() []*ConnectionPath {
@@ -5978,7 +6041,7 @@ type Doubt struct {
 
 func (x *Doubt) Reset() {
 	*x = Doubt{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5990,7 +6053,7 @@ func (x *Doubt) String() string {
 func (*Doubt) ProtoMessage() {}
 
 func (x *Doubt) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6003,7 +6066,7 @@ func (x *Doubt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Doubt.ProtoReflect.Descriptor instead.
 func (*Doubt) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{85}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Doubt) GetName() string {
@@ -6045,7 +6108,7 @@ type Survey struct {
 
 func (x *Survey) Reset() {
 	*x = Survey{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6057,7 +6120,7 @@ func (x *Survey) String() string {
 func (*Survey) ProtoMessage() {}
 
 func (x *Survey) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6070,7 +6133,7 @@ func (x *Survey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survey.ProtoReflect.Descriptor instead.
 func (*Survey) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{86}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Survey) GetDependencies() []*Dependency {
@@ -6153,7 +6216,7 @@ type SurveyedSubnet struct {
 
 func (x *SurveyedSubnet) Reset() {
 	*x = SurveyedSubnet{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6165,7 +6228,7 @@ func (x *SurveyedSubnet) String() string {
 func (*SurveyedSubnet) ProtoMessage() {}
 
 func (x *SurveyedSubnet) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6178,7 +6241,7 @@ func (x *SurveyedSubnet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyedSubnet.ProtoReflect.Descriptor instead.
 func (*SurveyedSubnet) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{87}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *SurveyedSubnet) GetId() string {
@@ -6226,7 +6289,7 @@ type Dependency struct {
 
 func (x *Dependency) Reset() {
 	*x = Dependency{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6238,7 +6301,7 @@ func (x *Dependency) String() string {
 func (*Dependency) ProtoMessage() {}
 
 func (x *Dependency) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6251,7 +6314,7 @@ func (x *Dependency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dependency.ProtoReflect.Descriptor instead.
 func (*Dependency) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{88}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Dependency) GetKind() DependencyKind {
@@ -6367,7 +6430,7 @@ type ConnectionPath struct {
 
 func (x *ConnectionPath) Reset() {
 	*x = ConnectionPath{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6379,7 +6442,7 @@ func (x *ConnectionPath) String() string {
 func (*ConnectionPath) ProtoMessage() {}
 
 func (x *ConnectionPath) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6392,7 +6455,7 @@ func (x *ConnectionPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionPath.ProtoReflect.Descriptor instead.
 func (*ConnectionPath) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{89}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ConnectionPath) GetSource() string {
@@ -6469,7 +6532,7 @@ type Hop struct {
 
 func (x *Hop) Reset() {
 	*x = Hop{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6481,7 +6544,7 @@ func (x *Hop) String() string {
 func (*Hop) ProtoMessage() {}
 
 func (x *Hop) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6494,7 +6557,7 @@ func (x *Hop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hop.ProtoReflect.Descriptor instead.
 func (*Hop) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{90}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Hop) GetKind() string {
@@ -6554,7 +6617,7 @@ type ListLabelsRequest struct {
 
 func (x *ListLabelsRequest) Reset() {
 	*x = ListLabelsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6566,7 +6629,7 @@ func (x *ListLabelsRequest) String() string {
 func (*ListLabelsRequest) ProtoMessage() {}
 
 func (x *ListLabelsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6579,7 +6642,7 @@ func (x *ListLabelsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLabelsRequest.ProtoReflect.Descriptor instead.
 func (*ListLabelsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{91}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{92}
 }
 
 type ListLabelsResponse struct {
@@ -6591,7 +6654,7 @@ type ListLabelsResponse struct {
 
 func (x *ListLabelsResponse) Reset() {
 	*x = ListLabelsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6603,7 +6666,7 @@ func (x *ListLabelsResponse) String() string {
 func (*ListLabelsResponse) ProtoMessage() {}
 
 func (x *ListLabelsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6616,7 +6679,7 @@ func (x *ListLabelsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLabelsResponse.ProtoReflect.Descriptor instead.
 func (*ListLabelsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{92}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ListLabelsResponse) GetLabels() []*Label {
@@ -6645,7 +6708,7 @@ type Label struct {
 
 func (x *Label) Reset() {
 	*x = Label{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6657,7 +6720,7 @@ func (x *Label) String() string {
 func (*Label) ProtoMessage() {}
 
 func (x *Label) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6670,7 +6733,7 @@ func (x *Label) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Label.ProtoReflect.Descriptor instead.
 func (*Label) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{93}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Label) GetKind() string {
@@ -6718,7 +6781,7 @@ type ListWarningsRequest struct {
 
 func (x *ListWarningsRequest) Reset() {
 	*x = ListWarningsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6730,7 +6793,7 @@ func (x *ListWarningsRequest) String() string {
 func (*ListWarningsRequest) ProtoMessage() {}
 
 func (x *ListWarningsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6743,7 +6806,7 @@ func (x *ListWarningsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWarningsRequest.ProtoReflect.Descriptor instead.
 func (*ListWarningsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{94}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ListWarningsRequest) GetWithGaps() bool {
@@ -6766,7 +6829,7 @@ type ListWarningsResponse struct {
 
 func (x *ListWarningsResponse) Reset() {
 	*x = ListWarningsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6778,7 +6841,7 @@ func (x *ListWarningsResponse) String() string {
 func (*ListWarningsResponse) ProtoMessage() {}
 
 func (x *ListWarningsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6791,7 +6854,7 @@ func (x *ListWarningsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWarningsResponse.ProtoReflect.Descriptor instead.
 func (*ListWarningsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{95}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ListWarningsResponse) GetWarnings() []*Warning {
@@ -6831,7 +6894,7 @@ type Warning struct {
 
 func (x *Warning) Reset() {
 	*x = Warning{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6843,7 +6906,7 @@ func (x *Warning) String() string {
 func (*Warning) ProtoMessage() {}
 
 func (x *Warning) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6856,7 +6919,7 @@ func (x *Warning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Warning.ProtoReflect.Descriptor instead.
 func (*Warning) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{96}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Warning) GetKind() string {
@@ -6915,7 +6978,7 @@ type FollowDnsChangesRequest struct {
 
 func (x *FollowDnsChangesRequest) Reset() {
 	*x = FollowDnsChangesRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6927,7 +6990,7 @@ func (x *FollowDnsChangesRequest) String() string {
 func (*FollowDnsChangesRequest) ProtoMessage() {}
 
 func (x *FollowDnsChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6940,7 +7003,7 @@ func (x *FollowDnsChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowDnsChangesRequest.ProtoReflect.Descriptor instead.
 func (*FollowDnsChangesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{97}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *FollowDnsChangesRequest) GetSubject() string {
@@ -6976,7 +7039,7 @@ type FollowDnsChangesResponse struct {
 
 func (x *FollowDnsChangesResponse) Reset() {
 	*x = FollowDnsChangesResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6988,7 +7051,7 @@ func (x *FollowDnsChangesResponse) String() string {
 func (*FollowDnsChangesResponse) ProtoMessage() {}
 
 func (x *FollowDnsChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7001,7 +7064,7 @@ func (x *FollowDnsChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowDnsChangesResponse.ProtoReflect.Descriptor instead.
 func (*FollowDnsChangesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{98}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *FollowDnsChangesResponse) GetChanges() []*DnsChangeStatus {
@@ -7043,7 +7106,7 @@ type NameServerProgress struct {
 
 func (x *NameServerProgress) Reset() {
 	*x = NameServerProgress{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7055,7 +7118,7 @@ func (x *NameServerProgress) String() string {
 func (*NameServerProgress) ProtoMessage() {}
 
 func (x *NameServerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7068,7 +7131,7 @@ func (x *NameServerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameServerProgress.ProtoReflect.Descriptor instead.
 func (*NameServerProgress) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{99}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *NameServerProgress) GetId() string {
@@ -7093,7 +7156,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7105,7 +7168,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7118,7 +7181,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{100}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{101}
 }
 
 type ResetResponse struct {
@@ -7130,7 +7193,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7142,7 +7205,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7155,7 +7218,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{101}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ResetResponse) GetIndex() uint64 {
@@ -7186,7 +7249,7 @@ type ListAuditEventsRequest struct {
 
 func (x *ListAuditEventsRequest) Reset() {
 	*x = ListAuditEventsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7198,7 +7261,7 @@ func (x *ListAuditEventsRequest) String() string {
 func (*ListAuditEventsRequest) ProtoMessage() {}
 
 func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7211,7 +7274,7 @@ func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{102}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ListAuditEventsRequest) GetAfter() string {
@@ -7269,7 +7332,7 @@ type ListAuditEventsResponse struct {
 
 func (x *ListAuditEventsResponse) Reset() {
 	*x = ListAuditEventsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7281,7 +7344,7 @@ func (x *ListAuditEventsResponse) String() string {
 func (*ListAuditEventsResponse) ProtoMessage() {}
 
 func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7294,7 +7357,7 @@ func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{103}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ListAuditEventsResponse) GetEvents() []*AuditEvent {
@@ -7341,7 +7404,7 @@ type AuditEvent struct {
 
 func (x *AuditEvent) Reset() {
 	*x = AuditEvent{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7353,7 +7416,7 @@ func (x *AuditEvent) String() string {
 func (*AuditEvent) ProtoMessage() {}
 
 func (x *AuditEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7366,7 +7429,7 @@ func (x *AuditEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEvent.ProtoReflect.Descriptor instead.
 func (*AuditEvent) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{104}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *AuditEvent) GetId() string {
@@ -7483,7 +7546,7 @@ type AuditChange struct {
 
 func (x *AuditChange) Reset() {
 	*x = AuditChange{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7495,7 +7558,7 @@ func (x *AuditChange) String() string {
 func (*AuditChange) ProtoMessage() {}
 
 func (x *AuditChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7508,7 +7571,7 @@ func (x *AuditChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditChange.ProtoReflect.Descriptor instead.
 func (*AuditChange) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{105}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *AuditChange) GetType() string {
@@ -7563,7 +7626,7 @@ type CreateAccountRequest struct {
 
 func (x *CreateAccountRequest) Reset() {
 	*x = CreateAccountRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7575,7 +7638,7 @@ func (x *CreateAccountRequest) String() string {
 func (*CreateAccountRequest) ProtoMessage() {}
 
 func (x *CreateAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7588,7 +7651,7 @@ func (x *CreateAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAccountRequest.ProtoReflect.Descriptor instead.
 func (*CreateAccountRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{106}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *CreateAccountRequest) GetId() string {
@@ -7616,7 +7679,7 @@ type CreateAccountResponse struct {
 
 func (x *CreateAccountResponse) Reset() {
 	*x = CreateAccountResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7628,7 +7691,7 @@ func (x *CreateAccountResponse) String() string {
 func (*CreateAccountResponse) ProtoMessage() {}
 
 func (x *CreateAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7641,7 +7704,7 @@ func (x *CreateAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAccountResponse.ProtoReflect.Descriptor instead.
 func (*CreateAccountResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{107}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *CreateAccountResponse) GetAccount() *Account {
@@ -7673,7 +7736,7 @@ type CreateConsoleLinkRequest struct {
 
 func (x *CreateConsoleLinkRequest) Reset() {
 	*x = CreateConsoleLinkRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7685,7 +7748,7 @@ func (x *CreateConsoleLinkRequest) String() string {
 func (*CreateConsoleLinkRequest) ProtoMessage() {}
 
 func (x *CreateConsoleLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7698,7 +7761,7 @@ func (x *CreateConsoleLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateConsoleLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateConsoleLinkRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{108}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{109}
 }
 
 type CreateConsoleLinkResponse struct {
@@ -7712,7 +7775,7 @@ type CreateConsoleLinkResponse struct {
 
 func (x *CreateConsoleLinkResponse) Reset() {
 	*x = CreateConsoleLinkResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7724,7 +7787,7 @@ func (x *CreateConsoleLinkResponse) String() string {
 func (*CreateConsoleLinkResponse) ProtoMessage() {}
 
 func (x *CreateConsoleLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7737,7 +7800,7 @@ func (x *CreateConsoleLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateConsoleLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateConsoleLinkResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{109}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *CreateConsoleLinkResponse) GetToken() string {
@@ -7763,7 +7826,7 @@ type UseConsoleLinkRequest struct {
 
 func (x *UseConsoleLinkRequest) Reset() {
 	*x = UseConsoleLinkRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7775,7 +7838,7 @@ func (x *UseConsoleLinkRequest) String() string {
 func (*UseConsoleLinkRequest) ProtoMessage() {}
 
 func (x *UseConsoleLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7788,7 +7851,7 @@ func (x *UseConsoleLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseConsoleLinkRequest.ProtoReflect.Descriptor instead.
 func (*UseConsoleLinkRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{110}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *UseConsoleLinkRequest) GetToken() string {
@@ -7806,7 +7869,7 @@ type UseConsoleLinkResponse struct {
 
 func (x *UseConsoleLinkResponse) Reset() {
 	*x = UseConsoleLinkResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7818,7 +7881,7 @@ func (x *UseConsoleLinkResponse) String() string {
 func (*UseConsoleLinkResponse) ProtoMessage() {}
 
 func (x *UseConsoleLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7831,7 +7894,7 @@ func (x *UseConsoleLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseConsoleLinkResponse.ProtoReflect.Descriptor instead.
 func (*UseConsoleLinkResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{111}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{112}
 }
 
 type ListAccountsRequest struct {
@@ -7842,7 +7905,7 @@ type ListAccountsRequest struct {
 
 func (x *ListAccountsRequest) Reset() {
 	*x = ListAccountsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7854,7 +7917,7 @@ func (x *ListAccountsRequest) String() string {
 func (*ListAccountsRequest) ProtoMessage() {}
 
 func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7867,7 +7930,7 @@ func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ListAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{112}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{113}
 }
 
 type ListAccountsResponse struct {
@@ -7880,7 +7943,7 @@ type ListAccountsResponse struct {
 
 func (x *ListAccountsResponse) Reset() {
 	*x = ListAccountsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[113]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7892,7 +7955,7 @@ func (x *ListAccountsResponse) String() string {
 func (*ListAccountsResponse) ProtoMessage() {}
 
 func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[113]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7905,7 +7968,7 @@ func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ListAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{113}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ListAccountsResponse) GetAccounts() []*Account {
@@ -7932,7 +7995,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[114]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7944,7 +8007,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[114]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7957,7 +8020,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{114}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Account) GetId() string {
@@ -8017,7 +8080,7 @@ type HashStateRequest struct {
 
 func (x *HashStateRequest) Reset() {
 	*x = HashStateRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[115]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8029,7 +8092,7 @@ func (x *HashStateRequest) String() string {
 func (*HashStateRequest) ProtoMessage() {}
 
 func (x *HashStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[115]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8042,7 +8105,7 @@ func (x *HashStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashStateRequest.ProtoReflect.Descriptor instead.
 func (*HashStateRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{115}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{116}
 }
 
 type HashStateResponse struct {
@@ -8055,7 +8118,7 @@ type HashStateResponse struct {
 
 func (x *HashStateResponse) Reset() {
 	*x = HashStateResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[116]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8067,7 +8130,7 @@ func (x *HashStateResponse) String() string {
 func (*HashStateResponse) ProtoMessage() {}
 
 func (x *HashStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[116]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8080,7 +8143,7 @@ func (x *HashStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashStateResponse.ProtoReflect.Descriptor instead.
 func (*HashStateResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{116}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *HashStateResponse) GetIndex() uint64 {
@@ -8105,7 +8168,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[117]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8117,7 +8180,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[117]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8130,7 +8193,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{117}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{118}
 }
 
 type SaveSnapshotResponse struct {
@@ -8142,7 +8205,7 @@ type SaveSnapshotResponse struct {
 
 func (x *SaveSnapshotResponse) Reset() {
 	*x = SaveSnapshotResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[118]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8154,7 +8217,7 @@ func (x *SaveSnapshotResponse) String() string {
 func (*SaveSnapshotResponse) ProtoMessage() {}
 
 func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[118]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8167,7 +8230,7 @@ func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{118}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *SaveSnapshotResponse) GetData() []byte {
@@ -8190,7 +8253,7 @@ type UnservedBalancer struct {
 
 func (x *UnservedBalancer) Reset() {
 	*x = UnservedBalancer{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[119]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8202,7 +8265,7 @@ func (x *UnservedBalancer) String() string {
 func (*UnservedBalancer) ProtoMessage() {}
 
 func (x *UnservedBalancer) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[119]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8215,7 +8278,7 @@ func (x *UnservedBalancer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnservedBalancer.ProtoReflect.Descriptor instead.
 func (*UnservedBalancer) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{119}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *UnservedBalancer) GetArn() string {
@@ -8261,7 +8324,7 @@ type UnservedResources struct {
 
 func (x *UnservedResources) Reset() {
 	*x = UnservedResources{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[120]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8273,7 +8336,7 @@ func (x *UnservedResources) String() string {
 func (*UnservedResources) ProtoMessage() {}
 
 func (x *UnservedResources) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[120]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8286,7 +8349,7 @@ func (x *UnservedResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnservedResources.ProtoReflect.Descriptor instead.
 func (*UnservedResources) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{120}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *UnservedResources) GetNames() []string {
@@ -8727,13 +8790,17 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\tunreached\x18\x02 \x03(\v22.postern.admin.v1.TryPolicyResponse.UnreachedEntryR\tunreached\x1a<\n" +
 	"\x0eUnreachedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"L\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x80\x01\n" +
 	"\x16GetCanaryCountsRequest\x122\n" +
-	"\x05query\x18\x01 \x01(\v2\x1c.postern.edge.v1.CanaryQueryR\x05query\"\xfd\x02\n" +
+	"\x05query\x18\x01 \x01(\v2\x1c.postern.edge.v1.CanaryQueryR\x05query\x122\n" +
+	"\x15compare_deployment_id\x18\x02 \x01(\tR\x13compareDeploymentId\"C\n" +
+	"\x10AccessComparison\x12/\n" +
+	"\x06doubts\x18\x01 \x03(\v2\x17.postern.admin.v1.DoubtR\x06doubts\"\xb9\x03\n" +
 	"\x17GetCanaryCountsResponse\x12J\n" +
 	"\x05edges\x18\x01 \x03(\v24.postern.admin.v1.GetCanaryCountsResponse.EdgesEntryR\x05edges\x12V\n" +
 	"\tunreached\x18\x02 \x03(\v28.postern.admin.v1.GetCanaryCountsResponse.UnreachedEntryR\tunreached\x12'\n" +
-	"\x0fcanary_outdated\x18\x03 \x01(\bR\x0ecanaryOutdated\x1aW\n" +
+	"\x0fcanary_outdated\x18\x03 \x01(\bR\x0ecanaryOutdated\x12:\n" +
+	"\x06access\x18\x04 \x01(\v2\".postern.admin.v1.AccessComparisonR\x06access\x1aW\n" +
 	"\n" +
 	"EdgesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x123\n" +
@@ -9097,7 +9164,7 @@ func file_postern_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 138)
+var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 139)
 var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(DependencyKind)(0),                   // 0: postern.admin.v1.DependencyKind
 	(Verdict)(0),                          // 1: postern.admin.v1.Verdict
@@ -9173,98 +9240,99 @@ var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(*TryPolicyRequest)(nil),              // 71: postern.admin.v1.TryPolicyRequest
 	(*TryPolicyResponse)(nil),             // 72: postern.admin.v1.TryPolicyResponse
 	(*GetCanaryCountsRequest)(nil),        // 73: postern.admin.v1.GetCanaryCountsRequest
-	(*GetCanaryCountsResponse)(nil),       // 74: postern.admin.v1.GetCanaryCountsResponse
-	(*ReadRequestsRequest)(nil),           // 75: postern.admin.v1.ReadRequestsRequest
-	(*ReadRequestsResponse)(nil),          // 76: postern.admin.v1.ReadRequestsResponse
-	(*ServedRequest)(nil),                 // 77: postern.admin.v1.ServedRequest
-	(*GetTrafficRequest)(nil),             // 78: postern.admin.v1.GetTrafficRequest
-	(*GetTrafficResponse)(nil),            // 79: postern.admin.v1.GetTrafficResponse
-	(*ReadLogsRequest)(nil),               // 80: postern.admin.v1.ReadLogsRequest
-	(*ReadLogsResponse)(nil),              // 81: postern.admin.v1.ReadLogsResponse
-	(*ExplainNameRequest)(nil),            // 82: postern.admin.v1.ExplainNameRequest
-	(*ExplainNameResponse)(nil),           // 83: postern.admin.v1.ExplainNameResponse
-	(*NameServer)(nil),                    // 84: postern.admin.v1.NameServer
-	(*ExplainConnectionRequest)(nil),      // 85: postern.admin.v1.ExplainConnectionRequest
-	(*ExplainConnectionResponse)(nil),     // 86: postern.admin.v1.ExplainConnectionResponse
-	(*Doubt)(nil),                         // 87: postern.admin.v1.Doubt
-	(*Survey)(nil),                        // 88: postern.admin.v1.Survey
-	(*SurveyedSubnet)(nil),                // 89: postern.admin.v1.SurveyedSubnet
-	(*Dependency)(nil),                    // 90: postern.admin.v1.Dependency
-	(*ConnectionPath)(nil),                // 91: postern.admin.v1.ConnectionPath
-	(*Hop)(nil),                           // 92: postern.admin.v1.Hop
-	(*ListLabelsRequest)(nil),             // 93: postern.admin.v1.ListLabelsRequest
-	(*ListLabelsResponse)(nil),            // 94: postern.admin.v1.ListLabelsResponse
-	(*Label)(nil),                         // 95: postern.admin.v1.Label
-	(*ListWarningsRequest)(nil),           // 96: postern.admin.v1.ListWarningsRequest
-	(*ListWarningsResponse)(nil),          // 97: postern.admin.v1.ListWarningsResponse
-	(*Warning)(nil),                       // 98: postern.admin.v1.Warning
-	(*FollowDnsChangesRequest)(nil),       // 99: postern.admin.v1.FollowDnsChangesRequest
-	(*FollowDnsChangesResponse)(nil),      // 100: postern.admin.v1.FollowDnsChangesResponse
-	(*NameServerProgress)(nil),            // 101: postern.admin.v1.NameServerProgress
-	(*ResetRequest)(nil),                  // 102: postern.admin.v1.ResetRequest
-	(*ResetResponse)(nil),                 // 103: postern.admin.v1.ResetResponse
-	(*ListAuditEventsRequest)(nil),        // 104: postern.admin.v1.ListAuditEventsRequest
-	(*ListAuditEventsResponse)(nil),       // 105: postern.admin.v1.ListAuditEventsResponse
-	(*AuditEvent)(nil),                    // 106: postern.admin.v1.AuditEvent
-	(*AuditChange)(nil),                   // 107: postern.admin.v1.AuditChange
-	(*CreateAccountRequest)(nil),          // 108: postern.admin.v1.CreateAccountRequest
-	(*CreateAccountResponse)(nil),         // 109: postern.admin.v1.CreateAccountResponse
-	(*CreateConsoleLinkRequest)(nil),      // 110: postern.admin.v1.CreateConsoleLinkRequest
-	(*CreateConsoleLinkResponse)(nil),     // 111: postern.admin.v1.CreateConsoleLinkResponse
-	(*UseConsoleLinkRequest)(nil),         // 112: postern.admin.v1.UseConsoleLinkRequest
-	(*UseConsoleLinkResponse)(nil),        // 113: postern.admin.v1.UseConsoleLinkResponse
-	(*ListAccountsRequest)(nil),           // 114: postern.admin.v1.ListAccountsRequest
-	(*ListAccountsResponse)(nil),          // 115: postern.admin.v1.ListAccountsResponse
-	(*Account)(nil),                       // 116: postern.admin.v1.Account
-	(*HashStateRequest)(nil),              // 117: postern.admin.v1.HashStateRequest
-	(*HashStateResponse)(nil),             // 118: postern.admin.v1.HashStateResponse
-	(*SaveSnapshotRequest)(nil),           // 119: postern.admin.v1.SaveSnapshotRequest
-	(*SaveSnapshotResponse)(nil),          // 120: postern.admin.v1.SaveSnapshotResponse
-	(*UnservedBalancer)(nil),              // 121: postern.admin.v1.UnservedBalancer
-	(*UnservedResources)(nil),             // 122: postern.admin.v1.UnservedResources
-	nil,                                   // 123: postern.admin.v1.Settings.FunctionsEntry
-	nil,                                   // 124: postern.admin.v1.Settings.IssuersEntry
-	nil,                                   // 125: postern.admin.v1.Settings.LoadBalancersEntry
-	nil,                                   // 126: postern.admin.v1.Settings.OrganizationsEntry
-	nil,                                   // 127: postern.admin.v1.EnsureClientResponse.InboundResolversEntry
-	nil,                                   // 128: postern.admin.v1.RealNetwork.EndpointPortsEntry
-	nil,                                   // 129: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	nil,                                   // 130: postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	nil,                                   // 131: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	nil,                                   // 132: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	nil,                                   // 133: postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	nil,                                   // 134: postern.admin.v1.ReadLogsResponse.PagesEntry
-	nil,                                   // 135: postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	nil,                                   // 136: postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	nil,                                   // 137: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	nil,                                   // 138: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	nil,                                   // 139: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	(*v1.Certificate)(nil),                // 140: postern.sync.v1.Certificate
-	(*v11.DnsProfile)(nil),                // 141: postern.state.v1.DnsProfile
-	(*v11.Server)(nil),                    // 142: postern.state.v1.Server
-	(*v11.BalancerSocket)(nil),            // 143: postern.state.v1.BalancerSocket
-	(*v11.ServerPort)(nil),                // 144: postern.state.v1.ServerPort
-	(*v12.Decision)(nil),                  // 145: postern.edge.v1.Decision
-	(*v12.DecisionQuery)(nil),             // 146: postern.edge.v1.DecisionQuery
-	(*v12.PolicyTrial)(nil),               // 147: postern.edge.v1.PolicyTrial
-	(*v12.TrialResult)(nil),               // 148: postern.edge.v1.TrialResult
-	(*v12.CanaryQuery)(nil),               // 149: postern.edge.v1.CanaryQuery
-	(*v12.Traffic)(nil),                   // 150: postern.edge.v1.Traffic
-	(*v12.LogQuery)(nil),                  // 151: postern.edge.v1.LogQuery
-	(*v13.Question)(nil),                  // 152: postern.dns.v1.Question
-	(*v13.Explanation)(nil),               // 153: postern.dns.v1.Explanation
-	(*v13.Routing)(nil),                   // 154: postern.dns.v1.Routing
-	(*v13.Progress)(nil),                  // 155: postern.dns.v1.Progress
-	(*v12.CanaryCounts)(nil),              // 156: postern.edge.v1.CanaryCounts
-	(*v12.LogPage)(nil),                   // 157: postern.edge.v1.LogPage
-	(*ListFlowsRequest)(nil),              // 158: postern.admin.v1.ListFlowsRequest
-	(*ReportFlowsRequest)(nil),            // 159: postern.admin.v1.ReportFlowsRequest
-	(*CheckFlowsRequest)(nil),             // 160: postern.admin.v1.CheckFlowsRequest
-	(*WatchOutagesRequest)(nil),           // 161: postern.admin.v1.WatchOutagesRequest
-	(*ListFlowsResponse)(nil),             // 162: postern.admin.v1.ListFlowsResponse
-	(*ReportFlowsResponse)(nil),           // 163: postern.admin.v1.ReportFlowsResponse
-	(*CheckFlowsResponse)(nil),            // 164: postern.admin.v1.CheckFlowsResponse
-	(*WatchOutagesResponse)(nil),          // 165: postern.admin.v1.WatchOutagesResponse
+	(*AccessComparison)(nil),              // 74: postern.admin.v1.AccessComparison
+	(*GetCanaryCountsResponse)(nil),       // 75: postern.admin.v1.GetCanaryCountsResponse
+	(*ReadRequestsRequest)(nil),           // 76: postern.admin.v1.ReadRequestsRequest
+	(*ReadRequestsResponse)(nil),          // 77: postern.admin.v1.ReadRequestsResponse
+	(*ServedRequest)(nil),                 // 78: postern.admin.v1.ServedRequest
+	(*GetTrafficRequest)(nil),             // 79: postern.admin.v1.GetTrafficRequest
+	(*GetTrafficResponse)(nil),            // 80: postern.admin.v1.GetTrafficResponse
+	(*ReadLogsRequest)(nil),               // 81: postern.admin.v1.ReadLogsRequest
+	(*ReadLogsResponse)(nil),              // 82: postern.admin.v1.ReadLogsResponse
+	(*ExplainNameRequest)(nil),            // 83: postern.admin.v1.ExplainNameRequest
+	(*ExplainNameResponse)(nil),           // 84: postern.admin.v1.ExplainNameResponse
+	(*NameServer)(nil),                    // 85: postern.admin.v1.NameServer
+	(*ExplainConnectionRequest)(nil),      // 86: postern.admin.v1.ExplainConnectionRequest
+	(*ExplainConnectionResponse)(nil),     // 87: postern.admin.v1.ExplainConnectionResponse
+	(*Doubt)(nil),                         // 88: postern.admin.v1.Doubt
+	(*Survey)(nil),                        // 89: postern.admin.v1.Survey
+	(*SurveyedSubnet)(nil),                // 90: postern.admin.v1.SurveyedSubnet
+	(*Dependency)(nil),                    // 91: postern.admin.v1.Dependency
+	(*ConnectionPath)(nil),                // 92: postern.admin.v1.ConnectionPath
+	(*Hop)(nil),                           // 93: postern.admin.v1.Hop
+	(*ListLabelsRequest)(nil),             // 94: postern.admin.v1.ListLabelsRequest
+	(*ListLabelsResponse)(nil),            // 95: postern.admin.v1.ListLabelsResponse
+	(*Label)(nil),                         // 96: postern.admin.v1.Label
+	(*ListWarningsRequest)(nil),           // 97: postern.admin.v1.ListWarningsRequest
+	(*ListWarningsResponse)(nil),          // 98: postern.admin.v1.ListWarningsResponse
+	(*Warning)(nil),                       // 99: postern.admin.v1.Warning
+	(*FollowDnsChangesRequest)(nil),       // 100: postern.admin.v1.FollowDnsChangesRequest
+	(*FollowDnsChangesResponse)(nil),      // 101: postern.admin.v1.FollowDnsChangesResponse
+	(*NameServerProgress)(nil),            // 102: postern.admin.v1.NameServerProgress
+	(*ResetRequest)(nil),                  // 103: postern.admin.v1.ResetRequest
+	(*ResetResponse)(nil),                 // 104: postern.admin.v1.ResetResponse
+	(*ListAuditEventsRequest)(nil),        // 105: postern.admin.v1.ListAuditEventsRequest
+	(*ListAuditEventsResponse)(nil),       // 106: postern.admin.v1.ListAuditEventsResponse
+	(*AuditEvent)(nil),                    // 107: postern.admin.v1.AuditEvent
+	(*AuditChange)(nil),                   // 108: postern.admin.v1.AuditChange
+	(*CreateAccountRequest)(nil),          // 109: postern.admin.v1.CreateAccountRequest
+	(*CreateAccountResponse)(nil),         // 110: postern.admin.v1.CreateAccountResponse
+	(*CreateConsoleLinkRequest)(nil),      // 111: postern.admin.v1.CreateConsoleLinkRequest
+	(*CreateConsoleLinkResponse)(nil),     // 112: postern.admin.v1.CreateConsoleLinkResponse
+	(*UseConsoleLinkRequest)(nil),         // 113: postern.admin.v1.UseConsoleLinkRequest
+	(*UseConsoleLinkResponse)(nil),        // 114: postern.admin.v1.UseConsoleLinkResponse
+	(*ListAccountsRequest)(nil),           // 115: postern.admin.v1.ListAccountsRequest
+	(*ListAccountsResponse)(nil),          // 116: postern.admin.v1.ListAccountsResponse
+	(*Account)(nil),                       // 117: postern.admin.v1.Account
+	(*HashStateRequest)(nil),              // 118: postern.admin.v1.HashStateRequest
+	(*HashStateResponse)(nil),             // 119: postern.admin.v1.HashStateResponse
+	(*SaveSnapshotRequest)(nil),           // 120: postern.admin.v1.SaveSnapshotRequest
+	(*SaveSnapshotResponse)(nil),          // 121: postern.admin.v1.SaveSnapshotResponse
+	(*UnservedBalancer)(nil),              // 122: postern.admin.v1.UnservedBalancer
+	(*UnservedResources)(nil),             // 123: postern.admin.v1.UnservedResources
+	nil,                                   // 124: postern.admin.v1.Settings.FunctionsEntry
+	nil,                                   // 125: postern.admin.v1.Settings.IssuersEntry
+	nil,                                   // 126: postern.admin.v1.Settings.LoadBalancersEntry
+	nil,                                   // 127: postern.admin.v1.Settings.OrganizationsEntry
+	nil,                                   // 128: postern.admin.v1.EnsureClientResponse.InboundResolversEntry
+	nil,                                   // 129: postern.admin.v1.RealNetwork.EndpointPortsEntry
+	nil,                                   // 130: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	nil,                                   // 131: postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	nil,                                   // 132: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	nil,                                   // 133: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	nil,                                   // 134: postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	nil,                                   // 135: postern.admin.v1.ReadLogsResponse.PagesEntry
+	nil,                                   // 136: postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	nil,                                   // 137: postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	nil,                                   // 138: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	nil,                                   // 139: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	nil,                                   // 140: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	(*v1.Certificate)(nil),                // 141: postern.sync.v1.Certificate
+	(*v11.DnsProfile)(nil),                // 142: postern.state.v1.DnsProfile
+	(*v11.Server)(nil),                    // 143: postern.state.v1.Server
+	(*v11.BalancerSocket)(nil),            // 144: postern.state.v1.BalancerSocket
+	(*v11.ServerPort)(nil),                // 145: postern.state.v1.ServerPort
+	(*v12.Decision)(nil),                  // 146: postern.edge.v1.Decision
+	(*v12.DecisionQuery)(nil),             // 147: postern.edge.v1.DecisionQuery
+	(*v12.PolicyTrial)(nil),               // 148: postern.edge.v1.PolicyTrial
+	(*v12.TrialResult)(nil),               // 149: postern.edge.v1.TrialResult
+	(*v12.CanaryQuery)(nil),               // 150: postern.edge.v1.CanaryQuery
+	(*v12.Traffic)(nil),                   // 151: postern.edge.v1.Traffic
+	(*v12.LogQuery)(nil),                  // 152: postern.edge.v1.LogQuery
+	(*v13.Question)(nil),                  // 153: postern.dns.v1.Question
+	(*v13.Explanation)(nil),               // 154: postern.dns.v1.Explanation
+	(*v13.Routing)(nil),                   // 155: postern.dns.v1.Routing
+	(*v13.Progress)(nil),                  // 156: postern.dns.v1.Progress
+	(*v12.CanaryCounts)(nil),              // 157: postern.edge.v1.CanaryCounts
+	(*v12.LogPage)(nil),                   // 158: postern.edge.v1.LogPage
+	(*ListFlowsRequest)(nil),              // 159: postern.admin.v1.ListFlowsRequest
+	(*ReportFlowsRequest)(nil),            // 160: postern.admin.v1.ReportFlowsRequest
+	(*CheckFlowsRequest)(nil),             // 161: postern.admin.v1.CheckFlowsRequest
+	(*WatchOutagesRequest)(nil),           // 162: postern.admin.v1.WatchOutagesRequest
+	(*ListFlowsResponse)(nil),             // 163: postern.admin.v1.ListFlowsResponse
+	(*ReportFlowsResponse)(nil),           // 164: postern.admin.v1.ReportFlowsResponse
+	(*CheckFlowsResponse)(nil),            // 165: postern.admin.v1.CheckFlowsResponse
+	(*WatchOutagesResponse)(nil),          // 166: postern.admin.v1.WatchOutagesResponse
 }
 var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	5,   // 0: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
@@ -9272,8 +9340,8 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	3,   // 2: postern.admin.v1.StatusResponse.nodes:type_name -> postern.admin.v1.Node
 	4,   // 3: postern.admin.v1.StatusResponse.places:type_name -> postern.admin.v1.Place
 	6,   // 4: postern.admin.v1.StatusResponse.dns:type_name -> postern.admin.v1.DnsStatus
-	121, // 5: postern.admin.v1.StatusResponse.unserved_balancers:type_name -> postern.admin.v1.UnservedBalancer
-	122, // 6: postern.admin.v1.StatusResponse.unserved:type_name -> postern.admin.v1.UnservedResources
+	122, // 5: postern.admin.v1.StatusResponse.unserved_balancers:type_name -> postern.admin.v1.UnservedBalancer
+	123, // 6: postern.admin.v1.StatusResponse.unserved:type_name -> postern.admin.v1.UnservedResources
 	4,   // 7: postern.admin.v1.WaitResponse.blocking:type_name -> postern.admin.v1.Place
 	4,   // 8: postern.admin.v1.WaitResponse.degraded:type_name -> postern.admin.v1.Place
 	10,  // 9: postern.admin.v1.WaitResponse.pending:type_name -> postern.admin.v1.PendingEffect
@@ -9281,12 +9349,12 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	3,   // 11: postern.admin.v1.ListPeersResponse.nodes:type_name -> postern.admin.v1.Node
 	19,  // 12: postern.admin.v1.RegisterPlacesRequest.places:type_name -> postern.admin.v1.PlaceRegistration
 	28,  // 13: postern.admin.v1.ListCertificatesResponse.holders:type_name -> postern.admin.v1.HeldCertificates
-	140, // 14: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
-	141, // 15: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
-	123, // 16: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
-	124, // 17: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
-	125, // 18: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
-	126, // 19: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
+	141, // 14: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
+	142, // 15: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	124, // 16: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
+	125, // 17: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
+	126, // 18: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
+	127, // 19: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
 	29,  // 20: postern.admin.v1.GetSettingsResponse.settings:type_name -> postern.admin.v1.Settings
 	29,  // 21: postern.admin.v1.UpdateSettingsRequest.settings:type_name -> postern.admin.v1.Settings
 	29,  // 22: postern.admin.v1.UpdateSettingsResponse.settings:type_name -> postern.admin.v1.Settings
@@ -9298,166 +9366,168 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	45,  // 28: postern.admin.v1.ListDnsFaultsResponse.impacts:type_name -> postern.admin.v1.Impact
 	40,  // 29: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
 	57,  // 30: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
-	142, // 31: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
-	127, // 32: postern.admin.v1.EnsureClientResponse.inbound_resolvers:type_name -> postern.admin.v1.EnsureClientResponse.InboundResolversEntry
-	143, // 33: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
+	143, // 31: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
+	128, // 32: postern.admin.v1.EnsureClientResponse.inbound_resolvers:type_name -> postern.admin.v1.EnsureClientResponse.InboundResolversEntry
+	144, // 33: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
 	50,  // 34: postern.admin.v1.EnsureClientResponse.real_network:type_name -> postern.admin.v1.RealNetwork
-	128, // 35: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
-	144, // 36: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
-	142, // 37: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
+	129, // 35: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
+	145, // 36: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
+	143, // 37: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
 	62,  // 38: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
 	57,  // 39: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
 	61,  // 40: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
 	60,  // 41: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
-	142, // 42: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
-	145, // 43: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
-	146, // 44: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
-	145, // 45: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
-	129, // 46: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	147, // 47: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
-	148, // 48: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
-	130, // 49: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	149, // 50: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
-	131, // 51: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	132, // 52: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	77,  // 53: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
-	150, // 54: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
-	133, // 55: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	151, // 56: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
-	134, // 57: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
-	135, // 58: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	152, // 59: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
-	84,  // 60: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
-	136, // 61: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	153, // 62: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
-	137, // 63: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	91,  // 64: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
-	1,   // 65: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
-	138, // 66: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	88,  // 67: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
-	87,  // 68: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
-	90,  // 69: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
-	154, // 70: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
-	90,  // 71: postern.admin.v1.Survey.client:type_name -> postern.admin.v1.Dependency
-	89,  // 72: postern.admin.v1.Survey.client_vpc_subnets:type_name -> postern.admin.v1.SurveyedSubnet
-	0,   // 73: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
-	92,  // 74: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
-	145, // 75: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
-	95,  // 76: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
-	98,  // 77: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
-	98,  // 78: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
-	37,  // 79: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	101, // 80: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
-	139, // 81: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	5,   // 82: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	155, // 83: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
-	106, // 84: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
-	107, // 85: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
-	116, // 86: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
-	116, // 87: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
-	156, // 88: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
-	157, // 89: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
-	2,   // 90: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
-	8,   // 91: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
-	11,  // 92: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
-	13,  // 93: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
-	15,  // 94: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
-	17,  // 95: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
-	20,  // 96: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
-	22,  // 97: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
-	24,  // 98: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
-	26,  // 99: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
-	30,  // 100: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
-	32,  // 101: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
-	34,  // 102: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
-	36,  // 103: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
-	41,  // 104: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
-	43,  // 105: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
-	46,  // 106: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
-	48,  // 107: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
-	51,  // 108: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
-	53,  // 109: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
-	55,  // 110: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
-	58,  // 111: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
-	63,  // 112: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
-	65,  // 113: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
-	67,  // 114: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
-	69,  // 115: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
-	71,  // 116: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
-	73,  // 117: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
-	78,  // 118: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
-	75,  // 119: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
-	158, // 120: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
-	159, // 121: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
-	160, // 122: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
-	161, // 123: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
-	80,  // 124: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	82,  // 125: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	85,  // 126: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	93,  // 127: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
-	96,  // 128: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	99,  // 129: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	104, // 130: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	108, // 131: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	114, // 132: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	110, // 133: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	112, // 134: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	119, // 135: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	117, // 136: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	102, // 137: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	7,   // 138: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	9,   // 139: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	12,  // 140: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	14,  // 141: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	16,  // 142: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	18,  // 143: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	21,  // 144: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	23,  // 145: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	25,  // 146: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	27,  // 147: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	31,  // 148: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	33,  // 149: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	35,  // 150: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	39,  // 151: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	42,  // 152: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	44,  // 153: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	47,  // 154: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	49,  // 155: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	52,  // 156: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	54,  // 157: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
-	56,  // 158: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
-	59,  // 159: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	64,  // 160: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	66,  // 161: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	68,  // 162: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	70,  // 163: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	72,  // 164: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	74,  // 165: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	79,  // 166: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
-	76,  // 167: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
-	162, // 168: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
-	163, // 169: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
-	164, // 170: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
-	165, // 171: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
-	81,  // 172: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	83,  // 173: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	86,  // 174: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	94,  // 175: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
-	97,  // 176: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	100, // 177: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	105, // 178: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	109, // 179: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	115, // 180: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	111, // 181: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	113, // 182: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	120, // 183: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	118, // 184: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	103, // 185: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	138, // [138:186] is the sub-list for method output_type
-	90,  // [90:138] is the sub-list for method input_type
-	90,  // [90:90] is the sub-list for extension type_name
-	90,  // [90:90] is the sub-list for extension extendee
-	0,   // [0:90] is the sub-list for field type_name
+	143, // 42: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
+	146, // 43: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
+	147, // 44: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
+	146, // 45: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
+	130, // 46: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	148, // 47: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
+	149, // 48: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
+	131, // 49: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	150, // 50: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
+	88,  // 51: postern.admin.v1.AccessComparison.doubts:type_name -> postern.admin.v1.Doubt
+	132, // 52: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	133, // 53: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	74,  // 54: postern.admin.v1.GetCanaryCountsResponse.access:type_name -> postern.admin.v1.AccessComparison
+	78,  // 55: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
+	151, // 56: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
+	134, // 57: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	152, // 58: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
+	135, // 59: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
+	136, // 60: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	153, // 61: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
+	85,  // 62: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
+	137, // 63: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	154, // 64: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
+	138, // 65: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	92,  // 66: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
+	1,   // 67: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
+	139, // 68: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	89,  // 69: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
+	88,  // 70: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
+	91,  // 71: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
+	155, // 72: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
+	91,  // 73: postern.admin.v1.Survey.client:type_name -> postern.admin.v1.Dependency
+	90,  // 74: postern.admin.v1.Survey.client_vpc_subnets:type_name -> postern.admin.v1.SurveyedSubnet
+	0,   // 75: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
+	93,  // 76: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
+	146, // 77: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
+	96,  // 78: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
+	99,  // 79: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
+	99,  // 80: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
+	37,  // 81: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	102, // 82: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
+	140, // 83: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	5,   // 84: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	156, // 85: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
+	107, // 86: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
+	108, // 87: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
+	117, // 88: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
+	117, // 89: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
+	157, // 90: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
+	158, // 91: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
+	2,   // 92: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
+	8,   // 93: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
+	11,  // 94: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
+	13,  // 95: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
+	15,  // 96: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
+	17,  // 97: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
+	20,  // 98: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
+	22,  // 99: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
+	24,  // 100: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
+	26,  // 101: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
+	30,  // 102: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
+	32,  // 103: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
+	34,  // 104: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
+	36,  // 105: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
+	41,  // 106: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
+	43,  // 107: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
+	46,  // 108: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
+	48,  // 109: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
+	51,  // 110: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
+	53,  // 111: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
+	55,  // 112: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
+	58,  // 113: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
+	63,  // 114: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
+	65,  // 115: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
+	67,  // 116: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
+	69,  // 117: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
+	71,  // 118: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
+	73,  // 119: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
+	79,  // 120: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
+	76,  // 121: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
+	159, // 122: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
+	160, // 123: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
+	161, // 124: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
+	162, // 125: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
+	81,  // 126: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	83,  // 127: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	86,  // 128: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	94,  // 129: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
+	97,  // 130: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	100, // 131: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	105, // 132: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	109, // 133: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	115, // 134: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	111, // 135: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	113, // 136: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	120, // 137: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	118, // 138: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	103, // 139: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	7,   // 140: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	9,   // 141: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	12,  // 142: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	14,  // 143: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	16,  // 144: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	18,  // 145: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	21,  // 146: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	23,  // 147: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	25,  // 148: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	27,  // 149: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	31,  // 150: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	33,  // 151: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	35,  // 152: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	39,  // 153: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	42,  // 154: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	44,  // 155: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	47,  // 156: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	49,  // 157: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	52,  // 158: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	54,  // 159: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
+	56,  // 160: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	59,  // 161: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	64,  // 162: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	66,  // 163: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	68,  // 164: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	70,  // 165: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	72,  // 166: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	75,  // 167: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	80,  // 168: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
+	77,  // 169: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
+	163, // 170: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
+	164, // 171: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
+	165, // 172: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
+	166, // 173: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
+	82,  // 174: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	84,  // 175: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	87,  // 176: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	95,  // 177: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
+	98,  // 178: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	101, // 179: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	106, // 180: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	110, // 181: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	116, // 182: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	112, // 183: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	114, // 184: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	121, // 185: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	119, // 186: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	104, // 187: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	140, // [140:188] is the sub-list for method output_type
+	92,  // [92:140] is the sub-list for method input_type
+	92,  // [92:92] is the sub-list for extension type_name
+	92,  // [92:92] is the sub-list for extension extendee
+	0,   // [0:92] is the sub-list for field type_name
 }
 
 func init() { file_postern_admin_v1_admin_proto_init() }
@@ -9467,14 +9537,14 @@ func file_postern_admin_v1_admin_proto_init() {
 	}
 	file_postern_admin_v1_flow_proto_init()
 	file_postern_admin_v1_admin_proto_msgTypes[27].OneofWrappers = []any{}
-	file_postern_admin_v1_admin_proto_msgTypes[75].OneofWrappers = []any{}
+	file_postern_admin_v1_admin_proto_msgTypes[76].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_admin_v1_admin_proto_rawDesc), len(file_postern_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   138,
+			NumMessages:   139,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

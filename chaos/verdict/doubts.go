@@ -1,0 +1,107 @@
+package verdict
+
+import (
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/chaos/usertraffic"
+	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/requestclass"
+)
+
+// addTrafficDoubts adds the reasons why the user's requests do not support a pass.
+func addTrafficDoubts(result *evidence.Result, j *runner.Journal, seen *usertraffic.Coverage) {
+	if seen == nil || len(j.Run) == 0 {
+		return
+	}
+	// Requests may fail while the programs start, and while the rollbacks restore the system.
+	judged := usertraffic.Period{From: time.Time(j.Run[0].Start), To: time.Time(j.Run[0].Start).AddDate(1, 0, 0)}
+	if len(j.Rollbacks) > 0 {
+		judged.To = time.Time(j.Rollbacks[0].Start)
+	}
+	if failed := untoleratedErrors(j, seen, judged); failed > 0 {
+		result.AddDoubt("failed-requests", "%d of your %s failed, and no probe tolerates that. "+
+			"Add a probe such as {type: probe, name: errors, tolerance: [0, 5], provider: {type: postern, errors: own}}.",
+			failed, pluralize(seen.Requests, "request"))
+	}
+	seen.Usage.AddBurstDoubt(result)
+	if j.Duration > 0 {
+		seen.Usage.AddQuotaDoubt(result, float64(seen.Usage.Metered)/j.Duration)
+	}
+	addCacheDoubts(result, faultsOf(j), seen.Caches, judged.To)
+}
+
+// untoleratedErrors counts the user's failed requests in a period that the experiment does not expect. An `errors` probe
+// with a tolerance judges all of them. Any other step or probe that meets its tolerance may have expected one error.
+func untoleratedErrors(j *runner.Journal, seen *usertraffic.Coverage, judged usertraffic.Period) int {
+	if slices.ContainsFunc(trafficProbes(j), judgesAllErrors) {
+		return 0
+	}
+	failures := slices.DeleteFunc(slices.Clone(seen.Failures), func(t time.Time) bool { return !judged.Contains(t) })
+	for _, r := range allRuns(j) {
+		if !mayExpectError(r) {
+			continue
+		}
+		running := usertraffic.Period{From: time.Time(r.Start).Add(-timestampSkew), To: time.Time(r.End).Add(timestampSkew)}
+		if i := slices.IndexFunc(failures, running.Contains); i >= 0 {
+			failures = slices.Delete(failures, i, i+1)
+		}
+	}
+	return len(failures) + seen.MoreFailures
+}
+
+func judgesAllErrors(probe *runner.Run) bool {
+	p := probe.PosternProvider()
+	return p.Quantile == 0 && !calls.IsEdge(p.Calls)
+}
+
+// mayExpectError reports whether a program or an HTTP request has met a tolerance that can stand for an error response.
+func mayExpectError(r *runner.Run) bool {
+	if r.PosternProvider() != nil || r.RanInBackground() || r.Tolerance() == nil || !metTolerance(r) {
+		return false
+	}
+	output, _ := r.Output.(map[string]any)
+	status, _ := output["status"].(int)
+	_, isProcess := output["stdout"]
+	return isProcess || status >= http.StatusBadRequest
+}
+
+// addCacheDoubts adds a doubt for each method whose requests a cache has shielded from a fault.
+func addCacheDoubts(result *evidence.Result, faults []faultStep, caches []usertraffic.CacheUse, end time.Time) {
+	// If the method injects no fault of Postern, its programs and requests are the faults, and their effect lasts.
+	hasKnown := slices.ContainsFunc(faults, func(f faultStep) bool { return f.known })
+	for _, f := range faults {
+		period := f.period
+		if !f.known {
+			if hasKnown || f.step.RanInBackground() {
+				continue
+			}
+			period = usertraffic.Period{From: f.period.To, To: end}
+		}
+		for _, use := range caches {
+			if mayHide(use.Cache, f) && use.AnsweredAlone(period) {
+				result.AddDoubt(use.Cache, "After the step %q, a cache answered every request to %s, and may have hidden the fault. "+
+					"Let the fault outlast the cache's TTL, or turn the cache off.", f.step.Name(), use.Route)
+			}
+		}
+	}
+}
+
+// mayHide reports whether a cache can hide a fault. A fault of one backend or function counts only if it has hit
+// something, and an authorizer that it has hit was evidently called.
+func mayHide(cache string, f faultStep) bool {
+	if !f.known || f.step.PosternProvider().Program != "" {
+		return true
+	}
+	switch f.step.PosternProvider().Fault.Kind {
+	case fault.Zone, fault.Region:
+		return true
+	case fault.Backend, fault.Target, fault.Function, fault.Peering, fault.Attachment:
+		return cache == requestclass.DoubtStageCache
+	}
+	return false
+}

@@ -1,0 +1,39 @@
+package api
+
+import (
+	"cmp"
+	"context"
+
+	"google.golang.org/grpc/status"
+
+	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/headerlines"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+// explainRequest asks the cluster for the path of the request that r sends. If the caller may not ask, it notes that in
+// the result and returns nil. Otherwise, it adds the doubts on the path to the result.
+func (r *reach) explainRequest(ctx context.Context, admin adminv1.AdminClient, result *evidence.Result) *adminv1.ExplainConnectionResponse {
+	request := r.edges.Request()
+	answer, err := admin.ExplainConnection(ctx, &adminv1.ExplainConnectionRequest{
+		Client:        cmp.Or(r.client.VPC, internet),
+		SourceAddress: r.client.RealSource(),
+		Target:        "https://" + request.Host + request.Path,
+		Method:        request.Method,
+		Headers:       headerlines.Join(request.Header),
+	})
+	if err != nil {
+		result.Exclude("The name %s, and settings on the request's path that Postern does not simulate: %s.",
+			request.Host, status.Convert(err).Message())
+		return nil
+	}
+	addPathDoubts(result, answer)
+	return answer
+}
+
+// addPathDoubts adds the settings on a request's path that Postern does not simulate.
+func addPathDoubts(result *evidence.Result, answer *adminv1.ExplainConnectionResponse) {
+	for _, doubt := range answer.GetDoubts() {
+		result.AddDoubt(doubt.GetName(), "%s", doubt.GetText())
+	}
+}

@@ -1,0 +1,174 @@
+package difference
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/dataplane/route"
+	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// Widening is a way in which a new version of an API may admit requests that the old version denies.
+type Widening struct {
+	// Kind is WeakerAuthorization, OtherAuthorizer or WiderPolicy.
+	Kind string
+	// Text contains full sentences.
+	Text string
+}
+
+// These are the kinds of a Widening.
+const (
+	WeakerAuthorization = "weaker-authorization"
+	OtherAuthorizer     = "other-authorizer"
+	WiderPolicy         = "wider-policy"
+)
+
+// Widenings compares who may send the requests that both versions of an API serve. An added method counts only if it takes
+// requests from a method with stricter rules, such as ANY /{proxy+}.
+func Widenings(before, after *statev1.Deployment, at Stage) ([]Widening, error) {
+	all, err := methodWidenings(before, after)
+	if err != nil {
+		return nil, err
+	}
+	text, err := describeWiderPolicy(before, after, at)
+	if text != "" {
+		all = append(all, Widening{WiderPolicy, text})
+	}
+	return all, err
+}
+
+// methodWidenings compares the methods that serve the same requests.
+func methodWidenings(before, after *statev1.Deployment) (all []Widening, err error) {
+	pairs, err := methodPairs(before, after)
+	if err != nil {
+		return nil, err
+	}
+	old, changed := methodsOf(before), methodsOf(after)
+	was := byName(before.GetAuthorizers(), (*apigatewayv1.Authorizer).GetName)
+	is := byName(after.GetAuthorizers(), (*apigatewayv1.Authorizer).GetName)
+	found := collector{}
+	for _, pair := range pairs {
+		a, b := old[pair[0]], changed[pair[1]]
+		name := pair[1]
+		if pair[0] != pair[1] {
+			name += " (in place of " + pair[0] + ")"
+		}
+		found.weakening(name, a, b, was[a.GetAuthorizerId()], is[b.GetAuthorizerId()])
+	}
+	for key, methods := range found {
+		switch Effect(key[0]) {
+		case Gain:
+			all = append(all, Widening{WeakerAuthorization, fmt.Sprintf("The new deployment opens %s to %s.", abbreviate(methods), key[1])})
+		case Unclear:
+			all = append(all, Widening{OtherAuthorizer, fmt.Sprintf("The authorizer of %s has another function or other identity sources, "+
+				"so it may admit more callers.", abbreviate(methods))})
+		}
+	}
+	slices.SortFunc(all, func(a, b Widening) int { return strings.Compare(a.Text, b.Text) })
+	return all, nil
+}
+
+// weakening compares two methods and their authorizers. Unlike authorization, it reports no gain for narrower scopes or
+// for a renamed authorizer.
+func (c collector) weakening(name string, a, b *apigatewayv1.Method, was, is *apigatewayv1.Authorizer) {
+	if a.GetApiKeyRequired() && !b.GetApiKeyRequired() {
+		c.add(Gain, "callers without an API key", name)
+	}
+	if callers(a) == anyone {
+		return
+	}
+	if a.GetAuthorizationType() != b.GetAuthorizationType() {
+		c.add(Gain, callers(b), name)
+		return
+	}
+	c.authorizer(name, was, is)
+	// A token needs only one of a method's scopes.
+	required, accepted := a.GetAuthorizationScopes().GetValues(), b.GetAuthorizationScopes().GetValues()
+	isNew := func(scope string) bool { return !slices.Contains(required, scope) }
+	if len(required) > 0 && (len(accepted) == 0 || slices.ContainsFunc(accepted, isNew)) {
+		c.add(Gain, "tokens without the scope "+strings.Join(required, " or "), name)
+	}
+}
+
+var (
+	verbs         = []string{"DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT"}
+	pathParameter = regexp.MustCompile(`\{[^/]*\}`)
+)
+
+// methodPairs returns the names of the old and the new method for sample requests to every resource of both versions.
+func methodPairs(before, after *statev1.Deployment) ([][2]string, error) {
+	old, err := routerOf(before)
+	if err != nil {
+		return nil, err
+	}
+	changed, err := routerOf(after)
+	if err != nil {
+		return nil, err
+	}
+	pairs := map[[2]string]bool{}
+	for _, resource := range slices.Concat(before.GetResources(), after.GetResources()) {
+		// No resource has a literal segment with a space. A greedy parameter also needs a sample with several segments.
+		short := pathParameter.ReplaceAllString(resource.GetPath(), "%20")
+		paths := []string{short}
+		if strings.HasSuffix(resource.GetPath(), "+}") {
+			paths = append(paths, short+strings.Repeat("/%20", 8))
+		}
+		for _, path := range paths {
+			for _, verb := range verbs {
+				var params route.Params
+				a, _ := old.Match(path, verb, &params)
+				b, _ := changed.Match(path, verb, &params)
+				if a != "" && b != "" {
+					pairs[[2]string{a, b}] = true
+				}
+			}
+		}
+	}
+	return slices.SortedFunc(maps.Keys(pairs), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) }), nil
+}
+
+// routerOf returns a router whose values are names such as "GET /pets".
+func routerOf(d *statev1.Deployment) (*route.Router[string], error) {
+	var routes []route.Route[string]
+	for name := range methodsOf(d) {
+		verb, path, _ := strings.Cut(name, " ")
+		routes = append(routes, route.Route[string]{Path: path, Method: verb, Value: name})
+	}
+	return route.NewRouter(routes)
+}
+
+// describeWiderPolicy describes how the new resource policy allows more than the old one, or returns an empty string.
+func describeWiderPolicy(before, after *statev1.Deployment, at Stage) (string, error) {
+	// For such a method, an Allow of the resource policy admits callers whom no other policy allows, and a Deny overrides
+	// the other policies. A missing policy is then not the same as one that allows everything.
+	combinesPolicies := slices.ContainsFunc(slices.Collect(maps.Values(methodsOf(after))), func(m *apigatewayv1.Method) bool {
+		return m.GetAuthorizationType() == "AWS_IAM" || m.GetAuthorizationType() == "CUSTOM"
+	})
+	at.Private = at.Private || combinesPolicies && before.GetRestApi().GetPolicy() == ""
+	result, err := policies(before.GetRestApi(), after.GetRestApi(), at)
+	const advice = " `postern policy diff` shows an example."
+	switch {
+	case err != nil || result == nil:
+		return "", err
+	case result.NewlyAllowed != nil:
+		return "The new resource policy allows requests that the old one does not allow." + advice, nil
+	case result.NewlySilent != nil && combinesPolicies:
+		return "The new resource policy lacks a Deny, so an identity policy or an authorizer can now allow more requests." + advice, nil
+	case slices.Contains(result.Undecided, "newly_allowed"):
+		return "The new resource policy may allow more than the old one: " + result.Reason + ".", nil
+	}
+	return "", nil
+}
+
+// abbreviate lists the first few methods.
+func abbreviate(methods []string) string {
+	const most = 5
+	if more := len(methods) - most; more > 1 {
+		return fmt.Sprintf("%s and %d more", strings.Join(methods[:most], ", "), more)
+	}
+	return strings.Join(methods, ", ")
+}
