@@ -2,6 +2,7 @@ package vpcserver
 
 import (
 	"net/netip"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -42,13 +43,12 @@ func admission(v *state.View, server *statev1.Server) *adminv1.KeepServerRespons
 	m.Routed = to.VPC.GetOnPremises()
 	remote := n.RemoteClients(to)
 	clients := append(topology.LocalClients(to.VPC), remote...)
-	// Integrations without a VPC link connect from the address of the VPC's router.
-	router := netip.MustParsePrefix(to.VPC.GetCidrs()[0]).Addr().Next()
+	router := topology.Router(to.VPC)
 	var ports []uint32
 	for _, p := range server.GetPorts() {
 		port := p.GetPort()
 		ports = append(ports, port)
-		sources := n.AdmittedRanges(clients, to, int32(port))
+		sources := n.AdmittedRanges(append(slices.Clip(clients), topology.Host(to.VPC, router)), to, int32(port))
 		m.Ingress = append(m.Ingress, &adminv1.Ingress{FromPort: port, ToPort: port, Sources: sources})
 		for _, from := range clients {
 			if d := decide(v, from, to, port); d != nil {

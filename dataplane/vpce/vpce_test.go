@@ -128,7 +128,7 @@ func TestHeaderOfATrustedPeer(t *testing.T) {
 	if _, err := io.ReadFull(conn, buf); err != nil || string(buf) != "hello" {
 		t.Errorf("read %q, %v", buf, err)
 	}
-	want := Arrival{Endpoint: "vpce-1", VPC: "vpc-1", Source: netip.MustParseAddr("10.9.9.9")}
+	want := Arrival{Endpoint: "vpce-1", VPC: "vpc-1", Source: netip.MustParseAddr("10.9.9.9"), Interface: netip.MustParseAddr("10.0.0.1")}
 	if got := conn.(*Conn).Arrival(); got == nil || *got != want {
 		t.Errorf("arrival %+v", got)
 	}
@@ -170,7 +170,7 @@ func TestAddressOfATrustedPeer(t *testing.T) {
 		if _, err := io.ReadFull(conn, make([]byte, 5)); err != nil {
 			t.Error(err)
 		}
-		want := Arrival{Endpoint: "vpce-1", VPC: "vpc-1", Source: netip.MustParseAddr("10.9.9.9")}
+		want := Arrival{Endpoint: "vpce-1", VPC: "vpc-1", Source: netip.MustParseAddr("10.9.9.9"), Interface: netip.MustParseAddr("10.0.0.1")}
 		if got := conn.(*Conn).Arrival(); got == nil || *got != want {
 			t.Errorf("arrival %+v", got)
 		}
@@ -389,4 +389,29 @@ func FuzzHeader(f *testing.F) {
 			t.Errorf("accepted %+v", p)
 		}
 	})
+}
+
+// zonal is an endpoint with several network interfaces, of which only one admits clients.
+type zonal struct {
+	*fake
+	address, up netip.Addr
+}
+
+func (z zonal) Interface() netip.Addr      { return z.address }
+func (z zonal) Admits(netip.AddrPort) bool { return z.address == z.up }
+
+func (z zonal) ByID(string) []Endpoint {
+	return []Endpoint{zonal{z.fake, z.up.Prev(), z.up}, zonal{z.fake, z.up, z.up}}
+}
+
+// A header with an endpoint's ID must meet the same rules as a header with its address.
+func TestHeaderWithAnIDUsesAnInterface(t *testing.T) {
+	up := netip.MustParseAddr("10.0.0.2")
+	l := Listen(nil, Config{Directory: zonal{fake: &fake{}, up: up}})
+	for called, want := range map[netip.Addr]bool{up: true, up.Prev(): false, netip.MustParseAddr("192.0.2.1"): true} {
+		a, ok := l.proxiedArrival(proxied{endpoint: "vpce-1", called: called}, 40000)
+		if ok != want || ok && a.Interface != up {
+			t.Errorf("a header for %s arrives as %+v, want admitted = %t at %s", called, a, want, up)
+		}
+	}
 }

@@ -123,6 +123,7 @@ func runIsolated(t *testing.T) {
 	if r.givesUp() {
 		return
 	}
+	r.compareOpenConnections()
 	for _, label := range r.tally.missing() {
 		t.Errorf("coverage: never occurred: %s", label)
 	}

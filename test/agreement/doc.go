@@ -15,6 +15,7 @@
 //	changes                   networkchange_test.go, peeringchange_test.go, balancerchange_test.go, apichange_test.go,
 //	                          routing_test.go, rulechange_test.go, resolver_test.go
 //	faults                    fault_test.go
+//	open connections          openconnection_test.go
 //
 // The seed determines the worlds, changes and requests. It does not determine IDs, or the choices that Postern makes
 // at random, such as the edge that accepts a connection. The test runs in a network namespace that has only loopback.

@@ -50,9 +50,9 @@ be run.
 
 On Linux, this works for any program and all its child processes. The kernel passes their connections to this command,
 which redirects the connections to VPC addresses. A connection or datagram to an address that Postern has assigned
-never reaches the real network. All other traffic is unaffected: the program still reaches the databases and servers
-on this machine, and they reach the program. Unless you are root, the program cannot gain privileges, so sudo and ping
-fail; use --proxy for them. The connections of 32-bit programs are not intercepted.
+never reaches the real network. All other traffic is unchanged, except by outages: the program still reaches the databases
+and servers on this machine, and they reach the program. Unless you are root, the program cannot gain privileges, so
+sudo and ping fail; use --proxy for them. The connections of 32-bit programs are not intercepted.
 
 If the kernel does not allow interception, on other systems, and with --proxy, the program gets the proxy variables
 HTTPS_PROXY and ALL_PROXY instead. A program that ignores these variables is then not inside the VPC.

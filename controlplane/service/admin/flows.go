@@ -140,13 +140,13 @@ func outagesOfFlow(v *state.View, f *adminv1.Flow) outage.List {
 			to = host
 		}
 	}
-	if address.IsLoopback() || f.GetExternal() && to.VPC != nil {
-		// Public APIs are on loopback, and a server on the client's machine stands for a host on the internet. A real host
-		// whose address happens to lie in a subnet is not in that subnet's zone.
+	switch {
+	case address.IsLoopback():
+		// Public APIs are on loopback, and a server on the client's machine stands for a host on the internet.
 		to = topology.End{}
-		if !address.IsLoopback() {
-			to.Address = address
-		}
+	case f.GetExternal() && to.VPC.GetLoopbackOctet() != 0:
+		// A real host whose address happens to lie in a simulated subnet is not in that subnet's zone.
+		to = topology.End{Address: address}
 	}
 	all := n.OutagesBetween(from, to)
 	if to.VPC == nil && !f.GetExternal() {

@@ -58,7 +58,7 @@ func hostCarriers(role Role, e End) []Carrier {
 		return nil
 	}
 	c := Carrier{Role: role, ID: e.VPC.GetInterfaces()[e.Address.String()].GetId(), Subnet: e.Subnet, Region: e.VPC.GetRegion()}
-	if zone := e.zone(); zone != "" {
+	if zone := e.zone(); zone != "" && !e.isRouter() {
 		c.Zones = []string{zone}
 	}
 	return []Carrier{c}

@@ -113,3 +113,11 @@ func (e End) sourcePorts() portRange {
 	}
 	return portRange{32768, 60999}
 }
+
+// Router returns the address of a VPC's router, from which integrations without a VPC link connect. It is in no zone.
+func Router(vpc *edgev1.VpcNetwork) netip.Addr {
+	primary, _ := netip.ParsePrefix(cmp.Or(vpc.GetCidrs()...))
+	return primary.Addr().Next()
+}
+
+func (e End) isRouter() bool { return e.Address.IsValid() && e.Address == Router(e.VPC) }
