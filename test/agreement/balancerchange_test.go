@@ -2,6 +2,7 @@ package agreement
 
 import (
 	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
 )
@@ -56,6 +57,12 @@ var balancerChanges = []*change{
 		affects: plainRequest().to("ALB"),
 	},
 	{
+		name:    "ALB is below its threshold",
+		subject: "ALB's targets",
+		apply:   failOpen,
+		affects: plainRequest().to("ALB"),
+	},
+	{
 		name:    "NLB sends the PROXY protocol",
 		apply:   sendProxyProtocol,
 		affects: plainRequest().to("NLB"),
@@ -98,15 +105,28 @@ func addClosedPort(w *world) func() {
 	return func() { w.deregister("AlbToEndpoint", targets) }
 }
 
-func sendProxyProtocol(w *world) func() {
-	set := func(value string) {
-		must(w.elb.ModifyTargetGroupAttributes(w.ctx, &elbv2v1.ModifyTargetGroupAttributesRequest{
-			TargetGroupArn: new(w.id("NlbToEndpoint")),
-			Attributes:     []*elbv2v1.TargetGroupAttribute{{Key: new("proxy_protocol_v2.enabled"), Value: &value}},
-		}))
+// failOpen makes the ALB use an unhealthy target, because its group demands that all targets are healthy.
+func failOpen(w *world) func() {
+	remove := addClosedPort(w)
+	w.setGroupAttribute("AlbToEndpoint", loadbalancer.DNSFailoverPercent, "100")
+	w.setGroupAttribute("AlbToEndpoint", loadbalancer.RoutingPercent, "100")
+	return func() {
+		w.setGroupAttribute("AlbToEndpoint", loadbalancer.RoutingPercent, "off")
+		w.setGroupAttribute("AlbToEndpoint", loadbalancer.DNSFailoverPercent, "off")
+		remove()
 	}
-	set("true")
-	return func() { set("false") }
+}
+
+func sendProxyProtocol(w *world) func() {
+	w.setGroupAttribute("NlbToEndpoint", loadbalancer.ProxyProtocol, "true")
+	return func() { w.setGroupAttribute("NlbToEndpoint", loadbalancer.ProxyProtocol, "false") }
+}
+
+func (w *world) setGroupAttribute(group, key, value string) {
+	must(w.elb.ModifyTargetGroupAttributes(w.ctx, &elbv2v1.ModifyTargetGroupAttributesRequest{
+		TargetGroupArn: new(w.id(group)),
+		Attributes:     []*elbv2v1.TargetGroupAttribute{{Key: &key, Value: &value}},
+	}))
 }
 
 // addRule adds a rule to the HTTPS listener of the internal ALB.
