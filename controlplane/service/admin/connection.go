@@ -37,6 +37,8 @@ type trace struct {
 	edges    *edgeSurvey
 	// passed collects the records on all paths, from which the doubts follow.
 	passed map[state.Key]*statev1.Record
+	// calledFunctions holds the names of the functions that the request calls, whether or not they are deployed.
+	calledFunctions []string
 	// survey is nil unless the request asks for one.
 	survey *survey
 	// balancers counts the load balancers that the trace has passed.

@@ -59,8 +59,11 @@ func (t *trace) passDryRun(run *dryRun) {
 	}
 	backend := run.result.GetBackend()
 	t.pass(reach.FindLink(t.view, k.GetAccount(), k.GetRegion(), backend.GetLinkId()))
-	t.pass(t.view.Get(execution.KeyOf(backend.GetFunctionArn())))
-	t.pass(t.view.Get(execution.KeyOf(run.result.GetAuthorizerFunctionArn())))
+	for _, arn := range []string{backend.GetFunctionArn(), run.result.GetAuthorizerFunctionArn()} {
+		key := execution.KeyOf(arn)
+		t.pass(t.view.Get(key))
+		t.calledFunctions = append(t.calledFunctions, key.ID)
+	}
 }
 
 // passAnswers notes the records that can decide the answers for a name.
@@ -133,6 +136,9 @@ func (t *trace) addDoubts() {
 	for _, r := range t.passed {
 		doubts = append(doubts, leniency.Doubts(t.view, r, t.admin.gapSources())...)
 	}
+	if t.response.GetVerdict() != adminv1.Verdict_VERDICT_STOPPED {
+		doubts = slices.DeleteFunc(doubts, t.concernsUncalledFunction)
+	}
 	if !t.client.inVPC && !t.client.onPremises {
 		// The policy sees the true address of a client on the internet.
 		doubts = slices.DeleteFunc(doubts, func(d leniency.Doubt) bool { return d.Name == string(leniency.PublicSource) })
@@ -152,6 +158,12 @@ func (t *trace) addDoubts() {
 			t.response.Summary = reachedInPart
 		}
 	}
+}
+
+// concernsUncalledFunction reports whether a doubt is about a function that only other methods of the stage call.
+func (t *trace) concernsUncalledFunction(d leniency.Doubt) bool {
+	isNamed := func(function string) bool { return strings.Contains(d.Text, " function "+function+",") }
+	return d.Name == string(leniency.OwnFunction) && !slices.ContainsFunc(t.calledFunctions, isNamed)
 }
 
 // doubtOfHop describes a hop that passes although it would stop the request on AWS.
