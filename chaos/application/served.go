@@ -59,8 +59,13 @@ func (a *Application) readServed(ctx context.Context) error {
 	return nil
 }
 
-// isOwnRequest reports whether a served request is the one that the client's settings describe.
+// isOwnRequest reports whether a served request is the one that the client's settings describe, and comes from no other
+// known caller.
 func (a *Application) isOwnRequest(r *adminv1.ServedRequest) bool {
+	source := r.GetSourceAddress()
+	if source != a.source && slices.ContainsFunc(a.calls.calls, func(c *call) bool { return c.port != 0 && c.source == source }) {
+		return false
+	}
 	return route{method: r.GetMethod(), url: r.GetUrl()}.matches(a.client().Method, a.cfg.Client.URL)
 }
 

@@ -113,7 +113,8 @@ func TestTwoRegionsSurvive(t *testing.T) {
 		t.Fatalf("the rows are %+v, want the results %v", rows, want)
 	}
 
-	// This is the last row, so the independent client's last failure belongs to it.
+	// Only the clients' own zone is lost after this region, so the independent client's last failure before that belongs to it.
+	failures = slices.DeleteFunc(failures, rows["zone us-east-2a down"].Measurement.Began.Add(-time.Second).Before)
 	lost := rows["region us-west-2 down"].Measurement
 	reported := time.Duration(lost.RecoveryMS/shopSpeed) * time.Millisecond
 	if len(failures) == 0 || lost.Phases["detection_ms"] == 0 {
