@@ -113,12 +113,12 @@ func (a *Application) measure(ctx context.Context, leases []*lease, bound time.D
 	}
 	for sched.Sleep(ctx, surveyInterval) {
 		m.requests = tallyOf(a.requests.since(m.began))
-		m.sent = a.requests.sentSince(m.began)
 		s, err := a.takeSurvey(ctx)
 		if err != nil {
 			return nil, err
 		}
 		m.served = a.served.servedCounts
+		m.sent = a.requests.sentSince(m.began)
 		a.recordDependencies(s, nil, false)
 		for _, l := range leases {
 			a.recordHits(l, s)

@@ -25,7 +25,7 @@ func evidenceOf(rows []Row, only []fault.Kind, bound time.Duration) evidence.Res
 	survives := result.Require("The application recovers from each single failure within %v", bound)
 	switch {
 	case len(names[NotSurvived]) > 0:
-		survives.Fail("The application does not survive %d of %d failures. To accept them, add --accept %s",
+		survives.Fail("The application does not survive %d of %d failures. If that is intended, add --accept %s",
 			len(names[NotSurvived]), tried, quoteForShell(strings.Join(names[NotSurvived], ",")))
 	case len(names[Inconclusive]) > 0:
 		survives.Miss("There is no result for %d of %d failures.", len(names[Inconclusive]), tried)

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"google.golang.org/grpc/status"
 
@@ -31,9 +32,17 @@ func (r *reach) explainRequest(ctx context.Context, admin adminv1.AdminClient, r
 	return answer
 }
 
+// standInDoubts names the doubts about a backend that the user runs in place of the real one. These gates measure the
+// API in front of that backend, so the stand-in only limits their scope.
+var standInDoubts = []string{"own-function", "backend-address"}
+
 // addPathDoubts adds the settings on a request's path that Postern does not simulate.
 func addPathDoubts(result *evidence.Result, answer *adminv1.ExplainConnectionResponse) {
 	for _, doubt := range answer.GetDoubts() {
-		result.AddDoubt(doubt.GetName(), "%s", doubt.GetText())
+		if slices.Contains(standInDoubts, doubt.GetName()) {
+			result.Exclude("%s", doubt.GetText())
+		} else {
+			result.AddDoubt(doubt.GetName(), "%s", doubt.GetText())
+		}
 	}
 }
