@@ -186,7 +186,7 @@ func (r *callRecord) attach(s servedRequest) bool {
 	}
 	var toHost, fromSource []*call
 	for _, c := range r.calls {
-		if c.port != 0 && !c.external && strings.EqualFold(c.host, u.Hostname()) {
+		if !c.external && c.host != "" && strings.EqualFold(c.host, u.Hostname()) {
 			toHost = append(toHost, c)
 			if c.source == s.GetSourceAddress() {
 				fromSource = append(fromSource, c)
@@ -197,6 +197,11 @@ func (r *callRecord) attach(s servedRequest) bool {
 		fromSource = toHost
 	}
 	for _, c := range fromSource {
+		if c.kind == adminv1.FlowKind_FLOW_KIND_LOOKUP {
+			// If several names have one address, the cluster can have recorded the connection under another name.
+			c.kind = adminv1.FlowKind_FLOW_KIND_CONNECTION
+			c.port = portOf(u)
+		}
 		c.addRequest(s)
 	}
 	return len(fromSource) > 0

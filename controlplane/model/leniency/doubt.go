@@ -47,7 +47,7 @@ type doubtsKey state.Key
 func Doubts(v *state.View, r *statev1.Record, sources GapSources) []Doubt {
 	return state.Memoize(v, doubtsKey(state.KeyOf(r.GetKey())), func(v *state.View) []Doubt {
 		within := scope{account: r.GetKey().GetAccount(), only: r}
-		var doubts []Doubt
+		doubts := doubtsOfLeftOutFilters(v, r)
 		for _, f := range find(v, within) {
 			doubts = append(doubts, Doubt{Name: string(f.Kind), Text: f.Message})
 		}

@@ -148,6 +148,16 @@ func (f Forwarding) outagesFrom(v *state.View, from Interface) outage.List {
 	}
 }
 
+// IsFilteredOnAWS reports whether security groups or network ACLs stop TCP queries on the way to an inbound endpoint.
+func (f Forwarding) IsFilteredOnAWS(v *state.View) bool {
+	healthy := *Topology(v)
+	healthy.Outages = nil
+	healthy.Strict = true
+	return f.Inbound != "" && slices.ContainsFunc(f.From, func(from Interface) bool {
+		return stops(healthy.Connect(from.End(v), f.To.End(v), DNSPort))
+	})
+}
+
 // LeavesVPC reports whether the routes of the outbound endpoint lead the queries to a server outside all VPCs. A target
 // on this host has no known route.
 func (f Forwarding) LeavesVPC() bool { return f.To.VPC() == nil && !f.address.IsLoopback() }

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/prototext"
 
+	"github.com/posternhq/postern/controlplane/state"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
@@ -62,5 +63,28 @@ func TestDoubtAboutAlarmBehindAName(t *testing.T) {
 	}
 	if got.GetVerdict() != adminv1.Verdict_VERDICT_UNCHECKED {
 		t.Errorf("got %v (%s), want unchecked", got.GetVerdict(), got.GetSummary())
+	}
+}
+
+func TestDoubtAboutFirewallThatAStackLeftOut(t *testing.T) {
+	l := newLab(t)
+	vpc := l.VPCWithDNS("10.1.0.0/16")
+	endpoint := l.Endpoint(vpc, l.Subnet(vpc, "10.1.0.0/24", "us-west-2a").GetSubnetId()).GetVpcEndpointId()
+	server := l.asked(func(syncv1.Domain, *syncv1.Query) *Asked { return &Asked{} })
+	for _, test := range []struct {
+		kind, vpc  string
+		wantDoubts int
+	}{
+		{"AWS::CloudWatch::Dashboard", vpc, 0},
+		{"AWS::NetworkFirewall::Firewall", "vpc-other", 0},
+		{"AWS::NetworkFirewall::Firewall", vpc, 1},
+	} {
+		key := state.Key{Type: statev1.Type_TYPE_STACK_RESOURCE, Account: servicetest.Account, Region: "us-west-2", ID: "stack/Guard"}
+		properties := &statev1.StackResourceState{Properties: fmt.Sprintf(`{"VpcId":%q}`, test.vpc)}
+		l.Cluster.Put(t, state.NewRecord(key, &statev1.StackResource{LogicalId: "Guard", Type: test.kind, State: properties}))
+		got := ok(server.ExplainConnection(l.Ctx(), &adminv1.ExplainConnectionRequest{Client: vpc, Target: endpoint}))
+		if len(got.GetDoubts()) != test.wantDoubts {
+			t.Errorf("with an %s in %s, got the doubts %v, want %d", test.kind, test.vpc, got.GetDoubts(), test.wantDoubts)
+		}
 	}
 }

@@ -33,6 +33,7 @@ func (t *trace) followForwardings(explained *adminv1.ExplainNameResponse) (stopp
 	for _, server := range explained.GetServers() {
 		for _, f := range server.GetExplanation().GetPlaces()[0].GetRouting().GetForwardings() {
 			t.survey.addResolverRule(f.GetRule())
+			t.passFilteredEndpoints(f.GetRule())
 			if !f.GetFails() {
 				continue
 			}
@@ -46,6 +47,16 @@ func (t *trace) followForwardings(explained *adminv1.ExplainNameResponse) (stopp
 		}
 	}
 	return stopped
+}
+
+// passFilteredEndpoints notes the inbound endpoints of a rule at which AWS would drop queries. Postern lets them pass.
+func (t *trace) passFilteredEndpoints(id string) {
+	rule := t.view.Find(statev1.Type_TYPE_RESOLVER_RULE, "", id)
+	for _, target := range rule.GetResolverRule().GetRule().GetTargetIps() {
+		if way := reach.Forwards(t.view, rule, target.GetIp()+target.GetIpv6(), target.GetPort()); way.IsFilteredOnAWS(t.view) {
+			t.pass(t.view.Find(statev1.Type_TYPE_RESOLVER_ENDPOINT, "", way.Inbound))
+		}
+	}
 }
 
 // followDirectQuery adds to p the hops from the client to an interface of an inbound Resolver endpoint. Routes and outages

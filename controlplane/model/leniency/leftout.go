@@ -1,0 +1,41 @@
+package leniency
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/pattern"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// filterType matches the resource types that can block requests or lookups on AWS.
+var filterType = pattern.Lazy(`^AWS::(WAFv2|WAFRegional|NetworkFirewall)::|^AWS::Route53Resolver::Firewall`)
+
+// doubtsOfLeftOutFilters returns a doubt for each web ACL or firewall that a stack has left out, and that refers to a record.
+func doubtsOfLeftOutFilters(v *state.View, r *statev1.Record) (doubts []Doubt) {
+	k := r.GetKey()
+	var reference string
+	switch k.GetType() {
+	case statev1.Type_TYPE_STAGE:
+		reference = "/restapis/" + strings.Replace(k.GetId(), "/", "/stages/", 1) + `"`
+	case statev1.Type_TYPE_LOAD_BALANCER:
+		reference = r.GetLoadBalancer().GetBalancer().GetLoadBalancerArn()
+	case statev1.Type_TYPE_VPC:
+		reference = k.GetId()
+	default:
+		return nil
+	}
+	for record := range v.List(statev1.Type_TYPE_STACK_RESOURCE, k.GetAccount(), k.GetRegion(), "") {
+		filter := record.GetStackResource()
+		if filter.GetStatus() == "DELETE_COMPLETE" || !filterType().MatchString(filter.GetType()) {
+			continue
+		}
+		if strings.Contains(filter.GetState().GetProperties(), reference) {
+			text := fmt.Sprintf("On AWS, %s (%s) can block requests at the %s, but Postern does not simulate it.",
+				filter.GetLogicalId(), filter.GetType(), describeKey(state.KeyOf(k)))
+			doubts = append(doubts, Doubt{Name: string(LeftOut), Text: text, IsGap: true})
+		}
+	}
+	return doubts
+}
