@@ -85,8 +85,8 @@ type session struct {
 	countingSince time.Time
 	// sending is read-locked during each request. Locking it pauses the client, unless the client is persistent.
 	sending sync.RWMutex
-	// overlapsRequests is true while a fault is in force, so that a request that hangs does not delay the next one.
-	overlapsRequests atomic.Bool
+	// inFlightLimit is the number of requests that may be unfinished at once.
+	inFlightLimit atomic.Int32
 	// healthy is the survey from before the first fault.
 	healthy *survey
 	// faultBegan is when the first fault of the current trial began. It is zero between trials.

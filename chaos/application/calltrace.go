@@ -19,7 +19,7 @@ import (
 func (a *Application) traceCalls(ctx context.Context) error {
 	const (
 		concurrentTraces = 4
-		pausePerCall     = 25 * time.Millisecond
+		pausePerCall     = 100 * time.Millisecond
 	)
 	if err := a.calls.update(ctx, a.cfg.Admin); err != nil {
 		return fmt.Errorf("read the application's calls: %w", err)

@@ -17,13 +17,19 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/pace"
 	"github.com/posternhq/postern/chaos/traffic"
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/requestclass"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
 )
 
-// maxInFlight limits the client's unfinished requests. Further requests are skipped.
-const maxInFlight = 64
+// These constants limit the client's unfinished requests. Further requests are skipped. Each request that overlaps
+// another can start an instance of a function, and many starts at once slow the machine until every request times out.
+const (
+	maxInFlight              = 64
+	maxInFlightWithFunctions = 8
+	maxInFlightWithoutFault  = 1
+)
 
 // maxProgramInterval limits the default interval of a program whose first run is slow.
 const maxProgramInterval = 2 * time.Second
@@ -42,11 +48,10 @@ func (a *Application) startClient(ctx context.Context) error {
 		}
 	}
 	var inFlight atomic.Int32
+	a.inFlightLimit.Store(maxInFlightWithoutFault)
 	call := func(int, time.Time) {
-		// Without a fault, requests do not overlap. Each one could start another instance of a function, and a slow start
-		// would then make the next ones slower still.
 		defer inFlight.Add(-1)
-		if inFlight.Add(1) > 1 && !a.overlapsRequests.Load() {
+		if inFlight.Add(1) > a.inFlightLimit.Load() {
 			return
 		}
 		a.sending.RLock()
@@ -70,6 +75,14 @@ func (a *Application) startClient(ctx context.Context) error {
 	schedule := pace.Schedule{Every: a.client().Interval, InFlight: maxInFlight}
 	a.running.Go(func() { schedule.Run(ctx, call) })
 	return nil
+}
+
+// inFlightLimitUnderFault returns how many requests may hang before the client skips further ones.
+func (a *Application) inFlightLimitUnderFault() int32 {
+	if slices.ContainsFunc(a.dependencies, func(d Dependency) bool { return d.Fault == fault.Function }) {
+		return maxInFlightWithFunctions
+	}
+	return maxInFlight
 }
 
 func (a *Application) newResolver(cache *vpcclient.Cache) (*vpcclient.Proxy, error) {

@@ -77,7 +77,7 @@ func (t *Trial) InjectFault(ctx context.Context, f fault.Fault, _ time.Duration)
 	if err := t.app.resetCounts(ctx); err != nil {
 		return nil, err
 	}
-	t.app.overlapsRequests.Store(true)
+	t.app.inFlightLimit.Store(t.app.inFlightLimitUnderFault())
 	request := fault.Record(f)
 	request.DurationMs = leaseDuration.Milliseconds()
 	l := &lease{injection: &runner.Injection{Fault: f, Began: time.Now()}, done: make(chan struct{})}
@@ -134,7 +134,7 @@ func (t *Trial) EndAllFaults(ctx context.Context) error {
 		}
 	}
 	t.leases = nil
-	t.app.overlapsRequests.Store(false)
+	t.app.inFlightLimit.Store(maxInFlightWithoutFault)
 	t.app.faultBegan = time.Time{}
 	return errors.Join(errs...)
 }

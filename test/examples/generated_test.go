@@ -35,7 +35,7 @@ func TestGeneratedApplications(t *testing.T) {
 			a, url := deployDesign(t, d)
 			stdout, err := a.try("chaos", "sweep", "-o", "json", "--out", filepath.Join(t.TempDir(), "out"),
 				"--from", "App", "--subnet", "App"+d.CallerZone, "--accept", strings.Join(d.inherentFailures(), ","),
-				"--interval", "200ms", "--timeout", "5s", "--max-recovery", "15m", url)
+				"--interval", "250ms", "--timeout", "8s", "--max-recovery", "20m", url)
 			if problem := d.checkSweep(stdout, exitCode(err)); problem != "" {
 				t.Errorf("%s\ndesign: %+v\n%v\nto repeat the run: make sweeps SWEEPS=\"-seed %d -applications 1\"", problem, *d, err, seed)
 			}

@@ -1,5 +1,4 @@
 """One tier of a generated application. It runs as a function, or as a web server on the port in its argument."""
-import http.server
 import os
 import socket
 import ssl
@@ -7,7 +6,7 @@ import sys
 import urllib.request
 
 TIMEOUT = 1
-context = ssl.create_default_context()
+context = ssl.create_default_context() if os.environ["URLS"].split() else None
 idle_connections = {}
 
 
@@ -48,17 +47,23 @@ def handler(event, context):
     return {"statusCode": 200}
 
 
-class Handler(http.server.BaseHTTPRequestHandler):
-    def do_GET(self):
-        status = 200
-        try:
-            work()
-        except OSError:
-            status = 500
-        self.send_response(status)
-        self.send_header("Content-Length", "0")
-        self.end_headers()
+def serve(port):
+    # A function starts sooner without this import.
+    import http.server
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            status = 200
+            try:
+                work()
+            except OSError:
+                status = 500
+            self.send_response(status)
+            self.send_header("Content-Length", "0")
+            self.end_headers()
+
+    http.server.ThreadingHTTPServer(("127.0.0.1", port), Handler).serve_forever()
 
 
 if __name__ == "__main__":
-    http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Handler).serve_forever()
+    serve(int(sys.argv[1]))
