@@ -235,7 +235,7 @@ func TestRollout(t *testing.T) {
 		stage.setPolicy(t, strings.Replace(allowCallers, "execute-api:/*", "execute-api:/prod/*", 1))
 		callSteadily(t, c, w)
 		r := run(t, quickSteps...)
-		if r.Exit != 1 || !strings.Contains(r.Stdout, "No statement of the new policy allows what statement 0 of the old policy allowed") {
+		if r.Exit != 1 || !strings.Contains(r.Stdout, "allows what statement 0 (Callers) of the old policy allowed") {
 			t.Errorf("got %+v", r)
 		}
 		stage.wantServing(t, serving)
