@@ -5,17 +5,19 @@ import ssl
 import sys
 import urllib.request
 
-TIMEOUT = 1
+# A database that has a replica is given up soon. Every other timeout leaves room for a busy machine.
+FAILOVER_TIMEOUT = 1
+TIMEOUT = 6
 context = ssl.create_default_context() if os.environ["URLS"].split() else None
 idle_connections = {}
 
 
-def query(host):
+def query(host, timeout):
     pool = idle_connections.setdefault(host, [])
     try:
         connection = pool.pop()
     except IndexError:
-        connection = socket.create_connection((host, 5432), TIMEOUT)
+        connection = socket.create_connection((host, 5432), timeout)
     connection.sendall(b"select\n")
     if connection.recv(16) != b"row\n":
         raise OSError("the database has closed the connection")
@@ -29,17 +31,17 @@ def query_any(hosts):
     """Tries the databases in order, so that the second one is used only while the first one fails."""
     for host in hosts[:-1]:
         try:
-            return query(host)
+            return query(host, FAILOVER_TIMEOUT)
         except OSError:
             continue
-    return query(hosts[-1])
+    return query(hosts[-1], TIMEOUT)
 
 
 def work():
     if databases := os.environ["DATABASES"].split():
         query_any(databases)
     for url in os.environ["URLS"].split():
-        urllib.request.urlopen(url, timeout=3 * TIMEOUT, context=context).read()
+        urllib.request.urlopen(url, timeout=TIMEOUT, context=context).read()
 
 
 def handler(event, context):
@@ -62,6 +64,7 @@ def serve(port):
             self.send_header("Content-Length", "0")
             self.end_headers()
 
+    http.server.ThreadingHTTPServer.request_queue_size = 128
     http.server.ThreadingHTTPServer(("127.0.0.1", port), Handler).serve_forever()
 
 
