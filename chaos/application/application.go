@@ -133,7 +133,7 @@ func (a *Application) start(ctx context.Context) (err error) {
 		return err
 	}
 	began := time.Now()
-	a.calls.readAt = began
+	a.calls = callRecord{began: began, readAt: began}
 	if err := a.startClient(calling); err != nil {
 		return err
 	}

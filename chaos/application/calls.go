@@ -85,6 +85,8 @@ type callRecord struct {
 	awsCalls []Dependency
 	// incomplete says why calls may be missing, or is empty.
 	incomplete string
+	// began is when the client started. Earlier flows count only while they are open.
+	began time.Time
 	// readAt is when the cluster's record was last read, and tracedAt is when the calls were last traced.
 	readAt, tracedAt time.Time
 	// unattached holds the served requests whose connections the cluster may not have reported yet.
@@ -120,8 +122,12 @@ func (r *callRecord) update(ctx context.Context, admin adminv1.AdminClient) erro
 	flows := response.GetFlows()
 	slices.SortStableFunc(flows, func(a, b *adminv1.Flow) int { return cmp.Compare(a.GetKind(), b.GetKind()) })
 	for _, f := range flows {
+		used := now.Add(-time.Duration(f.GetUsedMsAgo()) * time.Millisecond)
+		if used.Before(r.began) && f.GetOpen() == 0 {
+			continue
+		}
 		for _, c := range r.callsOf(f) {
-			c.used = later(c.used, now.Add(-time.Duration(f.GetUsedMsAgo())*time.Millisecond))
+			c.used = later(c.used, used)
 			if f.FailedMsAgo != nil {
 				c.failed = later(c.failed, now.Add(-time.Duration(f.GetFailedMsAgo())*time.Millisecond))
 			}

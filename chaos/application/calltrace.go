@@ -40,6 +40,9 @@ func (a *Application) traceCalls(ctx context.Context) error {
 	return traces.Wait()
 }
 
+// hostOnInternet is the address for which a server on this machine is traced. Outages treat such a server in the same way.
+const hostOnInternet = "192.88.99.1"
+
 // traceCall returns a survey for each of a call's routes, or a survey of its connection.
 func (a *Application) traceCall(ctx context.Context, c *call) (surveys []*survey, err error) {
 	question := &adminv1.ExplainConnectionRequest{
@@ -53,9 +56,12 @@ func (a *Application) traceCall(ctx context.Context, c *call) (surveys []*survey
 		Admitted:       true,
 	}
 	address, _ := netip.ParseAddr(c.address)
+	isLocal := c.external && address.IsLoopback()
 	switch {
-	case c.external && address.IsLoopback(), len(c.routes) == 0 && a.carriesOwnRequest(c):
+	case len(c.routes) == 0 && a.carriesOwnRequest(c):
 		question.Target = ""
+	case isLocal:
+		question.Target = hostOnInternet
 	case c.external:
 		question.Target = c.address
 	case c.kind == adminv1.FlowKind_FLOW_KIND_LOOKUP && !strings.Contains(c.host, "."):
@@ -73,6 +79,10 @@ func (a *Application) traceCall(ctx context.Context, c *call) (surveys []*survey
 		}
 		if c.kind == adminv1.FlowKind_FLOW_KIND_LOOKUP {
 			keepOnlyLookup(response)
+		}
+		if isLocal {
+			// The server only stands in for a host whose real place is unknown, so its route may be missing on purpose.
+			response.Doubts = nil
 		}
 		surveys = append(surveys, surveyOf(response))
 	}
@@ -203,6 +213,16 @@ func (a *Application) statesOfCalls(serving []*call) (states []callState) {
 		}
 	}
 	return states
+}
+
+// lostInvocations describes the functions that the healthy application invokes, and that are down.
+func (a *Application) lostInvocations() (lost []Dependency) {
+	for _, c := range a.calls.calls {
+		if c.kind == adminv1.FlowKind_FLOW_KIND_INVOCATION && c.routine && len(c.current) > 0 && c.current[0].GetClient().GetDown() {
+			lost = append(lost, a.labels.describe(c.current[0].GetClient()))
+		}
+	}
+	return lost
 }
 
 func namesFault(hop *adminv1.Hop) bool {

@@ -1,6 +1,7 @@
 package application
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,6 +25,10 @@ func (m *measurement) cause() string {
 	}
 	if c := s.brokenCall(); c != nil {
 		return c.text + ", and " + m.causeOfStop(c.before, c.now, c.stop)
+	}
+	if len(s.lostInvocations) > 0 && m.requests.failed > 0 {
+		d := s.lostInvocations[0]
+		return "the application invokes the function " + d.Name + ", and " + cmp.Or(d.OnlyInZone(m.fault.On[0]), "that function is down")
 	}
 	switch {
 	case m.requests.failed == 0:

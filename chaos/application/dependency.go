@@ -36,6 +36,7 @@ type kindOfDependency struct {
 
 const (
 	natNoun        = "NAT device"
+	serverNoun     = "server"
 	awsServiceNoun = "AWS service"
 )
 
@@ -48,7 +49,7 @@ var kindsOfDependency = map[adminv1.DependencyKind]kindOfDependency{
 	adminv1.DependencyKind_DEPENDENCY_KIND_PEERING:           {"peering connection", "", fault.Peering},
 	adminv1.DependencyKind_DEPENDENCY_KIND_ATTACHMENT:        {"attachment", "has subnets", fault.Attachment},
 	adminv1.DependencyKind_DEPENDENCY_KIND_NAT:               {natNoun, "runs", ""},
-	adminv1.DependencyKind_DEPENDENCY_KIND_SERVER:            {"server", "runs", ""},
+	adminv1.DependencyKind_DEPENDENCY_KIND_SERVER:            {serverNoun, "runs", ""},
 	adminv1.DependencyKind_DEPENDENCY_KIND_API:               {"API", "", ""},
 	adminv1.DependencyKind_DEPENDENCY_KIND_VPC_LINK:          {"VPC link", "has an interface", ""},
 	adminv1.DependencyKind_DEPENDENCY_KIND_RESOLVER_ENDPOINT: {"Resolver endpoint", "has addresses", ""},

@@ -6,7 +6,9 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/chaos/staleness"
+	"github.com/posternhq/postern/internal/aws/servicehost"
 	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -72,6 +74,10 @@ func (a *Application) recordDoubts(request *survey) {
 			a.findings.AddDoubt(doubtUntraced, "The sweep may miss what lies behind one call: %s, but %s.", a.describeCall(c), problem)
 		}
 	}
+	for _, service := range a.untracedAWSCalls() {
+		a.findings.AddDoubt(doubtUntraced, "A program calls %s in %s. If that is a server or the client, its way out of its VPC was not tried, "+
+			"because outages affect only the AWS calls of functions.", service.Name, service.Region)
+	}
 	for _, s := range a.withCalls(request) {
 		for _, doubt := range s.doubts {
 			a.findings.AddDoubt(doubt.GetName(), "%s", doubt.GetText())
@@ -83,6 +89,18 @@ func (a *Application) recordDoubts(request *survey) {
 			a.findings.Exclude("%s", gap)
 		}
 	}
+}
+
+// untracedAWSCalls returns the AWS services that a program in a VPC may have called. The cluster does not know who makes
+// such a call, unless it is a function in a VPC.
+func (a *Application) untracedAWSCalls() []Dependency {
+	isProgram := func(d Dependency) bool { return d.Kind == serverNoun || d.Fault == fault.Target }
+	if !slices.ContainsFunc(a.dependencies, isProgram) && (!a.hasCommand() || a.place.VPC == "") {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(a.calls.awsCalls), func(service Dependency) bool {
+		return slices.ContainsFunc(a.calls.calls, func(c *call) bool { return servicehost.IsService(c.host) && strings.Contains(c.host, service.Name) })
+	})
 }
 
 // problemOfTrace says why the trace of a call may stop short of what the call reaches, or returns an empty string.

@@ -14,6 +14,9 @@ import (
 // ErrRemovesClient is returned if a fault takes down every place from which the client can call.
 var ErrRemovesClient = errors.New("the failure removes the caller itself")
 
+// ErrCannotMove is returned if a fault takes down the client's zone, and the request works from no subnet in another zone.
+var ErrCannotMove = errors.New("the caller cannot leave its zone")
+
 // maxOtherSubnets limits the subnets from which a client tries its request, when a fault removes its own zone.
 const maxOtherSubnets = 6
 
@@ -50,7 +53,7 @@ func (a *Application) PlaceClientFor(ctx context.Context, faults []fault.Fault) 
 	others := slices.DeleteFunc(slices.Clone(a.home.survey.GetClientVpcSubnets()), func(s *adminv1.SurveyedSubnet) bool {
 		return isLost(fault.Zone, s.GetZone())
 	})
-	problem := errors.New("its VPC has no subnet in another zone")
+	problem := fmt.Errorf("%w, and its VPC has no subnet in another zone", ErrRemovesClient)
 	for _, subnet := range others[:min(len(others), maxOtherSubnets)] {
 		c := a.home.client
 		c.From = a.home.survey.GetClientVpc()
@@ -61,7 +64,8 @@ func (a *Application) PlaceClientFor(ctx context.Context, faults []fault.Fault) 
 			return err
 		}
 		if s := surveyOf(response); s.stopAmong(s.selected) != nil {
-			problem = fmt.Errorf("from %s, the request is stopped at %s", a.labels.of(c.Subnet, ""), describeHop(s.stopAmong(s.selected)))
+			stop := describeHop(s.stopAmong(s.selected))
+			problem = fmt.Errorf("%w: from %s, the request is stopped at %s", ErrCannotMove, a.labels.of(c.Subnet, ""), stop)
 			continue
 		}
 		a.moved = true
@@ -70,7 +74,7 @@ func (a *Application) PlaceClientFor(ctx context.Context, faults []fault.Fault) 
 		}
 		return nil
 	}
-	return fmt.Errorf("%w, and %w", ErrRemovesClient, problem)
+	return problem
 }
 
 // restartClient replaces the running client with one that has other settings.

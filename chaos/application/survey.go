@@ -39,6 +39,8 @@ type survey struct {
 	doubts            []*adminv1.Doubt
 	// calls describes the further calls that the application needs. Only the survey of the client's request has any.
 	calls []callState
+	// lostInvocations holds the functions that the application invokes, and that are down.
+	lostInvocations []Dependency
 }
 
 // takeSurvey surveys the client's request, and the calls that the application has been seen to make.
@@ -59,6 +61,7 @@ func (a *Application) takeSurvey(ctx context.Context) (*survey, error) {
 		}
 	}
 	s.calls = a.statesOfCalls(a.servingCalls(s))
+	s.lostInvocations = a.lostInvocations()
 	return s, nil
 }
 

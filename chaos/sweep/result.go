@@ -63,7 +63,9 @@ func (r Row) Figures() []string {
 	took := "-"
 	attempts := "-"
 	if m := r.Recovery; m != nil {
-		failed = fmt.Sprintf("%.0f%% of %d", m.FailedPercent(), m.Requests)
+		if m.Requests > 0 {
+			failed = fmt.Sprintf("%.0f%% of %d", m.FailedPercent(), m.Requests)
+		}
 		if m.Time != nil {
 			took = m.Time.String()
 		}

@@ -114,6 +114,9 @@ func (cfg Config) try(ctx context.Context, f failure, n int, row *Row) error {
 			row.Cause = weakness + ", which was not tried, because " + row.Cause
 		}
 		return nil
+	case errors.Is(err, application.ErrCannotMove):
+		row.Cause = err.Error()
+		return nil
 	case err != nil:
 		return err
 	}

@@ -23,7 +23,7 @@ var zones = []string{"a", "b", "c"}
 var weaknesses = []string{"database", "NAT gateway", "DNS", "function", "target", "endpoint"}
 
 // design describes a generated application. It is a chain of tiers, each behind a private API. One tier may use a
-// database, whose name a hub may resolve, and one tier may call a partner through NAT gateways.
+// database, whose name a hub may resolve, and one tier may call out through NAT gateways.
 type design struct {
 	CallerZone    string
 	EndpointZones []string
@@ -37,6 +37,8 @@ type design struct {
 	NATZones                    []string
 	PartnerTier                 int
 	PartnerURL                  string
+	// WayOut is what the partner's tier reaches through the NAT gateways: "partner", "localhost" or "AWS".
+	WayOut string
 
 	// Weakness is empty for a sound design. Otherwise the loss of WeakZone breaks the application, and the cause names
 	// WeakResource.
@@ -80,6 +82,13 @@ func generateDesign(seed uint64) *design {
 	}
 	if d.Weakness != "" {
 		d.plantWeakness(r)
+	}
+	if d.NATZones != nil {
+		d.WayOut = []string{"partner", "localhost", "AWS"}[r.IntN(3)]
+	}
+	if d.WayOut == "AWS" && !d.Tiers[d.PartnerTier].IsFunction {
+		// Outages do not affect a server's calls to AWS.
+		d.WayOut = "partner"
 	}
 	return d
 }

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -73,8 +75,15 @@ func (d *design) checkSweep(stdout string, exitCode int) string {
 func deployDesign(t *testing.T, d *design) (a *account, url string) {
 	python := optional.Tool(t, "python3")
 	a, _ = start(t, "--dns-profile", "aws", "--dns-speed", "600")
-	if d.NATZones != nil {
+	switch d.WayOut {
+	case "partner":
 		d.PartnerURL = a.in(partnerRegion).deploy("partner", "../test/examples/testdata/generated/partner.yaml", nil)["Url"]
+	case "localhost":
+		partner := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+		t.Cleanup(partner.Close)
+		d.PartnerURL = partner.URL
+	case "AWS":
+		d.PartnerURL = "https://sts." + region + ".amazonaws.com/?Action=GetCallerIdentity&Version=2011-06-15"
 	}
 	text, err := d.template()
 	if err != nil {

@@ -1,10 +1,14 @@
 package admin
 
 import (
+	"cmp"
 	"context"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/service"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // Servers manages the programs on this host that act as servers in VPCs.
@@ -15,6 +19,22 @@ type Servers interface {
 }
 
 func (a *server) KeepServer(ctx context.Context, req *adminv1.KeepServerRequest) (*adminv1.KeepServerResponse, error) {
+	v := a.cfg.Cluster.StaleView()
+	vpc := v.Find(statev1.Type_TYPE_VPC, "", req.GetVpc())
+	if vpc == nil || !a.mayUse(service.CallerOf(ctx), vpc) {
+		return a.cfg.Servers.KeepServer(ctx, req)
+	}
+	resolved := proto.CloneOf(req)
+	var subnetErr, groupErr error
+	resolved.Subnet, subnetErr = subnetID(v, req.GetVpc(), req.GetSubnet())
+	resolved.SecurityGroups, groupErr = groupIDs(v, req.GetVpc(), req.GetSecurityGroups())
+	switch err := cmp.Or(subnetErr, groupErr); {
+	case err == nil:
+		req = resolved
+	case req.GetNetworkInterfaceId() == "":
+		// Only a new server needs the labels. A renewal must work even if one has become ambiguous.
+		return nil, err
+	}
 	return a.cfg.Servers.KeepServer(ctx, req)
 }
 

@@ -11,7 +11,8 @@ import (
 
 // followOutside follows a connection to an address that no network interface has.
 func (t *trace) followOutside(p *adminv1.ConnectionPath, address netip.Addr) error {
-	if address.IsPrivate() && t.view.Settings().GetAddresses() != "as-is" {
+	// A connection that is known to work has found a real host at the address.
+	if address.IsPrivate() && !t.req.GetAdmitted() && t.view.Settings().GetAddresses() != "as-is" {
 		addHops(p, reach.Hop{Kind: reach.KindRoute, Detail: "no network interface has the address " + address.String()})
 		p.ConnectionFails = true
 		return nil
@@ -27,7 +28,7 @@ func (t *trace) followOutside(p *adminv1.ConnectionPath, address netip.Addr) err
 func (t *trace) arriveOutside(p *adminv1.ConnectionPath, address netip.Addr) error {
 	t.survey.addWayOut(t.client, publicAddressOrNone(address.String()))
 	if t.client.inVPC && t.client.function == nil {
-		addHops(p, reach.ToInternet(t.view, t.client.at, netip.Addr{}, httpsPort)...)
+		addHops(p, reach.ToInternet(t.view, t.client.at, publicAddressOrNone(address.String()), httpsPort)...)
 	}
 	switch {
 	case len(p.GetHops()) > 0 && !p.GetReached():

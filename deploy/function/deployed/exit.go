@@ -16,6 +16,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/aws/servicehost"
 	"github.com/posternhq/postern/internal/pattern"
+	"github.com/posternhq/postern/internal/vpc/flow"
 	"github.com/posternhq/postern/internal/vpc/intercept"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -38,7 +39,11 @@ type exit struct {
 	// arn includes the function's version or alias.
 	arn    string
 	subnet string
+	flows  *flow.Reporter
 }
+
+// loopback stands for the addresses of AWS's services in the record of flows.
+var loopback = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 
 var errNoWayOut = errors.New("the function has no way out of its VPC")
 
@@ -76,7 +81,14 @@ func (e *exit) guard(listeners *vpcclient.Services, route router) router {
 // ServeHTTP passes a request for an AWS service to the cluster. If the function cannot reach the service, the request
 // gets no response, so that it times out as on AWS.
 func (e *exit) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	decision := e.decide(destinationOf(r, strings.Split(e.arn, ":")[3]))
+	host, port := destinationOf(r, strings.Split(e.arn, ":")[3])
+	decision := e.decide(host, port)
+	// The decision covers the whole way out, so the record needs no place in the VPC.
+	call := flow.Key{Kind: flow.Connection, Client: flow.Client{Name: e.arn}, Name: host, To: netip.AddrPortFrom(loopback, uint16(port))}
+	e.flows.Use(call)
+	if decision.GetOutage() {
+		e.flows.Fail(call)
+	}
 	if decision.GetStopped() {
 		// The server notices that the client has disconnected only after the body has been read.
 		_, _ = io.Copy(io.Discard, r.Body)

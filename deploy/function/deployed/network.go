@@ -63,7 +63,7 @@ func (r *Runner) join(ctx context.Context, cfg *lambdav1.FunctionConfiguration, 
 		Elsewhere:       func(w vpcclient.Where) netx.Network { return vpcclient.Through(r.cfg.Connect, w) },
 	}
 	for _, where := range placesOf(cfg) {
-		exit := &exit{ctx: ctx, runner: r, function: one, arn: cfg.GetFunctionArn(), subnet: where.Subnet}
+		exit := &exit{ctx: ctx, runner: r, function: one, arn: cfg.GetFunctionArn(), subnet: where.Subnet, flows: n.flows}
 		var handler http.Handler = r.services.proxy
 		if where.Lambda {
 			handler = exit

@@ -81,7 +81,7 @@ func NewReporter(admin adminv1.AdminClient) *Reporter {
 	return r
 }
 
-// Use records a lookup or an invocation.
+// Use records a lookup, an invocation or a single request.
 func (r *Reporter) Use(k Key) {
 	r.update(k, func(t *tracked) {
 		t.used = time.Now()
@@ -89,7 +89,7 @@ func (r *Reporter) Use(k Key) {
 	})
 }
 
-// Fail records that a lookup has failed.
+// Fail records that a lookup or a single request has failed.
 func (r *Reporter) Fail(k Key) {
 	r.update(k, func(t *tracked) {
 		t.failed = time.Now()

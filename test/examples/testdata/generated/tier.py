@@ -3,6 +3,7 @@ import os
 import socket
 import ssl
 import sys
+import urllib.error
 import urllib.request
 
 # A database that has a replica is given up soon. Every other timeout leaves room for a busy machine.
@@ -41,7 +42,12 @@ def work():
     if databases := os.environ["DATABASES"].split():
         query_any(databases)
     for url in os.environ["URLS"].split():
-        urllib.request.urlopen(url, timeout=TIMEOUT, context=context).read()
+        try:
+            urllib.request.urlopen(url, timeout=TIMEOUT, context=context).read()
+        except urllib.error.HTTPError:
+            # The request to STS is not signed, so its refusal shows that it has arrived.
+            if not url.startswith("https://sts."):
+                raise
 
 
 def handler(event, context):
