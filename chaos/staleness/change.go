@@ -231,7 +231,7 @@ func (c *ChangeTracker) SetConfiguration(config Configuration) {
 func (c *ChangeTracker) Result() Result {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	r := Result{Commits: len(c.commits), Questions: []Question{}, expected: c.expected}
+	r := Result{Commits: len(c.commits), Questions: []Question{}, expected: c.expected, lastClass: c.lastClass}
 	if len(c.commits) == 0 {
 		return r
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/requestclass"
 )
 
 // The histories in these tests last 10 seconds unless a test says otherwise, with a sample every 100 ms. The command starts at 1 s.
@@ -264,5 +265,16 @@ func TestChartEscapesText(t *testing.T) {
 	r := Result{Questions: []Question{{Text: "GET /<b>", Changed: true, Windows: []Window{{Place: "edge1", State: Changed, Old: 1e9, NewAfter: 2e9}}}}}
 	if svg := r.RenderSVG(nil); strings.Contains(svg, "<b>") || !strings.Contains(svg, "GET /&lt;b&gt;") {
 		t.Errorf("the chart does not escape the request:\n%s", svg)
+	}
+}
+
+// The command checks the caches only after a success.
+func TestResultEndsInSuccess(t *testing.T) {
+	for class, want := range map[requestclass.Class]bool{requestclass.Served: true, requestclass.Failed: false} {
+		line := served(200, 1, "a")
+		line.Class = class
+		if got := play(map[string]behavior{"edge1": func(int) history.Line { return line }}).Result().EndsInSuccess(); got != want {
+			t.Errorf("after a response of the class %s, EndsInSuccess() = %t", class, got)
+		}
 	}
 }

@@ -28,11 +28,36 @@ func addTrafficDoubts(result *evidence.Result, j *runner.Journal, seen *usertraf
 			"Add a probe such as {type: probe, name: errors, tolerance: [0, 5], provider: {type: postern, errors: own}}.",
 			failed, pluralize(seen.Requests, "request"))
 	}
+	if gap, found := unjudgedGap(j, seen, judged); found {
+		result.AddDoubt("unseen-requests", "Your client's requests may have failed, because %s. "+
+			"Check what your client experienced with a process probe.", gap.Why)
+	}
 	seen.Usage.AddBurstDoubt(result)
-	if j.Duration > 0 {
+	if j.Duration > 0 && seen.Usage.HasSteadyMeteredRate() {
 		seen.Usage.AddQuotaDoubt(result, float64(seen.Usage.Metered)/j.Duration)
 	}
 	addCacheDoubts(result, faultsOf(j), seen.Caches, judged.To)
+}
+
+// unjudgedGap returns a time in which a separate client's requests can have failed unseen, and about which no check
+// says anything. An HTTP probe must run in that time, whereas a program can read the client's log afterwards.
+func unjudgedGap(j *runner.Journal, seen *usertraffic.Coverage, judged usertraffic.Period) (usertraffic.Gap, bool) {
+	if len(clientFlows(j, seen)) == 0 || len(trafficProbes(j)) > 0 {
+		// Probes of the traffic are judged against the gaps already.
+		return usertraffic.Gap{}, false
+	}
+	for _, gap := range seen.Gaps {
+		covers := func(r *runner.Run) bool {
+			output, _ := r.Output.(map[string]any)
+			_, isProcess := output["stdout"]
+			ran := periodOf(r)
+			return isProcess && ran.To.After(gap.From) || gap.Contains(ran.From)
+		}
+		if gap.Overlaps(judged) && !slices.ContainsFunc(userCheckRuns(j), covers) {
+			return gap, true
+		}
+	}
+	return usertraffic.Gap{}, false
 }
 
 // untoleratedErrors counts the user's failed requests in a period that the experiment does not expect. An `errors` probe

@@ -19,10 +19,11 @@ func TestTrafficDoubts(t *testing.T) {
 	defer server.Close()
 	// The fault lasts from second 1 to second 5, when the probe runs.
 	const (
-		backend = "backend b:80 refuse"
-		denied  = "tolerance: 403, provider: {type: http, url: 'URL'}"
-		own     = "tolerance: [0, 60], provider: {type: postern, errors: own}"
-		latency = "tolerance: [0, 9], provider: {type: postern, latency: own p99}"
+		backend  = "backend b:80 refuse"
+		endpoint = "endpoint vpce-1 down"
+		denied   = "tolerance: 403, provider: {type: http, url: 'URL'}"
+		own      = "tolerance: [0, 60], provider: {type: postern, errors: own}"
+		latency  = "tolerance: [0, 9], provider: {type: postern, latency: own p99}"
 	)
 	type change func(second float64, l *history.Line)
 	failing := func(from, to float64, gate bool) change {
@@ -48,6 +49,7 @@ func TestTrafficDoubts(t *testing.T) {
 	}{
 		"errors without a probe":      {backend, denied, failing(2, 4, false), "failed-requests"},
 		"errors and a latency probe":  {backend, latency, failing(2, 4, false), "failed-requests"},
+		"requests that no edge saw":   {endpoint, denied, using(0, stageCache), "unseen-requests"},
 		"tolerated errors":            {backend, own, failing(2, 4, false), ""},
 		"errors that a gate judges":   {backend, denied, failing(2, 4, true), ""},
 		"the error of a probe":        {backend, denied, failing(5, 5, false), ""},
@@ -77,6 +79,10 @@ func TestTrafficDoubts(t *testing.T) {
 			collector.Add(line)
 		}
 		cfg := Config{Traffic: collector.Coverage(epoch)}
+		if test.fault == endpoint {
+			lost := usertraffic.Period{From: epoch.Add(time.Second), To: epoch.Add(4 * time.Second)}
+			cfg.Traffic.Gaps = []usertraffic.Gap{{Period: lost, Why: "the endpoint was down"}}
+		}
 		got := ComputeOutcome(e, j, nil, cfg)
 		if doubts := strings.Join(got.Evidence.OpenDoubts(), ","); doubts != test.want || (got.ExitCode == 0) != (test.want == "") {
 			t.Errorf("%s: got exit code %d (%s) and the doubts %q, want %q", name, got.ExitCode, got.Sentence, doubts, test.want)

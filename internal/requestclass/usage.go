@@ -67,9 +67,12 @@ func (u Usage) AddBurstDoubt(result *evidence.Result) {
 	}
 }
 
+// HasSteadyMeteredRate reports whether so many requests were subject to a quota that their rate means something.
+func (u Usage) HasSteadyMeteredRate() bool { return u.Metered >= minSample }
+
 // AddQuotaDoubt adds a doubt if requests would soon use up a quota at the given rate per second.
 func (u Usage) AddQuotaDoubt(result *evidence.Result, rate float64) {
-	if u.Metered < minSample || float64(u.QuotaLeft) >= rate*quotaHorizon.Seconds() {
+	if u.Metered == 0 || float64(u.QuotaLeft) >= rate*quotaHorizon.Seconds() {
 		return
 	}
 	lasts := time.Duration(float64(u.QuotaLeft) / rate * float64(time.Second))

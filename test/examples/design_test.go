@@ -65,7 +65,7 @@ func generateDesign(seed uint64) *design {
 	if seed%2 == 1 {
 		d.Weakness = weaknesses[seed/2%uint64(len(weaknesses))]
 	}
-	for n := range 1 + r.IntN(3) {
+	for n := range []int{1, 1, 2, 2, 3}[r.IntN(5)] {
 		d.Tiers = append(d.Tiers, tier{Number: n, IsFunction: r.IntN(2) == 0, Zones: severalZones()[:2]})
 	}
 	if d.Weakness == "database" || d.Weakness == "DNS" || r.IntN(3) > 0 {

@@ -35,9 +35,15 @@ func TestGeneratedApplications(t *testing.T) {
 		t.Run(strings.TrimSpace(fmt.Sprint(seed, " ", d.Weakness)), func(t *testing.T) {
 			t.Parallel()
 			a, url := deployDesign(t, d)
-			stdout, err := a.try("chaos", "sweep", "-o", "json", "--out", filepath.Join(t.TempDir(), "out"),
-				"--from", "App", "--subnet", "App"+d.CallerZone, "--accept", strings.Join(d.inherentFailures(), ","),
-				"--interval", "250ms", "--timeout", "8s", "--max-recovery", "20m", url)
+			args := []string{
+				"chaos", "sweep", "-o", "json", "--out", filepath.Join(t.TempDir(), "out"), "--from", "App", "--subnet", "App" + d.CallerZone,
+				"--accept", strings.Join(d.inherentFailures(), ","), "--interval", "300ms", "--timeout", "8s", "--max-recovery", "12m",
+			}
+			if d.Weakness != "" {
+				// Every planted weakness is in a zone, and the sound applications cover the other kinds of failure.
+				args = append(args, "--only", "zone")
+			}
+			stdout, err := a.try(append(args, url)...)
 			if problem := d.checkSweep(stdout, exitCode(err)); problem != "" {
 				t.Errorf("%s\ndesign: %+v\n%v\nto repeat the run: make sweeps SWEEPS=\"-seed %d -applications 1\"", problem, *d, err, seed)
 			}
