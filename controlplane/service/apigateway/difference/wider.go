@@ -3,11 +3,11 @@ package difference
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/dataplane/route"
+	"github.com/posternhq/postern/internal/pattern"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -96,7 +96,7 @@ func (c collector) weakening(name string, a, b *apigatewayv1.Method, was, is *ap
 
 var (
 	verbs         = []string{"DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT"}
-	pathParameter = regexp.MustCompile(`\{[^/]*\}`)
+	pathParameter = pattern.Lazy(`\{[^/]*\}`)
 )
 
 // methodPairs returns the names of the old and the new method for sample requests to every resource of both versions.
@@ -112,7 +112,7 @@ func methodPairs(before, after *statev1.Deployment) ([][2]string, error) {
 	pairs := map[[2]string]bool{}
 	for _, resource := range slices.Concat(before.GetResources(), after.GetResources()) {
 		// No resource has a literal segment with a space. A greedy parameter also needs a sample with several segments.
-		short := pathParameter.ReplaceAllString(resource.GetPath(), "%20")
+		short := pathParameter().ReplaceAllString(resource.GetPath(), "%20")
 		paths := []string{short}
 		if strings.HasSuffix(resource.GetPath(), "+}") {
 			paths = append(paths, short+strings.Repeat("/%20", 8))
