@@ -121,7 +121,14 @@ func TestHealthChecksAreNotUserRequests(t *testing.T) {
 		got = must(l.admin.ReadRequests(t.Context(), read))(t)
 		return len(got.GetRequests()) > 0
 	})
-	want := &adminv1.ServedRequest{Method: "GET", Url: stage + "/pets/{id}", ReachedBackend: true, Succeeded: true}
+	want := &adminv1.ServedRequest{
+		Method:         "GET",
+		Url:            stage + "/pets/{id}",
+		ReachedBackend: true,
+		Succeeded:      true,
+		Class:          "served",
+		SourceAddress:  "127.0.0.1",
+	}
 	if len(got.GetRequests()) != 1 || !proto.Equal(got.GetRequests()[0], want) {
 		t.Errorf("the recorded requests: got %v, want only %v", got.GetRequests(), want)
 	}
