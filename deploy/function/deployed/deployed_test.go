@@ -66,7 +66,7 @@ func (c *cluster) Invoke(_ context.Context, method string, request, answer any, 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch r := request.(type) {
-	case *adminv1.EnsureClientRequest:
+	case *adminv1.EnsureClientRequest, *adminv1.ReportFlowsRequest:
 		return status.Error(codes.Unimplemented, "this cluster has no network")
 	case *adminv1.EnsureFunctionSessionRequest:
 		if r.GetAccessKeyId() != c.key {
@@ -90,10 +90,13 @@ func (c *cluster) Invoke(_ context.Context, method string, request, answer any, 
 	if c.err != nil {
 		return c.err
 	}
-	if strings.HasSuffix(method, "Configuration") {
-		proto.Merge(answer.(proto.Message), c.function.GetConfiguration())
-	} else {
-		proto.Merge(answer.(proto.Message), c.function)
+	switch answer := answer.(type) {
+	case *lambdav1.FunctionConfiguration:
+		proto.Merge(answer, c.function.GetConfiguration())
+	case *lambdav1.GetFunctionResponse:
+		proto.Merge(answer, c.function)
+	default:
+		return status.Errorf(codes.Unimplemented, "this cluster does not implement %s", method)
 	}
 	return nil
 }
