@@ -35,7 +35,7 @@ type benchCmd struct {
 // Help is shown by `postern policy bench --help`.
 func (benchCmd) Help() string {
 	return `Without a policy, the command measures built-in workloads: policies of 2 to 10,000 statements, with 10,000 requests
-each. With a policy, it generates requests for each statement, or reads them from --requests.
+each, on one core. With a policy, it generates requests for each statement, or reads them from --requests.
 
 The command evaluates the requests repeatedly, in random order, and prints one line for each number of CPU cores. An edge
 decides a request that it has just built, so the command loads 32 requests into the CPU's cache, and then times their

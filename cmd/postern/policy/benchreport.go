@@ -102,11 +102,6 @@ func printSubjects(g *cli.Globals, subjects []*subject, all comparisons) {
 			a.print(g)
 		}
 	}
-	if n := len(runs[0].CPURuns); n >= leastRuns {
-		cli.Fprintf(g.Stdout, "medians of %d runs, but CPU ns of the fastest; spread is the 95%% confidence interval of the median CPU ns\n", n)
-	} else if n > 1 {
-		cli.Fprintf(g.Stdout, "medians of %d runs, but CPU ns of the fastest; spread is the range of CPU ns\n", n)
-	}
 	warnBusy(g, runs)
 }
 
@@ -134,8 +129,6 @@ func printWorkloads(g *cli.Globals, answers []*benchJSON) {
 		})
 	}
 	cli.Table(g.Stdout, withSpread(rows, runs))
-	cli.Fprintln(g.Stdout,
-		"one processor; ns (wall time), CPU ns and allocations are per decision. Measure a policy of your own with --policy FILE")
 }
 
 // withSpread adds the column "spread" to a table with a header and one row for each of runs, unless there
@@ -190,7 +183,6 @@ func (a *benchJSON) print(g *cli.Globals) {
 		})
 	}
 	cli.Table(g.Stdout, withSpread(rows, a.Runs))
-	cli.Fprintf(g.Stdout, "ns (wall time), CPU ns, bytes and allocations are per decision; percentiles are of the means of batches of %d\n", a.Runs[0].Batch)
 	cli.Fprintf(g.Stdout, "parsing and compiling takes %s\n", shortTime(a.Runs[0].Compile))
 }
 
@@ -201,7 +193,8 @@ const muchElsewhere = 5
 func warnBusy(g *cli.Globals, runs []benchRun) {
 	most := slices.MaxFunc(runs, func(a, b benchRun) int { return cmp.Compare(a.Elsewhere, b.Elsewhere) })
 	if most.Elsewhere > muchElsewhere {
-		cli.Fprintf(g.Stderr, "warning: this machine is busy: other processes took up to %g %% of the processors meanwhile. Expect faster results on an idle machine; CPU ns is the least affected column.\n", most.Elsewhere)
+		cli.Fprintf(g.Stderr, "warning: this machine is busy: other processes took up to %g %% of the processors meanwhile. "+
+			"Expect faster results on an idle machine; CPU ns is the least affected column.\n", most.Elsewhere)
 	}
 }
 

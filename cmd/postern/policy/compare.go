@@ -176,10 +176,7 @@ func (all comparisons) report(g *cli.Globals) error {
 }
 
 func (all comparisons) print(g *cli.Globals) {
-	rows := [][]string{{"benchmark", "old CPU ns", "CPU ns", "change", "95% interval"}}
-	if all.Verdict != "" {
-		rows[0] = append(rows[0], "limit")
-	}
+	rows := [][]string{{"benchmark", "old CPU ns", "CPU ns", "change", "95% interval", "limit"}}
 	withSpread := func(i interval) string { return fmt.Sprintf("%s ±%.1f%%", short(i.Center), i.spread()) }
 	for _, c := range all.Comparisons {
 		old := "-"
@@ -196,7 +193,20 @@ func (all comparisons) print(g *cli.Globals) {
 		rows = append(rows, []string{c.name(), old, withSpread(c.New), change, ends, c.Verdict})
 	}
 	cli.Fprintln(g.Stdout)
-	cli.Table(g.Stdout, rows)
+	cli.Table(g.Stdout, withoutEmptyColumns(rows))
+}
+
+// withoutEmptyColumns removes the columns of a table that have no value below their heading.
+func withoutEmptyColumns(rows [][]string) [][]string {
+	for column := len(rows[0]) - 1; column >= 0; column-- {
+		if slices.ContainsFunc(rows[1:], func(row []string) bool { return row[column] != "" && row[column] != "-" }) {
+			continue
+		}
+		for i, row := range rows {
+			rows[i] = slices.Delete(row, column, column+1)
+		}
+	}
+	return rows
 }
 
 func (c *comparison) name() string { return cmp.Or(c.Workload, cli.Counted(c.Processors, "processor")) }
