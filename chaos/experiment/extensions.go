@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/internal/file/document"
 )
 
@@ -159,4 +160,11 @@ func (e *Experiment) Activities() []*Activity {
 		out = append(out, s.Probe)
 	}
 	return out
+}
+
+// HasOwnClients reports whether the experiment runs a program or sends a request, or has a probe of the user's requests.
+func (e *Experiment) HasOwnClients() bool {
+	return len(e.Programs) > 0 || e.Client != nil || slices.ContainsFunc(e.Activities(), func(a *Activity) bool {
+		return a.Provider.Postern == nil || a.Provider.Postern.Calls == calls.Own
+	})
 }

@@ -272,9 +272,10 @@ func (c *onCluster) tell(g *cli.Globals, e *experiment.Experiment, result *chaos
 		})
 		return nil
 	}
+	tables := chooseTables(e, result)
 	rows := [][]string{{"GUARANTEE", "RESULT", "OBSERVATIONS", ""}}
 	for _, v := range result.Verdicts {
-		if result.Outcome.Shows(verdict.Result(v.Result)) {
+		if tables.guarantees && result.Outcome.Shows(verdict.Result(v.Result)) {
 			rows = append(rows, []string{fmt.Sprint(v.Guarantee), string(v.Result), fmt.Sprint(v.Checked), v.Title})
 		}
 	}
@@ -292,8 +293,12 @@ func (c *onCluster) tell(g *cli.Globals, e *experiment.Experiment, result *chaos
 			}
 		}
 	}
-	printLeadership(g.Stdout, result.Leadership)
-	printStaleness(g.Stdout, result.Staleness)
+	if tables.leadership {
+		printLeadership(g.Stdout, result.Leadership)
+	}
+	if tables.staleness {
+		printStaleness(g.Stdout, result.Staleness)
+	}
 	cli.Fprintln(g.Stdout)
 	cli.PrintFindings(g.Stdout, result.Outcome.Evidence)
 	cli.Fprintf(g.Stdout, "%s. %s\n", result.Outcome.Headline, result.Outcome.Sentence)
