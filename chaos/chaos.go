@@ -292,6 +292,11 @@ func runWithLoad(ctx, asked context.Context, cfg Config, s clusterUnderTest, sho
 		case <-time.After(warmUp):
 		}
 	}
+	startOutageWatch, stopOutageWatch, err := watchOutages(cfg.Experiment, s.Lab, clients)
+	if err != nil {
+		return nil, err
+	}
+	defer stopOutageWatch()
 	journal, err := runner.Execute(following, runner.Config{
 		Experiment:  cfg.Experiment,
 		Variables:   cfg.Variables,
@@ -302,7 +307,10 @@ func runWithLoad(ctx, asked context.Context, cfg Config, s clusterUnderTest, sho
 		Inside:      s.VPCAccess(cfg.Binary),
 		Environment: s.Environment(cfg.Binary),
 
-		WatchTraffic:  func(ctx context.Context) func() { return s.startRecordingUserTraffic(ctx, cfg.Experiment) },
+		WatchTraffic: func(ctx context.Context) func() {
+			startOutageWatch(ctx)
+			return s.startRecordingUserTraffic(ctx, cfg.Experiment)
+		},
 		AwaitRecovery: s.AwaitRecovery,
 	})
 	// Skip the final checks of the cluster if the run was stopped early: by a user, by a safeguard, or at the first

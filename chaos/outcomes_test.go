@@ -21,10 +21,14 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/credentials/insecure"
+
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/internal/channel"
+	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	"github.com/posternhq/postern/test/clusters"
 	"github.com/posternhq/postern/test/poll"
 )
@@ -59,6 +63,8 @@ var outcomes = map[string]struct {
 	"a fault has no pause":           {hypothesis + method(injects("links leader followers cut", 0)), 2, "Not tested", "add pauses"},
 	"a DNS name is misspelt":         {hypothesis + method(injects("dns shop.exmaple.com down", 1)), 2, "Not tested", "hit nothing"},
 	"a backend is never called":      {hypothesis + method(injects("backend 127.0.0.1:9 refuse", 1)), 2, "Not tested", "hit nothing"},
+	"an outage meets nothing":        {hypothesis + method(callsAWS, injects("zone us-west-2c down", 1)), 2, "Not tested", "hit nothing"},
+	"an outage meets a call":         {hypothesis + method(callsAWS, injects("region us-west-2 down", 1)), 0, "Held", `"There is a door" held.`},
 	"a link is cut":                  {hypothesis + method(injects("links edge1 nodes cut", 1)), 0, "Held", `"There is a door" held.`},
 	"a program is killed by a step":  {hypothesis + method("{type: action, name: kill, provider: {type: postern, program: kill shop}}") + program("sleep", "[60]"), 0, "Held", `"There is a door" held.`},
 	"a node dies":                    {method("{type: action, name: look, pauses: {after: 0.5}, provider: {type: process, path: sh, arguments: [-c, 'kill -9 NODE']}}") + "rollbacks: [{type: action, name: start, provider: {type: postern, cluster: start n2}}]", 1, "Failed", `The program "n2" failed: it ended by itself: signal: killed`},
@@ -87,6 +93,10 @@ const (
 	ask        = "{type: probe, name: ask, pauses: {after: 0.3}, provider: {type: process, path: touch, arguments: [DOOR.asked]}}"
 	pause      = "{type: probe, name: wait, provider: {type: process, path: sleep, arguments: ['0.3']}}"
 )
+
+// callsAWS is a step that calls an AWS service in us-west-2.
+const callsAWS = "{type: probe, name: call, tolerance: 200, provider: {type: http, url: 'http://GATEWAY/restapis', headers: " +
+	"{Authorization: 'AWS4-HMAC-SHA256 Credential=test/20240101/us-west-2/apigateway/aws4_request, SignedHeaders=host, Signature=0'}}}"
 
 var long = "{type: action, name: wait, " + sleeps("60")
 
@@ -138,6 +148,7 @@ func TestOutcomes(t *testing.T) {
 			t.Error(err)
 		}
 	})
+	gateway := createDefaultVPC(t, cluster)
 	// Catch the signal here, so that child processes do not ignore it even if these tests run under nohup.
 	caught := make(chan os.Signal, 1)
 	signal.Notify(caught, syscall.SIGHUP)
@@ -161,7 +172,8 @@ func TestOutcomes(t *testing.T) {
 			if err := os.WriteFile(door, nil, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			text := strings.NewReplacer("DOOR", door, "SERVER", server.URL, "REFUSING", "http://"+closed.Addr().String(), "NODE", pidOf(t, cluster, "n2")).Replace(c.text)
+			text := strings.NewReplacer("DOOR", door, "SERVER", server.URL, "REFUSING", "http://"+closed.Addr().String(),
+				"NODE", pidOf(t, cluster, "n2"), "GATEWAY", gateway).Replace(c.text)
 			file, out, junit := filepath.Join(dir, "x.yaml"), filepath.Join(dir, "out"), filepath.Join(dir, "junit.xml")
 			if err := os.WriteFile(file, []byte("title: "+name+"\n"+text), 0o600); err != nil {
 				t.Fatal(err)
@@ -185,6 +197,24 @@ func TestOutcomes(t *testing.T) {
 			agree(t, out, junit, said.String(), c.code, c.headline, c.says)
 		})
 	}
+}
+
+// createDefaultVPC gives outages something to take down. It returns the address of the cluster's API.
+func createDefaultVPC(t *testing.T, cluster string) (api string) {
+	t.Helper()
+	found, err := processes.Find(cluster)
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn, err := channel.ToCluster("passthrough:///"+found.State.Addresses.API, insecure.NewCredentials())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if _, err := ec2v1.NewEC2Client(conn).DescribeSubnets(t.Context(), &ec2v1.DescribeSubnetsRequest{}); err != nil {
+		t.Fatal(err)
+	}
+	return found.State.Addresses.API
 }
 
 // silent is a cluster whose control plane is gone.

@@ -80,7 +80,7 @@ func (t *Trial) InjectFault(ctx context.Context, f fault.Fault, _ time.Duration)
 	t.app.inFlightLimit.Store(t.app.inFlightLimitUnderFault())
 	request := fault.Record(f)
 	request.DurationMs = leaseDuration.Milliseconds()
-	l := &lease{injection: &runner.Injection{Fault: f, Began: time.Now()}, done: make(chan struct{})}
+	l := &lease{injection: &runner.Injection{Fault: f, Began: time.Now(), JudgedByRecovery: true}, done: make(chan struct{})}
 	t.recorder.AddEvent(history.Line{Kind: history.Fault, Key: f.OutageID(), Value: f.String(), Members: []string{history.Clients}})
 	response, err := t.app.cfg.Admin.SetDnsFault(ctx, request)
 	if err != nil {

@@ -36,9 +36,11 @@ type activeFault struct {
 	// duration is the fault's duration, or 0 if the fault lasts until the experiment ends.
 	duration time.Duration
 	// key identifies the fault in the history.
-	key  string
-	done chan struct{}
-	stop context.CancelFunc
+	key string
+	// metTraffic is the result of Lab.FollowOutage, and returns false for other faults.
+	metTraffic func() bool
+	done       chan struct{}
+	stop       context.CancelFunc
 	// err is valid once done is closed.
 	err error
 }
@@ -68,17 +70,24 @@ func (l *Lab) InjectFault(ctx context.Context, f fault.Fault, lasts time.Duratio
 	if err != nil {
 		return nil, err
 	}
+	metTraffic := func() bool { return false }
+	if in.IsTotalOutage() && l.FollowOutage != nil {
+		metTraffic = l.FollowOutage(ctx, in)
+	}
 	// Record the fault first, because clients notice it before the supervisor responds.
 	began, key := time.Now(), l.recordFaultStart(in.String(), affectedMembers(in))
 	var a faultResponse
 	request := faultRequest{Fault: in, ForMS: leaseDuration.Milliseconds(), PatienceMS: confirmationPatience.Milliseconds()}
 	if err := l.client.Call(ctx, http.MethodPost, "/faults", request, &a); err != nil {
 		l.recordFaultEnd(key)
+		metTraffic()
 		return nil, err
 	}
 	holding, stop := context.WithCancel(context.WithoutCancel(ctx))
 	injection := &runner.Injection{Fault: in, Began: time.Now()}
-	h := &activeFault{injection: injection, began: began, duration: lasts, done: make(chan struct{}), stop: stop, key: key}
+	h := &activeFault{
+		injection: injection, began: began, duration: lasts, done: make(chan struct{}), stop: stop, key: key, metTraffic: metTraffic,
+	}
 	l.mu.Lock()
 	l.activeFaults[a.Fault.ID] = h
 	for _, name := range in.On {
@@ -164,9 +173,10 @@ func (l *Lab) renewUntilEnd(ctx context.Context, id string, h *activeFault) {
 			_ = l.client.Call(ctx, http.MethodPut, "/faults/"+id, faultRequest{ForMS: leaseDuration.Milliseconds()}, nil)
 		}
 	}
+	ended := time.Now()
+	met := h.metTraffic()
 	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*leaseDuration)
 	defer cancel()
-	ended := time.Now()
 	// Record the end first, because clients notice it before the supervisor responds.
 	l.recorder.AddEvent(history.Line{Kind: history.Lifted, Key: h.key})
 	if f := h.injection.Fault; f.Kind == fault.Process || cutsPower(f) {
@@ -188,6 +198,12 @@ func (l *Lab) renewUntilEnd(ctx context.Context, id string, h *activeFault) {
 	}
 	for _, f := range cleared.Cleared {
 		hits += f.Hits
+	}
+	if f := h.injection.Fault; l.HasLoad && f.IsTotalOutage() && (f.Kind == fault.Zone || f.Kind == fault.Region) {
+		hits = 0
+	}
+	if met {
+		hits = max(hits, 1)
 	}
 	h.injection.RecordEnd(ended, hits)
 	l.recorder.AddEvent(history.Line{Kind: history.Hits, Key: h.key, Value: strconv.FormatInt(hits, 10)})

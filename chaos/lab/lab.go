@@ -29,6 +29,12 @@ import (
 
 // Lab is a cluster under test.
 type Lab struct {
+	// FollowOutage, if set, is called before a total outage begins. The function that it returns is called before the
+	// outage ends, and reports whether the outage has met the experiment's traffic. That counts as a hit.
+	FollowOutage func(context.Context, fault.Fault) (finish func() (met bool))
+	// HasLoad is true if the built-in load runs. The edges cannot tell its hits in a lost zone or region from the user's.
+	HasLoad bool
+
 	client   *processes.Client
 	recorder *history.Recorder
 
@@ -78,6 +84,9 @@ func Open(dir string, record *history.Recorder) (*Lab, error) {
 
 // EdgePort returns the port on which edges listen at the addresses of VPC endpoints.
 func (l *Lab) EdgePort() int { return l.client.State.Addresses.EdgePort }
+
+// APIAddress returns the address at which any node responds.
+func (l *Lab) APIAddress() string { return l.client.State.Addresses.API }
 
 func (l *Lab) caPath() string { return filepath.Join(l.client.Dir, "data", "ca.pem") }
 

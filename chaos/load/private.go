@@ -24,6 +24,7 @@ import (
 // the address of the endpoint.
 type privateAPI struct {
 	api        string
+	vpc        string
 	endpoint   string
 	clientAddr netip.Addr
 	// eni is the address of the endpoint's network interface, as bound on this machine. It is empty if
@@ -33,6 +34,9 @@ type privateAPI struct {
 
 // host returns the API's host name in the VPC.
 func (p *privateAPI) host() string { return apiHost(p.api) }
+
+// PrivatePath returns the IDs of the VPC and of the endpoint through which the load calls its private API.
+func (l *Load) PrivatePath() (vpc, endpoint string) { return l.private.vpc, l.private.endpoint }
 
 // HasEdge reports whether one of the members is an edge that serves an availability zone.
 func HasEdge(members []Member, zone string) bool {
@@ -64,6 +68,7 @@ func (p *privateAPI) createEndpointAndClient(ctx context.Context, l *Load, node 
 	if err != nil {
 		return err
 	}
+	p.vpc = subnet.GetVpcId()
 	p.endpoint = endpoint.GetVpcEndpointId()
 	client, err := adminv1.NewAdminClient(conn).EnsureClient(ctx, &adminv1.EnsureClientRequest{Vpc: subnet.GetVpcId()})
 	if err != nil {

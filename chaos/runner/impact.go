@@ -16,6 +16,8 @@ type Injection struct {
 	Fault fault.Fault
 	// Began is the time from which the fault was in force.
 	Began time.Time
+	// JudgedByRecovery is true if the Cluster counts no hits, because the probe recovery checks what the fault has met.
+	JudgedByRecovery bool
 
 	end atomic.Pointer[injectionEnd]
 }

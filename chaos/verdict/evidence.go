@@ -53,9 +53,12 @@ func evidenceOf(e *experiment.Experiment, j *runner.Journal, findings []Finding,
 			addEvidence(completed, f)
 		}
 	}
-	if hasAction(e) || exposed.Detail != "" {
+	switch {
+	case exposed.Status == evidence.Missing && exposed.Detail == "" && hasAction(e) && slices.ContainsFunc(findings, Finding.PreventsPass):
+		// No check has held because one has failed, and another requirement reports that.
+	case hasAction(e) || exposed.Detail != "":
 		result.Requirements = append(result.Requirements, exposed)
-	} else {
+	default:
 		result.Exclude("The method has no action, so the run says nothing about faults.")
 	}
 	noteProbeCoverageLimits(&result, e, j, findings)

@@ -41,8 +41,7 @@ func (d disruption) whyIneffective(j *runner.Journal) string {
 	default:
 		return fmt.Sprintf("it lasted %.1f s, but %s; add pauses: {after: 5}", d.Impact.Duration().Seconds(), advice)
 	}
-	// The cluster refuses an outage of something that does not exist, and clients that avoid a total outage have survived it.
-	if d.Hits == 0 && !p.Fault.IsTotalOutage() {
+	if d.Hits == 0 && (d.Injection == nil || !d.Injection.JudgedByRecovery) {
 		return fmt.Sprintf("the fault %q hit nothing: %s", p.Fault, whyFaultHadNoHits(p.Fault))
 	}
 	return ""
@@ -68,6 +67,8 @@ func whyFaultHadNoHits(f fault.Fault) string {
 		return "no edge received a longer response from this address; check the size, and the address in the API's integration"
 	case f.Kind == fault.Backend:
 		return "no edge called this address; check the address in the API's integration, and call the API while the fault lasts"
+	case f.IsTotalOutage():
+		return "no request or connection of the experiment depended on it; postern vpc why shows the resources on a request's path"
 	case f.IsOutage():
 		return "no request went through it; check that your client uses it while the fault lasts"
 	case f.Kind == fault.Disk:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/test/optional"
 )
@@ -35,6 +36,7 @@ func TestExposure(t *testing.T) {
 		hypothesis = "steady-state-hypothesis: {title: h, probes: [{type: probe, name: front, " + succeeds + "]}\n"
 		cut        = "{type: action, name: cut, pauses: {before: 0.5, after: 1.1}, provider: {type: postern, fault: links edge1 nodes cut, for: 1s}}"
 		refuse     = "{type: action, name: refuse, provider: {type: postern, fault: 'backend 127.0.0.1:9 refuse'}}"
+		outage     = "{type: action, name: lose, pauses: {after: 1.1}, provider: {type: postern, fault: endpoint vpce-1 down}}"
 		order      = "{type: probe, name: order, " + succeeds
 		// exited waits until the program that program("touch FILE") starts has done its work.
 		exited = "{type: probe, name: wait, provider: {type: process, path: sh, arguments: [-c, 'until [ -e FILE ]; do sleep 0.01; done']}}"
@@ -54,6 +56,8 @@ func TestExposure(t *testing.T) {
 	}{
 		"a fault that hit":          {hypothesis + method(cut), 1, 0, `"h" held`},
 		"a fault that missed":       {hypothesis + method(cut), 0, 2, "hit nothing"},
+		"an outage that hit":        {hypothesis + method(outage), 1, 0, `"h" held`},
+		"an outage that missed":     {hypothesis + method(outage), 0, 2, "hit nothing"},
 		"nothing checks the fault":  {method(cut), 1, 2, "nothing checked the effect"},
 		"a short fault and a probe": {method(refuse, order), 1, 0, `"order" succeeded despite`},
 		"a short fault that missed": {method(refuse, order), 0, 2, `"refuse" tested nothing`},
@@ -73,7 +77,7 @@ func TestExposure(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if testing.Short() && strings.Contains(c.text, cut) {
+			if testing.Short() && strings.Contains(c.text, "after: 1.1") {
 				t.Skip("the fault takes real time")
 			}
 			e, mistakes := experiment.Parse([]byte("title: t\n" + strings.ReplaceAll(c.text, "FILE", t.TempDir()+"/file")))
@@ -88,5 +92,25 @@ func TestExposure(t *testing.T) {
 				t.Errorf("exit code %d, %s: %s", o.ExitCode, o.Headline, o.Sentence)
 			}
 		})
+	}
+}
+
+// The result does not doubt that a fault took effect if a check has deviated under the fault.
+func TestDeviationLeavesNothingMissing(t *testing.T) {
+	optional.Tool(t, "false")
+	e, problems := experiment.Parse([]byte(`title: t
+method:
+- {type: action, name: refuse, provider: {type: postern, fault: 'backend 127.0.0.1:9 refuse'}}
+- {type: probe, name: order, tolerance: 0, provider: {type: process, path: 'false'}}`))
+	if len(problems) > 0 {
+		t.Fatal(problems)
+	}
+	j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: hitting{hits: 1}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	requirements := ComputeOutcome(e, j, nil, Config{}).Evidence.Requirements
+	if len(requirements) != 1 || requirements[0].Status != evidence.Failed {
+		t.Errorf("got the requirements %v, want only a failed one", requirements)
 	}
 }

@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/outage"
+	"github.com/posternhq/postern/internal/requestfeed"
 	"github.com/posternhq/postern/internal/vpc/flow"
 )
 
 // recordCall adds a signed call to the record of flows, because the application then depends on the service's region.
+// The built-in load of an experiment is no part of the application.
 func (g *Gateway) recordCall(r *http.Request, c *callInfo, to destination) {
-	if c.service != "" && !isExemptFromOutages(r, c, to) {
+	if c.service != "" && !isExemptFromOutages(r, c, to) && !strings.HasPrefix(c.userAgent, requestfeed.LoadAgent) {
 		// The strings are parts of a header, which the record must not keep alive.
 		g.flows.Use(flow.Key{Kind: flow.AWSCall, Name: strings.Clone(c.service), Region: strings.Clone(c.region)}, time.Now())
 	}

@@ -1,0 +1,77 @@
+package application
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+
+	"google.golang.org/grpc"
+
+	"github.com/posternhq/postern/internal/fault"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+// tracingAdmin is a cluster in which every call has the same dependency.
+type tracingAdmin struct {
+	recordingAdmin
+	dependency *adminv1.Dependency
+}
+
+func (*tracingAdmin) ReadRequests(
+	context.Context, *adminv1.ReadRequestsRequest, ...grpc.CallOption,
+) (*adminv1.ReadRequestsResponse, error) {
+	return &adminv1.ReadRequestsResponse{}, nil
+}
+
+func (a *tracingAdmin) ExplainConnection(
+	context.Context, *adminv1.ExplainConnectionRequest, ...grpc.CallOption,
+) (*adminv1.ExplainConnectionResponse, error) {
+	survey := &adminv1.Survey{ClientZone: "us-west-2a", Dependencies: []*adminv1.Dependency{a.dependency}}
+	return &adminv1.ExplainConnectionResponse{Survey: survey}, nil
+}
+
+func TestWitness(t *testing.T) {
+	const byLabel = "endpoint front down"
+	endpoint := func(standby bool, faults ...string) *adminv1.Dependency {
+		const kind = adminv1.DependencyKind_DEPENDENCY_KIND_ENDPOINT
+		return &adminv1.Dependency{Kind: kind, FaultTarget: "vpce-1", Standby: standby, Faults: faults}
+	}
+	connection := []*adminv1.Flow{{Kind: adminv1.FlowKind_FLOW_KIND_CONNECTION, Client: "vpc-1", Name: "shop.example", Port: 443}}
+	awsCall := func(service string) []*adminv1.Flow {
+		return []*adminv1.Flow{{Kind: adminv1.FlowKind_FLOW_KIND_AWS_CALL, Name: service, Region: "us-east-1"}}
+	}
+	for name, test := range map[string]struct {
+		fault          string
+		flows          []*adminv1.Flow
+		before, during *adminv1.Dependency
+		want           bool
+	}{
+		"an endpoint in use":         {byLabel, connection, endpoint(false), endpoint(false, byLabel), true},
+		"a failover":                 {byLabel, connection, endpoint(false), endpoint(true, byLabel), true},
+		"a path that has changed":    {"endpoint vpce-1 down", connection, endpoint(false), nil, true},
+		"an idle standby":            {byLabel, connection, endpoint(true), endpoint(true, byLabel), false},
+		"a standby that takes over":  {byLabel, connection, endpoint(true), endpoint(false, byLabel), true},
+		"an unused endpoint":         {"endpoint vpce-2 down", connection, endpoint(false), endpoint(false), false},
+		"no traffic":                 {byLabel, nil, endpoint(false), endpoint(false, byLabel), false},
+		"the caller's zone":          {"zone us-west-2a down", connection, nil, nil, true},
+		"another zone":               {"zone us-west-2c down", connection, endpoint(false), endpoint(false), false},
+		"the region of a service":    {"region us-east-1 down", awsCall("sqs"), nil, nil, true},
+		"a service that is global":   {"region us-east-1 down", awsCall("iam"), nil, nil, false},
+		"a service in another place": {"region us-east-2 down", awsCall("sqs"), nil, nil, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f, err := fault.Parse(test.fault)
+				if err != nil {
+					t.Fatal(err)
+				}
+				admin := &tracingAdmin{recordingAdmin{flows: test.flows}, test.before}
+				finish := NewWitness(admin).Follow(t.Context(), f)
+				admin.dependency = test.during
+				if got := finish(); got != test.want {
+					t.Errorf("the outage has met the traffic: %v, want %v", got, test.want)
+				}
+			})
+		})
+	}
+}
