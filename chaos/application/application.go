@@ -20,6 +20,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 
 	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/reserves"
 	"github.com/posternhq/postern/chaos/runner"
 	dnsclient "github.com/posternhq/postern/dnsprop/client"
 	"github.com/posternhq/postern/internal/evidence"
@@ -64,6 +65,9 @@ type Application struct {
 	dependencies  dependencyList
 	externalCalls []string
 	findings      evidence.Result
+	// reserves counts the requests since the time opened.
+	reserves reserves.Ledger
+	opened   time.Time
 
 	*session
 }
@@ -100,7 +104,7 @@ type session struct {
 
 // Open starts the client, and waits until the application is healthy. The caller must call Close.
 func Open(ctx context.Context, cfg Config) (*Application, error) {
-	a := &Application{cfg: cfg}
+	a := &Application{cfg: cfg, opened: time.Now()}
 	if err := a.prepare(ctx); err != nil {
 		return nil, err
 	}

@@ -18,8 +18,6 @@ const (
 	doubtUnhealthy        = "unhealthy-before"
 	doubtUntraced         = "untraced-call"
 	doubtProfile          = "dns-profile"
-	doubtStageCache       = "stage-cache"
-	doubtBurst            = "burst"
 	doubtAlarmWithoutData = "alarm-without-data"
 )
 
@@ -168,6 +166,7 @@ func (a *Application) AddEvidence(result *evidence.Result, recoveries ...*Recove
 	if a.calls.incomplete != "" {
 		result.AddDoubt(doubtUntraced, "Some calls of the application may be missing, because %s.", a.calls.incomplete)
 	}
+	a.addReserveDoubts(result)
 	a.addEvidenceOfProfile(result, recoveries)
 	result.Accept(a.cfg.Accept)
 	for _, text := range a.findings.Scope {

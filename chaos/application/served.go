@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/posternhq/postern/internal/evidence"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -40,7 +42,7 @@ func (a *Application) readServed(ctx context.Context) error {
 	c.incomplete = c.incomplete || response.GetIncomplete()
 	for _, r := range response.GetRequests() {
 		seen := routeFromSource{route{method: r.GetMethod(), url: r.GetUrl()}, r.GetSourceAddress()}
-		a.recordDoubtsAboutRequest(r)
+		a.reserves.Add(r, !a.faultBegan.IsZero())
 		if !a.isOwnRequest(r) && a.calls.addRequest(r) && seen.source != a.source {
 			continue
 		}
@@ -69,14 +71,8 @@ func (a *Application) isOwnRequest(r *adminv1.ServedRequest) bool {
 	return route{method: r.GetMethod(), url: r.GetUrl()}.matches(a.client().Method, a.cfg.Client.URL)
 }
 
-// recordDoubtsAboutRequest adds a doubt if a request has succeeded only because something had not run out yet.
-func (a *Application) recordDoubtsAboutRequest(r *adminv1.ServedRequest) {
-	if r.GetFromCache() && !a.faultBegan.IsZero() {
-		a.findings.AddDoubt(doubtStageCache, "A stage's cache has served %s during a failure, and hides the backend until its entry expires. "+
-			"Turn the cache off for a sweep.", r.GetUrl())
-	}
-	if r.GetUsedBurst() {
-		a.findings.AddDoubt(doubtBurst, "The requests to %s have exceeded a rate limit, and only its burst has allowed them. "+
-			"Raise the limit, or --interval.", r.GetUrl())
-	}
+// addReserveDoubts adds a doubt if requests have succeeded only because something had not run out yet.
+func (a *Application) addReserveDoubts(result *evidence.Result) {
+	a.reserves.AddRateDoubts(result, time.Since(a.opened))
+	a.reserves.AddFaultDoubts(result)
 }

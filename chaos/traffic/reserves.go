@@ -5,8 +5,10 @@ import (
 	"sync"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/reserves"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/requestclass"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 // usageCounter sums up the successful requests of a Client, and of the clients that are derived from it.
@@ -34,13 +36,27 @@ func (c *Client) Usage() requestclass.Usage {
 	return c.counter.usage
 }
 
+// WatchReserves follows the reserves of the APIs that the client's requests reach through a backend.
+func (c *Client) WatchReserves(ctx context.Context, admin adminv1.AdminClient, allowSilentEdges bool) *reserves.Watch {
+	return reserves.Start(ctx, reserves.Config{
+		Admin:            admin,
+		Host:             c.cfg.Request.Host,
+		SendUncached:     func(ctx context.Context) { c.sendPastCaches(ctx) },
+		AllowSilentEdges: allowSilentEdges,
+	})
+}
+
 // SendUncached sends the request to each address, and asks the edges to ignore their caches. It sends nothing if no request
 // of the client has met a cache.
-func (c *Client) SendUncached(ctx context.Context) (lines []history.Line) {
+func (c *Client) SendUncached(ctx context.Context) []history.Line {
 	if usage := c.Usage(); usage.StageCache+usage.AuthorizerCache == 0 {
 		return nil
 	}
-	lines = make([]history.Line, len(c.cfg.Addresses))
+	return c.sendPastCaches(ctx)
+}
+
+func (c *Client) sendPastCaches(ctx context.Context) []history.Line {
+	lines := make([]history.Line, len(c.cfg.Addresses))
 	var sending sync.WaitGroup
 	for i, address := range c.cfg.Addresses {
 		single := c.forAddress(address)

@@ -32,10 +32,7 @@ func addTrafficDoubts(result *evidence.Result, j *runner.Journal, seen *usertraf
 		result.AddDoubt("unseen-requests", "Your client's requests may have failed, because %s. "+
 			"Check what your client experienced with a process probe.", gap.Why)
 	}
-	seen.Usage.AddBurstDoubt(result)
-	if j.Duration > 0 && seen.Usage.HasSteadyMeteredRate() {
-		seen.Usage.AddQuotaDoubt(result, float64(seen.Usage.Metered)/j.Duration)
-	}
+	seen.Usage.AddRateDoubts(result, time.Duration(j.Duration*float64(time.Second)))
 	addCacheDoubts(result, faultsOf(j), seen.Caches, judged.To)
 }
 

@@ -12,6 +12,9 @@ import (
 // MethodAdded is the reason for a method that only the canary has.
 const MethodAdded = "it was added"
 
+// MethodRemoved is the reason for a method that the canary lacks.
+const MethodRemoved = "it was removed"
+
 // changedMethods returns the methods that a canary may serve differently than its stage, each with the reason. The
 // keys have the form "GET /pets/{id}". A rollout requires requests to each of these methods.
 func changedMethods(stage, canary *edgev1.Stage) map[string]string {
@@ -22,7 +25,7 @@ func changedMethods(stage, canary *edgev1.Stage) map[string]string {
 	changed := map[string]string{}
 	for name := range before {
 		if after[name] == nil {
-			changed[name] = "it was removed"
+			changed[name] = MethodRemoved
 		}
 	}
 	for name, route := range after {

@@ -12,6 +12,7 @@ import (
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/internal/aws/lambda"
+	"github.com/posternhq/postern/internal/requestclass"
 )
 
 // callAuthorizer consults the method's authorizer, if it has one.
@@ -130,7 +131,7 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 		return v
 	}
 	plan := q.method.Authorizer
-	answer, err := e.authorizers.Of(plan, identity, q.authorizerCacheFreshness(), func() (*authorizer.Answer, error) {
+	ask := func() (*authorizer.Answer, error) {
 		event, err := plan.Event(&in, identity, string(q.policy.Resource))
 		if err != nil {
 			return nil, err
@@ -149,7 +150,15 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 			return nil, err
 		}
 		return authorizer.Parse(said)
-	})
+	}
+	freshness := q.authorizerCacheFreshness()
+	answer, err := e.authorizers.Of(plan, identity, freshness, ask)
+	allows := func() bool { return err == nil && answer.Policy.Verdict(&q.policy).Effect == policy.Allow }
+	if e.cfg.Journal.ChecksCaches() && !q.calledAuthorizer && allows() && e.bypassesForCheck(q, requestclass.DoubtAuthorizerCache) {
+		freshness.Renew = true
+		answer, err = e.authorizers.Of(plan, identity, freshness, ask)
+		q.authorizerFailedCheck = !allows()
+	}
 	switch {
 	case errors.Is(err, authorizer.ErrUnauthorized):
 		return unauthorized

@@ -9,6 +9,7 @@ import (
 	"github.com/posternhq/postern/dataplane/integration"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/stagecache"
+	"github.com/posternhq/postern/internal/requestclass"
 )
 
 // This file implements stage caching, in which a cached response is served instead of calling the
@@ -25,6 +26,8 @@ type cacheUse struct {
 	warn bool
 	// hit is true if the response comes from the cache.
 	hit bool
+	// bypassed is true if a check made the request ignore a cached success.
+	bypassed bool
 }
 
 // cacheControlIgnoredWarning is the Warning header that AWS sends when it ignores a client's Cache-Control.
@@ -124,6 +127,10 @@ func (e *Edge) serveFromCacheOrBackend(q *request) (integration.Fault, error) {
 	}
 	key := c.Key(&q.outgoing.Input)
 	r := e.cachedResponse(q, key)
+	if r != nil && max(r.Status, r.BackendStatus) < http.StatusBadRequest && e.bypassesForCheck(q, requestclass.DoubtStageCache) {
+		q.cache.bypassed = true
+		return e.cfg.Backends.Serve(&q.out, &q.outgoing)
+	}
 	if !q.cache.refresh {
 		e.metrics.countCacheLookup(r != nil)
 	}

@@ -2,6 +2,7 @@ package edge
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 
 	"github.com/posternhq/postern/dataplane/policy"
@@ -114,8 +115,12 @@ func (c errorCause) toProto(o causeStats, policies stagePolicies) *edgev1.Cause 
 	switch {
 	case c.status == 0:
 		m.Reason = "the response was cut off, or the client stopped waiting for it"
+	case c.verdict == allowed && c.hiddenStatus != 0 && c.hiddenStatus != c.status:
+		m.Reason = fmt.Sprintf("the backend's result counts as %d, but an integration response replaced that status", c.hiddenStatus)
 	case c.verdict == allowed:
 		m.Reason = "the integration responded with this status"
+	case c.class.IsMaskedBy(c.status):
+		m.Reason += fmt.Sprintf(", but a gateway response replaced the status %d", refusals[c.verdict].status)
 	}
 	if sid := m.GetWasAllowedBy().GetSid(); sid != "" && policies.canary != nil {
 		for i := range policies.canary.Statements() {

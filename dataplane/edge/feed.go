@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/posternhq/postern/dataplane/mapping"
+	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/internal/requestclass"
 	"github.com/posternhq/postern/internal/requestfeed"
 )
@@ -50,9 +52,43 @@ func (e *Edge) journalEntry(q *request, r *http.Request, class requestclass.Clas
 		AuthorizerCached: reserves.AuthorizerCache,
 		UsedBurst:        reserves.Burst,
 		QuotaLeft:        reserves.QuotaLeft,
+		FromGate:         q.out.reporter != nil,
+		FailedWithout:    q.failedWithout(class),
+	}
+	if reserves.RateLimit != nil {
+		served.Limited = true
+		served.RateLimit = *reserves.RateLimit
+	}
+	if q.stage != nil {
+		served.Stage = q.stage.APIID + "/" + q.stage.Name
+		served.Canary = q.stage.IsCanary
+	}
+	if m := q.method; m != nil && m.Integration != nil {
+		served.SelfContained = m.Integration.Type == mapping.Mock && m.Auth != policy.AuthCustom
 	}
 	if q.arrival != nil {
 		served.Source = q.arrival.Source
 	}
 	return served
+}
+
+// bypassesForCheck reports whether a gate's check makes a request bypass a cache that would let it succeed. While a stage
+// has a canary, only the canary is checked.
+func (e *Edge) bypassesForCheck(q *request, cache string) bool {
+	if !e.cfg.Journal.ChecksCaches() || q.stage.Canary != nil {
+		return false
+	}
+	stage := q.stage.APIID + "/" + q.stage.Name
+	return e.cfg.Journal.ClaimBypass(requestfeed.CachedMethod{Stage: stage, Method: q.method.Key, Cache: cache})
+}
+
+// failedWithout names the cache whose bypass has made a request fail, or returns an empty string.
+func (q *request) failedWithout(class requestclass.Class) string {
+	switch {
+	case q.authorizerFailedCheck:
+		return requestclass.DoubtAuthorizerCache
+	case q.cache.bypassed && class.IsError():
+		return requestclass.DoubtStageCache
+	}
+	return ""
 }

@@ -72,6 +72,8 @@ type request struct {
 	authorizerLatency time.Duration
 	// calledAuthorizer is true if the authorizer's function ran for this request.
 	calledAuthorizer bool
+	// authorizerFailedCheck is true if a cached result allowed the request, but a check called the authorizer, which did not.
+	authorizerFailedCheck bool
 	// client identifies the caller of a method that requires an API key, and apiKey is the key's value.
 	client compile.Client
 	apiKey string

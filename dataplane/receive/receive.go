@@ -218,6 +218,7 @@ func (r *Receiver) answer(q *syncv1.Query) *syncv1.Answer {
 		return &syncv1.Answer{Message: &syncv1.Answer_Traffic{Traffic: r.cfg.Traffic(query)}}
 	}
 	if query := q.GetRequests(); query != nil && r.cfg.Journal != nil {
+		r.cfg.Journal.CheckCaches(query.GetCacheCheck())
 		page := r.cfg.Journal.Read(query.GetPositions()[r.cfg.ID])
 		return &syncv1.Answer{Message: &syncv1.Answer_Requests{Requests: page}}
 	}

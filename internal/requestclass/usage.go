@@ -34,28 +34,53 @@ type Usage struct {
 }
 
 // Add counts a request.
-func (u *Usage) Add(r Reserves) {
-	u.Requests++
+func (u *Usage) Add(r Reserves) { u.Merge(r.Times(1)) }
+
+// Times returns the usage of n requests that have relied on the same reserves.
+func (r Reserves) Times(n int) Usage {
+	u := Usage{Requests: n}
 	if r.StageCache {
-		u.StageCache++
+		u.StageCache = n
 	}
 	if r.AuthorizerCache {
-		u.AuthorizerCache++
+		u.AuthorizerCache = n
 	}
 	if r.Burst {
-		u.Burst++
+		u.Burst = n
 	}
 	if r.RateLimit != nil {
-		u.Limited++
-		if u.Limited == 1 || *r.RateLimit < u.RateLimit {
-			u.RateLimit = *r.RateLimit
-		}
+		u.Limited = n
+		u.RateLimit = *r.RateLimit
 	}
 	if r.QuotaLeft != nil {
-		u.Metered++
-		if u.Metered == 1 || *r.QuotaLeft < u.QuotaLeft {
-			u.QuotaLeft = *r.QuotaLeft
-		}
+		u.Metered = n
+		u.QuotaLeft = *r.QuotaLeft
+	}
+	return u
+}
+
+// Merge adds the requests of another Usage.
+func (u *Usage) Merge(other Usage) {
+	if other.Limited > 0 && (u.Limited == 0 || other.RateLimit < u.RateLimit) {
+		u.RateLimit = other.RateLimit
+	}
+	if other.Metered > 0 && (u.Metered == 0 || other.QuotaLeft < u.QuotaLeft) {
+		u.QuotaLeft = other.QuotaLeft
+	}
+	u.Requests += other.Requests
+	u.StageCache += other.StageCache
+	u.AuthorizerCache += other.AuthorizerCache
+	u.Burst += other.Burst
+	u.Limited += other.Limited
+	u.Metered += other.Metered
+}
+
+// AddRateDoubts adds the doubts about bursts and quotas, for requests that were spread over a period.
+func (u Usage) AddRateDoubts(result *evidence.Result, period time.Duration) {
+	u.AddBurstDoubt(result)
+	// The rate of a few requests means nothing.
+	if period > 0 && u.Metered >= minSample {
+		u.AddQuotaDoubt(result, float64(u.Metered)/period.Seconds())
 	}
 }
 
@@ -66,9 +91,6 @@ func (u Usage) AddBurstDoubt(result *evidence.Result) {
 			"The lowest rate limit on their way is %g per second. Send fewer requests, or raise the limit.", u.Burst, u.RateLimit)
 	}
 }
-
-// HasSteadyMeteredRate reports whether so many requests were subject to a quota that their rate means something.
-func (u Usage) HasSteadyMeteredRate() bool { return u.Metered >= minSample }
 
 // AddQuotaDoubt adds a doubt if requests would soon use up a quota at the given rate per second.
 func (u Usage) AddQuotaDoubt(result *evidence.Result, rate float64) {

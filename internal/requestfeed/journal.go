@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/posternhq/postern/internal/requestclass"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
@@ -24,6 +25,13 @@ type Served struct {
 	ReachedBackend                         bool
 	FromCache, AuthorizerCached, UsedBurst bool
 	QuotaLeft                              *int64
+	// RateLimit applies only if Limited is true.
+	Limited   bool
+	RateLimit float64
+
+	Stage                           string
+	Canary, FromGate, SelfContained bool
+	FailedWithout                   string
 }
 
 // newCount returns a count of zero requests like r.
@@ -37,6 +45,14 @@ func (r Served) newCount() *edgev1.RequestCount {
 		FromCache:        r.FromCache,
 		AuthorizerCached: r.AuthorizerCached,
 		UsedBurst:        r.UsedBurst,
+		Stage:            r.Stage,
+		Canary:           r.Canary,
+		FromGate:         r.FromGate,
+		SelfContained:    r.SelfContained,
+		FailedWithout:    r.FailedWithout,
+	}
+	if r.Limited {
+		count.RateLimit = &r.RateLimit
 	}
 	if r.Source.IsValid() {
 		count.SourceAddress = r.Source.String()
@@ -49,6 +65,9 @@ func (r Served) newCount() *edgev1.RequestCount {
 type Journal struct {
 	mu     sync.Mutex
 	served recording[Served]
+	checks map[checkKey]*cacheCheck
+	// checking is true if checks is not empty.
+	checking atomic.Bool
 }
 
 // Recording reports whether the journal has a reader. A nil Journal has none.

@@ -47,7 +47,7 @@ Exit code 0: every edge and address responded, the rate was kept, and the limits
 address of the target is dead, or all responses of an edge were failures; 2: evidence is missing, for example because
 the rate was missed, an edge stalled, never responded or lacked the newest version, or requests failed without
 --max-errors. The exit code is also 2 after a doubt that --accept does not name, for example if the run passed only
-because a throttle's burst, a quota or a cache had not run out yet.
+because a throttle's burst, a quota or a cache had not run out yet, at the API or at an API that its backend calls.
 
 The command sends no other request, does not check bodies, and does not follow redirects. A failure that affects fewer
 than 7 of all requests on average can go unnoticed. The latency has no limit without --max-p99.
@@ -102,6 +102,8 @@ func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
+	behind := client.WatchReserves(ctx, adminv1.NewAdminClient(conn), c.AllowStale)
+	defer behind.Close()
 	var report *benchReport
 	checks := client.WatchAddresses(ctx, target.addresses, func() { report = c.measure(ctx, g, client, record) })
 	if err := record.Close(); err != nil {
@@ -118,6 +120,7 @@ func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
 	report.Evidence.Merge(target.found)
 	if c.errorLimit() < 100 && ctx.Err() == nil {
 		client.CheckCaches(ctx, &report.Evidence)
+		behind.Conclude(ctx, &report.Evidence)
 	}
 	if c.Body != "" && client.Request().Method == http.MethodGet {
 		report.Evidence.Exclude("The body was sent with GET, because --body does not imply POST. Choose the method with -X.")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos/traffic"
+	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/requestclass"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -159,5 +160,16 @@ func TestRefusalWithStatus200IsFailure(t *testing.T) {
 	}
 	if got := newBenchReport(1, &traffic.Totals{Requests: 4, Results: results}).ErrorPercent; got != 25 {
 		t.Errorf("one of four requests was refused with the status 200: got %g%% errors, want 25%%", got)
+	}
+}
+
+func TestStickinessNeedsCookie(t *testing.T) {
+	answer := &adminv1.ExplainConnectionResponse{Doubts: []*adminv1.Doubt{{Name: "stickiness.enabled", NeedsCookies: true}}}
+	for header, want := range map[string]int{"Accept": 0, "Cookie": 1} {
+		var result evidence.Result
+		addPathDoubts(&result, answer, traffic.Request{Header: map[string][]string{header: {"a=b"}}})
+		if len(result.Doubts) != want {
+			t.Errorf("with the header %s, got the doubts %v, want %d", header, result.Doubts, want)
+		}
 	}
 }

@@ -112,7 +112,7 @@ func (f *callerFlags) connectURL(ctx context.Context, conn grpc.ClientConnInterf
 	}
 	target := &benchTarget{client: client, addresses: client.Addresses()}
 	excludeAll(&target.found, r.client.DescribeUncovered(target.addresses))
-	addPathDoubts(&target.found, paths)
+	addPathDoubts(&target.found, paths, request)
 	target.describeStage(f.stageOfURL(ctx, request))
 	target.checkName(ctx, adminv1.NewAdminClient(conn), request.Host, r.client.VPC)
 	return target, nil

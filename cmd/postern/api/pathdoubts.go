@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/chaos/traffic"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/headerlines"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -28,7 +29,7 @@ func (r *reach) explainRequest(ctx context.Context, admin adminv1.AdminClient, r
 			request.Host, status.Convert(err).Message())
 		return nil
 	}
-	addPathDoubts(result, answer)
+	addPathDoubts(result, answer, request)
 	return answer
 }
 
@@ -37,11 +38,14 @@ func (r *reach) explainRequest(ctx context.Context, admin adminv1.AdminClient, r
 var standInDoubts = []string{"own-function", "backend-address"}
 
 // addPathDoubts adds the settings on a request's path that Postern does not simulate.
-func addPathDoubts(result *evidence.Result, answer *adminv1.ExplainConnectionResponse) {
+func addPathDoubts(result *evidence.Result, answer *adminv1.ExplainConnectionResponse, request traffic.Request) {
 	for _, doubt := range answer.GetDoubts() {
-		if slices.Contains(standInDoubts, doubt.GetName()) {
+		switch {
+		case slices.Contains(standInDoubts, doubt.GetName()):
 			result.Exclude("%s", doubt.GetText())
-		} else {
+		case doubt.GetNeedsCookies() && request.Header.Get("Cookie") == "":
+			result.Exclude("Clients that send cookies. %s", doubt.GetText())
+		default:
 			result.AddDoubt(doubt.GetName(), "%s", doubt.GetText())
 		}
 	}

@@ -200,6 +200,9 @@ func (c *Staleness) measure(ctx context.Context, g *cli.Globals, found *evidence
 	r.explainRequest(ctx, admin, found)
 	// Renew a cached result of the authorizer, which could otherwise expire early and shorten the window.
 	r.edges.SendUncached(ctx)
+	behind := r.edges.WatchReserves(ctx, admin, false)
+	defer behind.Close()
+	began := time.Now()
 	progress := newProgress(g)
 	defer progress.end()
 	// A process that registers after the command starts with the new answer, so one look at that moment finds all others.
@@ -240,7 +243,9 @@ func (c *Staleness) measure(ctx context.Context, g *cli.Globals, found *evidence
 		result.AddProfileDoubt(found, cluster.GetDns().GetProfile(), *c.Max)
 	}
 	if err == nil && ctx.Err() == nil && result.EndsInSuccess() {
+		r.edges.Usage().AddRateDoubts(found, time.Since(began))
 		r.edges.CheckCaches(ctx, found)
+		behind.Conclude(ctx, found)
 	}
 	return result, errors.Join(err, record.Close())
 }

@@ -16,6 +16,8 @@ type Doubt struct {
 	Name, Text string
 	// IsGap is true if Postern does not know what AWS would do, and false if it knows that AWS is stricter.
 	IsGap bool
+	// NeedsCookies is true if the doubt concerns only clients that send cookies.
+	NeedsCookies bool
 }
 
 // AlarmWithoutData names the doubt about a health check that follows a metric of which Postern has no data.
@@ -38,6 +40,9 @@ var harmlessSettings = []string{
 	// These settings matter only together with stickiness.enabled, a web ACL or a function URL.
 	"stickiness.type", "stickiness.app_cookie.", "stickiness.lb_cookie.", "waf.", "InvokeMode",
 }
+
+// targetChoices lists the beginnings of the names of settings that only decide which target of a group gets a request.
+var targetChoices = []string{"stickiness.", "load_balancing.algorithm.", "slow_start."}
 
 // doubtsKey is the key under which a View stores the doubts about a record.
 type doubtsKey state.Key
@@ -73,10 +78,18 @@ func doubtsOfGap(f Finding, r *statev1.Record) []Doubt {
 	}
 	var doubts []Doubt
 	for _, setting := range f.settings {
-		if !slices.ContainsFunc(harmlessSettings, func(prefix string) bool { return strings.HasPrefix(setting, prefix) }) {
-			text := fmt.Sprintf("This setting of the %s has no effect in Postern: %s.", describeKey(f.Subject), setting)
-			doubts = append(doubts, Doubt{Name: settingName(setting), Text: text, IsGap: true})
+		begins := func(prefix string) bool { return strings.HasPrefix(setting, prefix) }
+		group := r.GetTargetGroup()
+		if slices.ContainsFunc(harmlessSettings, begins) || len(group.GetTargets()) == 1 && slices.ContainsFunc(targetChoices, begins) {
+			continue
 		}
+		doubts = append(doubts, Doubt{
+			Name:  settingName(setting),
+			Text:  fmt.Sprintf("This setting of the %s has no effect in Postern: %s.", describeKey(f.Subject), setting),
+			IsGap: true,
+			// A network load balancer recognizes a client by its address instead.
+			NeedsCookies: begins("stickiness.") && strings.HasPrefix(group.GetGroup().GetProtocol(), "HTTP"),
+		})
 	}
 	return doubts
 }

@@ -121,6 +121,8 @@ func TestDoubts(t *testing.T) {
 	}
 	for _, c := range []struct{ kind, text, want string }{
 		{"target_group", attribute("stickiness.enabled", "true"), "stickiness.enabled"},
+		{"target_group", attribute("stickiness.enabled", "true") + ` targets {id: "10.0.0.1"}`, ""},
+		{"target_group", attribute("stickiness.enabled", "true") + ` targets {id: "10.0.0.1"} targets {id: "10.0.0.2"}`, "stickiness.enabled"},
 		{"target_group", attribute("stickiness.lb_cookie.duration_seconds", "60"), ""},
 		{"target_group", attribute("target_group_health.dns_failover.minimum_healthy_targets.count", "2"), ""},
 		{"target_group", attribute("deregistration_delay.timeout_seconds", "9999"), "invalid-setting"},

@@ -39,6 +39,8 @@ type trace struct {
 	passed map[state.Key]*statev1.Record
 	// calledFunctions holds the names of the functions that the request calls, whether or not they are deployed.
 	calledFunctions []string
+	// callsServer says, by the ID of each API on the paths, whether its integration may call a server.
+	callsServer map[string]bool
 	// survey is nil unless the request asks for one.
 	survey *survey
 	// balancers counts the load balancers that the trace has passed.
@@ -74,6 +76,7 @@ func (a *server) ExplainConnection(ctx context.Context, req *adminv1.ExplainConn
 	}
 	t.response = &adminv1.ExplainConnectionResponse{}
 	t.passed = map[state.Key]*statev1.Record{}
+	t.callsServer = map[string]bool{}
 	if req.GetSurvey() {
 		t.survey = t.newSurvey()
 		t.response.Survey = t.survey.result

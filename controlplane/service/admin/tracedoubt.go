@@ -12,8 +12,10 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane/route"
 	"github.com/posternhq/postern/dnsprop/rdata"
+	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -58,6 +60,7 @@ func (t *trace) passDryRun(run *dryRun) {
 		}
 	}
 	backend := run.result.GetBackend()
+	t.noteBackend(k.GetId(), run)
 	t.pass(reach.FindLink(t.view, k.GetAccount(), k.GetRegion(), backend.GetLinkId()))
 	for _, arn := range []string{backend.GetFunctionArn(), run.result.GetAuthorizerFunctionArn()} {
 		key := execution.KeyOf(arn)
@@ -138,6 +141,7 @@ func (t *trace) addDoubts() {
 	}
 	if t.response.GetVerdict() != adminv1.Verdict_VERDICT_STOPPED {
 		doubts = slices.DeleteFunc(doubts, t.concernsUncalledFunction)
+		doubts = slices.DeleteFunc(doubts, t.concernsUncalledServer)
 	}
 	if !t.client.inVPC && !t.client.onPremises {
 		// The policy sees the true address of a client on the internet.
@@ -152,7 +156,7 @@ func (t *trace) addDoubts() {
 	}
 	slices.SortFunc(doubts, func(a, b leniency.Doubt) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Text, b.Text)) })
 	for _, d := range slices.Compact(doubts) {
-		t.response.Doubts = append(t.response.Doubts, &adminv1.Doubt{Name: d.Name, Text: d.Text})
+		t.response.Doubts = append(t.response.Doubts, &adminv1.Doubt{Name: d.Name, Text: d.Text, NeedsCookies: d.NeedsCookies})
 		if d.IsGap && t.response.GetVerdict() == adminv1.Verdict_VERDICT_REACHED {
 			t.response.Verdict = adminv1.Verdict_VERDICT_UNCHECKED
 			t.response.Summary = reachedInPart
@@ -164,6 +168,26 @@ func (t *trace) addDoubts() {
 func (t *trace) concernsUncalledFunction(d leniency.Doubt) bool {
 	isNamed := func(function string) bool { return strings.Contains(d.Text, " function "+function+",") }
 	return d.Name == string(leniency.OwnFunction) && !slices.ContainsFunc(t.calledFunctions, isNamed)
+}
+
+// noteBackend notes whether the request may make an API call a server, and not a mock, a function or an AWS service.
+func (t *trace) noteBackend(api string, run *dryRun) {
+	backend := run.result.GetBackend()
+	isKnown := slices.ContainsFunc(run.result.GetSteps(), func(step *edgev1.StepResult) bool {
+		return step.GetName() == hopkind.Integration && step.GetOutcome() == edgev1.StepOutcome_STEP_OUTCOME_PASSES
+	})
+	isServer := backend.GetUrl() != "" && backend.GetFunctionArn() == "" && backend.GetService() == ""
+	t.callsServer[api] = t.callsServer[api] || isServer || !isKnown
+}
+
+// concernsUncalledServer reports whether a doubt is about a server that only other methods of the stage call.
+func (t *trace) concernsUncalledServer(d leniency.Doubt) bool {
+	for api, calls := range t.callsServer {
+		if !calls && d.Name == string(leniency.BackendAddress) && strings.HasPrefix(d.Text, "API "+api+" calls ") {
+			return true
+		}
+	}
+	return false
 }
 
 // doubtOfHop describes a hop that passes although it would stop the request on AWS.

@@ -16,6 +16,7 @@ func (r *run) rolloutEvidence() evidence.Result {
 		return result
 	}
 	result.Merge(r.access)
+	result.Merge(r.reserves)
 	if len(result.OpenDoubts()) > 0 {
 		return result
 	}
@@ -66,8 +67,7 @@ func (r *run) requireMethods(result *evidence.Result) {
 		return
 	}
 	if lackingText(methods) != "" {
-		tested.Miss("Send more requests to the changed methods, or accept a method without traffic with --allow-untested. " +
-			"That flag does not accept a method whose few requests fail.")
+		tested.Miss("%s", adviceFor(methods))
 	} else {
 		tested.Observe("")
 	}
@@ -96,6 +96,19 @@ func (r *run) requireMethods(result *evidence.Result) {
 	if slices.ContainsFunc(methods, func(m Method) bool { return strings.Contains(m.Name, "{") }) {
 		result.AddLimit("A method with a path parameter was tested as a whole, and not for each path.")
 	}
+}
+
+// adviceFor says how to get past the methods that prevent a pass.
+func adviceFor(methods []Method) string {
+	var advice []string
+	if slices.ContainsFunc(methods, func(m Method) bool { return m.lacks != "" && !m.isGone() }) {
+		advice = append(advice, "Send more requests to the changed methods, or accept a method without traffic with --allow-untested. "+
+			"That flag does not accept a method whose few requests fail.")
+	}
+	if i := slices.IndexFunc(methods, func(m Method) bool { return m.lacks != "" && m.isGone() }); i >= 0 {
+		advice = append(advice, "Confirm the removal with --allow-untested '"+methods[i].Name+"', or with --ignore if its callers may fail.")
+	}
+	return strings.Join(advice, " ")
 }
 
 // requireServing adds the requirement that every edge serves a deployment without a canary.

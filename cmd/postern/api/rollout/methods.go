@@ -56,6 +56,9 @@ func (l Limits) judgeUntested(methods []Method, before, after sample) {
 	}
 }
 
+// isGone reports whether a method was removed, and no other method has served its requests.
+func (m Method) isGone() bool { return m.Change == compile.MethodRemoved && m.New.Succeeded() == 0 }
+
 func (m Method) isAdded() bool { return m.Change == compile.MethodAdded }
 
 // allowsUntested reports whether a method needs no requests. An added method has no callers before it is promoted.
@@ -66,6 +69,8 @@ func (l Limits) allowsUntested(m Method) bool {
 // lacks says why the counts of a changed method are not enough, or returns "" if they are.
 func (l Limits) lacks(m Method) string {
 	switch {
+	case m.isGone():
+		return m.Name + " was removed, and may still have callers"
 	case m.New.Succeeded() < l.MinRequests:
 		const format = "%s has had %d of the %d successful requests that it needs because %s"
 		return fmt.Sprintf(format, m.Name, m.New.Succeeded(), l.MinRequests, m.Change)

@@ -70,3 +70,12 @@ func TestAddedMethodNeedsNoRequests(t *testing.T) {
 		t.Errorf("the step waits for %q, and the method is %+v", got, methods[0])
 	}
 }
+
+func TestRemovedMethodAsksForNoRequests(t *testing.T) {
+	methods := Limits{MinRequests: 10}.judgeMethods(map[string]string{"GET /old": "it was removed"}, sample{}, sample{})
+	const want = "GET /old was removed, and may still have callers. Confirm the removal with --allow-untested 'GET /old', " +
+		"or with --ignore if its callers may fail."
+	if got := lackingText(methods) + ". " + adviceFor(methods); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/apigateway"
 
+	"github.com/posternhq/postern/chaos/reserves"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/sched"
 	"github.com/posternhq/postern/internal/watchdog"
@@ -90,6 +91,8 @@ type run struct {
 	cached bool
 	// access holds the doubts about who may call the new deployment.
 	access evidence.Result
+	// reserves holds the doubts about the bursts, quotas and caches on which the steps have relied.
+	reserves evidence.Result
 }
 
 func newRun(cfg Config) *run {
@@ -224,14 +227,22 @@ func (r *run) advance(ctx context.Context, steps []float64) (Outcome, string) {
 			return stopped(ctx, err)
 		}
 	}
+	watch := reserves.Start(ctx, reserves.Config{Admin: r.Admin, Stage: r.API + "/" + r.Stage})
+	defer watch.Close()
 	var previous sample
 	for _, percent := range steps {
+		watch.CheckCaches(ctx)
 		if err := r.shift(ctx, percent); err != nil {
 			return stopped(ctx, err)
 		}
 		if outcome, reason := r.watch(ctx, percent, &previous); outcome != "" {
 			return outcome, reason
 		}
+	}
+	watch.Conclude(ctx, &r.reserves)
+	r.reserves.Accept(r.Accept)
+	if len(r.reserves.OpenDoubts()) > 0 {
+		return Inconclusive, "the steps may have passed only because a burst, a quota or a cache had not run out yet"
 	}
 	if err := r.promote(ctx); err != nil {
 		return stopped(ctx, err)

@@ -82,7 +82,15 @@ func (c collector) weakening(name string, a, b *apigatewayv1.Method, was, is *ap
 		return
 	}
 	if a.GetAuthorizationType() != b.GetAuthorizationType() {
-		c.add(Gain, callers(b), name)
+		who := callers(b)
+		switch {
+		case !b.GetApiKeyRequired():
+		case who == anyone:
+			who = "anyone with an API key"
+		default:
+			who += " and an API key"
+		}
+		c.add(Gain, who, name)
 		return
 	}
 	c.authorizer(name, was, is)

@@ -26,6 +26,7 @@ func TestWidenings(t *testing.T) {
 		"fewer scopes":         {scopes("a, b"), scopes("a"), ""},
 		"an added Deny":        {policy(allow), policy(allow + ", " + deny), ""},
 		"a removed authorizer": {base, edit("security: [{who: []}], ", ""), "opens GET /asked to anyone"},
+		"a key instead":        {base, edit("{who: []}", "{key: []}"), "opens GET /asked to anyone with an API key."},
 		"a removed key":        {base, edit("security: [{key: []}], ", ""), "opens GET /keyed to callers without an API key"},
 		"another type":         {base, edit("{iam: []}", "{pool: []}"), "opens GET /signed to callers with a token"},
 		"another pool":         {base, edit("[one]", "[one, two]"), "to users of two"},

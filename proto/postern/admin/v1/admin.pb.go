@@ -5187,7 +5187,12 @@ func (x *GetCanaryCountsResponse) GetAccess() *AccessComparison {
 type ReadRequestsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The cursor of the previous response. Without a cursor, the edges begin to record, and no request is returned.
-	Cursor        []byte `protobuf:"bytes,1,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Cursor []byte `protobuf:"bytes,1,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// Return only the requests to the APIs of the caller's account. Identities of any account may be granted such a call.
+	VisibleOnly bool `protobuf:"varint,2,opt,name=visible_only,json=visibleOnly,proto3" json:"visible_only,omitempty"`
+	// Return equal requests once, with their count.
+	Grouped       bool            `protobuf:"varint,3,opt,name=grouped,proto3" json:"grouped,omitempty"`
+	CacheCheck    *v12.CacheCheck `protobuf:"bytes,4,opt,name=cache_check,json=cacheCheck,proto3" json:"cache_check,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5225,6 +5230,27 @@ func (*ReadRequestsRequest) Descriptor() ([]byte, []int) {
 func (x *ReadRequestsRequest) GetCursor() []byte {
 	if x != nil {
 		return x.Cursor
+	}
+	return nil
+}
+
+func (x *ReadRequestsRequest) GetVisibleOnly() bool {
+	if x != nil {
+		return x.VisibleOnly
+	}
+	return false
+}
+
+func (x *ReadRequestsRequest) GetGrouped() bool {
+	if x != nil {
+		return x.Grouped
+	}
+	return false
+}
+
+func (x *ReadRequestsRequest) GetCacheCheck() *v12.CacheCheck {
+	if x != nil {
+		return x.CacheCheck
 	}
 	return nil
 }
@@ -5313,7 +5339,20 @@ type ServedRequest struct {
 	// Whether requests had exceeded a rate limit for at least a second, so that only its burst allowed this request.
 	UsedBurst bool `protobuf:"varint,9,opt,name=used_burst,json=usedBurst,proto3" json:"used_burst,omitempty"`
 	// The number of requests that the client's quota still allows. It is absent without a quota.
-	QuotaLeft     *int64 `protobuf:"varint,10,opt,name=quota_left,json=quotaLeft,proto3,oneof" json:"quota_left,omitempty"`
+	QuotaLeft *int64 `protobuf:"varint,10,opt,name=quota_left,json=quotaLeft,proto3,oneof" json:"quota_left,omitempty"`
+	// The number of equal requests, if the caller has asked for groups. Otherwise, it is 0.
+	Count uint32 `protobuf:"varint,11,opt,name=count,proto3" json:"count,omitempty"`
+	// The stage as API_ID/NAME, and whether its canary served the request. The stage is empty at a load balancer.
+	Stage  string `protobuf:"bytes,12,opt,name=stage,proto3" json:"stage,omitempty"`
+	Canary bool   `protobuf:"varint,13,opt,name=canary,proto3" json:"canary,omitempty"`
+	// Whether the client asked for the header x-postern-report, as `postern api bench` does.
+	FromGate bool `protobuf:"varint,14,opt,name=from_gate,json=fromGate,proto3" json:"from_gate,omitempty"`
+	// Whether the method calls neither a backend nor a Lambda authorizer, so that it cannot cause further requests.
+	SelfContained bool `protobuf:"varint,15,opt,name=self_contained,json=selfContained,proto3" json:"self_contained,omitempty"`
+	// The lowest rate limit that applies to the request, in requests per second.
+	RateLimit *float64 `protobuf:"fixed64,16,opt,name=rate_limit,json=rateLimit,proto3,oneof" json:"rate_limit,omitempty"`
+	// "stage-cache" or "authorizer-cache" if the request failed because a cache check made it bypass that cache.
+	FailedWithout string `protobuf:"bytes,17,opt,name=failed_without,json=failedWithout,proto3" json:"failed_without,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5416,6 +5455,55 @@ func (x *ServedRequest) GetQuotaLeft() int64 {
 		return *x.QuotaLeft
 	}
 	return 0
+}
+
+func (x *ServedRequest) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *ServedRequest) GetStage() string {
+	if x != nil {
+		return x.Stage
+	}
+	return ""
+}
+
+func (x *ServedRequest) GetCanary() bool {
+	if x != nil {
+		return x.Canary
+	}
+	return false
+}
+
+func (x *ServedRequest) GetFromGate() bool {
+	if x != nil {
+		return x.FromGate
+	}
+	return false
+}
+
+func (x *ServedRequest) GetSelfContained() bool {
+	if x != nil {
+		return x.SelfContained
+	}
+	return false
+}
+
+func (x *ServedRequest) GetRateLimit() float64 {
+	if x != nil && x.RateLimit != nil {
+		return *x.RateLimit
+	}
+	return 0
+}
+
+func (x *ServedRequest) GetFailedWithout() string {
+	if x != nil {
+		return x.FailedWithout
+	}
+	return ""
 }
 
 type GetTrafficRequest struct {
@@ -6034,7 +6122,9 @@ type Doubt struct {
 	// A short name without spaces and commas, which is the same on every cluster.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Full sentences that name the resource and the setting.
-	Text          string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	Text string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	// Whether the doubt concerns only clients that send cookies.
+	NeedsCookies  bool `protobuf:"varint,3,opt,name=needs_cookies,json=needsCookies,proto3" json:"needs_cookies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6081,6 +6171,13 @@ func (x *Doubt) GetText() string {
 		return x.Text
 	}
 	return ""
+}
+
+func (x *Doubt) GetNeedsCookies() bool {
+	if x != nil {
+		return x.NeedsCookies
+	}
+	return false
 }
 
 // Survey lists what a request depends on, including its standby paths.
@@ -8807,15 +8904,19 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1d.postern.edge.v1.CanaryCountsR\x05value:\x028\x01\x1a<\n" +
 	"\x0eUnreachedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"-\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa8\x01\n" +
 	"\x13ReadRequestsRequest\x12\x16\n" +
-	"\x06cursor\x18\x01 \x01(\fR\x06cursor\"\x8b\x01\n" +
+	"\x06cursor\x18\x01 \x01(\fR\x06cursor\x12!\n" +
+	"\fvisible_only\x18\x02 \x01(\bR\vvisibleOnly\x12\x18\n" +
+	"\agrouped\x18\x03 \x01(\bR\agrouped\x12<\n" +
+	"\vcache_check\x18\x04 \x01(\v2\x1b.postern.edge.v1.CacheCheckR\n" +
+	"cacheCheck\"\x8b\x01\n" +
 	"\x14ReadRequestsResponse\x12\x16\n" +
 	"\x06cursor\x18\x01 \x01(\fR\x06cursor\x12;\n" +
 	"\brequests\x18\x02 \x03(\v2\x1f.postern.admin.v1.ServedRequestR\brequests\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x03 \x01(\bR\n" +
-	"incomplete\"\xdb\x02\n" +
+	"incomplete\"\xbd\x04\n" +
 	"\rServedRequest\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12'\n" +
@@ -8830,8 +8931,17 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"used_burst\x18\t \x01(\bR\tusedBurst\x12\"\n" +
 	"\n" +
 	"quota_left\x18\n" +
-	" \x01(\x03H\x00R\tquotaLeft\x88\x01\x01B\r\n" +
-	"\v_quota_left\"\x13\n" +
+	" \x01(\x03H\x00R\tquotaLeft\x88\x01\x01\x12\x14\n" +
+	"\x05count\x18\v \x01(\rR\x05count\x12\x14\n" +
+	"\x05stage\x18\f \x01(\tR\x05stage\x12\x16\n" +
+	"\x06canary\x18\r \x01(\bR\x06canary\x12\x1b\n" +
+	"\tfrom_gate\x18\x0e \x01(\bR\bfromGate\x12%\n" +
+	"\x0eself_contained\x18\x0f \x01(\bR\rselfContained\x12\"\n" +
+	"\n" +
+	"rate_limit\x18\x10 \x01(\x01H\x01R\trateLimit\x88\x01\x01\x12%\n" +
+	"\x0efailed_without\x18\x11 \x01(\tR\rfailedWithoutB\r\n" +
+	"\v_quota_leftB\r\n" +
+	"\v_rate_limit\"\x13\n" +
 	"\x11GetTrafficRequest\"\xd9\x01\n" +
 	"\x12GetTrafficResponse\x122\n" +
 	"\atraffic\x18\x01 \x01(\v2\x18.postern.edge.v1.TrafficR\atraffic\x12Q\n" +
@@ -8893,10 +9003,11 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x06doubts\x18\a \x03(\v2\x17.postern.admin.v1.DoubtR\x06doubts\x1a?\n" +
 	"\x11UnaskedEdgesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"/\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"T\n" +
 	"\x05Doubt\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04text\x18\x02 \x01(\tR\x04text\"\xd0\x03\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x12#\n" +
+	"\rneeds_cookies\x18\x03 \x01(\bR\fneedsCookies\"\xd0\x03\n" +
 	"\x06Survey\x12@\n" +
 	"\fdependencies\x18\x01 \x03(\v2\x1c.postern.admin.v1.DependencyR\fdependencies\x12#\n" +
 	"\rclient_region\x18\x02 \x01(\tR\fclientRegion\x12\x1f\n" +
@@ -9317,22 +9428,23 @@ var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(*v12.PolicyTrial)(nil),               // 148: postern.edge.v1.PolicyTrial
 	(*v12.TrialResult)(nil),               // 149: postern.edge.v1.TrialResult
 	(*v12.CanaryQuery)(nil),               // 150: postern.edge.v1.CanaryQuery
-	(*v12.Traffic)(nil),                   // 151: postern.edge.v1.Traffic
-	(*v12.LogQuery)(nil),                  // 152: postern.edge.v1.LogQuery
-	(*v13.Question)(nil),                  // 153: postern.dns.v1.Question
-	(*v13.Explanation)(nil),               // 154: postern.dns.v1.Explanation
-	(*v13.Routing)(nil),                   // 155: postern.dns.v1.Routing
-	(*v13.Progress)(nil),                  // 156: postern.dns.v1.Progress
-	(*v12.CanaryCounts)(nil),              // 157: postern.edge.v1.CanaryCounts
-	(*v12.LogPage)(nil),                   // 158: postern.edge.v1.LogPage
-	(*ListFlowsRequest)(nil),              // 159: postern.admin.v1.ListFlowsRequest
-	(*ReportFlowsRequest)(nil),            // 160: postern.admin.v1.ReportFlowsRequest
-	(*CheckFlowsRequest)(nil),             // 161: postern.admin.v1.CheckFlowsRequest
-	(*WatchOutagesRequest)(nil),           // 162: postern.admin.v1.WatchOutagesRequest
-	(*ListFlowsResponse)(nil),             // 163: postern.admin.v1.ListFlowsResponse
-	(*ReportFlowsResponse)(nil),           // 164: postern.admin.v1.ReportFlowsResponse
-	(*CheckFlowsResponse)(nil),            // 165: postern.admin.v1.CheckFlowsResponse
-	(*WatchOutagesResponse)(nil),          // 166: postern.admin.v1.WatchOutagesResponse
+	(*v12.CacheCheck)(nil),                // 151: postern.edge.v1.CacheCheck
+	(*v12.Traffic)(nil),                   // 152: postern.edge.v1.Traffic
+	(*v12.LogQuery)(nil),                  // 153: postern.edge.v1.LogQuery
+	(*v13.Question)(nil),                  // 154: postern.dns.v1.Question
+	(*v13.Explanation)(nil),               // 155: postern.dns.v1.Explanation
+	(*v13.Routing)(nil),                   // 156: postern.dns.v1.Routing
+	(*v13.Progress)(nil),                  // 157: postern.dns.v1.Progress
+	(*v12.CanaryCounts)(nil),              // 158: postern.edge.v1.CanaryCounts
+	(*v12.LogPage)(nil),                   // 159: postern.edge.v1.LogPage
+	(*ListFlowsRequest)(nil),              // 160: postern.admin.v1.ListFlowsRequest
+	(*ReportFlowsRequest)(nil),            // 161: postern.admin.v1.ReportFlowsRequest
+	(*CheckFlowsRequest)(nil),             // 162: postern.admin.v1.CheckFlowsRequest
+	(*WatchOutagesRequest)(nil),           // 163: postern.admin.v1.WatchOutagesRequest
+	(*ListFlowsResponse)(nil),             // 164: postern.admin.v1.ListFlowsResponse
+	(*ReportFlowsResponse)(nil),           // 165: postern.admin.v1.ReportFlowsResponse
+	(*CheckFlowsResponse)(nil),            // 166: postern.admin.v1.CheckFlowsResponse
+	(*WatchOutagesResponse)(nil),          // 167: postern.admin.v1.WatchOutagesResponse
 }
 var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	5,   // 0: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
@@ -9390,144 +9502,145 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	132, // 52: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
 	133, // 53: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
 	74,  // 54: postern.admin.v1.GetCanaryCountsResponse.access:type_name -> postern.admin.v1.AccessComparison
-	78,  // 55: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
-	151, // 56: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
-	134, // 57: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	152, // 58: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
-	135, // 59: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
-	136, // 60: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	153, // 61: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
-	85,  // 62: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
-	137, // 63: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	154, // 64: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
-	138, // 65: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	92,  // 66: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
-	1,   // 67: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
-	139, // 68: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	89,  // 69: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
-	88,  // 70: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
-	91,  // 71: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
-	155, // 72: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
-	91,  // 73: postern.admin.v1.Survey.client:type_name -> postern.admin.v1.Dependency
-	90,  // 74: postern.admin.v1.Survey.client_vpc_subnets:type_name -> postern.admin.v1.SurveyedSubnet
-	0,   // 75: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
-	93,  // 76: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
-	146, // 77: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
-	96,  // 78: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
-	99,  // 79: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
-	99,  // 80: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
-	37,  // 81: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	102, // 82: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
-	140, // 83: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	5,   // 84: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	156, // 85: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
-	107, // 86: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
-	108, // 87: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
-	117, // 88: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
-	117, // 89: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
-	157, // 90: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
-	158, // 91: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
-	2,   // 92: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
-	8,   // 93: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
-	11,  // 94: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
-	13,  // 95: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
-	15,  // 96: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
-	17,  // 97: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
-	20,  // 98: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
-	22,  // 99: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
-	24,  // 100: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
-	26,  // 101: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
-	30,  // 102: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
-	32,  // 103: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
-	34,  // 104: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
-	36,  // 105: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
-	41,  // 106: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
-	43,  // 107: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
-	46,  // 108: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
-	48,  // 109: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
-	51,  // 110: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
-	53,  // 111: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
-	55,  // 112: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
-	58,  // 113: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
-	63,  // 114: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
-	65,  // 115: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
-	67,  // 116: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
-	69,  // 117: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
-	71,  // 118: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
-	73,  // 119: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
-	79,  // 120: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
-	76,  // 121: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
-	159, // 122: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
-	160, // 123: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
-	161, // 124: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
-	162, // 125: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
-	81,  // 126: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	83,  // 127: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	86,  // 128: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	94,  // 129: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
-	97,  // 130: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	100, // 131: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	105, // 132: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	109, // 133: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	115, // 134: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	111, // 135: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	113, // 136: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	120, // 137: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	118, // 138: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	103, // 139: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	7,   // 140: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	9,   // 141: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	12,  // 142: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	14,  // 143: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	16,  // 144: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	18,  // 145: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	21,  // 146: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	23,  // 147: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	25,  // 148: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	27,  // 149: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	31,  // 150: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	33,  // 151: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	35,  // 152: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	39,  // 153: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	42,  // 154: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	44,  // 155: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	47,  // 156: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	49,  // 157: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	52,  // 158: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	54,  // 159: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
-	56,  // 160: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
-	59,  // 161: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	64,  // 162: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	66,  // 163: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	68,  // 164: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	70,  // 165: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	72,  // 166: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	75,  // 167: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	80,  // 168: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
-	77,  // 169: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
-	163, // 170: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
-	164, // 171: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
-	165, // 172: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
-	166, // 173: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
-	82,  // 174: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	84,  // 175: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	87,  // 176: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	95,  // 177: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
-	98,  // 178: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	101, // 179: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	106, // 180: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	110, // 181: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	116, // 182: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	112, // 183: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	114, // 184: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	121, // 185: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	119, // 186: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	104, // 187: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	140, // [140:188] is the sub-list for method output_type
-	92,  // [92:140] is the sub-list for method input_type
-	92,  // [92:92] is the sub-list for extension type_name
-	92,  // [92:92] is the sub-list for extension extendee
-	0,   // [0:92] is the sub-list for field type_name
+	151, // 55: postern.admin.v1.ReadRequestsRequest.cache_check:type_name -> postern.edge.v1.CacheCheck
+	78,  // 56: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
+	152, // 57: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
+	134, // 58: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	153, // 59: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
+	135, // 60: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
+	136, // 61: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	154, // 62: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
+	85,  // 63: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
+	137, // 64: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	155, // 65: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
+	138, // 66: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	92,  // 67: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
+	1,   // 68: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
+	139, // 69: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	89,  // 70: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
+	88,  // 71: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
+	91,  // 72: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
+	156, // 73: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
+	91,  // 74: postern.admin.v1.Survey.client:type_name -> postern.admin.v1.Dependency
+	90,  // 75: postern.admin.v1.Survey.client_vpc_subnets:type_name -> postern.admin.v1.SurveyedSubnet
+	0,   // 76: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
+	93,  // 77: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
+	146, // 78: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
+	96,  // 79: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
+	99,  // 80: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
+	99,  // 81: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
+	37,  // 82: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	102, // 83: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
+	140, // 84: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	5,   // 85: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	157, // 86: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
+	107, // 87: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
+	108, // 88: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
+	117, // 89: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
+	117, // 90: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
+	158, // 91: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
+	159, // 92: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
+	2,   // 93: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
+	8,   // 94: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
+	11,  // 95: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
+	13,  // 96: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
+	15,  // 97: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
+	17,  // 98: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
+	20,  // 99: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
+	22,  // 100: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
+	24,  // 101: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
+	26,  // 102: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
+	30,  // 103: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
+	32,  // 104: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
+	34,  // 105: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
+	36,  // 106: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
+	41,  // 107: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
+	43,  // 108: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
+	46,  // 109: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
+	48,  // 110: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
+	51,  // 111: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
+	53,  // 112: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
+	55,  // 113: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
+	58,  // 114: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
+	63,  // 115: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
+	65,  // 116: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
+	67,  // 117: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
+	69,  // 118: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
+	71,  // 119: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
+	73,  // 120: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
+	79,  // 121: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
+	76,  // 122: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
+	160, // 123: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
+	161, // 124: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
+	162, // 125: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
+	163, // 126: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
+	81,  // 127: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	83,  // 128: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	86,  // 129: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	94,  // 130: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
+	97,  // 131: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	100, // 132: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	105, // 133: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	109, // 134: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	115, // 135: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	111, // 136: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	113, // 137: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	120, // 138: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	118, // 139: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	103, // 140: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	7,   // 141: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	9,   // 142: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	12,  // 143: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	14,  // 144: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	16,  // 145: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	18,  // 146: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	21,  // 147: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	23,  // 148: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	25,  // 149: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	27,  // 150: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	31,  // 151: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	33,  // 152: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	35,  // 153: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	39,  // 154: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	42,  // 155: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	44,  // 156: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	47,  // 157: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	49,  // 158: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	52,  // 159: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	54,  // 160: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
+	56,  // 161: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	59,  // 162: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	64,  // 163: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	66,  // 164: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	68,  // 165: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	70,  // 166: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	72,  // 167: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	75,  // 168: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	80,  // 169: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
+	77,  // 170: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
+	164, // 171: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
+	165, // 172: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
+	166, // 173: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
+	167, // 174: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
+	82,  // 175: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	84,  // 176: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	87,  // 177: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	95,  // 178: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
+	98,  // 179: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	101, // 180: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	106, // 181: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	110, // 182: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	116, // 183: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	112, // 184: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	114, // 185: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	121, // 186: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	119, // 187: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	104, // 188: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	141, // [141:189] is the sub-list for method output_type
+	93,  // [93:141] is the sub-list for method input_type
+	93,  // [93:93] is the sub-list for extension type_name
+	93,  // [93:93] is the sub-list for extension extendee
+	0,   // [0:93] is the sub-list for field type_name
 }
 
 func init() { file_postern_admin_v1_admin_proto_init() }

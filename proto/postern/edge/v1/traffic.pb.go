@@ -328,6 +328,7 @@ type RequestQuery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The reader's position at each edge, by the edge's id. Any other edge returns only its current position.
 	Positions     map[string]*FeedPosition `protobuf:"bytes,1,rep,name=positions,proto3" json:"positions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	CacheCheck    *CacheCheck              `protobuf:"bytes,2,opt,name=cache_check,json=cacheCheck,proto3" json:"cache_check,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -369,6 +370,69 @@ func (x *RequestQuery) GetPositions() map[string]*FeedPosition {
 	return nil
 }
 
+func (x *RequestQuery) GetCacheCheck() *CacheCheck {
+	if x != nil {
+		return x.CacheCheck
+	}
+	return nil
+}
+
+// CacheCheck asks each edge to find out what its caches hide. For each method of the stages and each of the two caches,
+// one request that the cache would let succeed bypasses that cache. A check ends a few seconds after its last query.
+type CacheCheck struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Repeating an id prolongs a check, and causes no further bypass.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Each stage has the form API_ID/NAME.
+	Stages        []string `protobuf:"bytes,2,rep,name=stages,proto3" json:"stages,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CacheCheck) Reset() {
+	*x = CacheCheck{}
+	mi := &file_postern_edge_v1_traffic_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CacheCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CacheCheck) ProtoMessage() {}
+
+func (x *CacheCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_edge_v1_traffic_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CacheCheck.ProtoReflect.Descriptor instead.
+func (*CacheCheck) Descriptor() ([]byte, []int) {
+	return file_postern_edge_v1_traffic_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *CacheCheck) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *CacheCheck) GetStages() []string {
+	if x != nil {
+		return x.Stages
+	}
+	return nil
+}
+
 // RequestPage is the answer to a RequestQuery.
 type RequestPage struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -382,7 +446,7 @@ type RequestPage struct {
 
 func (x *RequestPage) Reset() {
 	*x = RequestPage{}
-	mi := &file_postern_edge_v1_traffic_proto_msgTypes[6]
+	mi := &file_postern_edge_v1_traffic_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -394,7 +458,7 @@ func (x *RequestPage) String() string {
 func (*RequestPage) ProtoMessage() {}
 
 func (x *RequestPage) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_edge_v1_traffic_proto_msgTypes[6]
+	mi := &file_postern_edge_v1_traffic_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -407,7 +471,7 @@ func (x *RequestPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestPage.ProtoReflect.Descriptor instead.
 func (*RequestPage) Descriptor() ([]byte, []int) {
-	return file_postern_edge_v1_traffic_proto_rawDescGZIP(), []int{6}
+	return file_postern_edge_v1_traffic_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RequestPage) GetPosition() *FeedPosition {
@@ -445,14 +509,20 @@ type RequestCount struct {
 	AuthorizerCached bool                   `protobuf:"varint,9,opt,name=authorizer_cached,json=authorizerCached,proto3" json:"authorizer_cached,omitempty"`
 	UsedBurst        bool                   `protobuf:"varint,10,opt,name=used_burst,json=usedBurst,proto3" json:"used_burst,omitempty"`
 	// The lowest value among the counted requests.
-	QuotaLeft     *int64 `protobuf:"varint,11,opt,name=quota_left,json=quotaLeft,proto3,oneof" json:"quota_left,omitempty"`
+	QuotaLeft     *int64   `protobuf:"varint,11,opt,name=quota_left,json=quotaLeft,proto3,oneof" json:"quota_left,omitempty"`
+	Stage         string   `protobuf:"bytes,12,opt,name=stage,proto3" json:"stage,omitempty"`
+	Canary        bool     `protobuf:"varint,13,opt,name=canary,proto3" json:"canary,omitempty"`
+	FromGate      bool     `protobuf:"varint,14,opt,name=from_gate,json=fromGate,proto3" json:"from_gate,omitempty"`
+	SelfContained bool     `protobuf:"varint,15,opt,name=self_contained,json=selfContained,proto3" json:"self_contained,omitempty"`
+	RateLimit     *float64 `protobuf:"fixed64,16,opt,name=rate_limit,json=rateLimit,proto3,oneof" json:"rate_limit,omitempty"`
+	FailedWithout string   `protobuf:"bytes,17,opt,name=failed_without,json=failedWithout,proto3" json:"failed_without,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RequestCount) Reset() {
 	*x = RequestCount{}
-	mi := &file_postern_edge_v1_traffic_proto_msgTypes[7]
+	mi := &file_postern_edge_v1_traffic_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -464,7 +534,7 @@ func (x *RequestCount) String() string {
 func (*RequestCount) ProtoMessage() {}
 
 func (x *RequestCount) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_edge_v1_traffic_proto_msgTypes[7]
+	mi := &file_postern_edge_v1_traffic_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -477,7 +547,7 @@ func (x *RequestCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestCount.ProtoReflect.Descriptor instead.
 func (*RequestCount) Descriptor() ([]byte, []int) {
-	return file_postern_edge_v1_traffic_proto_rawDescGZIP(), []int{7}
+	return file_postern_edge_v1_traffic_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RequestCount) GetMethod() string {
@@ -557,6 +627,48 @@ func (x *RequestCount) GetQuotaLeft() int64 {
 	return 0
 }
 
+func (x *RequestCount) GetStage() string {
+	if x != nil {
+		return x.Stage
+	}
+	return ""
+}
+
+func (x *RequestCount) GetCanary() bool {
+	if x != nil {
+		return x.Canary
+	}
+	return false
+}
+
+func (x *RequestCount) GetFromGate() bool {
+	if x != nil {
+		return x.FromGate
+	}
+	return false
+}
+
+func (x *RequestCount) GetSelfContained() bool {
+	if x != nil {
+		return x.SelfContained
+	}
+	return false
+}
+
+func (x *RequestCount) GetRateLimit() float64 {
+	if x != nil && x.RateLimit != nil {
+		return *x.RateLimit
+	}
+	return 0
+}
+
+func (x *RequestCount) GetFailedWithout() string {
+	if x != nil {
+		return x.FailedWithout
+	}
+	return ""
+}
+
 var File_postern_edge_v1_traffic_proto protoreflect.FileDescriptor
 
 const file_postern_edge_v1_traffic_proto_rawDesc = "" +
@@ -580,16 +692,22 @@ const file_postern_edge_v1_traffic_proto_rawDesc = "" +
 	"\x06failed\x18\x04 \x01(\x04R\x06failed\"<\n" +
 	"\fFeedPosition\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
-	"\x04next\x18\x02 \x01(\x04R\x04next\"\xb7\x01\n" +
+	"\x04next\x18\x02 \x01(\x04R\x04next\"\xf5\x01\n" +
 	"\fRequestQuery\x12J\n" +
-	"\tpositions\x18\x01 \x03(\v2,.postern.edge.v1.RequestQuery.PositionsEntryR\tpositions\x1a[\n" +
+	"\tpositions\x18\x01 \x03(\v2,.postern.edge.v1.RequestQuery.PositionsEntryR\tpositions\x12<\n" +
+	"\vcache_check\x18\x02 \x01(\v2\x1b.postern.edge.v1.CacheCheckR\n" +
+	"cacheCheck\x1a[\n" +
 	"\x0ePositionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x123\n" +
-	"\x05value\x18\x02 \x01(\v2\x1d.postern.edge.v1.FeedPositionR\x05value:\x028\x01\"\xa1\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x1d.postern.edge.v1.FeedPositionR\x05value:\x028\x01\"4\n" +
+	"\n" +
+	"CacheCheck\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
+	"\x06stages\x18\x02 \x03(\tR\x06stages\"\xa1\x01\n" +
 	"\vRequestPage\x129\n" +
 	"\bposition\x18\x01 \x01(\v2\x1d.postern.edge.v1.FeedPositionR\bposition\x129\n" +
 	"\brequests\x18\x02 \x03(\v2\x1d.postern.edge.v1.RequestCountR\brequests\x12\x1c\n" +
-	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\xf0\x02\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\xbc\x04\n" +
 	"\fRequestCount\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12'\n" +
@@ -605,8 +723,16 @@ const file_postern_edge_v1_traffic_proto_rawDesc = "" +
 	"used_burst\x18\n" +
 	" \x01(\bR\tusedBurst\x12\"\n" +
 	"\n" +
-	"quota_left\x18\v \x01(\x03H\x00R\tquotaLeft\x88\x01\x01B\r\n" +
-	"\v_quota_leftB;Z9github.com/posternhq/postern/proto/postern/edge/v1;edgev1b\x06proto3"
+	"quota_left\x18\v \x01(\x03H\x00R\tquotaLeft\x88\x01\x01\x12\x14\n" +
+	"\x05stage\x18\f \x01(\tR\x05stage\x12\x16\n" +
+	"\x06canary\x18\r \x01(\bR\x06canary\x12\x1b\n" +
+	"\tfrom_gate\x18\x0e \x01(\bR\bfromGate\x12%\n" +
+	"\x0eself_contained\x18\x0f \x01(\bR\rselfContained\x12\"\n" +
+	"\n" +
+	"rate_limit\x18\x10 \x01(\x01H\x01R\trateLimit\x88\x01\x01\x12%\n" +
+	"\x0efailed_without\x18\x11 \x01(\tR\rfailedWithoutB\r\n" +
+	"\v_quota_leftB\r\n" +
+	"\v_rate_limitB;Z9github.com/posternhq/postern/proto/postern/edge/v1;edgev1b\x06proto3"
 
 var (
 	file_postern_edge_v1_traffic_proto_rawDescOnce sync.Once
@@ -620,7 +746,7 @@ func file_postern_edge_v1_traffic_proto_rawDescGZIP() []byte {
 	return file_postern_edge_v1_traffic_proto_rawDescData
 }
 
-var file_postern_edge_v1_traffic_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_postern_edge_v1_traffic_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_postern_edge_v1_traffic_proto_goTypes = []any{
 	(*TrafficQuery)(nil),    // 0: postern.edge.v1.TrafficQuery
 	(*Traffic)(nil),         // 1: postern.edge.v1.Traffic
@@ -628,22 +754,24 @@ var file_postern_edge_v1_traffic_proto_goTypes = []any{
 	(*TrafficInterval)(nil), // 3: postern.edge.v1.TrafficInterval
 	(*FeedPosition)(nil),    // 4: postern.edge.v1.FeedPosition
 	(*RequestQuery)(nil),    // 5: postern.edge.v1.RequestQuery
-	(*RequestPage)(nil),     // 6: postern.edge.v1.RequestPage
-	(*RequestCount)(nil),    // 7: postern.edge.v1.RequestCount
-	nil,                     // 8: postern.edge.v1.RequestQuery.PositionsEntry
+	(*CacheCheck)(nil),      // 6: postern.edge.v1.CacheCheck
+	(*RequestPage)(nil),     // 7: postern.edge.v1.RequestPage
+	(*RequestCount)(nil),    // 8: postern.edge.v1.RequestCount
+	nil,                     // 9: postern.edge.v1.RequestQuery.PositionsEntry
 }
 var file_postern_edge_v1_traffic_proto_depIdxs = []int32{
 	3, // 0: postern.edge.v1.Traffic.intervals:type_name -> postern.edge.v1.TrafficInterval
 	2, // 1: postern.edge.v1.Traffic.outages:type_name -> postern.edge.v1.OutagePeriod
-	8, // 2: postern.edge.v1.RequestQuery.positions:type_name -> postern.edge.v1.RequestQuery.PositionsEntry
-	4, // 3: postern.edge.v1.RequestPage.position:type_name -> postern.edge.v1.FeedPosition
-	7, // 4: postern.edge.v1.RequestPage.requests:type_name -> postern.edge.v1.RequestCount
-	4, // 5: postern.edge.v1.RequestQuery.PositionsEntry.value:type_name -> postern.edge.v1.FeedPosition
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	9, // 2: postern.edge.v1.RequestQuery.positions:type_name -> postern.edge.v1.RequestQuery.PositionsEntry
+	6, // 3: postern.edge.v1.RequestQuery.cache_check:type_name -> postern.edge.v1.CacheCheck
+	4, // 4: postern.edge.v1.RequestPage.position:type_name -> postern.edge.v1.FeedPosition
+	8, // 5: postern.edge.v1.RequestPage.requests:type_name -> postern.edge.v1.RequestCount
+	4, // 6: postern.edge.v1.RequestQuery.PositionsEntry.value:type_name -> postern.edge.v1.FeedPosition
+	7, // [7:7] is the sub-list for method output_type
+	7, // [7:7] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_postern_edge_v1_traffic_proto_init() }
@@ -651,14 +779,14 @@ func file_postern_edge_v1_traffic_proto_init() {
 	if File_postern_edge_v1_traffic_proto != nil {
 		return
 	}
-	file_postern_edge_v1_traffic_proto_msgTypes[7].OneofWrappers = []any{}
+	file_postern_edge_v1_traffic_proto_msgTypes[8].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_edge_v1_traffic_proto_rawDesc), len(file_postern_edge_v1_traffic_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
