@@ -110,7 +110,7 @@ func (w *Watch) read(ctx context.Context) []*adminv1.ServedRequest {
 		// The cursor stays, so the next read returns these requests.
 		return nil
 	case code == codes.PermissionDenied || code == codes.Unimplemented:
-		w.refusal = status.Convert(err).Message()
+		w.refusal = cmp.Or(status.Convert(err).Message(), code.String())
 	case err != nil:
 		w.problem = "the cluster did not report its requests: " + status.Convert(err).Message()
 	case response.GetIncomplete():
