@@ -102,3 +102,11 @@ func TestCacheCheckBypassesOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestCauseNamesMaskedStatus(t *testing.T) {
+	cause := errorCause{class: requestclass.Failed, verdict: allowed, status: 200, hiddenStatus: 500, deniedBy: -1, wasAllowedBy: -1}
+	const want = "the backend's result counts as 500, but an integration response replaced that status"
+	if got := cause.toProto(causeStats{}, stagePolicies{}).GetReason(); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

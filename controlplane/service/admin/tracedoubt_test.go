@@ -7,10 +7,13 @@ import (
 
 	"google.golang.org/protobuf/encoding/prototext"
 
+	"github.com/posternhq/postern/controlplane/model/leniency"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 	"github.com/posternhq/postern/test/servicetest"
@@ -85,6 +88,25 @@ func TestDoubtAboutFirewallThatAStackLeftOut(t *testing.T) {
 		got := ok(server.ExplainConnection(l.Ctx(), &adminv1.ExplainConnectionRequest{Client: vpc, Target: endpoint}))
 		if len(got.GetDoubts()) != test.wantDoubts {
 			t.Errorf("with an %s in %s, got the doubts %v, want %d", test.kind, test.vpc, got.GetDoubts(), test.wantDoubts)
+		}
+	}
+}
+
+func TestMockHasNoDoubtAboutServers(t *testing.T) {
+	doubt := leniency.Doubt{Name: string(leniency.BackendAddress), Text: "API a calls 127.0.0.1 without a VPC link."}
+	steps := []*edgev1.StepResult{{Name: hopkind.Integration, Outcome: edgev1.StepOutcome_STEP_OUTCOME_PASSES}}
+	for name, test := range map[string]struct {
+		run     dryRun
+		dropped bool
+	}{
+		"a mock":             {dryRun{result: &edgev1.ProbeResult{Steps: steps}}, true},
+		"a server":           {dryRun{result: &edgev1.ProbeResult{Steps: steps, Backend: &edgev1.BackendRequest{Url: "http://127.0.0.1"}}}, false},
+		"an unknown backend": {dryRun{}, false},
+	} {
+		traced := &trace{callsServer: map[string]bool{}}
+		traced.noteBackend("a", &test.run)
+		if got := traced.concernsUncalledServer(doubt); got != test.dropped {
+			t.Errorf("%s: the doubt is dropped: %t, want %t", name, got, test.dropped)
 		}
 	}
 }
