@@ -1,17 +1,22 @@
 package controlplane
 
 import (
+	"cmp"
 	"context"
 	"net/http"
+	"net/netip"
 	"time"
 
+	"github.com/posternhq/postern/controlplane/api/awshttp"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/model/leniency"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/model/serviceaccess"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/servicehost"
 	"github.com/posternhq/postern/internal/clock"
+	"github.com/posternhq/postern/internal/vpc/flow"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -63,4 +68,16 @@ func (s *Server) functionOriginMiddleware(next http.Handler) http.Handler {
 		}
 		next.ServeHTTP(w, r)
 	})
+}
+
+// routeProgramCall implements awshttp.Config.RouteProgramCall with the way out that functions take too.
+func (s *Server) routeProgramCall(source netip.Addr, host string, port int32) (awshttp.ProgramCall, bool) {
+	v := s.node.StaleView()
+	from, found := reach.BoundTo(v, source)
+	if !found {
+		return awshttp.ProgramCall{}, false
+	}
+	way := reach.ProgramWayOut(v, from, host, port)
+	client := flow.Client{Name: cmp.Or(from.Instance(), from.ID()), VPC: from.VPC().GetId(), Address: from.Address()}
+	return awshttp.ProgramCall{Client: client, IsOut: way.IsOut()}, way.Failure == "" || way.IsOut()
 }

@@ -81,8 +81,9 @@ func (c *call) destination() string {
 // callRecord holds the calls that were seen since the client started.
 type callRecord struct {
 	calls []*call
-	// awsCalls holds the regional AWS services that anybody has called.
-	awsCalls []Dependency
+	// awsCalls holds the regional AWS services that anybody has called, and anonymousAWSCalls those that were called by
+	// anybody but a program whose way out of its VPC is known.
+	awsCalls, anonymousAWSCalls dependencyList
 	// incomplete says why calls may be missing, or is empty.
 	incomplete string
 	// began is when the client started. Earlier flows count only while they are open.
@@ -142,7 +143,11 @@ func (r *callRecord) callsOf(f *adminv1.Flow) (found []*call) {
 	wanted := &call{kind: f.GetKind(), caller: callerOf(f), source: f.GetSourceAddress(), external: f.GetExternal()}
 	switch f.GetKind() {
 	case adminv1.FlowKind_FLOW_KIND_AWS_CALL:
-		(*dependencyList)(&r.awsCalls).add(Dependency{Kind: awsServiceNoun, Name: f.GetName(), ID: f.GetName(), Region: f.GetRegion()})
+		service := Dependency{Kind: awsServiceNoun, Name: f.GetName(), ID: f.GetName(), Region: f.GetRegion()}
+		r.awsCalls.add(service)
+		if f.GetClient() == "" {
+			r.anonymousAWSCalls.add(service)
+		}
 		return nil
 	case adminv1.FlowKind_FLOW_KIND_CONNECTION, adminv1.FlowKind_FLOW_KIND_LOOKUP:
 		wanted.host = cmp.Or(f.GetName(), f.GetAddress())

@@ -74,7 +74,7 @@ func (a *Application) recordDoubts(request *survey) {
 	}
 	for _, service := range a.untracedAWSCalls() {
 		a.findings.AddDoubt(doubtUntraced, "A program calls %s in %s. If that is a server or the client, its way out of its VPC was not tried, "+
-			"because outages affect only the AWS calls of functions.", service.Name, service.Region)
+			"because it has no path to the service, uses a proxy, or runs on another machine than the cluster.", service.Name, service.Region)
 	}
 	for _, s := range a.withCalls(request) {
 		for _, doubt := range s.doubts {
@@ -89,15 +89,17 @@ func (a *Application) recordDoubts(request *survey) {
 	}
 }
 
-// untracedAWSCalls returns the AWS services that a program in a VPC may have called. The cluster does not know who makes
-// such a call, unless it is a function in a VPC.
+// untracedAWSCalls returns the AWS services that a program in a VPC may have called in a way that outages do not affect.
+// A node sees the calls of functions as anonymous too, but their runners report them.
 func (a *Application) untracedAWSCalls() []Dependency {
 	isProgram := func(d Dependency) bool { return d.Kind == serverNoun || d.Fault == fault.Target }
 	if !slices.ContainsFunc(a.dependencies, isProgram) && (!a.hasCommand() || a.place.VPC == "") {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(a.calls.awsCalls), func(service Dependency) bool {
-		return slices.ContainsFunc(a.calls.calls, func(c *call) bool { return servicehost.IsService(c.host) && strings.Contains(c.host, service.Name) })
+	return slices.DeleteFunc(slices.Clone(a.calls.anonymousAWSCalls), func(service Dependency) bool {
+		return slices.ContainsFunc(a.calls.calls, func(c *call) bool {
+			return strings.HasPrefix(c.caller.client, "arn:") && servicehost.IsService(c.host) && strings.Contains(c.host, service.Name)
+		})
 	})
 }
 

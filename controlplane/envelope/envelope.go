@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/internal/netx"
 )
 
 // Keys that any client may set.
@@ -150,7 +151,12 @@ func SetHeader(ctx context.Context, key, value string) {
 // aws:SecureTransport, aws:UserAgent and aws:RequestedRegion.
 func Describe(ctx context.Context, r *policy.Request) {
 	if from, err := netip.ParseAddrPort(Get(ctx, Source)); err == nil {
-		r.SetAddr(policy.KeySourceIP, from.Addr().Unmap())
+		source := from.Addr().Unmap()
+		if netx.IsSimulatedLoopback(source) {
+			// A program under vpc exec has this address only so that outages find it. Policies see it on this host.
+			source = netip.AddrFrom4([4]byte{127, 0, 0, 1})
+		}
+		r.SetAddr(policy.KeySourceIP, source)
 	}
 	secure := "false"
 	if Get(ctx, Secure) == "true" {

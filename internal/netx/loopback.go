@@ -55,3 +55,9 @@ func FromLoopback(octet uint32, ranges []netip.Prefix, addr netip.Addr) (netip.A
 	}
 	return netip.Addr{}, false
 }
+
+// IsSimulatedLoopback reports whether an address lies in the part of loopback that represents VPCs and on-premises
+// clients, which is all but 127.0.0.0/16.
+func IsSimulatedLoopback(addr netip.Addr) bool {
+	return loopback4.Contains(addr) && addr.As4()[1] != 0
+}

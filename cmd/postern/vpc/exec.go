@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -162,6 +163,12 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return err
 	}
 	defer stopServing()
+	if placer.Local.IsValid() && placer.Local != place.LocalAddr {
+		// A server has an address of its own, from which its first calls must come too.
+		if place, err = placer.Place(ctx, where); err != nil {
+			return err
+		}
+	}
 	if err := preparing.Wait(); err != nil {
 		return err
 	}
@@ -176,6 +183,7 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 		Failed:   g.Complain,
 		Flows:    flow.NewReporter(admin),
 		IsExempt: vpcserver.Exemptions(c.API),
+		IsAPI:    func(to netip.AddrPort) bool { return vpcserver.IsAPI(c.API, to) },
 	}
 	if c.ActivityLog != "" {
 		file, err := os.OpenFile(c.ActivityLog, os.O_WRONLY|os.O_APPEND, 0)

@@ -25,6 +25,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -130,6 +131,9 @@ type Config struct {
 	Stopping func() bool
 	// Flows records the calls of services. It may be nil.
 	Flows *flow.Record
+	// RouteProgramCall follows a call from a source address to a host of AWS. It returns false if the address belongs to no
+	// program in a VPC, or if the program has no way to the host. It may be nil, and otherwise needs Stopping.
+	RouteProgramCall func(source netip.Addr, host string, port int32) (ProgramCall, bool)
 }
 
 // Gateway is the HTTP handler of the control plane. Config describes its optional handlers.
@@ -153,6 +157,7 @@ type Gateway struct {
 	outages         func() outage.List
 	flows           *flow.Record
 	stopping        func() bool
+	routeProgram    func(source netip.Addr, host string, port int32) (ProgramCall, bool)
 	// bodies limits the memory for request bodies whose signatures are not verified yet.
 	bodies bodies.Memory
 
@@ -196,6 +201,7 @@ func New(cfg Config) (*Gateway, error) {
 		outages:         cfg.Outages,
 		flows:           cfg.Flows,
 		stopping:        cfg.Stopping,
+		routeProgram:    cfg.RouteProgramCall,
 	}
 	g.bodies.Limit = maxUnverifiedBodyBytes
 	g.bodies.Largest = maxLambdaBodyBytes
@@ -352,7 +358,7 @@ func (g *Gateway) serveAWS(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	g.recordCall(r, c, to)
+	g.carryCall(r, c, to)
 	g.dropIfRegionIsLost(r, c, to)
 	switch to.kind {
 	case toOwnService:

@@ -1,24 +1,81 @@
 package awshttp
 
 import (
+	"context"
 	"io"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/posternhq/postern/internal/aws/servicecall"
+	"github.com/posternhq/postern/internal/aws/servicehost"
+	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/requestfeed"
+	"github.com/posternhq/postern/internal/sched"
 	"github.com/posternhq/postern/internal/vpc/flow"
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 )
 
-// recordCall adds a signed call to the record of flows, because the application then depends on the service's region.
-// The built-in load of an experiment is no part of the application.
-func (g *Gateway) recordCall(r *http.Request, c *callInfo, to destination) {
-	if c.service != "" && !isExemptFromOutages(r, c, to) && !strings.HasPrefix(c.userAgent, requestfeed.LoadAgent) {
-		// The strings are parts of a header, which the record must not keep alive.
-		g.flows.Use(flow.Key{Kind: flow.AWSCall, Name: strings.Clone(c.service), Region: strings.Clone(c.region)}, time.Now())
+// ProgramCall describes the way from a program in a VPC to an AWS service.
+type ProgramCall struct {
+	Client flow.Client
+	// IsOut is true while an outage stops the call.
+	IsOut bool
+}
+
+// carryCall adds a signed call to the record of flows, because the application then depends on the service's region. If
+// the source address is that of a program in a VPC, the call also depends on the program's way to the service. While that
+// way is out, carryCall leaves the call without a response, and then aborts the handler.
+func (g *Gateway) carryCall(r *http.Request, c *callInfo, to destination) {
+	// The built-in load of an experiment is no part of the application.
+	if c.service == "" || isExemptFromOutages(r, c, to) || strings.HasPrefix(c.userAgent, requestfeed.LoadAgent) {
+		return
 	}
+	// The strings are parts of a header, which the record must not keep alive.
+	call := flow.Key{Kind: flow.AWSCall, Name: strings.Clone(c.service), Region: strings.Clone(c.region)}
+	// A malformed address belongs to no program.
+	source, _ := netip.ParseAddrPort(c.source)
+	if g.routeProgram == nil || !netx.IsSimulatedLoopback(source.Addr()) {
+		g.flows.Use(call, time.Now())
+		return
+	}
+	host, port := servicecall.Destination(r, c.region)
+	way, found := g.routeProgram(source.Addr(), host, port)
+	if !found || !servicehost.IsService(host) {
+		g.flows.Use(call, time.Now())
+		return
+	}
+	call.Client = way.Client
+	connection := flow.ToService(way.Client, strings.Clone(host), port)
+	g.flows.Use(call, time.Now())
+	g.flows.Use(connection, time.Now())
+	if !way.IsOut {
+		return
+	}
+	g.flows.Fail(connection, time.Now())
+	g.logger.Info("a call gets no response, because an outage stops its way out of its VPC", "client", way.Client.Name, "host", host)
+	g.dropWhile(r, func() bool {
+		way, _ := g.routeProgram(source.Addr(), host, port)
+		return way.IsOut
+	})
+}
+
+// dropWhile leaves a request without a response until its outage ends or its client leaves, and then aborts the handler.
+func (g *Gateway) dropWhile(r *http.Request, isOut func() bool) {
+	const pollInterval = 100 * time.Millisecond
+	// The server notices that a client has left only after the body was read. An error means that it has left.
+	_, _ = io.Copy(io.Discard, io.LimitReader(r.Body, maxBodyBytes))
+	ctx, cancel := context.WithTimeout(r.Context(), outage.Silence)
+	defer cancel()
+	for !g.stopping() && isOut() {
+		if !sched.Sleep(ctx, pollInterval) {
+			break
+		}
+	}
+	panic(http.ErrAbortHandler)
 }
 
 // dropIfRegionIsLost leaves a request to an API of a lost region without a response, and then aborts the handler. It
@@ -32,15 +89,9 @@ func (g *Gateway) dropIfRegionIsLost(r *http.Request, c *callInfo, to destinatio
 		return
 	}
 	g.logger.Info("a call gets no response, because its region is down", "service", c.service, "fault", effect.Fault)
-	// The server notices that a client has left only after the body was read. An error means that it has left.
-	_, _ = io.Copy(io.Discard, io.LimitReader(r.Body, maxBodyBytes))
-	effect.WaitDuring(r.Context(), func() outage.List {
-		if g.stopping() {
-			return nil
-		}
-		return g.outages()
+	g.dropWhile(r, func() bool {
+		return slices.ContainsFunc(g.outages(), func(o *outagev1.Outage) bool { return o.GetFault() == effect.Fault })
 	})
-	panic(http.ErrAbortHandler)
 }
 
 // isExemptFromOutages reports whether a request controls Postern itself, or comes from one of its commands.

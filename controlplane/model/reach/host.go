@@ -5,6 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/vpc/topology"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -29,6 +30,24 @@ func RealHost(v *state.View, vpc *statev1.Record, address netip.Addr) Interface 
 		address:        address,
 		outsideSubnets: id == "",
 	}
+}
+
+// BoundTo returns the network interface that an address of this host's loopback represents.
+func BoundTo(v *state.View, bind netip.Addr) (Interface, bool) {
+	if !netx.IsSimulatedLoopback(bind) || isAsIs(v) {
+		return Interface{}, false
+	}
+	octet := uint32(bind.As4()[1])
+	for vpc := range v.All(statev1.Type_TYPE_VPC) {
+		if vpc.GetVpc().GetLoopbackOctet() != octet {
+			continue
+		}
+		if address, ok := netx.FromLoopback(octet, Ranges(vpc.GetVpc().GetVpc()), bind); ok {
+			id := vpc.GetKey().GetId()
+			return interfaceByID(v, vpc.GetKey(), id, VPCFacts(v, id).GetInterfaces()[address.String()].GetId())
+		}
+	}
+	return Interface{}, false
 }
 
 // firstZone returns the availability zone whose resolver answers the hosts outside a VPC's subnets.

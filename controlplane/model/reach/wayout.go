@@ -22,7 +22,7 @@ const (
 // maxTranslations limits the NAT devices on one way, because routes can form a loop.
 const maxTranslations = 3
 
-// Way is the way from a function in a VPC to an AWS service or to the internet.
+// Way is the way from a function or a program in a VPC to an AWS service or to the internet.
 type Way struct {
 	// Hops ends at the first hop that stops the connection on AWS. Without --strict, that hop is ignored.
 	Hops []Hop
@@ -30,10 +30,14 @@ type Way struct {
 	Failure string
 	// Unchecked explains why the way could not be followed to its end, or is "".
 	Unchecked string
+	// Rule is the ID of the Resolver rule that forwards the queries for a service's name, or "".
+	Rule string
 
 	view *state.View
-	// account is the function's account.
+	// account is the client's account.
 	account string
+	// public is the public address with which the client can use an internet gateway, or "".
+	public string
 	// endpoint is the ID of the VPC endpoint that the connection uses, or "".
 	endpoint string
 	// source is the address that the destination sees.
@@ -52,6 +56,7 @@ func WayOut(v *state.View, from Interface, host string, port int32) Way {
 	switch address, err := netip.ParseAddr(host); {
 	case err != nil:
 		w.toName(from, host, port)
+		w.lookUp(from, host)
 	case address.IsLoopback():
 		w.toAddress(from, anyPublicAddress, port)
 	default:
@@ -60,9 +65,23 @@ func WayOut(v *state.View, from Interface, host string, port int32) Way {
 	return w
 }
 
+// ProgramWayOut is like WayOut, for a program's call of an AWS service. As in ToInternet, a program needs no public
+// address of its own.
+func ProgramWayOut(v *state.View, from Interface, host string, port int32) Way {
+	w := Way{view: v, account: from.VPC().GetAccount(), public: from.Bind().String()}
+	w.toName(from, host, port)
+	if w.Failure == "" {
+		w.lookUp(from, host)
+	}
+	return w
+}
+
+// IsOut reports whether an outage stops the connection.
+func (w *Way) IsOut() bool { return topology.Obstacle(w.Hops).Kind == topology.KindOutage }
+
 // Stopped reports whether the connection fails in this cluster.
 func (w *Way) Stopped() bool {
-	return w.Failure != "" && (w.view.Settings().GetStrict() || topology.Obstacle(w.Hops).Kind == topology.KindOutage)
+	return w.Failure != "" && (w.view.Settings().GetStrict() || w.IsOut())
 }
 
 // Origin returns the endpoint and the source address that the destination's policies see.
@@ -113,7 +132,7 @@ func (w *Way) addPath(from, to Interface, hops []Hop) bool {
 
 // toAddress follows the routes to a public address, from one NAT device to the next, up to an internet gateway.
 func (w *Way) toAddress(from Interface, to netip.Addr, port int32) {
-	sender := translator{Interface: from, name: "a function"}
+	sender := translator{Interface: from, name: "a function", public: w.public}
 	for range maxTranslations {
 		route, ok := w.route(sender.Interface, to)
 		if !ok || !w.addAt(sender.Interface, Outbound(w.view, sender.Interface, to, port)...) {

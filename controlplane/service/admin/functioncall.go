@@ -10,7 +10,6 @@ import (
 	"github.com/posternhq/postern/controlplane/model/serviceaccess"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
-	"github.com/posternhq/postern/internal/vpc/topology"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -44,7 +43,7 @@ func (a *server) RouteFunctionCall(ctx context.Context, req *adminv1.RouteFuncti
 		Stopped: way.Stopped(),
 		Reason:  way.Failure,
 		Origin:  token,
-		Outage:  topology.Obstacle(way.Hops).Kind == topology.KindOutage,
+		Outage:  way.IsOut(),
 	}, err
 }
 

@@ -20,7 +20,7 @@ func (t *trace) followName() error {
 		return t.followAddress(t.newPath(host), address, nil)
 	}
 	var err error
-	if t.client.function != nil && servicehost.IsService(host) {
+	if t.client.function != nil && servicehost.IsService(host) || t.isProgramsAWSCall() {
 		err = t.followHost()
 	} else {
 		err = t.followAnswers()

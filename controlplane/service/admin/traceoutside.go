@@ -45,7 +45,7 @@ func (t *trace) arriveOutside(p *adminv1.ConnectionPath, address netip.Addr) err
 	return nil
 }
 
-// followHost follows a function's connection to a name that the simulated DNS does not serve: an AWS service, or a
+// followHost follows a connection to a name that the simulated DNS does not serve: an AWS service, or a
 // host on the internet.
 func (t *trace) followHost() error {
 	host := t.target.host
@@ -65,13 +65,27 @@ func (t *trace) followHost() error {
 	})
 }
 
-// leaveVPC adds a function's way out of its VPC to p, and calls next if the connection gets out. For any other client,
-// it only calls next.
+// isProgramsAWSCall reports whether the trace follows a program's call of an AWS service at the cluster's API.
+// Otherwise a program resolves such a name like any other.
+func (t *trace) isProgramsAWSCall() bool {
+	return t.req.GetAwsCall() && t.client.inVPC && t.client.function == nil && servicehost.IsService(t.target.host)
+}
+
+// leaveVPC adds the way out of the VPC to p, and calls next if the connection gets out. Unless the connection is a
+// function's, or a program's call of an AWS service, it only calls next.
 func (t *trace) leaveVPC(p *adminv1.ConnectionPath, host string, next func(*adminv1.ConnectionPath) error) error {
-	if t.client.function == nil || !t.client.inVPC {
+	var way reach.Way
+	switch {
+	case t.isProgramsAWSCall():
+		way = reach.ProgramWayOut(t.view, t.client.at, host, t.target.port)
+	case t.client.function != nil && t.client.inVPC:
+		way = reach.WayOut(t.view, t.client.at, host, t.target.port)
+	default:
 		return next(p)
 	}
-	way := reach.WayOut(t.view, t.client.at, host, t.target.port)
+	if t.survey != nil && way.Rule != "" {
+		t.survey.addResolverRule(way.Rule)
+	}
 	if endpoint := way.Origin().GetEndpoint(); endpoint != "" {
 		t.survey.addServiceEndpoint(t.client.at, endpoint)
 	} else {

@@ -162,7 +162,7 @@ func (s *survey) addCarriers(from, to topology.End) {
 	}
 }
 
-// addServiceEndpoint records the VPC endpoint through which a function calls an AWS service. A gateway endpoint has no
+// addServiceEndpoint records the VPC endpoint through which a client calls an AWS service. A gateway endpoint has no
 // interface, and outlives every zone.
 func (s *survey) addServiceEndpoint(from reach.Interface, id string) {
 	if s == nil {

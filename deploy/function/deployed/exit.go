@@ -12,22 +12,16 @@ import (
 	"strings"
 	"time"
 
-	"github.com/posternhq/postern/internal/aws/awsmodel"
-	"github.com/posternhq/postern/internal/aws/lambda"
+	"github.com/posternhq/postern/internal/aws/servicecall"
 	"github.com/posternhq/postern/internal/aws/servicehost"
-	"github.com/posternhq/postern/internal/pattern"
 	"github.com/posternhq/postern/internal/vpc/flow"
 	"github.com/posternhq/postern/internal/vpc/intercept"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-const (
-	portHTTP  = 80
-	portHTTPS = 443
-	// decideTimeout limits one attempt to get the cluster's decision.
-	decideTimeout = 3 * time.Second
-)
+// decideTimeout limits one attempt to get the cluster's decision.
+const decideTimeout = 3 * time.Second
 
 // exit applies the cluster's decision to the traffic by which a function leaves one subnet of its VPC: requests to
 // AWS's services, and connections to public addresses.
@@ -41,9 +35,6 @@ type exit struct {
 	subnet string
 	flows  *flow.Reporter
 }
-
-// loopback stands for the addresses of AWS's services in the record of flows.
-var loopback = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 
 var errNoWayOut = errors.New("the function has no way out of its VPC")
 
@@ -81,10 +72,10 @@ func (e *exit) guard(listeners *vpcclient.Services, route router) router {
 // ServeHTTP passes a request for an AWS service to the cluster. If the function cannot reach the service, the request
 // gets no response, so that it times out as on AWS.
 func (e *exit) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	host, port := destinationOf(r, strings.Split(e.arn, ":")[3])
+	host, port := servicecall.Destination(r, strings.Split(e.arn, ":")[3])
 	decision := e.decide(host, port)
 	// The decision covers the whole way out, so the record needs no place in the VPC.
-	call := flow.Key{Kind: flow.Connection, Client: flow.Client{Name: e.arn}, Name: host, To: netip.AddrPortFrom(loopback, uint16(port))}
+	call := flow.ToService(flow.Client{Name: e.arn}, host, port)
 	e.flows.Use(call)
 	if decision.GetOutage() {
 		e.flows.Fail(call)
@@ -131,36 +122,4 @@ func (e *exit) decide(host string, port int32) *adminv1.RouteFunctionCallRespons
 		e.function.warnOnce(fmt.Sprintf("the connection from %s to %s would be stopped on AWS: %s", e.subnet, destination, reason))
 	}
 	return decision
-}
-
-// credentialScope matches the region and the service in the credential of a signature.
-var credentialScope = pattern.Lazy(`/([a-z0-9-]+)/([\w.-]+)/aws4_request`)
-
-// destinationOf returns the host and port to which a function in a region would send a request on AWS.
-func destinationOf(r *http.Request, region string) (host string, port int32) {
-	host = servicehost.FromHeader(r.Host)
-	switch id, _ := lambda.OfURL(r.Host); {
-	case servicehost.IsAWS(host) && r.TLS == nil:
-		return host, portHTTP
-	case servicehost.IsAWS(host):
-		return host, portHTTPS
-	case id != "":
-		return id + ".lambda-url." + region + ".on.aws", portHTTPS
-	}
-	// An unsigned request is usually for S3, like the response of a custom resource.
-	prefix := "s3"
-	target := r.Header.Get("X-Amz-Target")
-	if scope := credentialScope().FindStringSubmatch(r.Header.Get("Authorization") + r.URL.Query().Get("X-Amz-Credential")); scope != nil {
-		region = scope[1]
-		prefix = scope[2]
-		if service := awsmodel.Requested(prefix, r); service != nil {
-			prefix = service.EndpointPrefix
-		}
-	} else if services := awsmodel.Targeted(target); len(services) > 0 {
-		prefix = services[0].EndpointPrefix
-	}
-	if strings.HasSuffix(target, ".StartSyncExecution") {
-		prefix = "sync-" + prefix
-	}
-	return servicehost.Name(prefix, region), portHTTPS
 }

@@ -52,6 +52,13 @@ func InvocationOf(arn string) Key {
 	return Key{Kind: Invocation, Name: strings.Join(parts[:min(len(parts), unqualifiedParts)], ":")}
 }
 
+// ToService returns the key for a client's requests to the host name of an AWS service. Loopback stands for the
+// service's addresses.
+func ToService(client Client, host string, port int32) Key {
+	loopback := netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	return Key{Kind: Connection, Client: client, Name: host, To: netip.AddrPortFrom(loopback, uint16(port))}
+}
+
 // KeyOf returns the key of a flow. A missing or malformed address becomes the zero value.
 func KeyOf(f *adminv1.Flow) Key {
 	source, _ := netip.ParseAddr(f.GetSourceAddress())

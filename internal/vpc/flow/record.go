@@ -57,7 +57,7 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// Record is one node's part of the record of flows. The zero value is empty, and a nil Record ignores Use.
+// Record is one node's part of the record of flows. The zero value is empty, and a nil Record ignores Use and Fail.
 type Record struct {
 	mu    sync.Mutex
 	flows map[Key]*recorded
@@ -102,6 +102,18 @@ func (r *Record) Use(k Key, now time.Time) {
 	if e := r.entry(k, now); e != nil {
 		e.used = later(e.used, now)
 		e.count++
+	}
+}
+
+// Fail records that a call which the node itself has seen has met an outage.
+func (r *Record) Fail(k Key, now time.Time) {
+	if r == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if e := r.entry(k, now); e != nil {
+		e.failed = later(e.failed, now)
 	}
 }
 

@@ -51,6 +51,9 @@ func (p *Proxy) Intercept(ctx context.Context, where Where) intercept.Config {
 				return intercept.Route{}, false, p.checkDatagram(ctx, where, to)
 			}
 			p.logActivity(Activity{Connect: to.Addr().String()})
+			if route, ok := p.routeToAPI(where, to); ok {
+				return route, true, nil
+			}
 			route, ok, err := p.route(ctx, where, to, others)
 			if err != nil {
 				p.report(ctx, demand{host: to.Addr().String(), port: to.Port()}, err)
@@ -69,6 +72,22 @@ func unmapped(a netip.AddrPort) netip.AddrPort { return netip.AddrPortFrom(a.Add
 var nameServices = []string{
 	"/run/nscd/socket", "/var/run/nscd/socket",
 	"/run/systemd/resolve/io.systemd.Resolve", "/var/run/systemd/resolve/io.systemd.Resolve",
+}
+
+// routeToAPI makes a connection to the cluster's API come from the client's address in its VPC. That address tells the
+// node whose way out an AWS call takes, even inside TLS. It exists only on loopback.
+func (p *Proxy) routeToAPI(where Where, to netip.AddrPort) (intercept.Route, bool) {
+	if p.cfg.IsAPI == nil || !to.Addr().Is4() || !to.Addr().IsLoopback() {
+		return intercept.Route{}, false
+	}
+	// Do not place the client again, because the program may be deleting its VPC.
+	p.mu.Lock()
+	place := p.placed[where.String()].Placement
+	p.mu.Unlock()
+	if place.VPC == "" || needsStandIn(place) || !netx.IsSimulatedLoopback(place.LocalAddr) || !p.cfg.IsAPI(to) {
+		return intercept.Route{}, false
+	}
+	return intercept.Route{To: to, From: place.LocalAddr}, true
 }
 
 // route returns the address to which an intercepted TCP connection is redirected. If ok is false and there

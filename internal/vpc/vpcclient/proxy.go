@@ -51,7 +51,10 @@ type Config struct {
 	Function string
 	// IsExempt, if set, reports whether Flows must ignore the connections to an address outside the simulation.
 	IsExempt func(netip.AddrPort) bool
-	Logger   *slog.Logger
+	// IsAPI, if set, reports whether an address is that of the cluster's API. Intercepted programs then connect to it from
+	// their own addresses.
+	IsAPI  func(netip.AddrPort) bool
+	Logger *slog.Logger
 }
 
 const (

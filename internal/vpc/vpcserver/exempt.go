@@ -15,8 +15,8 @@ import (
 const exemptionLife = 5 * time.Second
 
 // Exemptions returns a function for vpcclient.Config.IsExempt. It exempts the cluster's API at the given URLs, which
-// stands for AWS's services, and the ports on which this process's own descendants listen. The connections between the
-// processes of one program cross no network.
+// applies outages to each call itself, and the ports on which this process's own descendants listen. The connections
+// between the processes of one program cross no network.
 func Exemptions(apis []string) func(netip.AddrPort) bool {
 	type decision struct {
 		isExempt bool
@@ -39,12 +39,16 @@ func Exemptions(apis []string) func(netip.AddrPort) bool {
 		maps.DeleteFunc(decisions, func(_ netip.AddrPort, d decision) bool { return time.Since(d.at) > exemptionLife })
 		d, known := decisions[to]
 		if !known {
-			isAPI := slices.ContainsFunc(apis, func(api string) bool { return leadsTo(api, to) })
-			d = decision{isExempt: isAPI || isThisHost(to.Addr()) && isOwn(to.Port()), at: time.Now()}
+			d = decision{isExempt: IsAPI(apis, to) || isThisHost(to.Addr()) && isOwn(to.Port()), at: time.Now()}
 			decisions[to] = d
 		}
 		return d.isExempt
 	}
+}
+
+// IsAPI reports whether an address is that of the cluster's API at one of the given URLs.
+func IsAPI(apis []string, to netip.AddrPort) bool {
+	return slices.ContainsFunc(apis, func(api string) bool { return leadsTo(api, to) })
 }
 
 func isThisHost(a netip.Addr) bool { return a.IsLoopback() || a.IsUnspecified() }

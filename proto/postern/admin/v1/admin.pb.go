@@ -5896,6 +5896,8 @@ type ExplainConnectionRequest struct {
 	// Whether the request is known to be admitted, although its credentials are unknown. The trace then passes over the
 	// steps that check the caller, and over the stage's cache, at the APIs whose backends the caller may see.
 	Admitted bool `protobuf:"varint,105,opt,name=admitted,proto3" json:"admitted,omitempty"`
+	// Whether the client sends the request for the target, an AWS service, to the cluster's API without resolving the name.
+	AwsCall bool `protobuf:"varint,106,opt,name=aws_call,json=awsCall,proto3" json:"aws_call,omitempty"`
 	// With --addresses=as-is and a VPC as the client: the IP address of the real host that connects.
 	SourceAddress string `protobuf:"bytes,220,opt,name=source_address,json=sourceAddress,proto3" json:"source_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -6005,6 +6007,13 @@ func (x *ExplainConnectionRequest) GetSurvey() bool {
 func (x *ExplainConnectionRequest) GetAdmitted() bool {
 	if x != nil {
 		return x.Admitted
+	}
+	return false
+}
+
+func (x *ExplainConnectionRequest) GetAwsCall() bool {
+	if x != nil {
+		return x.AwsCall
 	}
 	return false
 }
@@ -8976,7 +8985,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12=\n" +
 	"\vexplanation\x18\x02 \x01(\v2\x1b.postern.dns.v1.ExplanationR\vexplanation\x12\x1f\n" +
 	"\vlink_faults\x18\x03 \x03(\tR\n" +
-	"linkFaults\"\xd2\x03\n" +
+	"linkFaults\"\xed\x03\n" +
 	"\x18ExplainConnectionRequest\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n" +
 	"\x06subnet\x18\x02 \x01(\tR\x06subnet\x12'\n" +
@@ -8988,7 +8997,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x06signer\x18f \x01(\tR\x06signer\x12\x16\n" +
 	"\x06routes\x18g \x03(\tR\x06routes\x12\x16\n" +
 	"\x06survey\x18h \x01(\bR\x06survey\x12\x1a\n" +
-	"\badmitted\x18i \x01(\bR\badmitted\x12&\n" +
+	"\badmitted\x18i \x01(\bR\badmitted\x12\x19\n" +
+	"\baws_call\x18j \x01(\bR\aawsCall\x12&\n" +
 	"\x0esource_address\x18\xdc\x01 \x01(\tR\rsourceAddress\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

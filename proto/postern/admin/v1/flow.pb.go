@@ -31,7 +31,8 @@ const (
 	FlowKind_FLOW_KIND_LOOKUP      FlowKind = 2
 	// Anybody has invoked a function. The flow has no client.
 	FlowKind_FLOW_KIND_INVOCATION FlowKind = 3
-	// Anybody but Postern's own commands has made a signed call to an AWS API. The flow has no client.
+	// Anybody but Postern's own commands has made a signed call to an AWS API. The flow has a client only if it is a
+	// program whose way to the service is recorded as a connection.
 	FlowKind_FLOW_KIND_AWS_CALL FlowKind = 4
 )
 
