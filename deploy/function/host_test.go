@@ -111,7 +111,7 @@ func invoke(t *testing.T, url, event string) (status int, failed bool, answer st
 }
 
 func TestInvoke(t *testing.T) {
-	url, _ := serve(t, func(c *Config) { c.Timeout = 2 * time.Second })
+	url, _ := serve(t, func(c *Config) { c.Timeout = time.Minute })
 	for _, c := range []struct {
 		name, event string
 		failed      bool
@@ -122,8 +122,6 @@ func TestInvoke(t *testing.T) {
 		{"answer after an error", `{"answer":2}`, false, `2`},
 		{"process ends", `{"exit":7}`, true, `Runtime exited with error: exit status 7`},
 		{"answer of a new process", `{"answer":3}`, false, `3`},
-		{"timeout", `{"hang":true}`, true, `Task timed out after 2.00 seconds`},
-		{"answer after a timeout", `{"answer":4}`, false, `4`},
 		{"largest answer", fmt.Sprintf(`{"size":%d}`, lambda.MaxPayload), false, `xxx`},
 		{"too large", fmt.Sprintf(`{"size":%d}`, lambda.MaxPayload+1), true, `Function.ResponseSizeTooLarge`},
 		{"answer after too large a one", `{"answer":5}`, false, `5`},
@@ -132,6 +130,18 @@ func TestInvoke(t *testing.T) {
 		if status != 200 || failed != c.failed || !strings.Contains(answer, c.answer) {
 			t.Errorf("%s: got %d, failed %v, %.200s", c.name, status, failed, answer)
 		}
+	}
+}
+
+func TestInvokeAfterTimeout(t *testing.T) {
+	url, _ := serve(t, func(c *Config) { c.Timeout = 2 * time.Second })
+	status, failed, answer := invoke(t, url, `{"hang":true}`)
+	if status != 200 || !failed || !strings.Contains(answer, "Task timed out after 2.00 seconds") {
+		t.Errorf("a handler that hangs: got %d, failed %v, %s", status, failed, answer)
+	}
+	status, failed, answer = invoke(t, url, `{"answer":4}`)
+	if status != 200 || failed || answer != "4" {
+		t.Errorf("the next event: got %d, failed %v, %s", status, failed, answer)
 	}
 }
 
