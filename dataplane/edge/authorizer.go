@@ -153,7 +153,16 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 	}
 	freshness := q.authorizerCacheFreshness()
 	answer, err := e.authorizers.Of(plan, identity, freshness, ask)
-	allows := func() bool { return err == nil && answer.Policy.Verdict(&q.policy).Effect == policy.Allow }
+	// The resource policy can allow a request about which the authorizer's policy is silent.
+	allows := func() bool {
+		if err != nil {
+			return false
+		}
+		combined := *c
+		combined.Auth = policy.AuthCustom
+		combined.Identity = answer.Policy.Verdict(&q.policy)
+		return combined.Outcome().Allowed()
+	}
 	if e.cfg.Journal.ChecksCaches() && !q.calledAuthorizer && allows() && e.bypassesForCheck(q, requestclass.DoubtAuthorizerCache) {
 		freshness.Renew = true
 		answer, err = e.authorizers.Of(plan, identity, freshness, ask)

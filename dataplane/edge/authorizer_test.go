@@ -12,7 +12,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/internal/requestclass"
+	"github.com/posternhq/postern/internal/requestfeed"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
 // guarded gives GET and POST /pets and GET /pets/{id} an authorizer.
@@ -180,5 +183,43 @@ func TestRequestAuthorizer(t *testing.T) {
 	}
 	if f := event["headers"].(map[string]any)["X-Forwarded-For"]; f != "10.61.0.50" {
 		t.Errorf("X-Forwarded-For is %v", f)
+	}
+}
+
+// TestCacheCheckOfSilentAuthorizer covers a request that only the resource policy allows, because the authorizer's result
+// names another method.
+func TestCacheCheckOfSilentAuthorizer(t *testing.T) {
+	b := &backend{status: 200, answer: `{"principalId":"u","policyDocument":{"Version":"2012-10-17","Statement":[
+		{"Effect":"Allow","Action":"execute-api:Invoke","Resource":"` + arn(privateAPI) + `/prod/POST/pets"}]}}`}
+	server := httptest.NewServer(b)
+	defer server.Close()
+	e := guarded(newWorld(), server.URL, &apigatewayv1.Authorizer{
+		Type: new("TOKEN"), IdentitySource: new("method.request.header.Authorization"), AuthorizerResultTtlInSeconds: new(int32(60)),
+	}).edge(t)
+	journal := &requestfeed.Journal{}
+	e.cfg.Journal = journal
+	position := journal.Read(nil).GetPosition()
+	for i, step := range []struct {
+		check          string
+		broken, cached bool
+		errorStatus    uint32
+		failedWithout  string
+	}{
+		{check: "a"},
+		{check: "a"},
+		{check: "a", cached: true},
+		{check: "b", broken: true, errorStatus: 500, failedWithout: requestclass.DoubtAuthorizerCache},
+	} {
+		b.failed = step.broken
+		journal.CheckCaches(&edgev1.CacheCheck{Id: step.check, Stages: []string{privateAPI + "/prod"}})
+		r := httptest.NewRequest(http.MethodGet, "https://"+privateHost+"/prod/pets", nil)
+		r.Header.Set("Authorization", "token")
+		serveFrom(e, viaA, r)
+		page := journal.Read(position)
+		position = page.GetPosition()
+		got := page.GetRequests()[0]
+		if got.GetAuthorizerCached() != step.cached || got.GetErrorStatus() != step.errorStatus || got.GetFailedWithout() != step.failedWithout {
+			t.Errorf("request %d was recorded as %v, want %+v", i, got, step)
+		}
 	}
 }
