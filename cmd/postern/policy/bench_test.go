@@ -5,9 +5,13 @@ import (
 	"errors"
 	"io"
 	"math"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/posternhq/postern/cmd/postern/cli"
 )
 
 // TestHistogram checks that percentiles are within two percent of the recorded values.
@@ -78,5 +82,23 @@ func TestElsewhere(t *testing.T) {
 	before := cpuTime()
 	for x := 0; cpuTime() <= before; x++ { // ends only if the time of work is counted
 		_ = math.Sqrt(float64(x))
+	}
+}
+
+func TestBenchWarnsAboutSize(t *testing.T) {
+	for padding, wantWarning := range map[int]bool{10: false, 9000: true} {
+		name := filepath.Join(t.TempDir(), "policy.json")
+		text := `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke",
+			"Resource":"execute-api:/` + strings.Repeat("a", padding) + `"}}`
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var stderr strings.Builder
+		if _, err := (kindFlag{}).loadFiles(&cli.Globals{Stderr: &stderr}, name); err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Contains(stderr.String(), "exceeds the maximum limit of 8192"); got != wantWarning {
+			t.Errorf("a policy of %d characters got the warnings %q", len(text), stderr.String())
+		}
 	}
 }

@@ -113,7 +113,7 @@ func (c *benchCmd) fromFiles(g *cli.Globals) (subjects []*subject, err error) {
 	return subjects, nil
 }
 
-// loadFiles reads policies of the flag's kind.
+// loadFiles reads policies of the flag's kind. It warns about the problems that load tolerates, such as the size.
 func (f kindFlag) loadFiles(g *cli.Globals, names ...string) (files []*policyFile, err error) {
 	for _, name := range names {
 		program, err := f.load(g, name)
@@ -121,6 +121,10 @@ func (f kindFlag) loadFiles(g *cli.Globals, names ...string) (files []*policyFil
 			return nil, err
 		}
 		doc := program.Document()
+		problems, _ := doc.Validate(f.of(doc))
+		for _, problem := range problems {
+			cli.Fprintf(g.Stderr, "warning: %s: AWS would refuse this policy: %s\n", name, problem)
+		}
 		text, err := doc.MarshalJSON()
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
