@@ -36,15 +36,18 @@ func (w *Watch) dropUnreachable() {
 }
 
 // dropIndependent removes the flows that keep their rate without the gate's requests. It removes them from the ledger, and
-// from duringRun, which holds the requests of the period in which the gate sent its requests.
+// from duringRun, which holds the requests of the period in which the gate sent its requests. The failures
+// that go on become the reference.
 func (w *Watch) dropIndependent(ctx context.Context, duringRun *Ledger, period time.Duration) {
 	began := time.Now()
 	w.read(ctx)
+	w.tally = newFailureTally()
 	sched.Sleep(ctx, quietPeriod)
 	afterwards := map[flowKey]int{}
 	for _, r := range w.read(ctx) {
 		afterwards[keyOf(r)] += countOf(r)
 	}
+	w.reference = w.takeTally()
 	scale := period.Seconds() / time.Since(began).Seconds()
 	for key := range w.ledger.flows {
 		seen := float64(duringRun.flows[key].Requests)

@@ -38,6 +38,9 @@ type Config struct {
 	SendUncached func(context.Context)
 	// AllowSilentEdges is true if the user accepts edges that are cut off from the nodes.
 	AllowSilentEdges bool
+	// ErrorLimit is the fraction of requests that may fail at the APIs that a backend calls. If it is nil, these failures are
+	// not judged.
+	ErrorLimit *float64
 }
 
 // Watch follows the edges' requests during the run of a gate.
@@ -51,6 +54,9 @@ type Watch struct {
 	mu     sync.Mutex
 	cursor []byte
 	ledger Ledger
+	// tally counts the failures of the current period. reference holds those of a period without the requests under test, or
+	// is nil.
+	tally, reference *failureTally
 	// checkID identifies the current check of caches. It is empty before the first check.
 	checkID string
 	// judged counts the requests that the gate judges, and callsOut is true if one of them can have caused further requests.
@@ -68,7 +74,7 @@ type Watch struct {
 
 // Start returns once the edges are recording. The caller must call Close.
 func Start(ctx context.Context, cfg Config) *Watch {
-	w := &Watch{cfg: cfg}
+	w := &Watch{cfg: cfg, tally: newFailureTally()}
 	w.read(ctx)
 	w.began = time.Now()
 	ctx, w.stop = context.WithCancel(ctx)
@@ -84,6 +90,25 @@ func Start(ctx context.Context, cfg Config) *Watch {
 func (w *Watch) Close() {
 	w.stop()
 	w.polling.Wait()
+}
+
+// EndBaseline declares that the canary got none of the requests so far. These requests are not judged, and show which failures
+// are older than the canary.
+func (w *Watch) EndBaseline(ctx context.Context) {
+	w.read(ctx)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.reference = w.takeTally()
+	w.ledger = Ledger{}
+	w.began = time.Now()
+}
+
+// takeTally completes the current tally, and begins the next one. The caller holds w.mu, or has closed the watch.
+func (w *Watch) takeTally() *failureTally {
+	complete := w.tally
+	complete.period = time.Since(complete.began)
+	w.tally = newFailureTally()
+	return complete
 }
 
 // CheckCaches has each edge bypass each cache that is in use once more. It returns once the edges know.
@@ -152,10 +177,16 @@ func (w *Watch) cacheCheck() *edgev1.CacheCheck {
 func (w *Watch) add(r *adminv1.ServedRequest) {
 	w.sawOlderEdge = w.sawOlderEdge || r.GetClass() == ""
 	isJudged := w.cfg.Stage != "" && r.GetStage() == w.cfg.Stage
-	isOwn := w.cfg.Host != "" && r.GetFromGate() && strings.HasPrefix(r.GetUrl(), "https://"+w.cfg.Host+"/")
+	isOwn := r.GetFromGate() && w.isToOwnHost(r)
 	if isJudged || isOwn {
 		w.judged += countOf(r)
 		w.callsOut = w.callsOut || r.GetSucceeded() && !r.GetSelfContained()
+		w.tally.judged += countOf(r)
+		if isOwn || r.GetCanary() {
+			w.tally.suspects += countOf(r)
+		}
+	} else if !r.GetFromGate() {
+		w.tallyInner(r)
 	}
 	switch {
 	case isJudged && !r.GetCanary():
@@ -169,6 +200,24 @@ func (w *Watch) add(r *adminv1.ServedRequest) {
 	}
 }
 
+func (w *Watch) isToOwnHost(r *adminv1.ServedRequest) bool {
+	return w.cfg.Host != "" && strings.HasPrefix(r.GetUrl(), "https://"+w.cfg.Host+"/")
+}
+
+// tallyInner counts requests that a backend may have sent. The caller holds w.mu.
+func (w *Watch) tallyInner(r *adminv1.ServedRequest) {
+	// Without a stage, only a call of a missing API or stage counts. The rest are load balancers and the gate's own probes.
+	if r.GetStage() == "" && (r.GetErrorStatus() == 0 || w.isToOwnHost(r)) {
+		return
+	}
+	flow := keyOf(r)
+	if w.cfg.Stage != "" {
+		// A new backend can inherit the old backend's failures at another address.
+		flow = flow.method()
+	}
+	w.tally.add(flow, r)
+}
+
 // Conclude adds the doubts about the run. It closes the watch, and may wait a few seconds if that can remove a doubt.
 func (w *Watch) Conclude(ctx context.Context, result *evidence.Result) {
 	w.Close()
@@ -180,21 +229,35 @@ func (w *Watch) Conclude(ctx context.Context, result *evidence.Result) {
 	w.addCoverage(result)
 	w.dropUnreachable()
 	duringRun := w.snapshot()
+	failures := w.takeTally()
 	w.awaitCacheChecks(ctx)
 	judge := func() (found evidence.Result) {
 		duringRun.AddRateDoubts(&found, period)
 		w.ledger.addCacheDoubts(&found)
+		if w.cfg.ErrorLimit != nil && !w.isSelfContained() {
+			failures.addDoubts(&found, *w.cfg.ErrorLimit, w.reference)
+		}
 		return found
 	}
 	found := judge()
 	if len(found.Doubts) > 0 && w.cfg.SendUncached != nil {
 		w.dropIndependent(ctx, &duringRun, period)
-		all := found
-		if found = judge(); len(found.Doubts) < len(all.Doubts) {
+		before := countReserveDoubts(found)
+		found = judge()
+		if countReserveDoubts(found) < before {
 			result.Exclude("Other clients relied on a burst, a quota or a cache. Their requests went on after the run, and were not judged.")
 		}
 	}
 	result.Merge(found)
+}
+
+func countReserveDoubts(result evidence.Result) (n int) {
+	for _, doubt := range result.Doubts {
+		if doubt.Name != DoubtInnerErrors {
+			n++
+		}
+	}
+	return n
 }
 
 // isSelfContained reports whether the judged requests cannot have caused any other request.
@@ -203,9 +266,9 @@ func (w *Watch) isSelfContained() bool { return w.judged > 0 && !w.callsOut }
 // addCoverage says which requests may be missing. A burst, a quota or a cache that a run relies on shows in request after
 // request, so a short gap hides none of them.
 func (w *Watch) addCoverage(result *evidence.Result) {
-	subject := "Bursts, quotas and caches of the APIs that a backend calls"
+	subject := "Errors, bursts, quotas and caches of the APIs that a backend calls"
 	if w.cfg.Stage != "" {
-		subject = "Bursts, quotas and caches of the stage and the APIs behind it"
+		subject = "Bursts, quotas and caches of the stage and the APIs behind it, and the errors of those APIs"
 	}
 	switch {
 	case w.cfg.Stage == "" && w.isSelfContained():

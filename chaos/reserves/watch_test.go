@@ -44,7 +44,7 @@ func (c *cluster) ReadRequests(_ context.Context, r *adminv1.ReadRequestsRequest
 	return response, c.err
 }
 
-// serve records a successful request to a stage, unless the template is nil.
+// serve records a request to a stage, unless the template is nil. The request succeeds unless the template has a class.
 func (c *cluster) serve(stage string, template *served) {
 	if template == nil {
 		return
@@ -54,6 +54,10 @@ func (c *cluster) serve(stage string, template *served) {
 	r := proto.CloneOf(template)
 	r.Stage = stage
 	r.Url = "https://" + stage
+	if r.Class != "" {
+		c.requests = append(c.requests, r)
+		return
+	}
 	r.Class = string(requestclass.Served)
 	r.Succeeded = true
 	if slices.Contains(c.checked, stage) {
@@ -95,6 +99,7 @@ func TestWatch(t *testing.T) {
 		"a shared burst":              {gate, burst, burst, &cluster{}, false, "burst"},
 		"another gate":                {gate, &served{UsedBurst: true, FromGate: true}, nil, &cluster{}, false, ""},
 		"a mock":                      {mock, burst, nil, &cluster{incomplete: true}, false, ""},
+		"an error beside a mock":      {mock, &served{Class: "failed"}, nil, &cluster{}, false, ""},
 		"a silent edge":               {gate, nil, nil, &cluster{incomplete: true}, false, DoubtUnseen},
 		"a silent node":               {gate, nil, nil, &cluster{err: status.Error(codes.Unavailable, "")}, false, DoubtUnseen},
 		"no permission":               {gate, burst, nil, &cluster{err: status.Error(codes.PermissionDenied, "")}, false, ""},
@@ -118,7 +123,7 @@ func TestWatch(t *testing.T) {
 					c.serve("inner/prod", test.other)
 				}
 			}()
-			cfg := Config{Admin: c, Host: "outer", SendUncached: send}
+			cfg := Config{Admin: c, Host: "outer", SendUncached: send, ErrorLimit: new(0.0)}
 			if test.isRollout {
 				cfg = Config{Admin: c, Stage: "outer/prod"}
 			}
@@ -145,6 +150,7 @@ func TestWatch(t *testing.T) {
 func TestLedgerOfSweep(t *testing.T) {
 	for duringFault, want := range map[bool]string{false: "burst", true: "burst,stage-cache"} {
 		var l Ledger
+		l.Add(&served{Stage: "a/prod", Class: "failed", ErrorStatus: 503, Count: 1000}, duringFault)
 		l.Add(&served{Stage: "a/prod", Succeeded: true, RateLimit: new(5.0), Count: 1000}, false)
 		l.Add(&served{Stage: "a/prod", Url: "b", Succeeded: true, RateLimit: new(1.0), UsedBurst: true, FromCache: true, Count: 9}, duringFault)
 		var result evidence.Result

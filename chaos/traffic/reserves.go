@@ -8,7 +8,6 @@ import (
 	"github.com/posternhq/postern/chaos/reserves"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/requestclass"
-	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 // usageCounter sums up the successful requests of a Client, and of the clients that are derived from it.
@@ -36,14 +35,11 @@ func (c *Client) Usage() requestclass.Usage {
 	return c.counter.usage
 }
 
-// WatchReserves follows the reserves of the APIs that the client's requests reach through a backend.
-func (c *Client) WatchReserves(ctx context.Context, admin adminv1.AdminClient, allowSilentEdges bool) *reserves.Watch {
-	return reserves.Start(ctx, reserves.Config{
-		Admin:            admin,
-		Host:             c.cfg.Request.Host,
-		SendUncached:     func(ctx context.Context) { c.sendPastCaches(ctx) },
-		AllowSilentEdges: allowSilentEdges,
-	})
+// WatchReserves follows the APIs that the client's requests reach through a backend. It sets cfg.Host and cfg.SendUncached.
+func (c *Client) WatchReserves(ctx context.Context, cfg reserves.Config) *reserves.Watch {
+	cfg.Host = c.cfg.Request.Host
+	cfg.SendUncached = func(ctx context.Context) { c.sendPastCaches(ctx) }
+	return reserves.Start(ctx, cfg)
 }
 
 // SendUncached sends the request to each address, and asks the edges to ignore their caches. It sends nothing if no request

@@ -54,6 +54,7 @@ func (e *Edge) journalEntry(q *request, r *http.Request, class requestclass.Clas
 		QuotaLeft:        reserves.QuotaLeft,
 		FromGate:         q.out.reporter != nil,
 		FailedWithout:    q.failedWithout(class),
+		ErrorStatus:      q.finalStatuses().ErrorStatus(),
 	}
 	if reserves.RateLimit != nil {
 		served.Limited = true

@@ -5,7 +5,10 @@
 // gets the class in a Report.
 package requestclass
 
-import "net/http"
+import (
+	"cmp"
+	"net/http"
+)
 
 // Class is how a request has ended. The zero value means that the class is unknown.
 type Class string
@@ -55,6 +58,15 @@ func (s Statuses) Class() Class {
 		return Redirected
 	}
 	return Served
+}
+
+// ErrorStatus returns the status that shows the request's error, even if the client got another status. It returns 0 after a
+// success, and if the response was not completed.
+func (s Statuses) ErrorStatus() int {
+	if s.Sent == 0 || !s.Class().IsError() {
+		return 0
+	}
+	return cmp.Or(s.Gateway, s.Hidden(), s.Sent)
 }
 
 // IsError reports whether the class is neither Served nor Redirected. An unknown class is an error.

@@ -29,6 +29,20 @@ func TestClass(t *testing.T) {
 	}
 }
 
+func TestErrorStatus(t *testing.T) {
+	for statuses, want := range map[Statuses]int{
+		{Sent: 200, Backend: 200}: 0,
+		{Sent: 200, Backend: 500}: 500,
+		{Sent: 404, Backend: 500}: 404,
+		{Sent: 200, Gateway: 429}: 429,
+		{Backend: 200}:            0,
+	} {
+		if got := statuses.ErrorStatus(); got != want {
+			t.Errorf("%+v has the error status %d, want %d", statuses, got, want)
+		}
+	}
+}
+
 func TestOfResponse(t *testing.T) {
 	full := Report{Failed, Reserves{StageCache: true, AuthorizerCache: true, RateLimit: new(0.5), Burst: true, QuotaLeft: new(int64(0))}}
 	for _, test := range []struct {

@@ -32,6 +32,7 @@ type Served struct {
 	Stage                           string
 	Canary, FromGate, SelfContained bool
 	FailedWithout                   string
+	ErrorStatus                     int
 }
 
 // newCount returns a count of zero requests like r.
@@ -50,6 +51,7 @@ func (r Served) newCount() *edgev1.RequestCount {
 		FromGate:         r.FromGate,
 		SelfContained:    r.SelfContained,
 		FailedWithout:    r.FailedWithout,
+		ErrorStatus:      uint32(r.ErrorStatus),
 	}
 	if r.Limited {
 		count.RateLimit = &r.RateLimit

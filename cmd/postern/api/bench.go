@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/reserves"
 	"github.com/posternhq/postern/chaos/traffic"
 	"github.com/posternhq/postern/cmd/postern/cli"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -47,7 +48,8 @@ Exit code 0: every edge and address responded, the rate was kept, and the limits
 address of the target is dead, or all responses of an edge were failures; 2: evidence is missing, for example because
 the rate was missed, an edge stalled, never responded or lacked the newest version, or requests failed without
 --max-errors. The exit code is also 2 after a doubt that --accept does not name, for example if the run passed only
-because a throttle's burst, a quota or a cache had not run out yet, at the API or at an API that its backend calls.
+because a throttle's burst, a quota or a cache had not run out yet, at the API or at an API that its backend calls,
+or if such an API failed.
 
 The command sends no other request, does not check bodies, and does not follow redirects. A failure that affects fewer
 than 7 of all requests on average can go unnoticed. The latency has no limit without --max-p99.
@@ -102,7 +104,11 @@ func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
-	behind := client.WatchReserves(ctx, adminv1.NewAdminClient(conn), c.AllowStale)
+	behind := client.WatchReserves(ctx, reserves.Config{
+		Admin:            adminv1.NewAdminClient(conn),
+		AllowSilentEdges: c.AllowStale,
+		ErrorLimit:       new(c.errorLimit() / 100),
+	})
 	defer behind.Close()
 	var report *benchReport
 	checks := client.WatchAddresses(ctx, target.addresses, func() { report = c.measure(ctx, g, client, record) })

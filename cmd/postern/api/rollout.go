@@ -39,7 +39,8 @@ compares the successes of the new and the old deployment at all edges, method by
 redirects, the command reverts and names the cause. The command sends no requests itself, so the stage needs traffic.
 Each changed method must succeed --min-requests times before the last step, unless it is new. A changed policy affects
 every method. A deployment that may admit more callers, for example because it removes an authorizer, gets no request
-unless --accept names that doubt. The command also reverts if the steps relied on a burst, a quota or a cache.
+unless --accept names that doubt. The command also reverts if the steps relied on a burst, a quota or a cache, or
+if an API that a backend calls has begun to fail.
 
 The command does not compare bodies, headers, latencies or different 2xx statuses, and does not test callers that send
 no request. With --min-requests 100, a fall of the successes by less than 10 percentage points can go unnoticed.

@@ -18,6 +18,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/reserves"
 	"github.com/posternhq/postern/chaos/staleness"
 	"github.com/posternhq/postern/chaos/traffic"
 	"github.com/posternhq/postern/cmd/postern/cli"
@@ -200,7 +201,7 @@ func (c *Staleness) measure(ctx context.Context, g *cli.Globals, found *evidence
 	r.explainRequest(ctx, admin, found)
 	// Renew a cached result of the authorizer, which could otherwise expire early and shorten the window.
 	r.edges.SendUncached(ctx)
-	behind := r.edges.WatchReserves(ctx, admin, false)
+	behind := r.edges.WatchReserves(ctx, reserves.Config{Admin: admin})
 	defer behind.Close()
 	began := time.Now()
 	progress := newProgress(g)

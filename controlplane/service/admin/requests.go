@@ -102,6 +102,7 @@ func appendServed(response *adminv1.ReadRequestsResponse, r *edgev1.RequestCount
 		SelfContained:    r.GetSelfContained(),
 		RateLimit:        r.RateLimit,
 		FailedWithout:    r.GetFailedWithout(),
+		ErrorStatus:      r.GetErrorStatus(),
 	}
 	copies := r.GetCount()
 	if grouped {

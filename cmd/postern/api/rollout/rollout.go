@@ -91,7 +91,7 @@ type run struct {
 	cached bool
 	// access holds the doubts about who may call the new deployment.
 	access evidence.Result
-	// reserves holds the doubts about the bursts, quotas and caches on which the steps have relied.
+	// reserves holds the doubts about the bursts, quotas and caches on which the steps have relied, and about inner APIs.
 	reserves evidence.Result
 }
 
@@ -217,6 +217,8 @@ func (r *run) advance(ctx context.Context, steps []float64) (Outcome, string) {
 	if len(r.access.OpenDoubts()) > 0 {
 		return Inconclusive, "the new deployment may admit callers whom the old one denies"
 	}
+	watch := reserves.Start(ctx, reserves.Config{Admin: r.Admin, Stage: r.API + "/" + r.Stage, ErrorLimit: new(r.largeRise())})
+	defer watch.Close()
 	if !r.report.Resumed {
 		r.Notice(fmt.Sprintf("Rolling out deployment %s in place of %s.", r.report.New, r.report.Old))
 		// If this write were canceled, it could still commit after finish has looked for the canary.
@@ -226,9 +228,8 @@ func (r *run) advance(ctx context.Context, steps []float64) (Outcome, string) {
 		if err := r.measureBaseline(ctx); err != nil {
 			return stopped(ctx, err)
 		}
+		watch.EndBaseline(ctx)
 	}
-	watch := reserves.Start(ctx, reserves.Config{Admin: r.Admin, Stage: r.API + "/" + r.Stage})
-	defer watch.Close()
 	var previous sample
 	for _, percent := range steps {
 		watch.CheckCaches(ctx)
@@ -241,7 +242,10 @@ func (r *run) advance(ctx context.Context, steps []float64) (Outcome, string) {
 	}
 	watch.Conclude(ctx, &r.reserves)
 	r.reserves.Accept(r.Accept)
-	if len(r.reserves.OpenDoubts()) > 0 {
+	switch open := r.reserves.OpenDoubts(); {
+	case slices.Contains(open, reserves.DoubtInnerErrors):
+		return Inconclusive, "the new deployment may hide the errors of an API that its backend calls"
+	case len(open) > 0:
 		return Inconclusive, "the steps may have passed only because a burst, a quota or a cache had not run out yet"
 	}
 	if err := r.promote(ctx); err != nil {

@@ -5353,6 +5353,9 @@ type ServedRequest struct {
 	RateLimit *float64 `protobuf:"fixed64,16,opt,name=rate_limit,json=rateLimit,proto3,oneof" json:"rate_limit,omitempty"`
 	// "stage-cache" or "authorizer-cache" if the request failed because a cache check made it bypass that cache.
 	FailedWithout string `protobuf:"bytes,17,opt,name=failed_without,json=failedWithout,proto3" json:"failed_without,omitempty"`
+	// The status of an API's error, before a gateway response or an integration response hides it. It is 0 after a success,
+	// without a complete response, and at a load balancer.
+	ErrorStatus   uint32 `protobuf:"varint,18,opt,name=error_status,json=errorStatus,proto3" json:"error_status,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5504,6 +5507,13 @@ func (x *ServedRequest) GetFailedWithout() string {
 		return x.FailedWithout
 	}
 	return ""
+}
+
+func (x *ServedRequest) GetErrorStatus() uint32 {
+	if x != nil {
+		return x.ErrorStatus
+	}
+	return 0
 }
 
 type GetTrafficRequest struct {
@@ -8925,7 +8935,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\brequests\x18\x02 \x03(\v2\x1f.postern.admin.v1.ServedRequestR\brequests\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x03 \x01(\bR\n" +
-	"incomplete\"\xbd\x04\n" +
+	"incomplete\"\xe0\x04\n" +
 	"\rServedRequest\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12'\n" +
@@ -8948,7 +8958,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x0eself_contained\x18\x0f \x01(\bR\rselfContained\x12\"\n" +
 	"\n" +
 	"rate_limit\x18\x10 \x01(\x01H\x01R\trateLimit\x88\x01\x01\x12%\n" +
-	"\x0efailed_without\x18\x11 \x01(\tR\rfailedWithoutB\r\n" +
+	"\x0efailed_without\x18\x11 \x01(\tR\rfailedWithout\x12!\n" +
+	"\ferror_status\x18\x12 \x01(\rR\verrorStatusB\r\n" +
 	"\v_quota_leftB\r\n" +
 	"\v_rate_limit\"\x13\n" +
 	"\x11GetTrafficRequest\"\xd9\x01\n" +

@@ -516,6 +516,7 @@ type RequestCount struct {
 	SelfContained bool     `protobuf:"varint,15,opt,name=self_contained,json=selfContained,proto3" json:"self_contained,omitempty"`
 	RateLimit     *float64 `protobuf:"fixed64,16,opt,name=rate_limit,json=rateLimit,proto3,oneof" json:"rate_limit,omitempty"`
 	FailedWithout string   `protobuf:"bytes,17,opt,name=failed_without,json=failedWithout,proto3" json:"failed_without,omitempty"`
+	ErrorStatus   uint32   `protobuf:"varint,18,opt,name=error_status,json=errorStatus,proto3" json:"error_status,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -669,6 +670,13 @@ func (x *RequestCount) GetFailedWithout() string {
 	return ""
 }
 
+func (x *RequestCount) GetErrorStatus() uint32 {
+	if x != nil {
+		return x.ErrorStatus
+	}
+	return 0
+}
+
 var File_postern_edge_v1_traffic_proto protoreflect.FileDescriptor
 
 const file_postern_edge_v1_traffic_proto_rawDesc = "" +
@@ -707,7 +715,7 @@ const file_postern_edge_v1_traffic_proto_rawDesc = "" +
 	"\vRequestPage\x129\n" +
 	"\bposition\x18\x01 \x01(\v2\x1d.postern.edge.v1.FeedPositionR\bposition\x129\n" +
 	"\brequests\x18\x02 \x03(\v2\x1d.postern.edge.v1.RequestCountR\brequests\x12\x1c\n" +
-	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\xbc\x04\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\xdf\x04\n" +
 	"\fRequestCount\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12'\n" +
@@ -730,7 +738,8 @@ const file_postern_edge_v1_traffic_proto_rawDesc = "" +
 	"\x0eself_contained\x18\x0f \x01(\bR\rselfContained\x12\"\n" +
 	"\n" +
 	"rate_limit\x18\x10 \x01(\x01H\x01R\trateLimit\x88\x01\x01\x12%\n" +
-	"\x0efailed_without\x18\x11 \x01(\tR\rfailedWithoutB\r\n" +
+	"\x0efailed_without\x18\x11 \x01(\tR\rfailedWithout\x12!\n" +
+	"\ferror_status\x18\x12 \x01(\rR\verrorStatusB\r\n" +
 	"\v_quota_leftB\r\n" +
 	"\v_rate_limitB;Z9github.com/posternhq/postern/proto/postern/edge/v1;edgev1b\x06proto3"
 
