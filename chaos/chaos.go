@@ -20,6 +20,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc/credentials/insecure"
+
 	"github.com/posternhq/postern/chaos/application"
 	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/check"
@@ -34,8 +36,10 @@ import (
 	"github.com/posternhq/postern/chaos/usertraffic"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/sched"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 // Config configures a run.
@@ -153,6 +157,7 @@ type clusterUnderTest struct {
 	calls    *calls.Tally
 	recorder *history.Recorder
 	users    *usertraffic.Watcher
+	network  *networkWatch
 }
 
 // CallStats implements runner.Cluster.
@@ -168,7 +173,8 @@ func (s clusterUnderTest) CallStats(of string) calls.Stats {
 // startRecordingUserTraffic then waits a moment, so that the first check includes a client that runs beside the
 // experiment.
 func (s clusterUnderTest) startRecordingUserTraffic(ctx context.Context, e *experiment.Experiment) (stop func()) {
-	stop = s.users.Start(ctx)
+	stopUsers := s.users.Start(ctx)
+	stopNetwork := s.network.start(ctx)
 	activities := slices.Concat(e.Method, e.Rollbacks)
 	if e.Hypothesis != nil {
 		activities = append(activities, e.Hypothesis.Probes...)
@@ -182,7 +188,10 @@ func (s clusterUnderTest) startRecordingUserTraffic(ctx context.Context, e *expe
 		case <-time.After(warmUp):
 		}
 	}
-	return stop
+	return func() {
+		stopUsers()
+		stopNetwork()
+	}
 }
 
 // GuaranteeHolds implements runner.Cluster.
@@ -226,12 +235,18 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if err != nil {
 		return nil, errors.Join(err, record.Close())
 	}
+	conn, err := channel.ToCluster("passthrough:///"+cluster.APIAddress(), insecure.NewCredentials())
+	if err != nil {
+		return nil, errors.Join(err, record.Close())
+	}
+	defer conn.Close()
+	network := newNetworkWatch(cfg.Experiment, adminv1.NewAdminClient(conn), &shown.calls)
 	asked, ask := context.WithCancelCause(ctx)
 	defer ask(nil)
 	stop := shown.start(ctx, ask)
 	defer stop()
 	users := usertraffic.NewWatcher(record, cluster.EdgeAdminAddresses)
-	journal, err := runWithLoad(ctx, asked, cfg, clusterUnderTest{cluster, judges, &shown.calls, record, users}, shown)
+	journal, err := runWithLoad(ctx, asked, cfg, clusterUnderTest{cluster, judges, &shown.calls, record, users, network}, shown)
 	if err := errors.Join(err, record.Close()); err != nil {
 		return nil, err
 	}
@@ -239,7 +254,10 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		cfg.Judging()
 	}
 	cfg.Judged.Accept = cfg.Accept
+	traffic.AddUnfinished(users.Unfinished())
+	traffic.ForgetFailures(shown.calls.BackendFailures())
 	cfg.Judged.Traffic = traffic.Coverage(record.Epoch())
+	cfg.Judged.Traffic.Stalls = network.stalls
 	result := JudgeRun(cfg.Experiment, journal, judges, cfg.Judged)
 	result.Staleness = shown.staleness.Summary()
 	result.Leadership = shown.leadership.Summary()
@@ -292,10 +310,7 @@ func runWithLoad(ctx, asked context.Context, cfg Config, s clusterUnderTest, sho
 		case <-time.After(warmUp):
 		}
 	}
-	startOutageWatch, stopOutageWatch, err := watchOutages(cfg.Experiment, s.Lab, clients)
-	if err != nil {
-		return nil, err
-	}
+	startOutageWatch, stopOutageWatch := watchOutages(cfg.Experiment, s.Lab, s.network.admin, clients)
 	defer stopOutageWatch()
 	journal, err := runner.Execute(following, runner.Config{
 		Experiment:  cfg.Experiment,

@@ -23,8 +23,19 @@ const (
 type Stats struct {
 	Calls, Refused, Failed int
 	// Waiting is the age of the oldest request that is still in flight. Such requests are not counted.
-	Waiting   time.Duration
+	Waiting time.Duration
+	// Readings is nil unless some of the user's requests may be a backend's.
+	Readings  *Readings
 	latencies [bucketCount]uint32
+}
+
+func (s *Stats) merge(other Stats) {
+	s.Calls += other.Calls
+	s.Refused += other.Refused
+	s.Failed += other.Failed
+	for i, n := range other.latencies {
+		s.latencies[i] += n
+	}
 }
 
 // IsCountedCall reports whether a history line belongs in the statistics, which cover only requests that a healthy
@@ -144,6 +155,7 @@ func groupsOf(l history.Line) []string {
 type Tally struct {
 	mu      sync.Mutex
 	byGroup map[string]*Stats
+	users   userRequests
 }
 
 // Add counts a line of the history, if it is a call.
@@ -153,6 +165,10 @@ func (t *Tally) Add(l history.Line) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if l.Kind == history.UserRequest {
+		t.users.add(l)
+		return
+	}
 	for _, name := range groupsOf(l) {
 		if t.byGroup == nil {
 			t.byGroup = map[string]*Stats{}
@@ -171,11 +187,18 @@ func (t *Tally) StatsOf(name string, waiting ...history.Line) (s Stats) {
 	if known := t.byGroup[name]; known != nil {
 		s = *known
 	}
+	if strings.HasPrefix(name, Own) {
+		s = t.users.statsOf(name, waiting)
+	}
 	for _, l := range waiting {
 		switch {
 		case !IsCountedCall(l) || !slices.Contains(groupsOf(l), name):
 		case l.Kind == history.UserRequest && l.Duration() > userRequestTimeout:
 			s.Add(l)
+			if s.Readings != nil {
+				s.Readings.Certain.Add(l)
+				s.Readings.Worst.Add(l)
+			}
 		default:
 			s.Waiting = max(s.Waiting, l.Duration())
 		}

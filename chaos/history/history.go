@@ -196,6 +196,9 @@ type Line struct {
 	Reserves requestclass.Reserves `json:"reserves,omitzero"`
 	// FromGate is true if a UserRequest came from a command such as `postern api bench`, which judges its own requests.
 	FromGate bool `json:"from_gate,omitempty"`
+	// Source is the address from which a UserRequest came. SelfContained is true if it has called no backend.
+	Source        string `json:"source,omitempty"`
+	SelfContained bool   `json:"self_contained,omitempty"`
 	// Unreported is true if the response to a Request had no report, so that its class rests on the status.
 	Unreported bool `json:"unreported,omitempty"`
 	// Code is the response code of a DNS answer, such as NXDOMAIN.

@@ -150,6 +150,8 @@ func (r *execution) callProvider(ctx context.Context, a *experiment.Activity, ou
 		return r.measureRecovery(ctx, out)
 	case p.Postern.Staleness != nil:
 		return r.measureStaleness(ctx, *p.Postern.Staleness, a.Tolerance)
+	case p.Postern.Calls != "" && r.cfg.Cluster != nil:
+		return r.measureRequests(ctx, p.Postern, a.Tolerance, out)
 	default:
 		return r.runPosternProvider(ctx, p.Postern, out)
 	}
@@ -172,9 +174,6 @@ func (r *execution) runPosternProvider(ctx context.Context, p *experiment.Poster
 			err = fmt.Errorf("guarantee %d is violated", p.Guarantee)
 		}
 		return map[string]any{"guarantee": p.Guarantee, "holds": holds, "evidence": evidence}, err
-	}
-	if p.Calls != "" {
-		return r.measureRequests(ctx, p)
 	}
 	if p.Operation != "" {
 		names, err := c.ControlProcesses(ctx, p.Operation, p.Targets)

@@ -106,8 +106,19 @@ type Run struct {
 	// bounds is the activity's tolerance if the tolerance is a list, such as [1, "${max}"]. Variables are
 	// replaced by their values, except for string values, which may be secrets.
 	bounds []any
+	// worstReading is set if a probe of the user's requests may have missed its tolerance, depending on who sent them.
+	worstReading *float64
 	// startedAt is the start time, with a monotonic clock reading.
 	startedAt time.Time
+}
+
+// WorstReading returns a result outside the tolerance that a probe gets with another choice of the requests that may be a
+// backend's. ok is false if that choice does not matter.
+func (r *Run) WorstReading() (result float64, ok bool) {
+	if r.worstReading == nil {
+		return 0, false
+	}
+	return *r.worstReading, true
 }
 
 // Name returns the activity's name.

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +15,7 @@ import (
 
 // measureRequests returns a latency or an error rate, rounded up to one decimal. It measures the built-in load and
 // the user's requests separately, and returns the worse number, so that neither dilutes the other.
-func (r *execution) measureRequests(ctx context.Context, p *experiment.Postern) (any, error) {
+func (r *execution) measureRequests(ctx context.Context, p *experiment.Postern, t *experiment.Tolerance, out *Run) (any, error) {
 	groups := []string{p.Calls}
 	if p.Calls != calls.Own && calls.IncludesUserRequests(p.Calls) && r.cfg.WatchTraffic != nil {
 		groups = append(groups, calls.UserGroupOf(p.Calls))
@@ -24,18 +25,23 @@ func (r *execution) measureRequests(ctx context.Context, p *experiment.Postern) 
 	}
 	began := r.cfg.Sched.Now()
 	requests := 0
-	worst := 0.0
+	measure := func(s calls.Stats) float64 {
+		if p.Quantile > 0 {
+			return math.Ceil(s.Quantile(p.Quantile).Seconds()*1000*10) / 10
+		}
+		return math.Ceil(s.ErrorRate()*10) / 10
+	}
+	var all, certain, worst float64
 	for _, group := range groups {
 		s, err := r.waitForCallStats(ctx, group, began)
 		if err != nil {
 			return nil, err
 		}
 		requests += s.Calls
-		if p.Quantile > 0 {
-			worst = max(worst, s.Quantile(p.Quantile).Seconds()*1000)
-		} else {
-			worst = max(worst, s.ErrorRate())
-		}
+		readings := cmp.Or(s.Readings, &calls.Readings{Certain: s, Worst: s})
+		all = max(all, measure(s))
+		certain = max(certain, measure(readings.Certain))
+		worst = max(worst, all, certain, measure(readings.Worst))
 	}
 	switch {
 	case requests == 0 && p.Calls == calls.Own:
@@ -43,7 +49,21 @@ func (r *execution) measureRequests(ctx context.Context, p *experiment.Postern) 
 	case requests == 0:
 		return nil, inconclusiveError{fmt.Errorf("there was no call to %s", p.Calls)}
 	}
-	return math.Ceil(worst*10) / 10, nil
+	if t == nil || t.Kind == "probe" {
+		return worst, nil
+	}
+	// If the result depends on who has sent some of the requests, the run has neither deviated nor passed.
+	accepts := func(result float64) bool {
+		met, _ := t.Accepts(result, r.settings())
+		return met
+	}
+	for _, result := range []float64{all, certain} {
+		if accepts(result) && !accepts(worst) {
+			out.worstReading = &worst
+			return result, nil
+		}
+	}
+	return all, nil
 }
 
 // actionEffectTime is how long the user's clients get to meet the effect of an action, such as a deployment.

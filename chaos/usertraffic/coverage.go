@@ -1,6 +1,7 @@
 package usertraffic
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -57,7 +58,19 @@ type Coverage struct {
 	MoreFailures int
 	Usage        requestclass.Usage
 	Caches       []CacheUse
+	// Slow contains the slow requests that have succeeded or have not finished, but not those of gates.
+	Slow []SlowRequest
+	// Stalls contains the last time at which a client's connection or lookup met an outage, by its destination.
+	Stalls map[string]time.Time
 }
+
+// SlowRequest is a request that took at least slowRequest. If it is unfinished, its period ends with the run.
+type SlowRequest struct {
+	Period
+	Unfinished bool
+}
+
+const slowRequest = 300 * time.Millisecond
 
 const maxFailures = 1 << 14
 
@@ -79,6 +92,7 @@ type Collector struct {
 	open         map[string][]int
 	failures     []time.Time
 	moreFailures int
+	slow         []SlowRequest
 	usage        requestclass.Usage
 	caches       map[cacheKey]*CacheUse
 }
@@ -104,6 +118,7 @@ func (c *Collector) Add(l history.Line) {
 	switch l.Kind {
 	case history.UserRequest:
 		c.addRequest(l, period)
+		c.addIfSlow(l, period)
 		c.countRedirects(l, period)
 		c.addReserves(l, period.From)
 	case history.Unseen:
@@ -162,6 +177,42 @@ func (c *Collector) addRequest(l history.Line, period Period) {
 	flow.Busy = append(flow.Busy, period)
 }
 
+func (c *Collector) addIfSlow(l history.Line, period Period) {
+	unfinished := l.Outcome == history.Unknown
+	if period.Duration() < slowRequest || l.FromGate || l.Outcome != history.OK && !unfinished {
+		return
+	}
+	if len(c.slow) == maxFailures {
+		// The longest requests decide whether a fault has held one up.
+		slices.SortFunc(c.slow, func(a, b SlowRequest) int { return cmp.Compare(b.Duration(), a.Duration()) })
+		c.slow = c.slow[:maxFailures/2]
+	}
+	c.slow = append(c.slow, SlowRequest{Period: period, Unfinished: unfinished})
+}
+
+// AddUnfinished adds the requests that were in flight at the end of the run.
+func (c *Collector) AddUnfinished(lines []history.Line) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, l := range lines {
+		c.addIfSlow(l, Period{timeAtOffset(l.Call), timeAtOffset(l.Return)})
+	}
+}
+
+// ForgetFailures removes the failures at the given times of the history from Coverage.Failures.
+func (c *Collector) ForgetFailures(times []int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	counts := map[time.Time]int{}
+	for _, at := range times {
+		counts[timeAtOffset(at)]++
+	}
+	c.failures = slices.DeleteFunc(c.failures, func(at time.Time) bool {
+		counts[at]--
+		return counts[at] >= 0
+	})
+}
+
 func (c *Collector) hasRequestBefore(t time.Time) bool {
 	for _, flow := range c.flows {
 		if flow.Busy[0].From.Before(t) {
@@ -210,6 +261,10 @@ func (c *Collector) Coverage(epoch time.Time) *Coverage {
 		MoreFailures: c.moreFailures,
 		Usage:        c.usage,
 		Caches:       c.cacheUses(epoch),
+	}
+	for _, request := range c.slow {
+		request.Period = absolute(request.Period)
+		coverage.Slow = append(coverage.Slow, request)
 	}
 	for _, gap := range c.gaps {
 		gap.Period = absolute(gap.Period)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"sync"
+	"time"
 
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/internal/requestclass"
@@ -18,6 +19,9 @@ const Public = "public"
 
 // client ignores the environment's proxy, because an edge serves its feed only to callers on its own machine.
 var client = &http.Client{Transport: &http.Transport{}}
+
+// maxReadDelay is the largest difference between a request's timestamp and its age that a slow read explains.
+const maxReadDelay = 500 * time.Millisecond
 
 // feedReader copies the requests of one edge to the history.
 type feedReader struct {
@@ -143,6 +147,17 @@ func (r *feedReader) historyLine(request requestfeed.Request, now int64) history
 		Call:    now - request.Age.Microseconds(),
 		Outcome: history.OK,
 	}
+	if request.Began != 0 {
+		// The age includes the delay of the read. The timestamp does not, but is wrong after a jump of the clock.
+		exact := time.Unix(0, request.Began).Sub(r.record.Epoch()).Microseconds()
+		if max(exact-line.Call, line.Call-exact) < maxReadDelay.Microseconds() {
+			line.Call = exact
+		}
+	}
+	if request.Source.IsValid() {
+		line.Source = request.Source.String()
+	}
+	line.SelfContained = request.SelfContained
 	line.Return = line.Call + request.Took.Microseconds()
 	line.Class = request.ClassOrFallback()
 	line.Reserves = request.Reserves

@@ -14,7 +14,19 @@ const (
 
 // UnusualPauses returns the periods before the time end in which the flow paused for much longer than usual. A client that
 // cannot resolve a name or connect looks like this to the edges.
-func (f Flow) UnusualPauses(end time.Time) []Period {
+func (f Flow) UnusualPauses(end time.Time) []Period { return f.unusualPauses(end, MinSilence) }
+
+// PausesDuring returns the unusual pauses before the time end that overlap a gap. A pause that is shorter than
+// MinSilence counts too if it fills most of the gap.
+func (f Flow) PausesDuring(gap Period, end time.Time) []Period {
+	const shortest = time.Second
+	return slices.DeleteFunc(f.unusualPauses(end, shortest), func(p Period) bool {
+		shared := min(p.To.Sub(gap.From), gap.To.Sub(p.From), p.Duration(), gap.Duration())
+		return shared <= 0 || p.Duration() <= MinSilence && shared < gap.Duration()*3/4
+	})
+}
+
+func (f Flow) unusualPauses(end time.Time, limit time.Duration) []Period {
 	if len(f.Busy) == 0 {
 		return nil
 	}
@@ -33,7 +45,6 @@ func (f Flow) UnusualPauses(end time.Time) []Period {
 			idle = busy.To
 		}
 	}
-	limit := MinSilence
 	// A single pause cannot be its own standard.
 	if len(lengths) > 1 {
 		slices.Sort(lengths)

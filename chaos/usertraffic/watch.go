@@ -30,6 +30,8 @@ type Watcher struct {
 
 	mu      sync.Mutex
 	readers map[string]*feedReader
+
+	unfinished []history.Line
 }
 
 // NewWatcher returns a Watcher, which records nothing until Start is called.
@@ -58,13 +60,17 @@ func (w *Watcher) Start(ctx context.Context) (stop func()) {
 		w.RecordFinishedRequests(ctx)
 		cancel()
 		running.Wait()
-		for _, line := range w.InFlight() {
+		w.unfinished = w.InFlight()
+		for _, line := range w.unfinished {
 			if line.Duration() > calls.RequestTimeout {
 				w.record.Add(line)
 			}
 		}
 	}
 }
+
+// Unfinished returns the requests that were in flight when the Watcher stopped. It must not be called earlier.
+func (w *Watcher) Unfinished() []history.Line { return w.unfinished }
 
 // sleepUntilNextRead pauses between two reads. It returns false if ctx has ended.
 func sleepUntilNextRead(ctx context.Context) bool {

@@ -28,9 +28,21 @@ func addTrafficDoubts(result *evidence.Result, j *runner.Journal, seen *usertraf
 			"Add a probe such as {type: probe, name: errors, tolerance: [0, 5], provider: {type: postern, errors: own}}.",
 			failed, pluralize(seen.Requests, "request"))
 	}
-	if gap, found := unjudgedGap(j, seen, judged); found {
+	if stall := describeStall(j, seen, judged); stall != "" {
+		result.AddDoubt("unseen-requests", "%s. Accept this doubt only if a probe checks what your client experienced.", stall)
+	} else if gap, found := unjudgedGap(j, seen, judged); found {
 		result.AddDoubt("unseen-requests", "Your client's requests may have failed, because %s. "+
 			"Check what your client experienced with a process probe.", gap.Why)
+	}
+	if held := describeHeldRequest(j, seen, judged); held != "" {
+		result.AddDoubt("unfinished-requests", "%s. Let the fault outlast the request, or give your client a timeout.", held)
+	}
+	for _, probe := range slices.Backward(trafficProbes(j)) {
+		if worst, differs := probe.WorstReading(); differs {
+			result.AddDoubt("backend-calls", "The true result of the probe %q may be %.1f. Some requests ran inside other requests, "+
+				"and can be a client's or a backend's. Give the backend an address of its own.", probe.Name(), worst)
+			break
+		}
 	}
 	seen.Usage.AddRateDoubts(result, time.Duration(j.Duration*float64(time.Second)))
 	addCacheDoubts(result, faultsOf(j), seen.Caches, judged.To)

@@ -26,7 +26,9 @@ func (e *Edge) feedEntry(q *request, class requestclass.Class) requestfeed.Reque
 	}
 	if q.arrival != nil {
 		entry.VPC = q.arrival.VPC
+		entry.Source = q.arrival.Source
 	}
+	entry.SelfContained = q.method == nil || q.isSelfContained()
 	if q.stage != nil {
 		entry.API = q.stage.APIID
 	}
@@ -34,6 +36,12 @@ func (e *Edge) feedEntry(q *request, class requestclass.Class) requestfeed.Reque
 		entry.Route = truncateUTF8(q.httpRequest.Method, maxStoredMethod) + " /" + q.stage.Name + q.method.ResourcePath
 	}
 	return entry
+}
+
+// isSelfContained reports whether the request's method calls neither a backend nor a Lambda authorizer.
+func (q *request) isSelfContained() bool {
+	m := q.method
+	return m != nil && m.Integration != nil && m.Integration.Type == mapping.Mock && m.Auth != policy.AuthCustom
 }
 
 // journalEntry describes a finished request for the journal.
@@ -64,9 +72,7 @@ func (e *Edge) journalEntry(q *request, r *http.Request, class requestclass.Clas
 		served.Stage = q.stage.APIID + "/" + q.stage.Name
 		served.Canary = q.stage.IsCanary
 	}
-	if m := q.method; m != nil && m.Integration != nil {
-		served.SelfContained = m.Integration.Type == mapping.Mock && m.Auth != policy.AuthCustom
-	}
+	served.SelfContained = q.isSelfContained()
 	if q.arrival != nil {
 		served.Source = q.arrival.Source
 	}

@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"net/http"
+	"net/netip"
 	"strconv"
 	"strings"
 	"sync"
@@ -33,6 +34,10 @@ func IsHealthCheck(agent string) bool {
 type Request struct {
 	// VPC is the client's VPC. It is empty for the public listener.
 	VPC string `json:"vpc,omitempty"`
+	// Source is the client's address in that VPC.
+	Source netip.Addr `json:"source,omitzero"`
+	// SelfContained is true if the request has called neither a backend nor a Lambda authorizer.
+	SelfContained bool `json:"self_contained,omitempty"`
 	// API is empty if the request matched no API. Route is the matching method, such as "GET /prod/pets/{id}".
 	API   string `json:"api,omitempty"`
 	Route string `json:"route,omitempty"`
@@ -50,6 +55,8 @@ type Request struct {
 	// Age is the time from the start of the request until the read. Unlike a timestamp, it is immune to clock faults.
 	Age  time.Duration `json:"age_ns"`
 	Took time.Duration `json:"took_ns"`
+	// Began is the start in Unix nanoseconds. Unlike Age, it orders the requests of different pages and edges exactly.
+	Began int64 `json:"began_ns,omitempty"`
 
 	began time.Time
 }
@@ -100,6 +107,7 @@ func (f *Feed) Begin(r *http.Request) *Ticket {
 // Finish records the result of a request. It sets the request's times.
 func (f *Feed) Finish(ticket *Ticket, request Request) {
 	request.began = ticket.began
+	request.Began = ticket.began.UnixNano()
 	request.Took = time.Since(ticket.began)
 	f.mu.Lock()
 	defer f.mu.Unlock()
