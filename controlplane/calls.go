@@ -79,5 +79,5 @@ func (s *Server) routeProgramCall(source netip.Addr, host string, port int32) (a
 	}
 	way := reach.ProgramWayOut(v, from, host, port)
 	client := flow.Client{Name: cmp.Or(from.Instance(), from.ID()), VPC: from.VPC().GetId(), Address: from.Address()}
-	return awshttp.ProgramCall{Client: client, IsOut: way.IsOut()}, way.Failure == "" || way.IsOut()
+	return awshttp.ProgramCall{Client: client, IsOut: way.IsOut()}, true
 }

@@ -102,6 +102,22 @@ type session struct {
 	running sync.WaitGroup
 }
 
+// successor returns the state with which the next client starts. s is nil for the first client. Servers and functions
+// outlive a client, and may not repeat a call for the next one, so their calls are kept.
+func (s *session) successor(stop context.CancelFunc) *session {
+	next := &session{stop: stop, reached: map[resourceKey]bool{}, servesWhenHealthy: map[resourceKey]bool{}}
+	if s == nil {
+		return next
+	}
+	next.reached = s.reached
+	for _, c := range s.calls.calls {
+		if c.routine && c.source != s.source && c.kind != adminv1.FlowKind_FLOW_KIND_INVOCATION {
+			next.calls.calls = append(next.calls.calls, c)
+		}
+	}
+	return next
+}
+
 // Open starts the client, and waits until the application is healthy. The caller must call Close.
 func Open(ctx context.Context, cfg Config) (*Application, error) {
 	a := &Application{cfg: cfg, opened: time.Now()}
@@ -119,7 +135,7 @@ func Open(ctx context.Context, cfg Config) (*Application, error) {
 // start places and starts a new client, which runs until ctx ends or Close is called, and waits for health.
 func (a *Application) start(ctx context.Context) (err error) {
 	calling, stop := context.WithCancel(ctx)
-	a.session = &session{stop: stop, reached: map[resourceKey]bool{}, servesWhenHealthy: map[resourceKey]bool{}}
+	a.session = a.session.successor(stop)
 	placer := &vpcclient.Placer{
 		Admin:     a.cfg.Admin,
 		Elsewhere: func(w vpcclient.Where) netx.Network { return vpcclient.Through(a.cfg.Connect, w) },
@@ -137,7 +153,11 @@ func (a *Application) start(ctx context.Context) (err error) {
 		return err
 	}
 	began := time.Now()
-	a.calls = callRecord{began: began, readAt: began}
+	a.calls.began = began
+	a.calls.readAt = began
+	if err := a.calls.readEarlier(ctx, a.cfg.Admin); err != nil {
+		return fmt.Errorf("read the application's earlier calls: %w", err)
+	}
 	if err := a.startClient(calling); err != nil {
 		return err
 	}

@@ -82,8 +82,10 @@ func (c *call) destination() string {
 type callRecord struct {
 	calls []*call
 	// awsCalls holds the regional AWS services that anybody has called, and anonymousAWSCalls those that were called by
-	// anybody but a program whose way out of its VPC is known.
+	// anybody but a program or a function whose way out of its VPC is known.
 	awsCalls, anonymousAWSCalls dependencyList
+	// earlier holds the AWS calls that programs have made before the client started, until a trace reaches the program.
+	earlier []*adminv1.Flow
 	// incomplete says why calls may be missing, or is empty.
 	incomplete string
 	// began is when the client started. Earlier flows count only while they are open.
@@ -138,22 +140,27 @@ func (r *callRecord) update(ctx context.Context, admin adminv1.AdminClient) erro
 	return nil
 }
 
+func callOf(f *adminv1.Flow) *call {
+	c := &call{kind: f.GetKind(), caller: callerOf(f), source: f.GetSourceAddress(), external: f.GetExternal()}
+	if c.kind == adminv1.FlowKind_FLOW_KIND_CONNECTION || c.kind == adminv1.FlowKind_FLOW_KIND_LOOKUP {
+		c.host = cmp.Or(f.GetName(), f.GetAddress())
+		c.address = f.GetAddress()
+		c.port = f.GetPort()
+	}
+	return c
+}
+
 // callsOf returns the calls to which a flow belongs, and adds one if there is none.
 func (r *callRecord) callsOf(f *adminv1.Flow) (found []*call) {
-	wanted := &call{kind: f.GetKind(), caller: callerOf(f), source: f.GetSourceAddress(), external: f.GetExternal()}
-	switch f.GetKind() {
-	case adminv1.FlowKind_FLOW_KIND_AWS_CALL:
+	if f.GetKind() == adminv1.FlowKind_FLOW_KIND_AWS_CALL {
 		service := Dependency{Kind: awsServiceNoun, Name: f.GetName(), ID: f.GetName(), Region: f.GetRegion()}
 		r.awsCalls.add(service)
 		if f.GetClient() == "" {
 			r.anonymousAWSCalls.add(service)
 		}
 		return nil
-	case adminv1.FlowKind_FLOW_KIND_CONNECTION, adminv1.FlowKind_FLOW_KIND_LOOKUP:
-		wanted.host = cmp.Or(f.GetName(), f.GetAddress())
-		wanted.address = f.GetAddress()
-		wanted.port = f.GetPort()
 	}
+	wanted := callOf(f)
 	for _, c := range r.calls {
 		switch {
 		case c.caller != wanted.caller || c.host != wanted.host:

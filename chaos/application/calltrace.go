@@ -11,7 +11,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/posternhq/postern/internal/aws/servicehost"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -57,7 +56,7 @@ func (a *Application) traceCall(ctx context.Context, c *call) (surveys []*survey
 		Admitted:       true,
 	}
 	address, _ := netip.ParseAddr(c.address)
-	question.AwsCall = !c.external && address.IsLoopback() && servicehost.IsService(c.host)
+	question.AwsCall = c.isToService()
 	isLocal := c.external && address.IsLoopback()
 	switch {
 	case len(c.routes) == 0 && a.carriesOwnRequest(c):

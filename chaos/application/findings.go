@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/chaos/staleness"
-	"github.com/posternhq/postern/internal/aws/servicehost"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
@@ -74,8 +73,9 @@ func (a *Application) recordDoubts(request *survey) {
 	}
 	for _, service := range a.untracedAWSCalls() {
 		a.findings.AddDoubt(doubtUntraced, "A program calls %s in %s. If that is a server or the client, its way out of its VPC was not tried, "+
-			"because it has no path to the service, uses a proxy, or runs on another machine than the cluster.", service.Name, service.Region)
+			"because it uses a proxy, or runs on another machine than the cluster.", service.Name, service.Region)
 	}
+	a.reviewAWSCalls()
 	for _, s := range a.withCalls(request) {
 		for _, doubt := range s.doubts {
 			a.findings.AddDoubt(doubt.GetName(), "%s", doubt.GetText())
@@ -90,17 +90,12 @@ func (a *Application) recordDoubts(request *survey) {
 }
 
 // untracedAWSCalls returns the AWS services that a program in a VPC may have called in a way that outages do not affect.
-// A node sees the calls of functions as anonymous too, but their runners report them.
 func (a *Application) untracedAWSCalls() []Dependency {
 	isProgram := func(d Dependency) bool { return d.Kind == serverNoun || d.Fault == fault.Target }
 	if !slices.ContainsFunc(a.dependencies, isProgram) && (!a.hasCommand() || a.place.VPC == "") {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(a.calls.anonymousAWSCalls), func(service Dependency) bool {
-		return slices.ContainsFunc(a.calls.calls, func(c *call) bool {
-			return strings.HasPrefix(c.caller.client, "arn:") && servicehost.IsService(c.host) && strings.Contains(c.host, service.Name)
-		})
-	})
+	return a.calls.anonymousAWSCalls
 }
 
 // problemOfTrace says why the trace of a call may stop short of what the call reaches, or returns an empty string.

@@ -17,6 +17,7 @@ func TestTracedProgramDoesNotHideAnUntracedOne(t *testing.T) {
 	if got := a.untracedAWSCalls(); len(got) != 0 {
 		t.Errorf("with a traced call, got the untraced calls %v, want none", got)
 	}
+	a.calls.callsOf(flowToSSM("arn:aws:lambda:us-west-2:123456789012:function:f", ""))
 	a.calls.callsOf(awsCall(""))
 	if got := a.untracedAWSCalls(); len(got) != 1 {
 		t.Errorf("with an anonymous call too, got the untraced calls %v, want one", got)

@@ -79,7 +79,7 @@ func (a *Application) awaitFirstHealth(ctx context.Context, began time.Time) err
 			"turn the cache off, or call the URL to which the load balancer redirects")
 	}
 	for _, c := range a.calls.calls {
-		c.routine = c.used.After(began)
+		c.routine = c.routine || c.used.After(began)
 	}
 	serving := a.servingCalls(s)
 	s.calls = a.statesOfCalls(serving)

@@ -55,11 +55,13 @@ func (a *Application) takeSurvey(ctx context.Context) (*survey, error) {
 	if err := a.traceCalls(ctx); err != nil {
 		return nil, err
 	}
+	a.adoptEarlierCalls(ctx, s)
 	for _, each := range a.withCalls(s) {
 		for _, d := range each.GetDependencies() {
 			a.reached[keyOf(d)] = true
 		}
 	}
+	a.reviewAWSCalls()
 	s.calls = a.statesOfCalls(a.servingCalls(s))
 	s.lostInvocations = a.lostInvocations()
 	return s, nil

@@ -130,7 +130,7 @@ func (w *Witness) readTraffic(ctx context.Context) {
 	}
 }
 
-// survey traces all calls so far. A call that cannot be traced is no evidence.
+// survey traces all calls so far. A call that cannot be traced is no evidence, and neither is one that outages do not affect.
 func (w *Witness) survey(ctx context.Context) (all []*survey) {
 	w.readTraffic(ctx)
 	calls := slices.Concat(w.app.calls.calls, w.declared)
@@ -138,7 +138,7 @@ func (w *Witness) survey(ctx context.Context) (all []*survey) {
 		calls = append(calls, &w.public)
 	}
 	for _, c := range calls {
-		if surveys, err := w.app.traceCall(ctx, c); err == nil {
+		if surveys, err := w.app.traceCall(ctx, c); err == nil && c.missingPath(surveys) == nil {
 			all = append(all, surveys...)
 		}
 	}

@@ -56,11 +56,19 @@ func TestOutagesStopAWSCallsOfPrograms(t *testing.T) {
 	lose("c")
 	expect("Private", "ssm", true)
 	expect("Private", "sts", false)
+	expect("Private", "s3", true)
 	a.postern("vpc", "exec", "--subnet", "Private", "Vpc", "--", a.binary, "fault", "list")
 	a.postern("vpc", "exec", "--subnet", "Private", "Vpc", "--",
 		"sh", "-c", callService+` -A app/postern-cli`, "sts", "60")
 
 	a.postern("fault", "clear")
+	for instance, hasPath := range map[string]bool{"Unaddressed": false, "Assigned": true, "Elastic": true} {
+		why, err := a.try("vpc", "why", instance, "https://sts."+region+".amazonaws.com/")
+		why = strings.Join(strings.Fields(why), " ")
+		if !strings.Contains(why, "igw-") || strings.Contains(why, "has no public address") == hasPath {
+			t.Errorf("vpc why for %s: got %s (%v); want a path through the internet gateway: %t", instance, why, err, hasPath)
+		}
+	}
 	expectCarriers(a, map[string]adminv1.DependencyKind{
 		"ssm":    adminv1.DependencyKind_DEPENDENCY_KIND_ENDPOINT,
 		"sts":    adminv1.DependencyKind_DEPENDENCY_KIND_NAT,
@@ -82,7 +90,9 @@ func expectCarriers(a *account, want map[string]adminv1.DependencyKind) {
 	}
 	for service, kind := range want {
 		host := servicehost.Name(service, region)
-		i := slices.IndexFunc(list.GetFlows(), func(f *adminv1.Flow) bool { return f.GetName() == host })
+		i := slices.IndexFunc(list.GetFlows(), func(f *adminv1.Flow) bool {
+			return f.GetName() == host && strings.HasPrefix(f.GetSourceAddress(), "10.1.1.")
+		})
 		if i < 0 {
 			a.Fatalf("the flows %v lack %s", list.GetFlows(), host)
 		}

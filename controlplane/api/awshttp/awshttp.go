@@ -132,7 +132,7 @@ type Config struct {
 	// Flows records the calls of services. It may be nil.
 	Flows *flow.Record
 	// RouteProgramCall follows a call from a source address to a host of AWS. It returns false if the address belongs to no
-	// program in a VPC, or if the program has no way to the host. It may be nil, and otherwise needs Stopping.
+	// program in a VPC. It may be nil, and otherwise needs Stopping.
 	RouteProgramCall func(source netip.Addr, host string, port int32) (ProgramCall, bool)
 }
 

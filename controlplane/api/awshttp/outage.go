@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/internal/aws/servicecall"
 	"github.com/posternhq/postern/internal/aws/servicehost"
 	"github.com/posternhq/postern/internal/netx"
@@ -28,7 +29,8 @@ type ProgramCall struct {
 
 // carryCall adds a signed call to the record of flows, because the application then depends on the service's region. If
 // the source address is that of a program in a VPC, the call also depends on the program's way to the service. While that
-// way is out, carryCall leaves the call without a response, and then aborts the handler.
+// way is out, carryCall leaves the call without a response, and then aborts the handler. A program that has no way
+// is served, and the trace of its recorded call shows that.
 func (g *Gateway) carryCall(r *http.Request, c *callInfo, to destination) {
 	// The built-in load of an experiment is no part of the application.
 	if c.service == "" || isExemptFromOutages(r, c, to) || strings.HasPrefix(c.userAgent, requestfeed.LoadAgent) {
@@ -36,6 +38,7 @@ func (g *Gateway) carryCall(r *http.Request, c *callInfo, to destination) {
 	}
 	// The strings are parts of a header, which the record must not keep alive.
 	call := flow.Key{Kind: flow.AWSCall, Name: strings.Clone(c.service), Region: strings.Clone(c.region)}
+	call.Client.Name = envelope.Origin(r.Context()).GetFunction()
 	// A malformed address belongs to no program.
 	source, _ := netip.ParseAddrPort(c.source)
 	if g.routeProgram == nil || !netx.IsSimulatedLoopback(source.Addr()) {

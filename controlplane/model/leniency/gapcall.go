@@ -43,8 +43,8 @@ func (g *gapSearch) serviceEndpoint() {
 	if stored.GetDeletedAt() != 0 || strings.HasSuffix(endpoint.GetServiceName(), ".execute-api") {
 		return
 	}
-	g.add(ServiceEndpoint, "Postern applies the VPC endpoint %s for %s only to the calls that deployed functions make to AWS's "+
-		"services. Other clients in the VPC do not use the endpoint, so its policy and security groups do not restrict them.",
+	g.add(ServiceEndpoint, "Postern applies the policy and the security groups of the VPC endpoint %s for %s only to the calls of "+
+		"deployed functions. Only outages stop the calls of other programs in the VPC.",
 		endpoint.GetVpcEndpointId(), endpoint.GetServiceName())
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/aws/servicehost"
+	"github.com/posternhq/postern/internal/vpc/topology"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -39,7 +40,7 @@ func (w *Way) toName(from Interface, name string, port int32) {
 		w.toAddress(from, address, port)
 	case isGateway(e):
 		w.useEndpoint(from, e.GetVpcEndpointId(), "is a gateway endpoint in "+from.table.GetRouteTableId())
-		w.add(Outbound(w.view, from, address, port)...)
+		w.add(Topology(w.view).ThroughGatewayEndpoint(from.End(w.view), topology.End{Address: address}, port)...)
 	default:
 		w.toInterfaceEndpoint(from, e.GetVpcEndpointId(), port)
 	}

@@ -65,10 +65,13 @@ func WayOut(v *state.View, from Interface, host string, port int32) Way {
 	return w
 }
 
-// ProgramWayOut is like WayOut, for a program's call of an AWS service. As in ToInternet, a program needs no public
-// address of its own.
+// ProgramWayOut is like WayOut, for a program's call of an AWS service. A program that is not at an instance cannot be
+// given a public address, so it is assumed to have one.
 func ProgramWayOut(v *state.View, from Interface, host string, port int32) Way {
 	w := Way{view: v, account: from.VPC().GetAccount(), public: from.Bind().String()}
+	if from.instance != "" {
+		w.public = from.publicAddress(v)
+	}
 	w.toName(from, host, port)
 	if w.Failure == "" {
 		w.lookUp(from, host)
@@ -133,6 +136,9 @@ func (w *Way) addPath(from, to Interface, hops []Hop) bool {
 // toAddress follows the routes to a public address, from one NAT device to the next, up to an internet gateway.
 func (w *Way) toAddress(from Interface, to netip.Addr, port int32) {
 	sender := translator{Interface: from, name: "a function", public: w.public}
+	if from.instance != "" {
+		sender.name = "the instance"
+	}
 	for range maxTranslations {
 		route, ok := w.route(sender.Interface, to)
 		if !ok || !w.addAt(sender.Interface, Outbound(w.view, sender.Interface, to, port)...) {
@@ -193,7 +199,6 @@ func (w *Way) translatorOf(from Interface, route *ec2v1.Route) (translator, bool
 	vpc := from.VPC()
 	nat := translator{name: Target(route)}
 	eni := interfaceIn(w.view, vpc, vpc.GetId(), route.GetNetworkInterfaceId())
-	nat.public = eni.GetAssociation().GetPublicIp()
 	gateway := w.view.Get(beside(state.KeyOf(vpc), statev1.Type_TYPE_NAT_GATEWAY, vpc.GetId()+"/"+route.GetNatGatewayId()))
 	if addresses := gateway.GetNatGateway().GetNatGatewayAddresses(); len(addresses) > 0 {
 		eni = interfaceIn(w.view, vpc, vpc.GetId(), addresses[0].GetNetworkInterfaceId())
@@ -201,6 +206,7 @@ func (w *Way) translatorOf(from Interface, route *ec2v1.Route) (translator, bool
 	}
 	var found bool
 	nat.Interface, found = At(w.view, vpc, eni)
+	nat.public = cmp.Or(nat.public, nat.publicAddress(w.view))
 	hop := Hop{Kind: KindNAT, Subject: nat.name}
 	switch {
 	case !found:

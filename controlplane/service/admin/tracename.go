@@ -96,6 +96,12 @@ func (t *trace) addDoubtAboutName(detail string) {
 // propagating, because the name servers then disagree, and if a routing policy draws its records.
 func (t *trace) followOutcomes(outcomes []*dnsv1.Outcome) error {
 	host := t.target.host
+	isRefused := func(o *dnsv1.Outcome) bool { return o.GetResult().GetRcode() == "REFUSED" }
+	// A survey says whether it is about an AWS call, and neither a load balancer nor an integration uses an SDK.
+	isOwnQuestion := t.survey == nil && t.balancers == 0 && t.verifier == nil
+	if len(outcomes) > 0 && isRefused(outcomes[0]) && isOwnQuestion && t.leadsFromProgramToService() {
+		return t.followAsAWSCall()
+	}
 	followed := map[string]bool{}
 	followedHost := false
 	for _, o := range outcomes {
@@ -108,7 +114,7 @@ func (t *trace) followOutcomes(outcomes []*dnsv1.Outcome) error {
 				", which was not asked: to follow the request, give the address that this server returns as the target")
 			continue
 		}
-		if t.client.function != nil && o.GetResult().GetRcode() == "REFUSED" && !servicehost.IsAWS(host) {
+		if t.client.function != nil && isRefused(o) && !servicehost.IsAWS(host) {
 			if !followedHost {
 				followedHost = true
 				if err := t.followHost(); err != nil {

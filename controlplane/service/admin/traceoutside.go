@@ -3,6 +3,8 @@ package admin
 import (
 	"net/netip"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/aws/servicehost"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
@@ -68,7 +70,24 @@ func (t *trace) followHost() error {
 // isProgramsAWSCall reports whether the trace follows a program's call of an AWS service at the cluster's API.
 // Otherwise a program resolves such a name like any other.
 func (t *trace) isProgramsAWSCall() bool {
-	return t.req.GetAwsCall() && t.client.inVPC && t.client.function == nil && servicehost.IsService(t.target.host)
+	return t.req.GetAwsCall() && t.leadsFromProgramToService()
+}
+
+func (t *trace) leadsFromProgramToService() bool {
+	return t.client.inVPC && t.client.function == nil && servicehost.IsService(t.target.host)
+}
+
+// followAsAWSCall follows a name that no DNS server knows, as an SDK under vpc exec would call it.
+func (t *trace) followAsAWSCall() error {
+	asked := t.req
+	defer func() { t.req = asked }()
+	t.req = proto.CloneOf(asked)
+	t.req.AwsCall = true
+	if err := t.followHost(); err != nil {
+		return err
+	}
+	t.addDoubtAboutName("does not resolve in Postern: this is the way of a call that an SDK sends to AWS_ENDPOINT_URL")
+	return nil
 }
 
 // leaveVPC adds the way out of the VPC to p, and calls next if the connection gets out. Unless the connection is a

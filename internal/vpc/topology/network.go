@@ -66,6 +66,19 @@ func (n *Network) Outbound(from, to End, port int32) []Hop {
 	if total := n.OutagesOnWayOut(from, to.Address).Total(); total != nil {
 		return []Hop{stoppedBy(total)}
 	}
+	return n.leave(from, to, port)
+}
+
+// ThroughGatewayEndpoint is like Outbound, for a connection that a gateway endpoint takes instead of the subnet's other
+// routes. Such an endpoint is in no zone, so only the source carries the connection.
+func (n *Network) ThroughGatewayEndpoint(from, to End, port int32) []Hop {
+	if total := n.OutagesAt(from).Total(); total != nil {
+		return []Hop{stoppedBy(total)}
+	}
+	return n.leave(from, to, port)
+}
+
+func (n *Network) leave(from, to End, port int32) []Hop {
 	hops := []Hop{n.Lenient(n.ACLs(from, to, port))}
 	if Stops(hops) {
 		return hops

@@ -1,5 +1,6 @@
 # Clients in Private reach SSM through an endpoint in zone b, and other services through a NAT gateway in zone c. They
 # resolve the name of Lambda through a Resolver endpoint in zone b. Clients in Isolated reach only SSM.
+# Private also has a gateway endpoint for S3. Two of the three instances in Public have a public address.
 Resources:
   Vpc:
     Type: AWS::EC2::VPC
@@ -51,6 +52,25 @@ Resources:
     Type: AWS::EC2::Route
     Properties: {RouteTableId: !Ref PrivateTable, DestinationCidrBlock: 0.0.0.0/0, NatGatewayId: !Ref Nat}
 
+  Unaddressed:
+    Type: AWS::EC2::Instance
+    Properties: {ImageId: ami-0123456789abcdef0, SubnetId: !Ref Public}
+  Assigned:
+    Type: AWS::EC2::Instance
+    Properties:
+      ImageId: ami-0123456789abcdef0
+      NetworkInterfaces: [{DeviceIndex: "0", SubnetId: !Ref Public, AssociatePublicIpAddress: true}]
+  Elastic:
+    Type: AWS::EC2::Instance
+    Properties: {ImageId: ami-0123456789abcdef0, SubnetId: !Ref Public}
+  ElasticAddress:
+    Type: AWS::EC2::EIP
+    DependsOn: Attachment
+    Properties: {InstanceId: !Ref Elastic}
+
+  S3:
+    Type: AWS::EC2::VPCEndpoint
+    Properties: {VpcId: !Ref Vpc, ServiceName: com.amazonaws.us-west-2.s3, RouteTableIds: [!Ref PrivateTable]}
   Ssm:
     Type: AWS::EC2::VPCEndpoint
     Properties:

@@ -32,7 +32,7 @@ const (
 	// Anybody has invoked a function. The flow has no client.
 	FlowKind_FLOW_KIND_INVOCATION FlowKind = 3
 	// Anybody but Postern's own commands has made a signed call to an AWS API. The flow has a client only if it is a
-	// program whose way to the service is recorded as a connection.
+	// program or a function in a VPC, whose way to the service is recorded as a connection.
 	FlowKind_FLOW_KIND_AWS_CALL FlowKind = 4
 )
 
