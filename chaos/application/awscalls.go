@@ -2,7 +2,6 @@ package application
 
 import (
 	"context"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -10,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/posternhq/postern/internal/aws/servicehost"
+	"github.com/posternhq/postern/chaos/reserves"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -19,8 +18,7 @@ import (
 
 // isToService reports whether a call goes to the cluster's API, in place of an AWS service.
 func (c *call) isToService() bool {
-	address, _ := netip.ParseAddr(c.address)
-	return !c.external && address.IsLoopback() && servicehost.IsService(c.host)
+	return reserves.IsToService(c.host, c.address, c.external)
 }
 
 func (c caller) isProgram() bool { return c.client != "" && !strings.HasPrefix(c.client, "arn:") }
@@ -31,27 +29,22 @@ func (c *call) missingPath(surveys []*survey) *adminv1.Hop {
 		return nil
 	}
 	for _, s := range surveys {
-		for _, p := range s.paths {
-			for _, hop := range p.GetHops() {
-				if (!hop.GetPasses() || hop.GetIgnored()) && !namesFault(hop) {
-					return hop
-				}
-			}
+		if hop := reserves.MissingPath(s.paths); hop != nil {
+			return hop
 		}
 	}
 	return nil
 }
 
-// reviewAWSCalls makes the AWS calls of the application's servers routine, and adds a doubt for each call without a path.
+// reviewAWSCalls makes the AWS calls of the application's servers routine, and adds the doubts about their paths.
 func (a *Application) reviewAWSCalls() {
 	for _, c := range a.calls.calls {
 		if !c.isToService() || !c.caller.isProgram() || len(c.current) == 0 {
 			continue
 		}
 		c.routine = c.routine || a.reached[keyOf(c.current[0].GetClient())]
-		if hop := c.missingPath(c.current); hop != nil && (c.routine || c.source == a.source) {
-			a.findings.AddDoubt(doubtUntraced, "Postern serves a call that has no path on AWS: %s, but is stopped at %s.",
-				a.describeCall(c), describeHop(hop))
+		if c.routine || c.source == a.source {
+			reserves.AddAWSCallDoubts(&a.findings, a.describeCall(c), c.current[0].paths, c.current[0].doubts)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -80,5 +81,19 @@ func TestOnlyItsOwnCallsEndWithAClient(t *testing.T) {
 	s.calls.callsOf(flowToSSM("i-1", "10.1.1.4"))[0].routine = true
 	if kept := s.successor(nil).calls.calls; len(kept) != 1 || kept[0].caller.client != "i-1" {
 		t.Errorf("the next client starts with the calls %+v, want only the server's", kept)
+	}
+}
+
+func TestInnerFailureBeforeAnyFaultIsADoubt(t *testing.T) {
+	steady := time.Now()
+	for after, want := range map[time.Duration]int{-time.Second: 0, time.Second: 1} {
+		a := &Application{}
+		a.session = a.successor(nil)
+		c := a.calls.callsOf(flowToSSM("i-1", "10.1.1.4"))[0]
+		c.addRequest(servedRequest{&adminv1.ServedRequest{Class: "denied", ErrorStatus: 403}, steady.Add(after)})
+		a.recordInnerErrors(a.calls.calls, steady)
+		if len(a.findings.Doubts) != want {
+			t.Errorf("got the doubts %v for a failure %v after the start, want %d", a.findings.Doubts, after, want)
+		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/chaos/reserves"
 	"github.com/posternhq/postern/internal/pattern"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -61,6 +62,8 @@ type call struct {
 	sawRequest, tooManyRoutes bool
 	// used is when the caller last made the call, and failed is when the call last met an outage.
 	used, failed time.Time
+	// lastError is the latest request that an API has failed to serve.
+	lastError servedRequest
 	// routine is true if the healthy application makes the call.
 	routine bool
 
@@ -229,6 +232,9 @@ func (c *call) addRequest(s servedRequest) {
 	c.sawRequest = true
 	if !s.GetSucceeded() {
 		c.failed = later(c.failed, s.at)
+	}
+	if reserves.IsFailure(s.ServedRequest) && s.at.After(c.lastError.at) {
+		c.lastError = s
 	}
 	seen := route{method: s.GetMethod(), url: s.GetUrl()}
 	switch {

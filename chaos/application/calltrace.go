@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/posternhq/postern/internal/vpc/hopkind"
+	"github.com/posternhq/postern/chaos/reserves"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -202,10 +202,10 @@ func (a *Application) statesOfCalls(serving []*call) (states []callState) {
 		}
 		for i, now := range c.current {
 			state := callState{text: a.describeCall(c), before: now, now: now, met: c.failed.After(a.faultBegan)}
-			isDueToFault := namesFault
+			isDueToFault := reserves.NamesFault
 			if i < len(c.healthy) {
 				state.before = c.healthy[i]
-				isDueToFault = func(hop *adminv1.Hop) bool { return namesFault(hop) || !state.before.stopsAt(hop) }
+				isDueToFault = func(hop *adminv1.Hop) bool { return reserves.NamesFault(hop) || !state.before.stopsAt(hop) }
 			}
 			if stops := now.selectedStops(); slices.ContainsFunc(stops, isDueToFault) {
 				state.stop = stops[slices.IndexFunc(stops, isDueToFault)]
@@ -224,10 +224,6 @@ func (a *Application) lostInvocations() (lost []Dependency) {
 		}
 	}
 	return lost
-}
-
-func namesFault(hop *adminv1.Hop) bool {
-	return hop.GetKind() == hopkind.Outage || strings.Contains(hop.GetDetail(), `the fault "`)
 }
 
 // isUnproven reports whether the client's successes say nothing about the call yet. A cache, an old connection or the

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/posternhq/postern/chaos/reserves"
 	dnsclient "github.com/posternhq/postern/dnsprop/client"
 	"github.com/posternhq/postern/internal/fault"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -57,9 +58,9 @@ func (m *measurement) causeOfStop(before, now *survey, stop *adminv1.Hop) string
 	case now.reachable && !now.settled:
 		return "no health check has taken the broken path out of service in time"
 	case now.reachable:
-		return "some requests are still stopped at " + describeHop(stop)
+		return "some requests are still stopped at " + reserves.DescribeHop(stop)
 	}
-	return "every path is stopped at " + describeHop(stop)
+	return "every path is stopped at " + reserves.DescribeHop(stop)
 }
 
 // singlePointsOfFailure describes the resources that the fault takes down completely.
@@ -115,7 +116,7 @@ func routingProblems(before, now *survey) (clauses []string) {
 		switch stop := before.stopAmong(c.GetAddresses()); {
 		case c.GetRecord() == "":
 		case stop != nil && before != now:
-			clauses = append(clauses, fmt.Sprintf("%s leads to a standby that stops the request at %s", c.GetRecord(), describeHop(stop)))
+			clauses = append(clauses, fmt.Sprintf("%s leads to a standby that stops the request at %s", c.GetRecord(), reserves.DescribeHop(stop)))
 		case !now.reachable || !now.settled:
 		case now.stopAmong(c.GetSelected()) != nil && c.GetHealthy():
 			clauses = append(clauses, c.GetRecord()+" stays healthy, because "+whyHealthy(c))

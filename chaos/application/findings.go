@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/posternhq/postern/chaos/reserves"
 	"github.com/posternhq/postern/chaos/staleness"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/fault"
@@ -15,7 +17,6 @@ import (
 // These are the names of the doubts that this package raises, and of one that a trace reports.
 const (
 	doubtUnhealthy        = "unhealthy-before"
-	doubtUntraced         = "untraced-call"
 	doubtProfile          = "dns-profile"
 	doubtAlarmWithoutData = "alarm-without-data"
 )
@@ -68,11 +69,11 @@ func (a *Application) recordDependencies(request *survey, serving []*call, isHea
 func (a *Application) recordDoubts(request *survey) {
 	for _, c := range a.calls.calls {
 		if problem := a.problemOfTrace(c); problem != "" {
-			a.findings.AddDoubt(doubtUntraced, "The sweep may miss what lies behind one call: %s, but %s.", a.describeCall(c), problem)
+			a.findings.AddDoubt(reserves.DoubtUntraced, "The sweep may miss what lies behind one call: %s, but %s.", a.describeCall(c), problem)
 		}
 	}
 	for _, service := range a.untracedAWSCalls() {
-		a.findings.AddDoubt(doubtUntraced, "A program calls %s in %s. If that is a server or the client, its way out of its VPC was not tried, "+
+		a.findings.AddDoubt(reserves.DoubtUntraced, "A program calls %s in %s. If that is a server or the client, its way out of its VPC was not tried, "+
 			"because it uses a proxy, or runs on another machine than the cluster.", service.Name, service.Region)
 	}
 	a.reviewAWSCalls()
@@ -81,7 +82,7 @@ func (a *Application) recordDoubts(request *survey) {
 			a.findings.AddDoubt(doubt.GetName(), "%s", doubt.GetText())
 		}
 		if s.GetTruncated() {
-			a.findings.AddDoubt(doubtUntraced, "A request has more paths than a trace follows.")
+			a.findings.AddDoubt(reserves.DoubtUntraced, "A request has more paths than a trace follows.")
 		}
 		for _, gap := range s.GetGaps() {
 			a.findings.Exclude("%s", gap)
@@ -112,7 +113,7 @@ func (a *Application) problemOfTrace(c *call) string {
 	}
 	for _, s := range c.current {
 		if stops := s.selectedStops(); len(stops) > 0 && !s.reachable && len(c.routes) > 0 {
-			return "its trace is stopped at " + describeHop(stops[0])
+			return "its trace is stopped at " + reserves.DescribeHop(stops[0])
 		}
 		if !c.sawRequest && s.endsBeforeRequest {
 			return "no request was reported for that host name"
@@ -134,6 +135,23 @@ func (a *Application) recordUnhealthy(request *survey) {
 	}
 }
 
+// recordInnerErrors adds a doubt for each call of a backend that fails before the first fault. Requests before the time
+// steady do not count, because the application may have been starting.
+func (a *Application) recordInnerErrors(serving []*call, steady time.Time) {
+	for _, c := range serving {
+		switch r := c.lastError; {
+		case c.source == a.source && c.caller.isProgram():
+		case r.at.After(steady):
+			problem := fmt.Sprintf("%s %s fails %s", r.GetMethod(), r.GetUrl(), reserves.DescribeStatus(r.GetErrorStatus()))
+			reserves.AddFailedCallDoubt(&a.findings, a.describeCall(c), problem)
+		case c.routine && c.kind == adminv1.FlowKind_FLOW_KIND_LOOKUP && reserves.IsAPIName(c.host):
+			if hop := reserves.FailedHop(c.kind, c.current[0].paths); hop != nil {
+				reserves.AddFailedCallDoubt(&a.findings, a.describeCall(c), "is stopped at "+reserves.DescribeHop(hop))
+			}
+		}
+	}
+}
+
 // unhealthyParts describes the targets and the records of a survey that fail their health checks, or cannot serve.
 func (l labels) unhealthyParts(s *survey) (clauses []string) {
 	for _, d := range s.GetDependencies() {
@@ -149,7 +167,7 @@ func (l labels) unhealthyParts(s *survey) (clauses []string) {
 		case !c.GetHealthy():
 			clauses = append(clauses, c.GetRecord()+" fails its health check")
 		case stop != nil && stop.GetKind() != hopkind.Name:
-			clauses = append(clauses, c.GetRecord()+" leads to a standby that stops the request at "+describeHop(stop))
+			clauses = append(clauses, c.GetRecord()+" leads to a standby that stops the request at "+reserves.DescribeHop(stop))
 		}
 	}
 	return clauses
@@ -161,7 +179,7 @@ func (a *Application) AddEvidence(result *evidence.Result, recoveries ...*Recove
 		result.AddDoubt(doubt.Name, "%s", doubt.Text)
 	}
 	if a.calls.incomplete != "" {
-		result.AddDoubt(doubtUntraced, "Some calls of the application may be missing, because %s.", a.calls.incomplete)
+		result.AddDoubt(reserves.DoubtUntraced, "Some calls of the application may be missing, because %s.", a.calls.incomplete)
 	}
 	a.addReserveDoubts(result)
 	a.addEvidenceOfProfile(result, recoveries)

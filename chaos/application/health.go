@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/posternhq/postern/chaos/reserves"
 	dnsclient "github.com/posternhq/postern/dnsprop/client"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/sched"
@@ -54,6 +55,7 @@ func (a *Application) awaitFirstHealth(ctx context.Context, began time.Time) err
 	if err := a.readServed(ctx); err != nil {
 		return err
 	}
+	steady := time.Now()
 	if a.hasCommand() {
 		if err := a.adoptCommandURL(ctx); err != nil {
 			return err
@@ -87,6 +89,10 @@ func (a *Application) awaitFirstHealth(ctx context.Context, began time.Time) err
 	a.recordDependencies(s, serving, true)
 	a.recordDoubts(s)
 	a.recordUnhealthy(s)
+	if a.home.survey == nil {
+		// A later client starts after a fault.
+		a.recordInnerErrors(serving, steady)
+	}
 	return nil
 }
 
@@ -114,7 +120,7 @@ func (a *Application) awaitFirstSuccesses(ctx context.Context, began time.Time) 
 }
 
 func (a *Application) errStoppedWithoutFault(s *survey) error {
-	err := fmt.Errorf("without any fault, some requests to %s are stopped at %s", a.cfg.Client.URL, describeHop(s.stopAmong(s.selected)))
+	err := fmt.Errorf("without any fault, some requests to %s are stopped at %s", a.cfg.Client.URL, reserves.DescribeHop(s.stopAmong(s.selected)))
 	if a.hasCommand() {
 		return fmt.Errorf("%w; if the command sends headers or signs its request, give them with -H and --as", err)
 	}
@@ -136,7 +142,7 @@ func (a *Application) explainFirstFailure(ctx context.Context) string {
 	case s.stopAmong(s.selected).GetKind() == hopkind.Caller && !a.hasCommand():
 		return " (the method requires a signature, which --sign adds)"
 	}
-	return " (" + describeHop(s.stopAmong(s.selected)) + ")"
+	return " (" + reserves.DescribeHop(s.stopAmong(s.selected)) + ")"
 }
 
 // awaitHealth waits until the application is as healthy as before the first fault.
@@ -219,7 +225,7 @@ func (s *survey) differenceFrom(healthy *survey) string {
 	case !slices.Equal(s.selected, healthy.selected):
 		return "DNS has not returned to the first addresses"
 	case s.stopAmong(s.selected) != nil:
-		return "requests are stopped at " + describeHop(s.stopAmong(s.selected))
+		return "requests are stopped at " + reserves.DescribeHop(s.stopAmong(s.selected))
 	}
 	for _, c := range s.calls {
 		if !c.now.settled || c.stop != nil || !slices.Equal(c.now.selected, c.before.selected) ||

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/reserves"
 	"github.com/posternhq/postern/internal/fault"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -64,7 +65,7 @@ func (a *Application) PlaceClientFor(ctx context.Context, faults []fault.Fault) 
 			return err
 		}
 		if s := surveyOf(response); s.stopAmong(s.selected) != nil {
-			stop := describeHop(s.stopAmong(s.selected))
+			stop := reserves.DescribeHop(s.stopAmong(s.selected))
 			problem = fmt.Errorf("%w: from %s, the request is stopped at %s", ErrCannotMove, a.labels.of(c.Subnet, ""), stop)
 			continue
 		}

@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -302,8 +301,4 @@ func (s *survey) dependsOn(kind adminv1.DependencyKind) bool {
 
 func containsAll(list, wanted []string) bool {
 	return !slices.ContainsFunc(wanted, func(item string) bool { return !slices.Contains(list, item) })
-}
-
-func describeHop(hop *adminv1.Hop) string {
-	return strings.TrimSuffix(strings.TrimSpace(hop.GetKind()+" "+hop.GetSubject())+": "+hop.GetDetail(), ".")
 }

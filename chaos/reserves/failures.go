@@ -40,8 +40,8 @@ func newFailureTally() *failureTally {
 	return &failureTally{began: time.Now(), requests: map[flowKey]int{}, failures: map[failureKey]int{}}
 }
 
-// isFailure reports whether an API has failed to serve a request. A backend's 4xx is a regular response, unless it throttles.
-func isFailure(r *adminv1.ServedRequest) bool {
+// IsFailure reports whether an API has failed to serve a request. A backend's 4xx is a regular response, unless it throttles.
+func IsFailure(r *adminv1.ServedRequest) bool {
 	switch requestclass.Class(r.GetClass()) {
 	case requestclass.Failed, requestclass.Denied:
 		// A failed check of a cache has its own doubt.
@@ -57,7 +57,7 @@ func (t *failureTally) add(flow flowKey, r *adminv1.ServedRequest) {
 	if _, known := t.requests[flow.method()]; known || len(t.requests) < maxFlows {
 		t.requests[flow.method()] += countOf(r)
 	}
-	if !isFailure(r) {
+	if !IsFailure(r) {
 		return
 	}
 	key := failureKey{flow, r.GetErrorStatus()}
@@ -109,16 +109,17 @@ func (t *failureTally) addDoubts(result *evidence.Result, limit float64, referen
 		case unexplained[method] > accepted:
 			found.add(method.stage, DoubtInnerErrors, "%d of %d requests to %s failed, for example %s. If a backend sent them, "+
 				"its own responses may hide the failure. Accept this doubt if that fallback is intended.",
-				total[method], requests, method.request, describeStatus(key.status))
+				total[method], requests, method.request, DescribeStatus(key.status))
 		case float64(total[method]) > accepted && !excused[method.stage]:
 			excused[method.stage] = true
 			result.Exclude("Requests to %s failed %s, but they also failed without the requests under test.",
-				method.request, describeStatus(key.status))
+				method.request, DescribeStatus(key.status))
 		}
 	}
 }
 
-func describeStatus(status uint32) string {
+// DescribeStatus returns a phrase such as "with the status 503".
+func DescribeStatus(status uint32) string {
 	if status == 0 {
 		return "without a complete response"
 	}

@@ -1,5 +1,5 @@
 // Package reserves finds the runs that passed only because a burst, a quota or a cache had not run out yet, or because a
-// backend has hidden the failures of another API.
+// backend has hidden the failures of another API, or because Postern has served an AWS call that AWS would not.
 //
 // A response describes only the API that sent it. This package reads the edges' feed instead, so it also sees the APIs that
 // a backend calls, and the requests of clients that a gate does not control. A Ledger judges the feed's requests. A Watch

@@ -52,10 +52,15 @@ func (w *Watch) dropIndependent(ctx context.Context, duringRun *Ledger, period t
 	for key := range w.ledger.flows {
 		seen := float64(duringRun.flows[key].Requests)
 		explained := scale * float64(afterwards[key])
-		// A busy client can share an address with the backend, so the rest must also be small beside the gate's requests.
-		if afterwards[key] > 0 && explained >= keptRate*seen && seen-explained <= float64(w.judged)/2 {
+		if w.isIndependent(seen, explained) {
 			delete(w.ledger.flows, key)
 			delete(duringRun.flows, key)
 		}
 	}
+}
+
+// isIndependent reports whether a flow's rate without the gate's requests explains the uses that were seen in the run.
+func (w *Watch) isIndependent(seen, explained float64) bool {
+	// A busy client can share an address with the backend, so the rest must also be small beside the gate's requests.
+	return explained > 0 && explained >= keptRate*seen && seen-explained <= float64(w.judged)/2
 }

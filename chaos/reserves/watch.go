@@ -13,6 +13,7 @@ import (
 
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/vpc/flow"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
@@ -49,6 +50,9 @@ type Watch struct {
 	began   time.Time
 	stop    context.CancelFunc
 	polling sync.WaitGroup
+	// countsAtStart is set for a gate that sends its own requests, and failedBefore holds the failed calls of a baseline.
+	countsAtStart map[flow.Key]float64
+	failedBefore  []failedCall
 
 	// mu is held during a read, and guards the remaining fields.
 	mu     sync.Mutex
@@ -74,7 +78,11 @@ type Watch struct {
 
 // Start returns once the edges are recording. The caller must call Close.
 func Start(ctx context.Context, cfg Config) *Watch {
-	w := &Watch{cfg: cfg, tally: newFailureTally()}
+	w := &Watch{cfg: cfg}
+	if cfg.SendUncached != nil && cfg.ErrorLimit != nil {
+		w.countsAtStart = w.countFlows(ctx)
+	}
+	w.tally = newFailureTally()
 	w.read(ctx)
 	w.began = time.Now()
 	ctx, w.stop = context.WithCancel(ctx)
@@ -95,6 +103,8 @@ func (w *Watch) Close() {
 // EndBaseline declares that the canary got none of the requests so far. These requests are not judged, and show which failures
 // are older than the canary.
 func (w *Watch) EndBaseline(ctx context.Context) {
+	var unjudged evidence.Result
+	w.failedBefore = w.traceCalls(ctx, w.backendCalls(ctx, w.began, &unjudged), &unjudged)
 	w.read(ctx)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -210,12 +220,12 @@ func (w *Watch) tallyInner(r *adminv1.ServedRequest) {
 	if r.GetStage() == "" && (r.GetErrorStatus() == 0 || w.isToOwnHost(r)) {
 		return
 	}
-	flow := keyOf(r)
+	key := keyOf(r)
 	if w.cfg.Stage != "" {
 		// A new backend can inherit the old backend's failures at another address.
-		flow = flow.method()
+		key = key.method()
 	}
-	w.tally.add(flow, r)
+	w.tally.add(key, r)
 }
 
 // Conclude adds the doubts about the run. It closes the watch, and may wait a few seconds if that can remove a doubt.
@@ -230,6 +240,11 @@ func (w *Watch) Conclude(ctx context.Context, result *evidence.Result) {
 	w.dropUnreachable()
 	duringRun := w.snapshot()
 	failures := w.takeTally()
+	var calls []*adminv1.Flow
+	if !w.isSelfContained() {
+		calls = w.backendCalls(ctx, w.began, result)
+	}
+	callPeriod := time.Since(w.began)
 	w.awaitCacheChecks(ctx)
 	judge := func() (found evidence.Result) {
 		duringRun.AddRateDoubts(&found, period)
@@ -249,6 +264,7 @@ func (w *Watch) Conclude(ctx context.Context, result *evidence.Result) {
 		}
 	}
 	result.Merge(found)
+	w.addCallDoubts(ctx, calls, callPeriod, result)
 }
 
 func countReserveDoubts(result evidence.Result) (n int) {

@@ -17,6 +17,7 @@ import (
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/requestclass"
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/vpc/flow"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -29,6 +30,10 @@ type cluster struct {
 	incomplete bool
 	// broken is true if a request fails without its cache.
 	broken bool
+	// Each flow has the same trace.
+	flows    flow.Record
+	flowsErr error
+	trace    *adminv1.ExplainConnectionResponse
 
 	mu       sync.Mutex
 	requests []*served

@@ -37,6 +37,7 @@ func (g *gapSearch) role() {
 func (g *gapSearch) instanceCalls(instance *ec2v1.Instance) {
 	if instance.GetIamInstanceProfile() != nil {
 		g.add(InstanceCalls, "Programs at the instance %s reach AWS's services even if the VPC has no path to them, which only "+
-			"a sweep reports. The instance's role is checked only on a cluster with authentication.", instance.GetInstanceId())
+			"a sweep, api bench, api rollout and staleness report. "+
+			"The instance's role is checked only on a cluster with authentication.", instance.GetInstanceId())
 	}
 }

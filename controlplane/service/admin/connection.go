@@ -39,6 +39,8 @@ type trace struct {
 	passed map[state.Key]*statev1.Record
 	// calledFunctions holds the names of the functions that the request calls, whether or not they are deployed.
 	calledFunctions []string
+	// programEndpoint is the VPC endpoint through which a program calls an AWS service, or nil.
+	programEndpoint *statev1.Record
 	// callsServer says, by the ID of each API on the paths, whether its integration may call a server.
 	callsServer map[string]bool
 	// survey is nil unless the request asks for one.

@@ -135,7 +135,7 @@ func (t *trace) passClient() {
 // weakens the verdict.
 func (t *trace) addDoubts() {
 	t.passClient()
-	var doubts []leniency.Doubt
+	doubts := leniency.DoubtsOfProgramCall(t.programEndpoint)
 	for _, r := range t.passed {
 		doubts = append(doubts, leniency.Doubts(t.view, r, t.admin.gapSources())...)
 	}

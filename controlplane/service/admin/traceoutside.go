@@ -9,6 +9,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/servicehost"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // followOutside follows a connection to an address that no network interface has.
@@ -107,6 +108,9 @@ func (t *trace) leaveVPC(p *adminv1.ConnectionPath, host string, next func(*admi
 	}
 	if endpoint := way.Origin().GetEndpoint(); endpoint != "" {
 		t.survey.addServiceEndpoint(t.client.at, endpoint)
+		if t.isProgramsAWSCall() {
+			t.programEndpoint = t.view.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", endpoint)
+		}
 	} else {
 		t.survey.addWayOut(t.client, publicAddressOrNone(host))
 	}
