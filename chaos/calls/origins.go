@@ -95,7 +95,7 @@ func (u *userRequests) originsOf(lines []history.Line) []origin {
 		case l.Return < causes.endExcept(method{l.Key, l.Value}):
 			origins[i] = fromEither
 		}
-		// A server that calls APIs on its own account is a client, and its requests must not hide one another.
+		// A function that is invoked without an API is a client, and its requests must not hide one another.
 		if !l.SelfContained && !hasBackendAddress {
 			causes.add(cause{method{l.Key, l.Value}, l.Return})
 		}
@@ -166,7 +166,7 @@ type Readings struct {
 	Certain, Worst Stats
 }
 
-// SetBackends sets the addresses that only functions and servers use.
+// SetBackends sets the addresses that only functions use.
 func (t *Tally) SetBackends(addresses map[Address]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -11,7 +11,8 @@ import (
 
 // Network is what the cluster has recorded about the connections of the user's programs.
 type Network struct {
-	// Backends contains the addresses that only functions and servers use.
+	// Backends contains the addresses that only functions use. A server is left out, because it can also call an API on
+	// its own account.
 	Backends map[calls.Address]bool
 	// Stalls contains the last time at which each of the clients' connections or lookups has met an outage.
 	Stalls []Stall
@@ -39,10 +40,11 @@ func ReadNetwork(ctx context.Context, admin adminv1.AdminClient, began time.Time
 
 func networkOf(flows []*adminv1.Flow, servers *adminv1.ListServersResponse, now time.Time) Network {
 	n := Network{Backends: map[calls.Address]bool{}}
+	isServer := map[calls.Address]bool{}
 	for _, s := range servers.GetServers() {
 		// A server at an instance shares its address with the instance's other programs.
 		if s.GetInstanceId() == "" {
-			n.Backends[calls.Address{VPC: s.GetVpcId(), IP: s.GetAddress()}] = true
+			isServer[calls.Address{VPC: s.GetVpcId(), IP: s.GetAddress()}] = true
 		}
 	}
 	sourceOf := func(f *adminv1.Flow) calls.Address { return calls.Address{VPC: f.GetVpc(), IP: f.GetSourceAddress()} }
@@ -50,14 +52,14 @@ func networkOf(flows []*adminv1.Flow, servers *adminv1.ListServersResponse, now 
 	for _, f := range flows {
 		switch {
 		case f.GetKind() != adminv1.FlowKind_FLOW_KIND_CONNECTION && f.GetKind() != adminv1.FlowKind_FLOW_KIND_LOOKUP:
-		case strings.HasPrefix(f.GetClient(), "arn:") || n.Backends[sourceOf(f)]:
+		case strings.HasPrefix(f.GetClient(), "arn:") || isServer[sourceOf(f)]:
 			ofBackends = append(ofBackends, f)
 		default:
 			ofClients = append(ofClients, f)
 		}
 	}
 	for _, f := range ofBackends {
-		if f.GetVpc() != "" && f.GetSourceAddress() != "" {
+		if f.GetVpc() != "" && f.GetSourceAddress() != "" && !isServer[sourceOf(f)] {
 			n.Backends[sourceOf(f)] = true
 		}
 	}

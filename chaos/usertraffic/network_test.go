@@ -7,6 +7,7 @@ import (
 
 	"github.com/posternhq/postern/chaos/calls"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 func TestNetworkSeparatesClientsFromBackends(t *testing.T) {
@@ -23,5 +24,14 @@ func TestNetworkSeparatesClientsFromBackends(t *testing.T) {
 	}
 	if len(got.Stalls) != 1 || got.Stalls[0].Destination != "shop" {
 		t.Errorf("the stalls are %v, want one for shop", got.Stalls)
+	}
+}
+
+// A service that polls an API would otherwise lose the requests that overlap another client's.
+func TestServerMayBeAClient(t *testing.T) {
+	flows := []*adminv1.Flow{{Kind: adminv1.FlowKind_FLOW_KIND_CONNECTION, Client: "vpc-1", Vpc: "vpc-1", SourceAddress: "10.0.0.7"}}
+	servers := &adminv1.ListServersResponse{Servers: []*statev1.Server{{VpcId: "vpc-1", Address: "10.0.0.7"}}}
+	if got := networkOf(flows, servers, time.Now()); len(got.Backends) != 0 {
+		t.Errorf("the backends are %v, want none", got.Backends)
 	}
 }

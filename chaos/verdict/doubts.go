@@ -40,7 +40,7 @@ func addTrafficDoubts(result *evidence.Result, j *runner.Journal, seen *usertraf
 	for _, probe := range slices.Backward(trafficProbes(j)) {
 		if worst, differs := probe.WorstReading(); differs {
 			result.AddDoubt("backend-calls", "The true result of the probe %q may be %.1f. Some requests ran inside other requests, "+
-				"and can be a client's or a backend's. Give the backend an address of its own.", probe.Name(), worst)
+				"and can be a client's or a backend's. Accept this doubt if the failed requests are a backend's.", probe.Name(), worst)
 			break
 		}
 	}
