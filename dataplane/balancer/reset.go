@@ -49,6 +49,10 @@ func (t *target) failureTime() time.Time {
 
 // resetUnhealthy resets the connections that the health of their targets ends.
 func (s *Server) resetUnhealthy() {
+	// A check can fail because of a configuration that is still being installed. That configuration may also cut off the
+	// client, so wait for it.
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	c := s.current.Load()
 	s.flowsMu.Lock()
 	defer s.flowsMu.Unlock()
