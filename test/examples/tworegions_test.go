@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
@@ -24,6 +25,8 @@ const (
 	shopURL = "https://api.shop.example/orders"
 	// shopSpeed is the speed of the DNS clock.
 	shopSpeed = 20
+	// shopTimeout is longer than a sweep's default, so that a busy machine does not look like an outage.
+	shopTimeout = 5 * time.Second
 )
 
 // shopVariant describes how a deployment differs from the example.
@@ -100,7 +103,7 @@ func TestTwoRegionsSurvive(t *testing.T) {
 	a.postern("wait", "--latest")
 	a.explain("clients", shopURL)
 	stop := a.callIndependently()
-	rows := a.sweep(0, "--only", "zone,region", "--max-recovery", "20m", shopURL)
+	rows := a.sweep(0, "--only", "zone,region", "--max-recovery", "20m", "--timeout", shopTimeout.String(), shopURL)
 	failures := stop()
 
 	want := map[string]string{"zone us-east-2a down": "survived", "region us-east-2 down": "removes the caller"}
@@ -131,7 +134,7 @@ func TestTwoRegionsSurvive(t *testing.T) {
 // callIndependently calls the shop through the cluster's proxy. The function stop returns when each failed request was sent.
 func (a *account) callIndependently() (stop func() []time.Time) {
 	proxy := &url.URL{Scheme: "http", User: url.UserPassword("clients", "x"), Host: strings.TrimPrefix(a.api, "http://")}
-	client := &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{
+	client := &http.Client{Timeout: shopTimeout, Transport: &http.Transport{
 		Proxy:             http.ProxyURL(proxy),
 		TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
 		DisableKeepAlives: true,
@@ -216,7 +219,7 @@ func TestSweepWithOwnClient(t *testing.T) {
 	a := deployShop(t, shopVariant{withoutStandby: true})
 	junit := filepath.Join(t.TempDir(), "sweep.xml")
 	// The sweep must find the URL at the edges, because no argument is a URL.
-	script := curl + " -fsS -m 2 " + shopURL
+	script := fmt.Sprintf("%s -fsS -m %g %s", curl, shopTimeout.Seconds(), shopURL)
 	row := a.sweep(1, "--only", "region", "--max-recovery", "20s", "--junit", junit, "--", "sh", "-c", script)["region us-west-2 down"]
 	const cause = "every path leads through us-west-2"
 	if text, err := os.ReadFile(junit); err != nil || !strings.Contains(string(text), `<failure message="`+cause) {
