@@ -121,6 +121,7 @@ func TestHealthChecksAreNotUserRequests(t *testing.T) {
 		got = must(l.admin.ReadRequests(t.Context(), read))(t)
 		return len(got.GetRequests()) > 0
 	})
+	api, _, _ := strings.Cut(must(url.Parse(stage))(t).Host, ".")
 	want := &adminv1.ServedRequest{
 		Method:         "GET",
 		Url:            stage + "/pets/{id}",
@@ -128,6 +129,8 @@ func TestHealthChecksAreNotUserRequests(t *testing.T) {
 		Succeeded:      true,
 		Class:          "served",
 		SourceAddress:  "127.0.0.1",
+		Stage:          api + "/prod",
+		SelfContained:  true,
 	}
 	if len(got.GetRequests()) != 1 || !proto.Equal(got.GetRequests()[0], want) {
 		t.Errorf("the recorded requests: got %v, want only %v", got.GetRequests(), want)
