@@ -182,8 +182,8 @@ func (m *measurement) judgeRecovered() *Recovery {
 	}
 	if longest := m.longestRecovery(took); longest > m.bound {
 		r.Status = evidence.Missing
-		r.Cause = fmt.Sprintf("the client recovered after %v, but with a newer answer in its caches, it can exceed the limit of %v by %v",
-			r.Time, m.bound, staleness.Duration(longest-m.bound))
+		r.Cause = fmt.Sprintf("the client recovered after %v, but with a later health check or a newer answer in its caches, "+
+			"it can exceed the limit of %v by %v", r.Time, m.bound, staleness.Duration(longest-m.bound))
 		if m.clientCache == dnsclient.Forever && m.current.movedAwayFrom(m.healthy) {
 			r.Status = evidence.Failed
 			r.Cause = "the client does not resolve the name again, and succeeds only because it had cached another address"

@@ -26,7 +26,9 @@ type scenario struct {
 	// The name servers, the resolver and the client move to the standby at these times.
 	shown, resolved, recovered int
 	// settles is when the health checks have settled.
-	settles       int
+	settles int
+	// detection is the longest time that the failing health check can take.
+	detection     int
 	brokenStandby bool
 	// stop is the kind of hop that stops the primary. If partly is true, another path to the primary works.
 	stop       string
@@ -64,6 +66,7 @@ func (c scenario) surveyAt(now int) *survey {
 			path(standby, "policies", !c.brokenStandby),
 		},
 	})
+	s.LongestDetectionMs = int64(c.detection) * 1000
 	s.resolved = []string{standby}
 	if now < c.resolved {
 		s.resolved = []string{primary}
@@ -112,6 +115,8 @@ func TestJudge(t *testing.T) {
 	}{
 		{"a failover", scenario{shown: 10, resolved: 25, recovered: 30}, evidence.Observed, ""},
 		{"a cache that expires early by luck", scenario{shown: 50, resolved: 51, recovered: 51}, evidence.Missing, "limit of 1m0s by 10s"},
+		{"a check that is due by luck", scenario{shown: 10, resolved: 25, recovered: 30, detection: 45}, evidence.Missing, "1m0s by 7s"},
+		{"a check that is always in time", scenario{shown: 10, resolved: 25, recovered: 30, detection: 30}, evidence.Observed, ""},
 		{"a slow resolver", scenario{shown: 50, resolved: 70, recovered: 70}, evidence.Failed, "the resolver still gives"},
 		{"a client that keeps its address", scenario{shown: 10, resolved: 20, recovered: never}, evidence.Failed, "still fail"},
 		{"no health check", scenario{shown: never, resolved: never, recovered: never}, evidence.Failed, "the primary stays healthy"},

@@ -8,8 +8,8 @@ import (
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 )
 
-// A measured recovery time is one sample, and is short if the caches happened to be about to expire. The functions in
-// this file compute how long the same failover can take.
+// A measured recovery time is one sample, and is short if a health check happened to be due, or the caches about to expire.
+// The functions in this file compute how long the same failover can take.
 
 const (
 	instantProfile = "instant"
@@ -23,6 +23,8 @@ const (
 // failover is a name from which DNS has withdrawn a broken address.
 type failover struct {
 	routing *dnsv1.Routing
+	// longestDetection is how long the failing health checks behind the name can take to detect a failure.
+	longestDetection time.Duration
 	// isOwn is true for the name of the client's own request, whose DNS cache is known.
 	isOwn bool
 }
@@ -31,20 +33,37 @@ type failover struct {
 // has never failed, has shown that it copes with a broken address.
 func (m *measurement) failovers() (found []failover) {
 	if m.current.movedAwayFrom(m.healthy) && (!m.ownClient || m.persistent || m.requests.failed > 0) {
-		found = append(found, failover{routing: m.current.GetRouting(), isOwn: true})
+		found = append(found, failover{routing: m.current.GetRouting(), longestDetection: m.longestDetection(m.current), isOwn: true})
 	}
 	for _, c := range m.current.calls {
 		if c.now.movedAwayFrom(c.before) && (!c.met || m.requests.failed > 0) {
-			found = append(found, failover{routing: c.now.GetRouting()})
+			found = append(found, failover{routing: c.now.GetRouting(), longestDetection: m.longestDetection(c.now)})
 		}
 	}
 	return found
 }
 
-// longestRecovery returns the recovery time if every cache had fetched the old answer at the last moment.
+// longestDetection returns how long the failing health checks of a survey can take to detect a failure. Under the profile
+// instant they take no time, which is a doubt of its own.
+func (m *measurement) longestDetection(s *survey) time.Duration {
+	if m.clock.profile == instantProfile {
+		return 0
+	}
+	return time.Duration(s.GetLongestDetectionMs()) * time.Millisecond
+}
+
+// longestRecovery returns the recovery time if the fault had begun right after a health check, and every cache had
+// fetched the old answer at the last moment.
 func (m *measurement) longestRecovery(took time.Duration) time.Duration {
+	if m.requests.failed > 0 {
+		took = max(took, m.longestDetection(m.current))
+		for _, c := range m.current.calls {
+			took = max(took, m.longestDetection(c.now))
+		}
+	}
 	for _, f := range m.failovers() {
-		longest := m.sinceFaultAt(f.routing.GetShownAt()) + time.Duration(f.routing.GetTtl())
+		laterDetection := max(f.longestDetection-m.sinceFaultAt(f.routing.GetDetectedAt()), 0)
+		longest := laterDetection + m.sinceFaultAt(f.routing.GetShownAt()) + time.Duration(f.routing.GetTtl())
 		if f.isOwn {
 			longest += min(m.clientCache, longestCache)
 		}
@@ -62,7 +81,7 @@ func (m *measurement) longestOnAWS(took time.Duration) (longest time.Duration) {
 		return 0
 	}
 	for _, f := range m.failovers() {
-		detection := m.sinceFaultAt(f.routing.GetDetectedAt())
+		detection := max(m.sinceFaultAt(f.routing.GetDetectedAt()), f.longestDetection)
 		hasOwnCheck := func(c *dnsv1.Candidate) bool { return !c.GetHealthy() && c.GetHealthCheckId() != "" }
 		if !slices.ContainsFunc(f.routing.GetCandidates(), hasOwnCheck) {
 			detection = max(detection, aws.Detection.Max())

@@ -57,6 +57,9 @@ func (t *trace) followCandidates(explained *adminv1.ExplainNameResponse) (bool, 
 		for _, candidate := range routing.GetCandidates() {
 			addresses = append(addresses, candidate.GetAddresses()...)
 			selected = append(selected, candidate.GetSelected()...)
+			if !candidate.GetHealthy() {
+				t.survey.addFailingCheck(candidate.GetHealthCheckId())
+			}
 		}
 	}
 	t.survey.result.Routing.Settled = settled
@@ -209,6 +212,9 @@ func (s *survey) addTargets(b *reach.Balancer, group *statev1.Record, reports []
 		if _, err := interfacesOfTarget(s.view, target.GetFaultTarget()); err != nil {
 			// Several VPCs have the address.
 			target.FaultTarget = to.ID()
+		}
+		if stateOf(m) == loadbalancer.Unhealthy {
+			s.addFailingGroup(group.GetTargetGroup().GetGroup())
 		}
 		if !target.GetUnhealthy() {
 			target.TargetState = stateOf(m)

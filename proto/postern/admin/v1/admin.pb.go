@@ -6217,9 +6217,11 @@ type Survey struct {
 	// The subnets of that VPC, beginning with those that share the client's route table.
 	ClientVpcSubnets []*SurveyedSubnet `protobuf:"bytes,9,rep,name=client_vpc_subnets,json=clientVpcSubnets,proto3" json:"client_vpc_subnets,omitempty"`
 	// Whether the request has more paths than a trace follows.
-	Truncated     bool `protobuf:"varint,10,opt,name=truncated,proto3" json:"truncated,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Truncated bool `protobuf:"varint,10,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	// The longest time on the DNS clock that one of the failing health checks can take to detect a failure.
+	LongestDetectionMs int64 `protobuf:"varint,11,opt,name=longest_detection_ms,json=longestDetectionMs,proto3" json:"longest_detection_ms,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Survey) Reset() {
@@ -6320,6 +6322,13 @@ func (x *Survey) GetTruncated() bool {
 		return x.Truncated
 	}
 	return false
+}
+
+func (x *Survey) GetLongestDetectionMs() int64 {
+	if x != nil {
+		return x.LongestDetectionMs
+	}
+	return 0
 }
 
 type SurveyedSubnet struct {
@@ -9028,7 +9037,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x05Doubt\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12#\n" +
-	"\rneeds_cookies\x18\x03 \x01(\bR\fneedsCookies\"\xd0\x03\n" +
+	"\rneeds_cookies\x18\x03 \x01(\bR\fneedsCookies\"\x82\x04\n" +
 	"\x06Survey\x12@\n" +
 	"\fdependencies\x18\x01 \x03(\v2\x1c.postern.admin.v1.DependencyR\fdependencies\x12#\n" +
 	"\rclient_region\x18\x02 \x01(\tR\fclientRegion\x12\x1f\n" +
@@ -9042,7 +9051,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x16client_security_groups\x18\b \x03(\tR\x14clientSecurityGroups\x12N\n" +
 	"\x12client_vpc_subnets\x18\t \x03(\v2 .postern.admin.v1.SurveyedSubnetR\x10clientVpcSubnets\x12\x1c\n" +
 	"\ttruncated\x18\n" +
-	" \x01(\bR\ttruncated\"4\n" +
+	" \x01(\bR\ttruncated\x120\n" +
+	"\x14longest_detection_ms\x18\v \x01(\x03R\x12longestDetectionMs\"4\n" +
 	"\x0eSurveyedSubnet\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\"\x8c\x03\n" +
