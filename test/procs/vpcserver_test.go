@@ -119,15 +119,18 @@ func TestServerInVPC(t *testing.T) {
 	}
 	defer conn.Close()
 	ec2 := ec2v1.NewEC2Client(conn)
-	curl := func(url string, flags ...string) (answer string, exit int) {
+	curlWithin := func(seconds, url string, flags ...string) (answer string, exit int) {
 		args := append([]string{"vpc", "exec"}, flags...)
-		r, err := clusters.Run(ctx, binary, append(args, "--api", "http://"+c.Nodes[0].API, vpc, "--", "curl", "-sS", "--max-time", "2", url)...)
+		args = append(args, "--api", "http://"+c.Nodes[0].API, vpc, "--", "curl", "-sS", "--max-time", seconds, url)
+		r, err := clusters.Run(ctx, binary, args...)
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Logf("%s: %q, exit %d, %s", url, r.Stdout, r.Exit, r.Stderr)
 		return r.Stdout, r.Exit
 	}
+	// Only a request that must get no response has a short timeout, because a busy machine delays the others.
+	curl := func(url string, flags ...string) (answer string, exit int) { return curlWithin("30", url, flags...) }
 
 	first := serveInVPC(t, c, "127.0.0.1:0", "first", "--name", "orders", vpc)
 	poll.Until(t, "the server has a port", func() bool { return len(listed(t, ctx, c)) == 1 })
@@ -147,7 +150,7 @@ func TestServerInVPC(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, exit := curl("http://"+host, "--security-group", group.GetGroupId()); exit != 28 {
+	if got, exit := curlWithin("2", "http://"+host, "--security-group", group.GetGroupId()); exit != 28 {
 		t.Errorf("a client that no group admits got %q, exit %d, want a timeout", got, exit)
 	}
 
@@ -169,7 +172,7 @@ func TestServerInVPC(t *testing.T) {
 		t.Fatal(err)
 	}
 	waitLatest(t, ctx, c)
-	if got, exit := curl("http://"+host, "--security-group", group.GetGroupId()); exit != 28 {
+	if got, exit := curlWithin("2", "http://"+host, "--security-group", group.GetGroupId()); exit != 28 {
 		t.Errorf("a client whose rule was revoked got %q, exit %d, want a timeout", got, exit)
 	}
 
