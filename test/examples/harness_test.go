@@ -29,8 +29,8 @@ import (
 
 const (
 	region = "us-west-2"
-	// patience limits each command and each stack operation.
-	patience = 3 * time.Minute
+	// patience limits each command. The longest is a sweep, which takes two minutes on an idle machine.
+	patience = 6 * time.Minute
 )
 
 // buildDir is the directory of the binary that all tests share.
