@@ -182,7 +182,7 @@ func (m *measurement) judgeRecovered() *Recovery {
 	}
 	if longest := m.longestRecovery(took); longest > m.bound {
 		r.Status = evidence.Missing
-		r.Cause = fmt.Sprintf("the client recovered after %v, but with a later health check or a newer answer in its caches, "+
+		r.Cause = fmt.Sprintf("the client recovered after %v, but with the worst timing of health checks and DNS, "+
 			"it can exceed the limit of %v by %v", r.Time, m.bound, staleness.Duration(longest-m.bound))
 		if m.clientCache == dnsclient.Forever && m.current.movedAwayFrom(m.healthy) {
 			r.Status = evidence.Failed

@@ -29,6 +29,7 @@ type scenario struct {
 	settles int
 	// detection is the longest time that the failing health check can take.
 	detection     int
+	profile       string
 	brokenStandby bool
 	// stop is the kind of hop that stops the primary. If partly is true, another path to the primary works.
 	stop       string
@@ -80,7 +81,7 @@ func (c scenario) play() *Recovery {
 		fault:      fault.Fault{Kind: fault.Region, On: fault.Targets{"us-west-2"}},
 		began:      second(0),
 		bound:      time.Minute,
-		clock:      clock{dns: second(0), wall: second(0), speed: 1},
+		clock:      clock{dns: second(0), wall: second(0), speed: 1, profile: c.profile},
 		healthy:    c.surveyAt(-1),
 		ownClient:  c.ownClient,
 		persistent: c.persistent,
@@ -117,6 +118,7 @@ func TestJudge(t *testing.T) {
 		{"a cache that expires early by luck", scenario{shown: 50, resolved: 51, recovered: 51}, evidence.Missing, "limit of 1m0s by 10s"},
 		{"a check that is due by luck", scenario{shown: 10, resolved: 25, recovered: 30, detection: 45}, evidence.Missing, "1m0s by 7s"},
 		{"a check that is always in time", scenario{shown: 10, resolved: 25, recovered: 30, detection: 30}, evidence.Observed, ""},
+		{"name servers that are fast by luck", scenario{shown: 10, resolved: 25, recovered: 30, profile: "aws"}, evidence.Missing, "by 48s"},
 		{"a slow resolver", scenario{shown: 50, resolved: 70, recovered: 70}, evidence.Failed, "the resolver still gives"},
 		{"a client that keeps its address", scenario{shown: 10, resolved: 20, recovered: never}, evidence.Failed, "still fail"},
 		{"no health check", scenario{shown: never, resolved: never, recovered: never}, evidence.Failed, "the primary stays healthy"},

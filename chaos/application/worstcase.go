@@ -14,8 +14,8 @@ import (
 const (
 	instantProfile = "instant"
 	awsProfile     = "aws"
-	// awsQuantile selects the delay of AWS's name servers that an estimate assumes.
-	awsQuantile = 0.99
+	// slowQuantile selects the delay of the name servers that an estimate assumes.
+	slowQuantile = 0.99
 	// longestCache stands for a cache that never expires, and cannot overflow a sum.
 	longestCache = 365 * 24 * time.Hour
 )
@@ -52,8 +52,8 @@ func (m *measurement) longestDetection(s *survey) time.Duration {
 	return time.Duration(s.GetLongestDetectionMs()) * time.Millisecond
 }
 
-// longestRecovery returns the recovery time if the fault had begun right after a health check, and every cache had
-// fetched the old answer at the last moment.
+// longestRecovery returns the recovery time if the fault had begun right after a health check, the name servers had
+// been slow, and every cache had fetched the old answer at the last moment.
 func (m *measurement) longestRecovery(took time.Duration) time.Duration {
 	if m.requests.failed > 0 {
 		took = max(took, m.longestDetection(m.current))
@@ -62,8 +62,12 @@ func (m *measurement) longestRecovery(took time.Duration) time.Duration {
 		}
 	}
 	for _, f := range m.failovers() {
-		laterDetection := max(f.longestDetection-m.sinceFaultAt(f.routing.GetDetectedAt()), 0)
-		longest := laterDetection + m.sinceFaultAt(f.routing.GetShownAt()) + time.Duration(f.routing.GetTtl())
+		detected := m.sinceFaultAt(f.routing.GetDetectedAt())
+		nameServers := m.sinceFaultAt(f.routing.GetShownAt()) - detected
+		if profile, err := propagation.LookupProfile(m.clock.profile); err == nil {
+			nameServers = max(nameServers, profile.Sync.Quantile(slowQuantile).Round(time.Second))
+		}
+		longest := max(detected, f.longestDetection) + nameServers + time.Duration(f.routing.GetTtl())
 		if f.isOwn {
 			longest += min(m.clientCache, longestCache)
 		}
@@ -86,7 +90,7 @@ func (m *measurement) longestOnAWS(took time.Duration) (longest time.Duration) {
 		if !slices.ContainsFunc(f.routing.GetCandidates(), hasOwnCheck) {
 			detection = max(detection, aws.Detection.Max())
 		}
-		estimate := detection + aws.Sync.Quantile(awsQuantile) + time.Duration(f.routing.GetTtl())
+		estimate := detection + aws.Sync.Quantile(slowQuantile) + time.Duration(f.routing.GetTtl())
 		if f.isOwn {
 			estimate += min(m.clientCacheOnAWS, longestCache)
 		}

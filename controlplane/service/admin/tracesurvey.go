@@ -31,6 +31,7 @@ type survey struct {
 	onStandby bool
 	// interfaces holds the IDs of the network interfaces through which the trace has entered each dependency.
 	interfaces map[*adminv1.Dependency][]string
+	detection  detectionTimes
 }
 
 func (t *trace) newSurvey() *survey {
