@@ -119,6 +119,7 @@ func TestJudge(t *testing.T) {
 		{"a check that is due by luck", scenario{shown: 10, resolved: 25, recovered: 30, detection: 45}, evidence.Missing, "1m0s by 7s"},
 		{"a check that is always in time", scenario{shown: 10, resolved: 25, recovered: 30, detection: 30}, evidence.Observed, ""},
 		{"name servers that are fast by luck", scenario{shown: 10, resolved: 25, recovered: 30, profile: "aws"}, evidence.Missing, "by 48s"},
+		{"a program that misses a slow check", scenario{ownClient: true, detection: 65}, evidence.Missing, "1m0s by 5s"},
 		{"a slow resolver", scenario{shown: 50, resolved: 70, recovered: 70}, evidence.Failed, "the resolver still gives"},
 		{"a client that keeps its address", scenario{shown: 10, resolved: 20, recovered: never}, evidence.Failed, "still fail"},
 		{"no health check", scenario{shown: never, resolved: never, recovered: never}, evidence.Failed, "the primary stays healthy"},

@@ -55,8 +55,11 @@ func (m *measurement) longestDetection(s *survey) time.Duration {
 // longestRecovery returns the recovery time if the fault had begun right after a health check, the name servers had
 // been slow, and every cache had fetched the old answer at the last moment.
 func (m *measurement) longestRecovery(took time.Duration) time.Duration {
-	if m.requests.failed > 0 {
+	// A client without failures may have sent too few requests to meet the broken path.
+	if m.requests.failed > 0 || !m.clientAvoidsBrokenPath() {
 		took = max(took, m.longestDetection(m.current))
+	}
+	if m.requests.failed > 0 {
 		for _, c := range m.current.calls {
 			took = max(took, m.longestDetection(c.now))
 		}
