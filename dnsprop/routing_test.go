@@ -253,3 +253,30 @@ func TestRoutingFollowsRulesAndPrivateDNS(t *testing.T) {
 		l.expect(inVPC(8, 1), routedName, "1.0.0.2 0")
 	})
 }
+
+// A resolver and a name server both list each link of a chain with its own TTL.
+func TestRoutingListsParts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, "instant")
+		l.profile = "aws"
+		l.settings()
+		l.vpc(7, func(*dnsv1.Vpc) {})
+		l.route("api", "A", "PRIMARY 1.0.0.1 bad", "SECONDARY 1.0.0.2")
+		l.hosted("instant", public1, "www 300 CNAME "+routedName)
+		l.fakeChecks()
+		want := []string{
+			"www.example.com. [api.example.com.] 5m0s routed=false",
+			"api.example.com. [1.0.0.1] 1m0s routed=true",
+			"api.example.com. [1.0.0.2] 1m0s routed=true",
+		}
+		for _, place := range []string{"vpc-7/us-west-2a", "ns1"} {
+			var got []string
+			for _, p := range l.routing("www.example.com.", place).GetParts() {
+				got = append(got, fmt.Sprintf("%s %v %v routed=%v", p.GetName(), p.GetValues(), time.Duration(p.GetTtl()), p.GetRouted()))
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("parts at %s: got %q, want %q", place, got, want)
+			}
+		}
+	})
+}

@@ -22,7 +22,8 @@ func (m *measurement) cause() string {
 		return m.causeOfStop(m.healthy, s, stop)
 	}
 	if s.stopAmong(s.resolved) != nil {
-		return fmt.Sprintf("the resolver still gives the old address, which it caches for up to %v", time.Duration(s.GetRouting().GetTtl()))
+		ttl := ttlOfChange(m.healthy.GetRouting(), s.GetRouting())
+		return fmt.Sprintf("the resolver still gives the old address, which it caches for up to %v", ttl)
 	}
 	if c := s.brokenCall(); c != nil {
 		return c.text + ", and " + m.causeOfStop(c.before, c.now, c.stop)

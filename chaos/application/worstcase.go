@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/posternhq/postern/dnsprop/propagation"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 )
@@ -23,6 +25,8 @@ const (
 // failover is a name from which DNS has withdrawn a broken address.
 type failover struct {
 	routing *dnsv1.Routing
+	// ttl is how long a resolver can cache the part of the answer that leads to the broken address.
+	ttl time.Duration
 	// longestDetection is how long the failing health checks behind the name can take to detect a failure.
 	longestDetection time.Duration
 	// isOwn is true for the name of the client's own request, whose DNS cache is known.
@@ -33,14 +37,42 @@ type failover struct {
 // has never failed, has shown that it copes with a broken address.
 func (m *measurement) failovers() (found []failover) {
 	if m.current.movedAwayFrom(m.healthy) && (!m.ownClient || m.persistent || m.requests.failed > 0) {
-		found = append(found, failover{routing: m.current.GetRouting(), longestDetection: m.longestDetection(m.current), isOwn: true})
+		own := m.failoverBetween(m.healthy, m.current)
+		own.isOwn = true
+		found = append(found, own)
 	}
 	for _, c := range m.current.calls {
 		if c.now.movedAwayFrom(c.before) && (!c.met || m.requests.failed > 0) {
-			found = append(found, failover{routing: c.now.GetRouting(), longestDetection: m.longestDetection(c.now)})
+			found = append(found, m.failoverBetween(c.before, c.now))
 		}
 	}
 	return found
+}
+
+func (m *measurement) failoverBetween(before, now *survey) failover {
+	return failover{
+		routing:          now.GetRouting(),
+		ttl:              ttlOfChange(before.GetRouting(), now.GetRouting()),
+		longestDetection: m.longestDetection(now),
+	}
+}
+
+// ttlOfChange returns how long a resolver can hide the change from one routing to another. A part of the answer that is
+// the same in both, such as a plain CNAME in front of a load balancer, hides nothing.
+func ttlOfChange(before, now *dnsv1.Routing) time.Duration {
+	if len(before.GetParts()) == 0 || len(now.GetParts()) == 0 {
+		// The DNS servers of earlier releases do not list the parts.
+		return time.Duration(max(before.GetTtl(), now.GetTtl()))
+	}
+	var longest int64
+	for _, part := range slices.Concat(before.GetParts(), now.GetParts()) {
+		isSame := func(other *dnsv1.AnswerPart) bool { return proto.Equal(part, other) }
+		stays := slices.ContainsFunc(before.GetParts(), isSame) && slices.ContainsFunc(now.GetParts(), isSame)
+		if part.GetRouted() || !stays {
+			longest = max(longest, part.GetTtl())
+		}
+	}
+	return time.Duration(longest)
 }
 
 // longestDetection returns how long the failing health checks of a survey can take to detect a failure. Under the profile
@@ -70,7 +102,7 @@ func (m *measurement) longestRecovery(took time.Duration) time.Duration {
 		if profile, err := propagation.LookupProfile(m.clock.profile); err == nil {
 			nameServers = max(nameServers, profile.Sync.Quantile(slowQuantile).Round(time.Second))
 		}
-		longest := max(detected, f.longestDetection) + nameServers + time.Duration(f.routing.GetTtl())
+		longest := max(detected, f.longestDetection) + nameServers + f.ttl
 		if f.isOwn {
 			longest += min(m.clientCache, longestCache)
 		}
@@ -93,7 +125,7 @@ func (m *measurement) longestOnAWS(took time.Duration) (longest time.Duration) {
 		if !slices.ContainsFunc(f.routing.GetCandidates(), hasOwnCheck) {
 			detection = max(detection, aws.Detection.Max())
 		}
-		estimate := detection + aws.Sync.Quantile(slowQuantile) + time.Duration(f.routing.GetTtl())
+		estimate := detection + aws.Sync.Quantile(slowQuantile) + f.ttl
 		if f.isOwn {
 			estimate += min(m.clientCacheOnAWS, longestCache)
 		}

@@ -17,7 +17,9 @@ import (
 func (a *Authority) Explain(set *zone.Set, q message.Query, at int64, walk *zone.Walk, visit func(*dnsv1.Link)) message.Reply {
 	asRecorded := func(int, func(int, int)) {}
 	if visit == nil {
-		return a.respond(set, q, at, walk, asRecorded, func(_ string, answer *Answer) { walk.Survey().NoteTTL(answer.TTL) })
+		return a.respond(set, q, at, walk, asRecorded, func(name string, answer *Answer) {
+			walk.Survey().NotePart(name, &answer.Answer, answer.TTL)
+		})
 	}
 	visited := false
 	reply := a.respond(set, q, at, walk, asRecorded, func(name string, answer *Answer) {

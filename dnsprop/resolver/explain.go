@@ -154,7 +154,7 @@ func (r *Resolver) consider(c *cache, private string, q message.Query, i Inquiry
 			if e, _ = r.fetch(i.First, i.Set, private, q, i.At, i.Walk); e == nil {
 				link.Source = dnsv1.Source_SOURCE_NONE
 			} else {
-				survey.NoteTTL(time.Duration(e.Expires - i.At))
+				survey.NotePart(q.Key, &e.Answer.Answer, time.Duration(e.Expires-i.At))
 			}
 			if i.Visit != nil {
 				for a := range r.cfg.Authorities {

@@ -25,6 +25,7 @@ type Survey struct {
 	shown       int64
 	ttl         time.Duration
 	forwardings []*dnsv1.Forwarding
+	parts       []*dnsv1.AnswerPart
 
 	// The remaining fields belong to the current Walk. unresolved is the name that a Resolver rule fails to forward.
 	unresolved string
@@ -55,10 +56,22 @@ func (s *Survey) NoteForwarding(f *dnsv1.Forwarding) {
 	}
 }
 
-// NoteTTL records how long a resolver caches a part of the answer.
-func (s *Survey) NoteTTL(ttl time.Duration) {
-	if s != nil {
-		s.ttl = max(s.ttl, ttl)
+// NotePart records the answer for one name of a CNAME chain, and how long a resolver caches that answer.
+func (s *Survey) NotePart(name string, answer *Answer, ttl time.Duration) {
+	if s == nil {
+		return
+	}
+	s.ttl = max(s.ttl, ttl)
+	part := &dnsv1.AnswerPart{Name: name, Ttl: int64(ttl), Routed: answer.Decision != nil}
+	for _, address := range answer.RRset.Addresses {
+		part.Values = append(part.Values, address.String())
+	}
+	if answer.Follow != "" {
+		part.Values = append(part.Values, answer.Follow)
+	}
+	slices.Sort(part.Values)
+	if !slices.ContainsFunc(s.parts, func(known *dnsv1.AnswerPart) bool { return proto.Equal(known, part) }) {
+		s.parts = append(s.parts, part)
 	}
 }
 
@@ -160,5 +173,6 @@ func (s *Survey) Routing() *dnsv1.Routing {
 		ShownAt:     s.shown,
 		Ttl:         int64(s.ttl),
 		Forwardings: s.forwardings,
+		Parts:       s.parts,
 	}
 }

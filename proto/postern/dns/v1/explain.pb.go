@@ -467,7 +467,9 @@ type Routing struct {
 	// The longest time for which a resolver caches a part of the answer, in nanoseconds of the DNS clock.
 	Ttl int64 `protobuf:"varint,5,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// The Resolver rules that the question can pass on its way to any candidate.
-	Forwardings   []*Forwarding `protobuf:"bytes,6,rep,name=forwardings,proto3" json:"forwardings,omitempty"`
+	Forwardings []*Forwarding `protobuf:"bytes,6,rep,name=forwardings,proto3" json:"forwardings,omitempty"`
+	// The parts of all answers.
+	Parts         []*AnswerPart `protobuf:"bytes,7,rep,name=parts,proto3" json:"parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -544,6 +546,85 @@ func (x *Routing) GetForwardings() []*Forwarding {
 	return nil
 }
 
+func (x *Routing) GetParts() []*AnswerPart {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
+// AnswerPart is the answer for one name of a CNAME chain. A resolver caches each part by itself.
+type AnswerPart struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The addresses, or the target of the CNAME.
+	Values []string `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`
+	// The time for which a resolver caches the part, in nanoseconds of the DNS clock.
+	Ttl int64 `protobuf:"varint,3,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	// Whether a routing policy has chosen the values.
+	Routed        bool `protobuf:"varint,4,opt,name=routed,proto3" json:"routed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AnswerPart) Reset() {
+	*x = AnswerPart{}
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AnswerPart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AnswerPart) ProtoMessage() {}
+
+func (x *AnswerPart) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AnswerPart.ProtoReflect.Descriptor instead.
+func (*AnswerPart) Descriptor() ([]byte, []int) {
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *AnswerPart) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AnswerPart) GetValues() []string {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
+func (x *AnswerPart) GetTtl() int64 {
+	if x != nil {
+		return x.Ttl
+	}
+	return 0
+}
+
+func (x *AnswerPart) GetRouted() bool {
+	if x != nil {
+		return x.Routed
+	}
+	return false
+}
+
 // Forwarding is the use of a Resolver rule for one name.
 type Forwarding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -560,7 +641,7 @@ type Forwarding struct {
 
 func (x *Forwarding) Reset() {
 	*x = Forwarding{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[4]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -572,7 +653,7 @@ func (x *Forwarding) String() string {
 func (*Forwarding) ProtoMessage() {}
 
 func (x *Forwarding) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[4]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -585,7 +666,7 @@ func (x *Forwarding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forwarding.ProtoReflect.Descriptor instead.
 func (*Forwarding) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{4}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Forwarding) GetName() string {
@@ -636,7 +717,7 @@ type Candidate struct {
 
 func (x *Candidate) Reset() {
 	*x = Candidate{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[5]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -648,7 +729,7 @@ func (x *Candidate) String() string {
 func (*Candidate) ProtoMessage() {}
 
 func (x *Candidate) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[5]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -661,7 +742,7 @@ func (x *Candidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Candidate.ProtoReflect.Descriptor instead.
 func (*Candidate) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{5}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Candidate) GetRecord() string {
@@ -722,7 +803,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[6]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -734,7 +815,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[6]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -747,7 +828,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{6}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Outcome) GetAsked() []string {
@@ -786,7 +867,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[7]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -798,7 +879,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[7]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -811,7 +892,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{7}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Result) GetRcode() string {
@@ -881,7 +962,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[8]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -893,7 +974,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[8]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -906,7 +987,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{8}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Link) GetName() string {
@@ -1053,7 +1134,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[9]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1065,7 +1146,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[9]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1078,7 +1159,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{9}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Choice) GetRecord() string {
@@ -1141,7 +1222,7 @@ type Cached struct {
 
 func (x *Cached) Reset() {
 	*x = Cached{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[10]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1153,7 +1234,7 @@ func (x *Cached) String() string {
 func (*Cached) ProtoMessage() {}
 
 func (x *Cached) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[10]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1166,7 +1247,7 @@ func (x *Cached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cached.ProtoReflect.Descriptor instead.
 func (*Cached) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{10}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Cached) GetName() string {
@@ -1236,7 +1317,7 @@ type Waiting struct {
 
 func (x *Waiting) Reset() {
 	*x = Waiting{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[11]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1248,7 +1329,7 @@ func (x *Waiting) String() string {
 func (*Waiting) ProtoMessage() {}
 
 func (x *Waiting) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[11]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1261,7 +1342,7 @@ func (x *Waiting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiting.ProtoReflect.Descriptor instead.
 func (*Waiting) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{11}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Waiting) GetChange() string {
@@ -1318,7 +1399,7 @@ type FaultInForce struct {
 
 func (x *FaultInForce) Reset() {
 	*x = FaultInForce{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[12]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1330,7 +1411,7 @@ func (x *FaultInForce) String() string {
 func (*FaultInForce) ProtoMessage() {}
 
 func (x *FaultInForce) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[12]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1343,7 +1424,7 @@ func (x *FaultInForce) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FaultInForce.ProtoReflect.Descriptor instead.
 func (*FaultInForce) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{12}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FaultInForce) GetId() string {
@@ -1377,7 +1458,7 @@ type ProgressQuestion struct {
 
 func (x *ProgressQuestion) Reset() {
 	*x = ProgressQuestion{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[13]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1389,7 +1470,7 @@ func (x *ProgressQuestion) String() string {
 func (*ProgressQuestion) ProtoMessage() {}
 
 func (x *ProgressQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[13]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1402,7 +1483,7 @@ func (x *ProgressQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressQuestion.ProtoReflect.Descriptor instead.
 func (*ProgressQuestion) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{13}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ProgressQuestion) GetChanges() []string {
@@ -1425,7 +1506,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[14]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1437,7 +1518,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[14]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1450,7 +1531,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{14}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Progress) GetNow() int64 {
@@ -1485,7 +1566,7 @@ type ChangeProgress struct {
 
 func (x *ChangeProgress) Reset() {
 	*x = ChangeProgress{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[15]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1497,7 +1578,7 @@ func (x *ChangeProgress) String() string {
 func (*ChangeProgress) ProtoMessage() {}
 
 func (x *ChangeProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[15]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1510,7 +1591,7 @@ func (x *ChangeProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeProgress.ProtoReflect.Descriptor instead.
 func (*ChangeProgress) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{15}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ChangeProgress) GetChange() string {
@@ -1543,7 +1624,7 @@ type PlaceProgress struct {
 
 func (x *PlaceProgress) Reset() {
 	*x = PlaceProgress{}
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[16]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1555,7 +1636,7 @@ func (x *PlaceProgress) String() string {
 func (*PlaceProgress) ProtoMessage() {}
 
 func (x *PlaceProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_dns_v1_explain_proto_msgTypes[16]
+	mi := &file_postern_dns_v1_explain_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1568,7 +1649,7 @@ func (x *PlaceProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceProgress.ProtoReflect.Descriptor instead.
 func (*PlaceProgress) Descriptor() ([]byte, []int) {
-	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{16}
+	return file_postern_dns_v1_explain_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PlaceProgress) GetPlace() string {
@@ -1637,7 +1718,7 @@ const file_postern_dns_v1_explain_proto_rawDesc = "" +
 	"\x04then\x18\x06 \x01(\v2\x16.postern.dns.v1.ResultR\x04then\x12\x1d\n" +
 	"\n" +
 	"not_before\x18\a \x01(\bR\tnotBefore\x121\n" +
-	"\arouting\x18\b \x01(\v2\x17.postern.dns.v1.RoutingR\arouting\"\xea\x01\n" +
+	"\arouting\x18\b \x01(\v2\x17.postern.dns.v1.RoutingR\arouting\"\x9c\x02\n" +
 	"\aRouting\x129\n" +
 	"\n" +
 	"candidates\x18\x01 \x03(\v2\x19.postern.dns.v1.CandidateR\n" +
@@ -1647,7 +1728,14 @@ const file_postern_dns_v1_explain_proto_rawDesc = "" +
 	"detectedAt\x12\x19\n" +
 	"\bshown_at\x18\x04 \x01(\x03R\ashownAt\x12\x10\n" +
 	"\x03ttl\x18\x05 \x01(\x03R\x03ttl\x12<\n" +
-	"\vforwardings\x18\x06 \x03(\v2\x1a.postern.dns.v1.ForwardingR\vforwardings\"b\n" +
+	"\vforwardings\x18\x06 \x03(\v2\x1a.postern.dns.v1.ForwardingR\vforwardings\x120\n" +
+	"\x05parts\x18\a \x03(\v2\x1a.postern.dns.v1.AnswerPartR\x05parts\"b\n" +
+	"\n" +
+	"AnswerPart\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06values\x18\x02 \x03(\tR\x06values\x12\x10\n" +
+	"\x03ttl\x18\x03 \x01(\x03R\x03ttl\x12\x16\n" +
+	"\x06routed\x18\x04 \x01(\bR\x06routed\"b\n" +
 	"\n" +
 	"Forwarding\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -1769,7 +1857,7 @@ func file_postern_dns_v1_explain_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_dns_v1_explain_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postern_dns_v1_explain_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_postern_dns_v1_explain_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_postern_dns_v1_explain_proto_goTypes = []any{
 	(Source)(0),              // 0: postern.dns.v1.Source
 	(ProgressState)(0),       // 1: postern.dns.v1.ProgressState
@@ -1777,42 +1865,44 @@ var file_postern_dns_v1_explain_proto_goTypes = []any{
 	(*Explanation)(nil),      // 3: postern.dns.v1.Explanation
 	(*PlaceAnswer)(nil),      // 4: postern.dns.v1.PlaceAnswer
 	(*Routing)(nil),          // 5: postern.dns.v1.Routing
-	(*Forwarding)(nil),       // 6: postern.dns.v1.Forwarding
-	(*Candidate)(nil),        // 7: postern.dns.v1.Candidate
-	(*Outcome)(nil),          // 8: postern.dns.v1.Outcome
-	(*Result)(nil),           // 9: postern.dns.v1.Result
-	(*Link)(nil),             // 10: postern.dns.v1.Link
-	(*Choice)(nil),           // 11: postern.dns.v1.Choice
-	(*Cached)(nil),           // 12: postern.dns.v1.Cached
-	(*Waiting)(nil),          // 13: postern.dns.v1.Waiting
-	(*FaultInForce)(nil),     // 14: postern.dns.v1.FaultInForce
-	(*ProgressQuestion)(nil), // 15: postern.dns.v1.ProgressQuestion
-	(*Progress)(nil),         // 16: postern.dns.v1.Progress
-	(*ChangeProgress)(nil),   // 17: postern.dns.v1.ChangeProgress
-	(*PlaceProgress)(nil),    // 18: postern.dns.v1.PlaceProgress
+	(*AnswerPart)(nil),       // 6: postern.dns.v1.AnswerPart
+	(*Forwarding)(nil),       // 7: postern.dns.v1.Forwarding
+	(*Candidate)(nil),        // 8: postern.dns.v1.Candidate
+	(*Outcome)(nil),          // 9: postern.dns.v1.Outcome
+	(*Result)(nil),           // 10: postern.dns.v1.Result
+	(*Link)(nil),             // 11: postern.dns.v1.Link
+	(*Choice)(nil),           // 12: postern.dns.v1.Choice
+	(*Cached)(nil),           // 13: postern.dns.v1.Cached
+	(*Waiting)(nil),          // 14: postern.dns.v1.Waiting
+	(*FaultInForce)(nil),     // 15: postern.dns.v1.FaultInForce
+	(*ProgressQuestion)(nil), // 16: postern.dns.v1.ProgressQuestion
+	(*Progress)(nil),         // 17: postern.dns.v1.Progress
+	(*ChangeProgress)(nil),   // 18: postern.dns.v1.ChangeProgress
+	(*PlaceProgress)(nil),    // 19: postern.dns.v1.PlaceProgress
 }
 var file_postern_dns_v1_explain_proto_depIdxs = []int32{
 	4,  // 0: postern.dns.v1.Explanation.places:type_name -> postern.dns.v1.PlaceAnswer
-	8,  // 1: postern.dns.v1.PlaceAnswer.outcomes:type_name -> postern.dns.v1.Outcome
-	9,  // 2: postern.dns.v1.PlaceAnswer.then:type_name -> postern.dns.v1.Result
+	9,  // 1: postern.dns.v1.PlaceAnswer.outcomes:type_name -> postern.dns.v1.Outcome
+	10, // 2: postern.dns.v1.PlaceAnswer.then:type_name -> postern.dns.v1.Result
 	5,  // 3: postern.dns.v1.PlaceAnswer.routing:type_name -> postern.dns.v1.Routing
-	7,  // 4: postern.dns.v1.Routing.candidates:type_name -> postern.dns.v1.Candidate
-	6,  // 5: postern.dns.v1.Routing.forwardings:type_name -> postern.dns.v1.Forwarding
-	9,  // 6: postern.dns.v1.Outcome.result:type_name -> postern.dns.v1.Result
-	10, // 7: postern.dns.v1.Outcome.links:type_name -> postern.dns.v1.Link
-	0,  // 8: postern.dns.v1.Link.source:type_name -> postern.dns.v1.Source
-	12, // 9: postern.dns.v1.Link.cached:type_name -> postern.dns.v1.Cached
-	13, // 10: postern.dns.v1.Link.waiting:type_name -> postern.dns.v1.Waiting
-	14, // 11: postern.dns.v1.Link.faults:type_name -> postern.dns.v1.FaultInForce
-	11, // 12: postern.dns.v1.Link.choices:type_name -> postern.dns.v1.Choice
-	17, // 13: postern.dns.v1.Progress.changes:type_name -> postern.dns.v1.ChangeProgress
-	18, // 14: postern.dns.v1.ChangeProgress.places:type_name -> postern.dns.v1.PlaceProgress
-	1,  // 15: postern.dns.v1.PlaceProgress.state:type_name -> postern.dns.v1.ProgressState
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	8,  // 4: postern.dns.v1.Routing.candidates:type_name -> postern.dns.v1.Candidate
+	7,  // 5: postern.dns.v1.Routing.forwardings:type_name -> postern.dns.v1.Forwarding
+	6,  // 6: postern.dns.v1.Routing.parts:type_name -> postern.dns.v1.AnswerPart
+	10, // 7: postern.dns.v1.Outcome.result:type_name -> postern.dns.v1.Result
+	11, // 8: postern.dns.v1.Outcome.links:type_name -> postern.dns.v1.Link
+	0,  // 9: postern.dns.v1.Link.source:type_name -> postern.dns.v1.Source
+	13, // 10: postern.dns.v1.Link.cached:type_name -> postern.dns.v1.Cached
+	14, // 11: postern.dns.v1.Link.waiting:type_name -> postern.dns.v1.Waiting
+	15, // 12: postern.dns.v1.Link.faults:type_name -> postern.dns.v1.FaultInForce
+	12, // 13: postern.dns.v1.Link.choices:type_name -> postern.dns.v1.Choice
+	18, // 14: postern.dns.v1.Progress.changes:type_name -> postern.dns.v1.ChangeProgress
+	19, // 15: postern.dns.v1.ChangeProgress.places:type_name -> postern.dns.v1.PlaceProgress
+	1,  // 16: postern.dns.v1.PlaceProgress.state:type_name -> postern.dns.v1.ProgressState
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_postern_dns_v1_explain_proto_init() }
@@ -1826,7 +1916,7 @@ func file_postern_dns_v1_explain_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_dns_v1_explain_proto_rawDesc), len(file_postern_dns_v1_explain_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
