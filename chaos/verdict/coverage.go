@@ -99,7 +99,7 @@ func faultExposureRequirementText(j *runner.Journal, findings []Finding) string 
 	case covered > 0 && covered < len(faults):
 		return effect + "a check holds under some of them"
 	case covered == 0 && checked:
-		return effect + "a later check holds, although no probe ran under them"
+		return effect + "a later check holds"
 	case covered == 0 && held("guarantee"):
 		return effect + "a guarantee holds under them"
 	}
@@ -109,8 +109,13 @@ func faultExposureRequirementText(j *runner.Journal, findings []Finding) string 
 // noteProbeCoverageLimits lists the probes that judged nothing or missed a fault, and the programs that were the only check.
 func noteProbeCoverageLimits(result *evidence.Result, e *experiment.Experiment, j *runner.Journal, findings []Finding) {
 	for _, runs := range passedChecks(j) {
-		if why := runs.describeMissedFaults(e, j); why != "" && isProbe(runs[0]) {
+		why := runs.describeMissedFaults(e, j)
+		switch {
+		case why == "" || !isProbe(runs[0]):
+		case slices.Contains(j.Run, runs[0]) || slices.Contains(j.Rollbacks, runs[0]):
 			result.Exclude("The probe %q %s.", runs[0].Name(), why)
+		default:
+			result.Exclude("The probe %q %s. To check during a fault, use the strategy continuously.", runs[0].Name(), why)
 		}
 	}
 	if e.Hypothesis != nil {

@@ -34,9 +34,10 @@ func TestCoverage(t *testing.T) {
 
 		under    = "The method's faults take effect, and a check holds under them"
 		some     = "The method's faults take effect, and a check holds under some of them"
-		later    = "The method's faults take effect, and a later check holds, although no probe ran under them"
+		later    = "The method's faults take effect, and a later check holds"
 		survives = "The method's faults take effect, and none of your programs exits with an error"
 		missed   = `The probe "front" did not run while the step "ended" was in effect.`
+		advised  = missed + " To check during a fault, use the strategy continuously."
 		onlyExit = `Only the exit status of the program "shop" was checked. Failed requests that it ignores go unnoticed.`
 		exit22   = `The probe "smoke" has no tolerance, so nothing judged its result: exit code 22.`
 	)
@@ -52,9 +53,9 @@ func TestCoverage(t *testing.T) {
 		notCovered []string
 	}{
 		{"a check under the fault", hypothesis(front) + method(lasting), 0, under, nil},
-		{"a check after the fault", hypothesis(front) + method(ended), 0, later, []string{missed}},
-		{"a check after the fault, with a program", program + hypothesis(front) + method(ended), 0, later, []string{missed}},
-		{"a check under one of two faults", hypothesis(front) + method(ended, lasting), 0, some, []string{missed}},
+		{"a check after the fault", hypothesis(front) + method(ended), 0, later, []string{advised}},
+		{"a check after the fault, with a program", program + hypothesis(front) + method(ended), 0, later, []string{advised}},
+		{"a check under one of two faults", hypothesis(front) + method(ended, lasting), 0, some, []string{advised}},
 		{"a step after the fault", method(ended, front), 0, later, []string{missed}},
 		{"a measurement after the fault", method(ended, limit), 0, under, nil},
 		{"only a program", program + method(lasting), 0, survives, []string{onlyExit}},

@@ -292,25 +292,9 @@ func asksForFault(e *experiment.Experiment) bool {
 	return slices.ContainsFunc(e.Method, func(a *experiment.Activity) bool { return a.Provider.Postern != nil && disrupts(a) })
 }
 
-// unwatchedFaultWarnings returns warnings about a hypothesis that held, but that may not have been checked while a fault
-// was in force.
-func unwatchedFaultWarnings(e *experiment.Experiment, j *runner.Journal) (warnings []string) {
-	all := disruptions(j)
-	if len(all) == 0 && e.Runtime.Hypothesis == experiment.Continuously && len(j.SteadyStates.During) == 1 {
-		return []string{"The continuous check ran only at the start of the method. Add pauses, or set frequency to fewer seconds."}
-	}
-	shows := "so it shows only that the system recovered"
-	if len(e.Programs) > 0 {
-		shows += ", unless it reads a record that your programs kept"
-	}
-	for _, d := range all {
-		if probe := d.probeThatMissedFault(j); probe != "" {
-			warnings = append(warnings, fmt.Sprintf(
-				"The probe %q did not run while the step %q was in effect, %s. "+
-					"To check during the fault, use the strategy continuously.", probe, d.Name(), shows))
-		}
-	}
-	return warnings
+// wasCheckedOnlyAtStart reports whether a continuous hypothesis ran once, in a method whose faults Postern cannot see.
+func wasCheckedOnlyAtStart(e *experiment.Experiment, j *runner.Journal) bool {
+	return len(disruptions(j)) == 0 && e.Runtime.Hypothesis == experiment.Continuously && len(j.SteadyStates.During) == 1
 }
 
 // markUntestedRun returns the findings that complete the result of a run in which nothing has gone wrong. If the

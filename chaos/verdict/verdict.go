@@ -169,8 +169,9 @@ func ComputeOutcome(e *experiment.Experiment, j *runner.Journal, guarantees []ch
 	})
 	if e.Hypothesis != nil && len(e.Hypothesis.Probes) > 0 {
 		all = slices.Insert(all, 0, judgeHypothesis(e, j, guarantees, cfg.Running))
-		if complete && all[0].Result == Held {
-			cfg.Warnings = append(cfg.Warnings, unwatchedFaultWarnings(e, j)...)
+		if complete && all[0].Result == Held && wasCheckedOnlyAtStart(e, j) {
+			cfg.Warnings = append(cfg.Warnings,
+				"The continuous check ran only at the start of the method. Add pauses, or set frequency to fewer seconds.")
 		}
 	}
 	if complete && !slices.ContainsFunc(all, Finding.PreventsPass) {
