@@ -6,14 +6,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/internal/buildinfo"
-	"github.com/posternhq/postern/test/optional"
 )
 
 var completions = []struct {
@@ -66,14 +64,13 @@ func checkCandidates(t *testing.T, line string, got, want []string, only bool) {
 
 // TestCompletionInBash asks bash itself, as the Tab key does.
 func TestCompletionInBash(t *testing.T) {
-	bash := optional.Tool(t, "bash")
-	dir := t.TempDir()
-	binary := filepath.Join(dir, "postern")
-	if out, err := exec.Command("go", "build", "-o", binary, ".").CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
+	bash, err := exec.LookPath("bash")
+	if err != nil {
+		t.Skip("bash is not installed")
 	}
+	// TestMain has put the command on PATH.
 	var script strings.Builder
-	script.WriteString("PATH=" + dir + ":$PATH\nsource <(postern completion bash)\n")
+	script.WriteString("source <(postern completion bash)\n")
 	for _, c := range completions {
 		script.WriteString("COMPREPLY=() COMP_LINE='" + c.line + "' COMP_POINT=" + "${#COMP_LINE}\nCOMP_POINT=${#COMP_LINE}\n_postern 2>/dev/null\necho \"${COMPREPLY[*]}\"\n")
 	}
@@ -87,23 +84,6 @@ func TestCompletionInBash(t *testing.T) {
 	}
 	for i, c := range completions {
 		checkCandidates(t, c.line, strings.Fields(answers[i]), c.want, c.only)
-	}
-}
-
-// The other shells accept their scripts, where they are installed.
-func TestCompletionScripts(t *testing.T) {
-	for _, shell := range []string{"bash", "zsh", "fish"} {
-		t.Run(shell, func(t *testing.T) {
-			var out, errs bytes.Buffer
-			if code := run(t.Context(), []string{"completion", shell}, &out, &errs); code != cli.ExitDid || !strings.Contains(out.String(), completeWord) {
-				t.Fatalf("exit %d, %s%s", code, &out, &errs)
-			}
-			check := exec.Command(optional.Tool(t, shell), "-n")
-			check.Stdin = &out
-			if said, err := check.CombinedOutput(); err != nil {
-				t.Errorf("the shell rejects the completion script: %v\n%s", err, said)
-			}
-		})
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/posternhq/postern/test/clusters"
 	"github.com/posternhq/postern/test/optional"
 )
 
@@ -27,9 +28,9 @@ func TestAPIs(t *testing.T) {
 	for _, tool := range []string{"bash", "aws", "curl", "jq"} {
 		optional.Tool(t, tool)
 	}
-	binary := filepath.Join(t.TempDir(), "postern")
-	if out, err := exec.Command("go", "build", "-o", binary, "../../cmd/postern").CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
+	binary, err := clusters.Build(t.Context(), t.TempDir())
+	if err != nil {
+		t.Fatal(err)
 	}
 	folders, err := filepath.Glob("*/api.sh")
 	if err != nil || len(folders) != len(needs) {

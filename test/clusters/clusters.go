@@ -57,16 +57,6 @@ type Cluster struct {
 	logs    string
 }
 
-// Build compiles this module's binary into dir.
-func Build(ctx context.Context, dir string) (binary string, err error) {
-	binary = filepath.Join(dir, "postern")
-	cmd := exec.CommandContext(ctx, "go", "build", "-o", binary, "github.com/posternhq/postern/cmd/postern")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build postern: %w\n%s", err, out)
-	}
-	return binary, nil
-}
-
 // New assigns addresses. It starts no process.
 func New(cfg Config) (*Cluster, error) {
 	c := &Cluster{cfg: cfg, Dir: filepath.Join(cfg.Dir, "data"), logs: filepath.Join(cfg.Dir, "logs")}

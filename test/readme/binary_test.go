@@ -1,12 +1,13 @@
 package readme
 
 import (
-	"fmt"
+	"context"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"github.com/posternhq/postern/test/clusters"
 )
 
 // built is the folder of the binary that all tests of the package share.
@@ -24,11 +25,7 @@ var build = sync.OnceValues(func() (binary string, err error) {
 	if built, err = os.MkdirTemp("", "postern-readme"); err != nil {
 		return "", err
 	}
-	binary = filepath.Join(built, "postern")
-	if out, err := exec.Command("go", "build", "-o", binary, "../../cmd/postern").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build: %w\n%s", err, out)
-	}
-	return binary, nil
+	return clusters.Build(context.Background(), built)
 })
 
 // install puts the postern command at a path, as a new user would by building it.
