@@ -26,6 +26,8 @@ const patience = time.Minute
 // the call took effect.
 type Callers struct {
 	addresses []string
+	// pause is the time between two calls of a caller.
+	pause time.Duration
 	// client keeps a connection open for each caller, so that the test notices if a node closes a connection that is in
 	// use.
 	client  *http.Client
@@ -41,9 +43,13 @@ type Callers struct {
 }
 
 // Start starts n callers that send requests to the AWS API listeners at addresses. The callers stop when the test ends.
-func Start(t *testing.T, addresses []string, n int) *Callers {
+func Start(t *testing.T, addresses []string, n int) *Callers { return StartPaced(t, addresses, n, 0) }
+
+// StartPaced is like Start, but each caller pauses between its calls. Without a pause, the callers use all of the
+// machine's CPU time, which suits only short tests.
+func StartPaced(t *testing.T, addresses []string, n int, pause time.Duration) *Callers {
 	c := &Callers{
-		addresses: addresses, made: map[string]bool{},
+		addresses: addresses, pause: pause, made: map[string]bool{},
 		client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: n}},
 	}
 	c.running, c.end = context.WithCancel(t.Context())
@@ -53,6 +59,7 @@ func Start(t *testing.T, addresses []string, n int) *Callers {
 			at := i
 			for serial := 0; c.running.Err() == nil; serial++ {
 				at = c.call(at, fmt.Sprintf("c%d-%d", i, serial), serial%4 == 3)
+				time.Sleep(c.pause)
 			}
 		})
 	}
@@ -68,6 +75,7 @@ func (c *Callers) Also(name string, call func(context.Context) error) {
 				c.broke(fmt.Errorf("%s: %w", name, err))
 			}
 			cancel()
+			time.Sleep(c.pause)
 		}
 	})
 }

@@ -306,8 +306,8 @@ func missing(got, want any, path string) (differences []string) {
 			}
 			// Compare with the most similar element.
 			closest, fewest := 0, missing(left[0], one, path)
-			for i, other := range left {
-				if found := missing(other, one, path); len(found) < len(fewest) {
+			for i := 1; i < len(left) && len(fewest) > 0; i++ {
+				if found := missing(left[i], one, path); len(found) < len(fewest) {
 					closest, fewest = i, found
 				}
 			}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/netx"
@@ -99,7 +100,7 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 	for _, node := range c.Nodes {
 		fronts = append(fronts, node.API)
 	}
-	calls := callers.Start(t, fronts, 6)
+	calls := callers.StartPaced(t, fronts, 6, 30*time.Millisecond)
 	if smoothly { // The edges share an address.
 		kept := api.Client(c.Edges[0])
 		calls.Also("edges over one connection", func(ctx context.Context) error {
