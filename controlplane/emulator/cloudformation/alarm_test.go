@@ -58,7 +58,7 @@ func testLifeOfAlarm(s stacks) {
 }
 
 func TestAlarm(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	testLifeOfAlarm(s)
 	for name, property := range map[string]string{"lacking": "EvaluationInterval: 60", "invalid": "AlarmActions: [invented]"} {
 		s.must(s.CreateStack(t.Context(), &cloudformationv1.CreateStackRequest{

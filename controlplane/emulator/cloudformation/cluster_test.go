@@ -21,8 +21,8 @@ import (
 	"github.com/posternhq/postern/test/wires"
 )
 
-// trio is a cluster of three complete nodes in this process.
-type trio struct {
+// testCluster is a cluster of complete nodes in this process.
+type testCluster struct {
 	nodes []*member
 	wires *wires.Net
 }
@@ -33,8 +33,20 @@ type member struct {
 	cfg controlplane.Config
 }
 
-// startTrio starts a cluster and waits until it is ready. If change is not nil, it adjusts each node's configuration.
-func startTrio(t *testing.T, change func(*controlplane.Config)) *trio {
+// startNode starts a cluster of one node, for tests that are not about the cluster.
+func startNode(t *testing.T) *member {
+	t.Helper()
+	return startCluster(t, 1, nil).nodes[0]
+}
+
+// startTrio starts a cluster of three nodes. If change is not nil, it adjusts each node's configuration.
+func startTrio(t *testing.T, change func(*controlplane.Config)) *testCluster {
+	t.Helper()
+	return startCluster(t, 3, change)
+}
+
+// startCluster starts a cluster and waits until it is ready.
+func startCluster(t *testing.T, size int, change func(*controlplane.Config)) *testCluster {
 	t.Helper()
 	check := func(err error) {
 		t.Helper()
@@ -51,12 +63,12 @@ func startTrio(t *testing.T, change func(*controlplane.Config)) *trio {
 	check(err)
 	var listeners []net.Listener
 	var voters []cluster.Server
-	for i := range 3 {
+	for i := range size {
 		listeners = append(listeners, listen())
 		voters = append(voters, cluster.Server{ID: "n" + strconv.Itoa(i+1), Address: listeners[i].Addr().String()})
 	}
 
-	c := &trio{wires: wires.New()}
+	c := &testCluster{wires: wires.New()}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	t.Cleanup(func() {
@@ -99,12 +111,12 @@ func startTrio(t *testing.T, change func(*controlplane.Config)) *trio {
 }
 
 // others returns all nodes except one.
-func (c *trio) others(one *member) []*member {
+func (c *testCluster) others(one *member) []*member {
 	return slices.DeleteFunc(slices.Clone(c.nodes), func(m *member) bool { return m == one })
 }
 
 // leader waits until one of the given nodes is the leader, and returns that node.
-func (c *trio) leader(t *testing.T, among ...*member) *member {
+func (c *testCluster) leader(t *testing.T, among ...*member) *member {
 	t.Helper()
 	found := -1
 	poll.Until(t, "a leader", func() bool {

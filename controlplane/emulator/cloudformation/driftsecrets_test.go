@@ -17,7 +17,7 @@ Parameters:
 Resources:
   Stored: {Type: AWS::SSM::Parameter, Properties: {Name: /visible, Type: String, Value: !Sub "x-${Password}"}}
 `
-	conn := startTrio(t, nil).nodes[0].Conn()
+	conn := startNode(t).Conn()
 	client := cloudformationv1.NewCloudFormationClient(conn)
 	ctx := within(t, time.Minute)
 	name := new("shop")

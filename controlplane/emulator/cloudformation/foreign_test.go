@@ -182,7 +182,7 @@ func testForeignFailures(s stacks) {
 }
 
 func TestSkippedResourcesKeepTheirNames(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	template := func(table string) *string {
 		return new("Resources:\n  Table: " + tableWith("TableName: "+table) + `
   Queue: {Type: AWS::SQS::Queue, Properties: {QueueName: jobs}}

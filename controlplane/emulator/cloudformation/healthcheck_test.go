@@ -9,7 +9,7 @@ import (
 )
 
 func TestHealthChecks(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	template := func(group, team, settings string) string {
 		text := "Resources:" + declare("Vpc", "EC2::VPC", "CidrBlock: 10.1.0.0/16")
 		var subnets []string

@@ -103,7 +103,7 @@ func TestHubAndInstanceTypes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a stack with many resources is not for -short")
 	}
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	s.deploy("hub", hubTypes, "CREATE_COMPLETE")
 	s.deploy("hub", hubTypes, "UPDATE_COMPLETE", "Second", "yes")
 	if got := s.describe("hub").GetOutputs()[0].GetOutputValue(); !strings.HasPrefix(got, "2 us-west-2a 10.9.1.") {
@@ -124,7 +124,7 @@ func TestHubAndInstanceTypes(t *testing.T) {
 }
 
 func TestStackAcceptsPeeringWithPeerRole(t *testing.T) {
-	node := startTrio(t, nil).nodes[0]
+	node := startNode(t)
 	s := stacksOn(t, node)
 	there := metadata.AppendToOutgoingContext(t.Context(), "x-postern-account", "222222222222", "x-postern-region", "eu-west-1")
 	ec2 := ec2v1.NewEC2Client(node.Conn())

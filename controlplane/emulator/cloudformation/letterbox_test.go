@@ -106,7 +106,7 @@ Outputs:
 
 // A response that AWS would reject fails its resource, and so does a missing response.
 func TestCustomResourceAnswersAreChecked(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	function := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var event struct {
 			ResponseURL        string

@@ -12,7 +12,7 @@ import (
 
 // A resource that a nested stack replaces is kept until the parent stack has succeeded.
 func TestNestedStacks(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	const inner = `
 Parameters: {Block: {Type: String}}
 Resources:
@@ -64,7 +64,7 @@ Resources:
 
 // A nested stack refers to its parent, tags its resources as its own, and has the parent's permissions.
 func TestNestedStackKnowsItsParent(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	id := strings.Repeat("Long", 20)
 	around := func(key string) string {
 		return "Resources: {" + id + ": {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: 'https://templates.s3.amazonaws.com/" + key + "'}}}"
@@ -92,7 +92,7 @@ func TestNestedStackKnowsItsParent(t *testing.T) {
 // A rollback that fails inside a nested stack can be continued, skipping the resource that the request
 // names.
 func TestNestedRollbackContinues(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	s.put("/templates", "")
 	s.put("/templates/inner", "Parameters: {Policy: {Type: String}}\nResources:\n  Role: {Type: AWS::IAM::Role, Properties: {"+trust+", ManagedPolicyArns: [!Ref Policy]}}")
 	const outer = `
@@ -115,7 +115,7 @@ Resources:
 }
 
 func TestNestingEnds(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	const template = `
 Resources:
   Where: {Type: AWS::SSM::Parameter, Properties: {Type: String, Value: "https://templates.s3.amazonaws.com/itself"}}
@@ -129,7 +129,7 @@ Resources:
 
 // The protection of a root stack covers its nested stacks, but an update of the root stack can remove them.
 func TestNestedStackIsProtected(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	s.put("/templates", "")
 	s.put("/templates/inner", "Resources:"+aParameter)
 	s.deploy("shop", "Resources: {Inner: {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: 'https://templates.s3.amazonaws.com/inner'}}}", "CREATE_COMPLETE")
@@ -145,7 +145,7 @@ func TestNestedStackIsProtected(t *testing.T) {
 
 // CDK adds an output to a nested stack for each new reference into it.
 func TestNestedStackGetsAnOutput(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	s.put("/templates", "")
 	for i, c := range [][2]string{{"one", "A"}, {"two", "B"}, {"two", "C"}} {
 		s.put("/templates/"+c[0], "Resources:"+aVPC+"\nOutputs: {"+c[1]+": {Value: "+c[1]+"}}")
@@ -160,7 +160,7 @@ func TestNestedStackGetsAnOutput(t *testing.T) {
 // CDK looks for a nested stack's failure in the events that follow the parent's last event that starts an
 // operation on the nested stack.
 func TestNestedFailureIsFound(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	s.put("/templates", "")
 	s.put("/templates/good", "Resources:"+declare("It", "CDK::Metadata"))
 	s.put("/templates/bad", "Resources:"+declare("It", "CDK::Metadata")+fails)
@@ -191,7 +191,7 @@ func TestNestedFailureIsFound(t *testing.T) {
 // Without a rollback, a new nested stack keeps the resources that it created. The next update continues
 // with them, and a rollback deletes them.
 func TestNestedCreationWithoutRollback(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	good := "Resources:" + declare("It", "SSM::Parameter", "Name: it, Type: String, Value: a")
 	s.put("/templates", "")
 	s.put("/templates/good", good)
@@ -218,7 +218,7 @@ func TestNestedCreationWithoutRollback(t *testing.T) {
 
 // A change set lists the resources that refer to the outputs of a nested stack that it changes.
 func TestChangeSetFollowsNestedOutputs(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	s.put("/templates", "")
 	s.put("/templates/inner", "Parameters: {In: {Type: String}}\nOutputs: {Out: {Value: !Ref In}}\nResources:"+declare("Idle", "CDK::Metadata"))
 	template := func(in string) string {

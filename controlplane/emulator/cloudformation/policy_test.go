@@ -12,7 +12,7 @@ import (
 
 // A stack policy denies exactly the updates that it describes.
 func TestStackPolicy(t *testing.T) {
-	node := startTrio(t, nil).nodes[0]
+	node := startNode(t)
 	client, ctx, name := cfnv1.NewCloudFormationClient(node.Conn()), within(t, time.Minute), new("shop")
 	parameter := func(id, path, value string) string {
 		return "  " + id + ": {Type: AWS::SSM::Parameter, Properties: {Type: String, Name: " + path + ", Value: " + value + "}}\n"
@@ -61,7 +61,7 @@ func TestStackPolicy(t *testing.T) {
 // A stack policy is validated when it is submitted. A policy passed with an update takes effect after the
 // update succeeds.
 func TestStackPolicyIsChecked(t *testing.T) {
-	node := startTrio(t, nil).nodes[0]
+	node := startNode(t)
 	client, ctx, name := cfnv1.NewCloudFormationClient(node.Conn()), within(t, time.Minute), new("shop")
 	template := func(value string) *string {
 		return new("Resources: {One: {Type: AWS::SSM::Parameter, Properties: {Type: String, Value: " + value + "}}}")
@@ -99,7 +99,7 @@ func TestStackPolicyIsChecked(t *testing.T) {
 
 // A policy that is set during an update, or just as the update ends, is preserved.
 func TestStackPolicyDuringAnUpdate(t *testing.T) {
-	node := startTrio(t, nil).nodes[0]
+	node := startNode(t)
 	client, ctx, name := cfnv1.NewCloudFormationClient(node.Conn()), within(t, time.Minute), new("shop")
 	template := func(value int) *string {
 		return new(fmt.Sprintf("Resources: {One: {Type: AWS::SSM::Parameter, Properties: {Type: String, Value: '%d'}}}", value))

@@ -28,7 +28,7 @@ const trustsCloudFormation = `{"Effect": "Allow", "Principal": {"Service": "clou
 // calls a follower.
 type roleLab struct {
 	stacks
-	trio     *trio
+	trio     *testCluster
 	iam      iamv1.IAMClient
 	deployer context.Context
 }
@@ -243,7 +243,7 @@ func TestServiceRole(t *testing.T) {
 
 // A nested stack uses its parent's role, even after that role has changed.
 func TestNestedStackInheritsRole(t *testing.T) {
-	l := stacksOn(t, startTrio(t, nil).nodes[0])
+	l := stacksOn(t, startNode(t))
 	roles := roleLab{stacks: l, iam: iamv1.NewIAMClient(l.node.Conn())}
 	first := roles.role("first", trustsCloudFormation, `"*"`)
 	second := roles.role("second", trustsCloudFormation, `"*"`)

@@ -180,7 +180,7 @@ func TestRollbackOfContestedThings(t *testing.T) {
 	if testing.Short() {
 		t.Skip("some hundred deployments are not for -short")
 	}
-	node := startTrio(t, nil).nodes[0]
+	node := startNode(t)
 	for name, ways := range contests(stacksOn(t, node)) {
 		for i, before := range ways {
 			t.Run(fmt.Sprint(name, i), func(t *testing.T) {
@@ -206,7 +206,7 @@ func TestRollbackOfContestedThings(t *testing.T) {
 
 // Whatever a rollback took from a resource is restored, even if the rollback has to be continued.
 func TestContinuedRollbackRepairs(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	iam := iamv1.NewIAMClient(s.node.Conn())
 	own := &iamv1.CreatePolicyRequest{PolicyName: new("own"), PolicyDocument: new(`{"Statement": {"Effect": "Allow", "Action": "*", "Resource": "*"}}`)}
 	const arn = "arn:aws:iam::123456789012:policy/own"
@@ -229,7 +229,7 @@ func TestContinuedRollbackRepairs(t *testing.T) {
 
 // A rollback does not repeat the previous template's lookups of external values.
 func TestRollbackKeepsWhatWasLookedUp(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	put := func(value string) {
 		s.must(ssmv1.NewSSMClient(s.node.Conn()).PutParameter(t.Context(), &ssmv1.PutParameterRequest{Name: new("/in"), Type: new("String"), Value: &value, Overwrite: new(true)}))
 	}
@@ -247,7 +247,7 @@ func TestRollbackKeepsWhatWasLookedUp(t *testing.T) {
 
 // A rollback gives a security group the allow-all rule if and only if the group had that rule before.
 func TestRollbackOpensNoGroup(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	group := func(more ...string) string {
 		return "Resources:" + aVPC + declare("Group", "EC2::SecurityGroup", append(more, "GroupDescription: ours, VpcId: !Ref Vpc")...)
 	}
@@ -268,7 +268,7 @@ func TestRollbackOpensNoGroup(t *testing.T) {
 
 // A resource whose update failed still uses the resources that it used before.
 func TestStackIsDeletedAfterAFailedChange(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	template := func(group string) string {
 		return "Resources:" + aVPC + declare("Group", "EC2::SecurityGroup", "GroupDescription: ours, VpcId: !Ref Vpc") +
 			declare("Endpoint", "EC2::VPCEndpoint", "VpcId: !Ref Vpc, VpcEndpointType: Interface, ServiceName: com.amazonaws.us-west-2.execute-api, SecurityGroupIds: ["+group+"]",
@@ -282,7 +282,7 @@ func TestStackIsDeletedAfterAFailedChange(t *testing.T) {
 // A resource is rolled back after its dependencies. If a dependency is restored with different attributes,
 // the references to them are updated, including in nested stacks.
 func TestRollbackFollowsReferences(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	ssm := ssmv1.NewSSMClient(s.node.Conn())
 	value := func(name string) string {
 		// The error can be ignored, because a missing parameter fails the comparison.
@@ -322,7 +322,7 @@ func TestRollbackFollowsReferences(t *testing.T) {
 // After a failure without a rollback, the next deployment creates the missing resources, with the values of
 // the failed deployment.
 func TestStackIsDeployedAgain(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	template := func(policy, path string) string {
 		return "Parameters: {Name: {Type: String}}\nResources:" + anAPI + declare("Role", "IAM::Role", trust, "ManagedPolicyArns: ["+managed+policy+"]") +
 			declare("Copy", "SSM::Parameter", "Name: !Ref Name, Type: String, Value: !GetAtt Role.Arn") +
@@ -349,7 +349,7 @@ func TestStackIsDeployedAgain(t *testing.T) {
 
 // After a failure, the events carry an ID for each operation and for each rollback.
 func TestEventsNameTheirOperation(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	s.deploy("shop", "Resources:"+aVPC, "CREATE_COMPLETE")
 	for range 2 {
 		s.deploy("shop", "Resources:"+aSubnet+failsLast, "UPDATE_ROLLBACK_COMPLETE")
@@ -371,7 +371,7 @@ func TestEventsNameTheirOperation(t *testing.T) {
 
 // A definition replaces all parts of its API, even in a change that fails afterward.
 func TestRollbackOfHalfADefinition(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	s.deploy("shop", "Resources:"+anAPI, "CREATE_COMPLETE")
 	made := s.made()
 	const more = `Name: shop, Body: {openapi: 3.0.1, info: {title: t, version: "1"}, paths: {}}, MinimumCompressionSize: -7`
@@ -382,7 +382,7 @@ func TestRollbackOfHalfADefinition(t *testing.T) {
 // A single request deletes a stack even if its template does not declare the dependencies between
 // resources.
 func TestStackIsDeletedInAnyOrder(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	group, user := declare("Team", "IAM::Group", "GroupName: team"), declare("Ada", "IAM::User", "UserName: ada, Groups: [team]")
 	s.deploy("shop", "Resources:"+group, "CREATE_COMPLETE")
 	s.deploy("shop", "Resources:"+group+user, "UPDATE_COMPLETE")

@@ -156,7 +156,7 @@ func serveCustomResource(s stacks, answer string) {
 }
 
 // awaitPurge waits until each node has taken the raft snapshots of a purge.
-func awaitPurge(t *testing.T, c *trio) {
+func awaitPurge(t *testing.T, c *testCluster) {
 	t.Helper()
 	for _, node := range c.nodes {
 		poll.Until(t, node.cfg.ID+" has purged its history", func() bool {
@@ -167,7 +167,7 @@ func awaitPurge(t *testing.T, c *trio) {
 }
 
 // checkNoSecrets searches all files of all nodes.
-func checkNoSecrets(t *testing.T, c *trio) {
+func checkNoSecrets(t *testing.T, c *testCluster) {
 	t.Helper()
 	for _, node := range c.nodes {
 		err := filepath.WalkDir(node.cfg.Dir, func(path string, d fs.DirEntry, err error) error {

@@ -101,7 +101,7 @@ func (s stacks) integrate(calls []serviceCall) {
 }
 
 func TestIntegrationsWithoutOtherServer(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	s.deploy("services", integrationStack, "CREATE_COMPLETE")
 	s.integrate([]serviceCall{
 		{uri: "s3:path/files/open.txt", method: "PUT", body: "hello", status: 200},

@@ -82,7 +82,7 @@ func TestStackOutlivesLeader(t *testing.T) {
 
 // A failed deployment restores the previous state.
 func TestStackRollsBack(t *testing.T) {
-	node := startTrio(t, nil).nodes[0]
+	node := startNode(t)
 	client, ctx := cloudformationv1.NewCloudFormationClient(node.Conn()), within(t, time.Minute)
 	name := new("shop")
 	remove := func() {

@@ -177,7 +177,7 @@ func TestStackUpdates(t *testing.T) {
 	if testing.Short() {
 		t.Skip("some hundred deployments are not for -short")
 	}
-	node := startTrio(t, nil).nodes[0]
+	node := startNode(t)
 	// This creates the resources that an account gets on first use.
 	first := stacksOn(t, node)
 	first.deploy("first", "Resources:"+aVPC+aFunction+anAPI, "CREATE_COMPLETE")

@@ -7,7 +7,7 @@ import (
 )
 
 func TestStackFailsWithItsVPCLink(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	const template = `
 Resources:
   Link:

@@ -11,7 +11,7 @@ import (
 
 // A stack warns about a missing permission only if no later resource grants it.
 func TestStackEventsWarnOfLeniencies(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	const template = `
 Parameters: {Network: {Type: "AWS::EC2::VPC::Id", Default: vpc-0123456789abcdef0}}
 Resources:` + aRole + `
@@ -59,7 +59,7 @@ Resources:` + aRole + `
 }
 
 func TestInlineCodeNeedsNodeOrPython(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s := stacksOn(t, startNode(t))
 	const (
 		refusal  = "ZipFile can only be used"
 		template = `
