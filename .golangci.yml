@@ -39,5 +39,3 @@ linters:
       - linters: [staticcheck]
         text: "SA1008"
         path: _test\.go
-run:
-  timeout: 15m

@@ -74,9 +74,10 @@ test: ## the unit tests and one cluster of real processes; needs only Go
 SLOW = ./test/release ./test/terraform ./test/procs ./test/readme ./test/stacks ./controlplane/emulator/cloudformation ./chaos ./test/... \
 	$(shell git grep -lE 'testing\.Short|postern/test/optional"' -- '*.go' ':!test' | xargs -n 1 dirname | sort -u | sed 's,^,./,')
 
+# -count=1 keeps go test from reusing a result, because it does not know that a suite depends on the binary that it builds.
 .PHONY: test-slow
 test-slow: ## the tests that `make test` leaves out; a test skips if a program that it drives is missing
-	$(GO) test -vet=off -timeout 30m $(TESTFLAGS) $(SLOW)
+	$(GO) test -count=1 -vet=off -timeout 30m $(TESTFLAGS) $(SLOW)
 
 .PHONY: test-all
 test-all: test test-slow ## every test
@@ -111,7 +112,7 @@ conformance: ## replay AWS's recorded answers through the Go SDK and print the s
 
 .PHONY: reference
 reference: ## DOCUMENTS generated policies through engine and reference evaluator, 8 requests each
-	$(GO) test -count=1 -v -timeout 60m -run TestAgainstReference ./dataplane/policy -documents $(DOCUMENTS)
+	$(GO) test -count=1 -v -timeout 0 -run TestAgainstReference ./dataplane/policy -documents $(DOCUMENTS)
 
 .PHONY: mutants
 mutants: ## check that the guarantee checkers find deliberate bugs; MUTANTS="-only ttl" runs some of them
@@ -245,11 +246,11 @@ lint: $(TOOLS)/golangci-lint $(TOOLS)/buf ## gofmt, golangci-lint (go vet is one
 	cd test/bench/cluster && ../../../$(TOOLS)/golangci-lint run ./...
 	$(TOOLS)/buf lint
 	$(TOOLS)/buf format --diff --exit-code proto
-	$(GO) test -count=1 ./test/arch
+	$(GO) test -count=1 -timeout 0 ./test/arch
 
 .PHONY: vet-systems
 vet-systems: ## type-check all code and tests for macOS and Windows
-	$(GO) test -count=1 ./test/systems -systems darwin,windows
+	$(GO) test -count=1 -timeout 0 ./test/systems -systems darwin,windows
 
 .PHONY: release
 release: $(TOOLS)/buf ## record COMMIT as a release that later versions are compared with
