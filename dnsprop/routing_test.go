@@ -254,7 +254,7 @@ func TestRoutingFollowsRulesAndPrivateDNS(t *testing.T) {
 	})
 }
 
-// A resolver and a name server both list each link of a chain with its own TTL.
+// A resolver and a name server both list each link of the selected chain with its own TTL, and know its last change.
 func TestRoutingListsParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, "instant")
@@ -262,17 +262,21 @@ func TestRoutingListsParts(t *testing.T) {
 		l.settings()
 		l.vpc(7, func(*dnsv1.Vpc) {})
 		l.route("api", "A", "PRIMARY 1.0.0.1 bad", "SECONDARY 1.0.0.2")
-		l.hosted("instant", public1, "www 300 CNAME "+routedName)
+		time.Sleep(time.Minute)
+		changed := l.hosted("instant", public1, "www 300 CNAME "+routedName).GetChange().GetAttempts()[0]
 		l.fakeChecks()
 		want := []string{
-			"www.example.com. [api.example.com.] 5m0s routed=false",
-			"api.example.com. [1.0.0.1] 1m0s routed=true",
-			"api.example.com. [1.0.0.2] 1m0s routed=true",
+			"www.example.com. [api.example.com.] 5m0s",
+			"api.example.com. [1.0.0.2] 1m0s",
 		}
 		for _, place := range []string{"vpc-7/us-west-2a", "ns1"} {
 			var got []string
-			for _, p := range l.routing("www.example.com.", place).GetParts() {
-				got = append(got, fmt.Sprintf("%s %v %v routed=%v", p.GetName(), p.GetValues(), time.Duration(p.GetTtl()), p.GetRouted()))
+			routing := l.routing("www.example.com.", place)
+			if routing.GetDetectedAt() != changed {
+				t.Errorf("the last change at %s was at %d, want %d", place, routing.GetDetectedAt(), changed)
+			}
+			for _, p := range routing.GetParts() {
+				got = append(got, fmt.Sprintf("%s %v %v", p.GetName(), p.GetValues(), time.Duration(p.GetTtl())))
 			}
 			if !slices.Equal(got, want) {
 				t.Errorf("parts at %s: got %q, want %q", place, got, want)

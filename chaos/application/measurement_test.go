@@ -2,6 +2,7 @@ package application
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -31,6 +32,8 @@ type scenario struct {
 	detection     int
 	profile       string
 	brokenStandby bool
+	// repointed is true if a program replaces the primary's record with the standby's.
+	repointed bool
 	// stop is the kind of hop that stops the primary. If partly is true, another path to the primary works.
 	stop       string
 	partly     bool
@@ -59,13 +62,21 @@ func (c scenario) surveyAt(now int) *survey {
 	path := func(address, kind string, passes bool) *adminv1.ConnectionPath {
 		return &adminv1.ConnectionPath{Address: address, Reached: passes, Hops: []*adminv1.Hop{{Kind: kind, Passes: passes}}}
 	}
+	paths := []*adminv1.ConnectionPath{
+		path(primary, c.stop, now < 0),
+		path(primary, c.stop, now < 0 || c.partly),
+		path(standby, "policies", !c.brokenStandby),
+	}
+	if c.repointed {
+		routing.Parts = []*dnsv1.AnswerPart{{Name: "api.", Values: slices.Concat(west.GetSelected(), east.GetSelected()), Ttl: routing.GetTtl()}}
+		if now >= c.shown {
+			routing.Candidates = routing.Candidates[1:]
+			paths = paths[2:]
+		}
+	}
 	s := surveyOf(&adminv1.ExplainConnectionResponse{
 		Survey: &adminv1.Survey{Routing: routing, Dependencies: []*adminv1.Dependency{{Kind: adminv1.DependencyKind_DEPENDENCY_KIND_API}}},
-		Paths: []*adminv1.ConnectionPath{
-			path(primary, c.stop, now < 0),
-			path(primary, c.stop, now < 0 || c.partly),
-			path(standby, "policies", !c.brokenStandby),
-		},
+		Paths:  paths,
 	})
 	s.LongestDetectionMs = int64(c.detection) * 1000
 	s.resolved = []string{standby}
@@ -116,6 +127,8 @@ func TestJudge(t *testing.T) {
 	}{
 		{"a failover", scenario{shown: 10, resolved: 25, recovered: 30}, evidence.Observed, ""},
 		{"a cache that expires early by luck", scenario{shown: 50, resolved: 51, recovered: 51}, evidence.Missing, "limit of 1m0s by 10s"},
+		{"a changed record", scenario{repointed: true, shown: 10, resolved: 25, recovered: 30}, evidence.Observed, ""},
+		{"a changed record and luck", scenario{repointed: true, shown: 50, resolved: 51, recovered: 51}, evidence.Missing, "1m0s by 10s"},
 		{"a check that is due by luck", scenario{shown: 10, resolved: 25, recovered: 30, detection: 45}, evidence.Missing, "1m0s by 7s"},
 		{"a check that is always in time", scenario{shown: 10, resolved: 25, recovered: 30, detection: 30}, evidence.Observed, ""},
 		{"name servers that are fast by luck", scenario{shown: 10, resolved: 25, recovered: 30, profile: "aws"}, evidence.Missing, "by 48s"},

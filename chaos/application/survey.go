@@ -274,11 +274,18 @@ func (s *survey) works() bool {
 	return s.settled && s.stopAmong(s.selected) == nil && s.resolverIsCurrent()
 }
 
-// movedAwayFrom reports whether DNS has withdrawn an address of an earlier survey that has since stopped working.
+// movedAwayFrom reports whether DNS has withdrawn an address of an earlier survey that may have stopped working.
 func (s *survey) movedAwayFrom(earlier *survey) bool {
 	return slices.ContainsFunc(earlier.selected, func(address string) bool {
-		return s.stops[address] != nil && !slices.Contains(s.selected, address)
+		return !slices.Contains(s.selected, address) && (s.stops[address] != nil || s.hasLostRecordOf(address))
 	})
+}
+
+// hasLostRecordOf reports whether the name resolves, but no record leads to an address any more, because a program has
+// changed a record. The survey has not traced such an address.
+func (s *survey) hasLostRecordOf(address string) bool {
+	isTraced := slices.ContainsFunc(s.paths, func(p *adminv1.ConnectionPath) bool { return p.GetAddress() == address })
+	return !isTraced && !isName(address) && len(s.GetRouting().GetParts()) > 0
 }
 
 func (s *survey) unhealthyTargets() (names []string) {

@@ -57,18 +57,19 @@ func (m *measurement) failoverBetween(before, now *survey) failover {
 	}
 }
 
-// ttlOfChange returns how long a resolver can hide the change from one routing to another. A part of the answer that is
-// the same in both, such as a plain CNAME in front of a load balancer, hides nothing.
+// ttlOfChange returns how long a resolver can hide the change from one routing to another. That is the longest TTL of
+// a withdrawn part of the answer, among the names that the resolver still looks up. A record that stays the same hides
+// nothing, and neither does a standby's record, which the resolver has not cached.
 func ttlOfChange(before, now *dnsv1.Routing) time.Duration {
 	if len(before.GetParts()) == 0 || len(now.GetParts()) == 0 {
 		// The DNS servers of earlier releases do not list the parts.
 		return time.Duration(max(before.GetTtl(), now.GetTtl()))
 	}
 	var longest int64
-	for _, part := range slices.Concat(before.GetParts(), now.GetParts()) {
-		isSame := func(other *dnsv1.AnswerPart) bool { return proto.Equal(part, other) }
-		stays := slices.ContainsFunc(before.GetParts(), isSame) && slices.ContainsFunc(now.GetParts(), isSame)
-		if part.GetRouted() || !stays {
+	for _, part := range before.GetParts() {
+		isLookedUp := slices.ContainsFunc(now.GetParts(), func(p *dnsv1.AnswerPart) bool { return p.GetName() == part.GetName() })
+		stays := slices.ContainsFunc(now.GetParts(), func(p *dnsv1.AnswerPart) bool { return proto.Equal(p, part) })
+		if isLookedUp && !stays {
 			longest = max(longest, part.GetTtl())
 		}
 	}

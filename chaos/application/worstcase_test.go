@@ -19,7 +19,8 @@ func TestTTLOfChange(t *testing.T) {
 		movedFront = part("www.", time.Second, "standby.")
 		bothZones  = part("balancer.", time.Minute, "10.0.1.1", "10.0.2.1")
 		oneZone    = part("balancer.", time.Minute, "10.0.2.1")
-		primary    = &dnsv1.AnswerPart{Name: "api.", Ttl: int64(2 * time.Minute), Values: []string{"www."}, Routed: true}
+		primary    = part("api.", 10*time.Second, "www.")
+		standby    = part("api.", 2*time.Minute, "standby.")
 	)
 	tests := []struct {
 		name        string
@@ -27,9 +28,10 @@ func TestTTLOfChange(t *testing.T) {
 		want        time.Duration
 	}{
 		{"a plain CNAME in front of a balancer", routing(front, bothZones), routing(front, oneZone), time.Minute},
-		{"a change that one name server shows", routing(front, bothZones), routing(front, bothZones, oneZone), time.Minute},
 		{"a plain CNAME that a program has changed", routing(front, bothZones), routing(movedFront), 5 * time.Minute},
-		{"a failover record in front of a CNAME", routing(primary, front, bothZones), routing(primary, front, bothZones), 2 * time.Minute},
+		{"a failover record in front of a CNAME", routing(primary, front, bothZones), routing(standby), 10 * time.Second},
+		{"a failback", routing(standby), routing(primary, front, bothZones), 2 * time.Minute},
+		{"one of two weighted records", routing(primary, standby, front, bothZones), routing(primary, front, bothZones), 2 * time.Minute},
 		{"a DNS server that lists no parts", routing(), routing(), time.Hour},
 	}
 	for _, tt := range tests {

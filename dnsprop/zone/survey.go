@@ -62,7 +62,10 @@ func (s *Survey) NotePart(name string, answer *Answer, ttl time.Duration) {
 		return
 	}
 	s.ttl = max(s.ttl, ttl)
-	part := &dnsv1.AnswerPart{Name: name, Ttl: int64(ttl), Routed: answer.Decision != nil}
+	if !areEligible(s.decisions) {
+		return
+	}
+	part := &dnsv1.AnswerPart{Name: name, Ttl: int64(ttl)}
 	for _, address := range answer.RRset.Addresses {
 		part.Values = append(part.Values, address.String())
 	}
@@ -82,21 +85,36 @@ func (s *Survey) noteTimeline(t Timeline, at int64) {
 	for _, transition := range t {
 		shown := slices.Max(transition.Shown[:])
 		s.unsettled = s.unsettled || shown > at
-		isLatest := transition.Detected > s.detected || transition.Detected == s.detected && shown > s.shown
-		if isLatest && transition.Detected <= at {
-			s.detected = transition.Detected
-			s.shown = shown
+		if transition.Detected <= at {
+			s.noteIfLatest(transition.Detected, shown)
 		}
 	}
 }
 
-// noteChanges records whether a change of some names is still on its way to a name server. A lost change is not.
+// noteIfLatest records when a change began and when the last name server shows it, unless a later change is known.
+func (s *Survey) noteIfLatest(detected, shown int64) {
+	if detected > s.detected || detected == s.detected && shown > s.shown {
+		s.detected = detected
+		s.shown = shown
+	}
+}
+
+// areEligible reports whether the routing policies could make each of the decisions now.
+func areEligible(decisions []*Decision) bool {
+	return !slices.ContainsFunc(decisions, func(d *Decision) bool { return !slices.Contains(d.eligible, d.chosen[0]) })
+}
+
+// noteChanges records whether a change of some names is still on its way to a name server, which a lost change is not.
+// It also records when a user has last changed one of the names.
 func (s *Survey) noteChanges(z *Zone, rtype uint16, at int64, names ...string) {
 	isComing := func(instant int64) bool { return instant > at && instant != Never }
 	for _, name := range names {
 		for _, v := range slices.Concat(z.set(name, rtype), z.set(name, dns.TypeCNAME)) {
 			if slices.ContainsFunc(v.Change.shown[:], isComing) || slices.ContainsFunc(v.Change.settled[:], isComing) {
 				s.unsettled = true
+			}
+			if shown := slices.Max(v.Change.shown[:]); z.Hosted() && shown != Never && v.Change.Committed <= at {
+				s.noteIfLatest(v.Change.Committed, shown)
 			}
 		}
 	}
@@ -115,14 +133,13 @@ func (s *Survey) EndWalk(answer []dns.RR) {
 		return
 	}
 	c := s.candidateOf(decisions)
-	selected := true
+	selected := areEligible(decisions)
 	for _, d := range decisions {
 		member := d.chosen[0]
 		r := d.group.members[member].routing
 		c.Healthy = c.Healthy && d.healthy[member]
 		c.HealthCheckId = cmp.Or(c.HealthCheckId, r.healthCheck)
 		c.EvaluatesTargetHealth = c.EvaluatesTargetHealth || r.evaluatesTarget
-		selected = selected && slices.Contains(d.eligible, member)
 	}
 	for _, address := range addresses {
 		c.Addresses = appendNew(c.Addresses, address.String())

@@ -460,15 +460,15 @@ type Routing struct {
 	// Whether the selected addresses stay as they are until something else fails or recovers. It is false while a health
 	// check may not have seen the current outages, and while a change has not reached every name server.
 	Settled bool `protobuf:"varint,2,opt,name=settled,proto3" json:"settled,omitempty"`
-	// When the latest change of health among the candidates was noticed, and when the last name server showed it. Both
-	// are 0 if no such change is known.
+	// When the latest change of the candidates' health was noticed or of their records was committed, and when the last
+	// name server showed it. Both are 0 if no such change is known.
 	DetectedAt int64 `protobuf:"varint,3,opt,name=detected_at,json=detectedAt,proto3" json:"detected_at,omitempty"`
 	ShownAt    int64 `protobuf:"varint,4,opt,name=shown_at,json=shownAt,proto3" json:"shown_at,omitempty"`
 	// The longest time for which a resolver caches a part of the answer, in nanoseconds of the DNS clock.
 	Ttl int64 `protobuf:"varint,5,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// The Resolver rules that the question can pass on its way to any candidate.
 	Forwardings []*Forwarding `protobuf:"bytes,6,rep,name=forwardings,proto3" json:"forwardings,omitempty"`
-	// The parts of all answers.
+	// The parts of all answers that a name server can give now.
 	Parts         []*AnswerPart `protobuf:"bytes,7,rep,name=parts,proto3" json:"parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -560,9 +560,7 @@ type AnswerPart struct {
 	// The addresses, or the target of the CNAME.
 	Values []string `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`
 	// The time for which a resolver caches the part, in nanoseconds of the DNS clock.
-	Ttl int64 `protobuf:"varint,3,opt,name=ttl,proto3" json:"ttl,omitempty"`
-	// Whether a routing policy has chosen the values.
-	Routed        bool `protobuf:"varint,4,opt,name=routed,proto3" json:"routed,omitempty"`
+	Ttl           int64 `protobuf:"varint,3,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -616,13 +614,6 @@ func (x *AnswerPart) GetTtl() int64 {
 		return x.Ttl
 	}
 	return 0
-}
-
-func (x *AnswerPart) GetRouted() bool {
-	if x != nil {
-		return x.Routed
-	}
-	return false
 }
 
 // Forwarding is the use of a Resolver rule for one name.
@@ -1729,13 +1720,12 @@ const file_postern_dns_v1_explain_proto_rawDesc = "" +
 	"\bshown_at\x18\x04 \x01(\x03R\ashownAt\x12\x10\n" +
 	"\x03ttl\x18\x05 \x01(\x03R\x03ttl\x12<\n" +
 	"\vforwardings\x18\x06 \x03(\v2\x1a.postern.dns.v1.ForwardingR\vforwardings\x120\n" +
-	"\x05parts\x18\a \x03(\v2\x1a.postern.dns.v1.AnswerPartR\x05parts\"b\n" +
+	"\x05parts\x18\a \x03(\v2\x1a.postern.dns.v1.AnswerPartR\x05parts\"J\n" +
 	"\n" +
 	"AnswerPart\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06values\x18\x02 \x03(\tR\x06values\x12\x10\n" +
-	"\x03ttl\x18\x03 \x01(\x03R\x03ttl\x12\x16\n" +
-	"\x06routed\x18\x04 \x01(\bR\x06routed\"b\n" +
+	"\x03ttl\x18\x03 \x01(\x03R\x03ttl\"b\n" +
 	"\n" +
 	"Forwarding\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
