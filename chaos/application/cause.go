@@ -21,7 +21,7 @@ func (m *measurement) cause() string {
 	if stop := s.stopAmong(s.selected); stop != nil {
 		return m.causeOfStop(m.healthy, s, stop)
 	}
-	if s.stopAmong(s.resolved) != nil {
+	if s.resolvesToOldAddress(m.healthy) {
 		ttl := ttlOfChange(m.healthy.GetRouting(), s.GetRouting())
 		return fmt.Sprintf("the resolver still gives the old address, which it caches for up to %v", ttl)
 	}

@@ -75,7 +75,7 @@ func (m *measurement) addSurvey(s *survey, now time.Time) {
 			*since = now
 		}
 	}
-	broken := s.stopAmong(s.resolved) != nil || s.hasLostName()
+	broken := s.resolvesToOldAddress(m.healthy) || s.hasLostName()
 	follow(&m.provenSince, s.unprovenCall() == nil)
 	follow(&m.worksSince, s.works())
 	follow(&m.repairedSince, s.stopAmong(s.selected) == nil)

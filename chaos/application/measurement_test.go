@@ -32,6 +32,8 @@ type scenario struct {
 	detection     int
 	profile       string
 	brokenStandby bool
+	// deep is true if the primary fails because of something that it calls, so that its own path works.
+	deep bool
 	// repointed is true if a program replaces the primary's record with the standby's.
 	repointed bool
 	// stop is the kind of hop that stops the primary. If partly is true, another path to the primary works.
@@ -63,8 +65,8 @@ func (c scenario) surveyAt(now int) *survey {
 		return &adminv1.ConnectionPath{Address: address, Reached: passes, Hops: []*adminv1.Hop{{Kind: kind, Passes: passes}}}
 	}
 	paths := []*adminv1.ConnectionPath{
-		path(primary, c.stop, now < 0),
-		path(primary, c.stop, now < 0 || c.partly),
+		path(primary, c.stop, now < 0 || c.deep),
+		path(primary, c.stop, now < 0 || c.deep || c.partly),
 		path(standby, "policies", !c.brokenStandby),
 	}
 	if c.repointed {
@@ -129,6 +131,9 @@ func TestJudge(t *testing.T) {
 		{"a cache that expires early by luck", scenario{shown: 50, resolved: 51, recovered: 51}, evidence.Missing, "limit of 1m0s by 10s"},
 		{"a changed record", scenario{repointed: true, shown: 10, resolved: 25, recovered: 30}, evidence.Observed, ""},
 		{"a changed record and luck", scenario{repointed: true, shown: 50, resolved: 51, recovered: 51}, evidence.Missing, "1m0s by 10s"},
+		{"a deep failure", scenario{deep: true, shown: 10, resolved: 25, recovered: 30}, evidence.Observed, ""},
+		{"a deep failure and luck", scenario{deep: true, shown: 50, resolved: 51, recovered: 51}, evidence.Missing, "1m0s by 10s"},
+		{"a deep failure and a cache", scenario{deep: true, shown: 50, resolved: 70, recovered: 70}, evidence.Failed, "the resolver still gives"},
 		{"a check that is due by luck", scenario{shown: 10, resolved: 25, recovered: 30, detection: 45}, evidence.Missing, "1m0s by 7s"},
 		{"a check that is always in time", scenario{shown: 10, resolved: 25, recovered: 30, detection: 30}, evidence.Observed, ""},
 		{"name servers that are fast by luck", scenario{shown: 10, resolved: 25, recovered: 30, profile: "aws"}, evidence.Missing, "by 48s"},

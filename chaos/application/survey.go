@@ -274,18 +274,20 @@ func (s *survey) works() bool {
 	return s.settled && s.stopAmong(s.selected) == nil && s.resolverIsCurrent()
 }
 
-// movedAwayFrom reports whether DNS has withdrawn an address of an earlier survey that may have stopped working.
+// movedAwayFrom reports whether DNS has withdrawn an address of an earlier survey in favour of another one, or because
+// the address has stopped working. A trace that reaches a withdrawn address does not show that the address works, because
+// the server there may have lost something that it calls.
 func (s *survey) movedAwayFrom(earlier *survey) bool {
+	resolves := slices.ContainsFunc(s.selected, func(address string) bool { return !isName(address) })
 	return slices.ContainsFunc(earlier.selected, func(address string) bool {
-		return !slices.Contains(s.selected, address) && (s.stops[address] != nil || s.hasLostRecordOf(address))
+		return !slices.Contains(s.selected, address) && (resolves || s.stops[address] != nil)
 	})
 }
 
-// hasLostRecordOf reports whether the name resolves, but no record leads to an address any more, because a program has
-// changed a record. The survey has not traced such an address.
-func (s *survey) hasLostRecordOf(address string) bool {
-	isTraced := slices.ContainsFunc(s.paths, func(p *adminv1.ConnectionPath) bool { return p.GetAddress() == address })
-	return !isTraced && !isName(address) && len(s.GetRouting().GetParts()) > 0
+// resolvesToOldAddress reports whether the client's resolver gives an address that is broken, or that DNS has withdrawn
+// since an earlier survey.
+func (s *survey) resolvesToOldAddress(earlier *survey) bool {
+	return s.stopAmong(s.resolved) != nil || s.movedAwayFrom(earlier) && !containsAll(s.selected, s.resolved)
 }
 
 func (s *survey) unhealthyTargets() (names []string) {
