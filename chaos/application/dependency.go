@@ -52,7 +52,7 @@ var kindsOfDependency = map[adminv1.DependencyKind]kindOfDependency{
 	adminv1.DependencyKind_DEPENDENCY_KIND_SERVER:            {serverNoun, "runs", ""},
 	adminv1.DependencyKind_DEPENDENCY_KIND_API:               {"API", "", ""},
 	adminv1.DependencyKind_DEPENDENCY_KIND_VPC_LINK:          {"VPC link", "has an interface", ""},
-	adminv1.DependencyKind_DEPENDENCY_KIND_RESOLVER_ENDPOINT: {"Resolver endpoint", "has addresses", ""},
+	adminv1.DependencyKind_DEPENDENCY_KIND_RESOLVER_ENDPOINT: {"Resolver endpoint", "carries the queries", ""},
 }
 
 // resourceKey identifies a resource in all surveys. A host has the same key as a target, a server and a client.

@@ -51,6 +51,10 @@ type measurement struct {
 	repairedSince time.Time
 	// provenSince is the time since which every call has either worked, or failed in a way that its caller has met.
 	provenSince time.Time
+	// deadAddressSince is the time since which the resolver has given an address at which no request succeeds, or zero.
+	deadAddressSince time.Time
+	// copedWithDeadAddress is true once a run of requests has succeeded while the resolver gave such an address.
+	copedWithDeadAddress bool
 	// activity is what a persistent program has done since resolvedSince.
 	activity activity
 }
@@ -81,6 +85,8 @@ func (m *measurement) addSurvey(s *survey, now time.Time) {
 	follow(&m.repairedSince, s.stopAmong(s.selected) == nil)
 	follow(&m.resolvedSince, !broken)
 	follow(&m.exposedSince, broken && s.settled && (s.resolverIsCurrent() || s.hasLostName()))
+	follow(&m.deadAddressSince, s.stopAmong(s.resolved) != nil && !containsAll(s.working, s.resolved))
+	m.copedWithDeadAddress = m.copedWithDeadAddress || m.requests.stableSince(m.deadAddressSince)
 }
 
 // sinceFault returns the time on the DNS clock from the fault until a real time.

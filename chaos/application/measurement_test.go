@@ -41,6 +41,8 @@ type scenario struct {
 	partly     bool
 	ownClient  bool
 	persistent bool
+	// retried is the number of failures that the edges have seen, and the client has not reported.
+	retried int
 	// pause is the additional time between two requests.
 	pause int
 	// stall is how long the first request takes.
@@ -98,6 +100,7 @@ func (c scenario) play() *Recovery {
 		healthy:    c.surveyAt(-1),
 		ownClient:  c.ownClient,
 		persistent: c.persistent,
+		served:     servedCounts{failures: c.retried},
 	}
 	var requests []request
 	for now := 0; ; now++ {
@@ -134,10 +137,13 @@ func TestJudge(t *testing.T) {
 		{"a deep failure", scenario{deep: true, shown: 10, resolved: 25, recovered: 30}, evidence.Observed, ""},
 		{"a deep failure and luck", scenario{deep: true, shown: 50, resolved: 51, recovered: 51}, evidence.Missing, "1m0s by 10s"},
 		{"a deep failure and a cache", scenario{deep: true, shown: 50, resolved: 70, recovered: 70}, evidence.Failed, "the resolver still gives"},
+		{"a program that was given the standby by luck", scenario{ownClient: true, shown: 50}, evidence.Missing, "1m0s by 10s"},
+		{"a program that may have missed a rare path", scenario{ownClient: true, partly: true, shown: 50, resolved: 55}, evidence.Missing, "by 10s"},
+		{"a program that copes with the primary", scenario{ownClient: true, shown: 50, resolved: 55}, evidence.Observed, ""},
 		{"a check that is due by luck", scenario{shown: 10, resolved: 25, recovered: 30, detection: 45}, evidence.Missing, "1m0s by 7s"},
 		{"a check that is always in time", scenario{shown: 10, resolved: 25, recovered: 30, detection: 30}, evidence.Observed, ""},
 		{"name servers that are fast by luck", scenario{shown: 10, resolved: 25, recovered: 30, profile: "aws"}, evidence.Missing, "by 48s"},
-		{"a program that misses a slow check", scenario{ownClient: true, detection: 65}, evidence.Missing, "1m0s by 5s"},
+		{"a program that misses a slow check", scenario{ownClient: true, detection: 65}, evidence.Missing, "1m0s by 25s"},
 		{"a slow resolver", scenario{shown: 50, resolved: 70, recovered: 70}, evidence.Failed, "the resolver still gives"},
 		{"a client that keeps its address", scenario{shown: 10, resolved: 20, recovered: never}, evidence.Failed, "still fail"},
 		{"no health check", scenario{shown: never, resolved: never, recovered: never}, evidence.Failed, "the primary stays healthy"},
@@ -190,7 +196,7 @@ func TestResultOfLine(t *testing.T) {
 // The path is broken for longer than the bound, and none of the client's few requests fails.
 func TestOutageBetweenRequestsIsNoPass(t *testing.T) {
 	for pause, want := range map[int]evidence.Status{0: evidence.Observed, 3: evidence.Missing} {
-		r := scenario{shown: 65, resolved: 65, settles: 65, partly: true, ownClient: true, pause: pause}.play()
+		r := scenario{shown: 65, resolved: 65, settles: 65, partly: true, ownClient: true, retried: 10, pause: pause}.play()
 		if r.Status != want {
 			t.Errorf("with pauses of %d s, got %s (%s), want %s", pause, r.Status, r.Cause, want)
 		}

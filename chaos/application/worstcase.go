@@ -33,10 +33,16 @@ type failover struct {
 	isOwn bool
 }
 
-// failovers returns the failovers whose duration can delay the recovery. A program that runs once for each request, and
-// has never failed, has shown that it copes with a broken address.
+// clientNeedsNoFailover reports whether the client is a program that runs once for each request, and has met a broken
+// address without ever failing. A program that was only given working addresses has shown nothing.
+func (m *measurement) clientNeedsNoFailover() bool {
+	hasMetBrokenAddress := m.copedWithDeadAddress || m.clientAvoidsBrokenPath()
+	return m.ownClient && !m.persistent && m.requests.failed == 0 && hasMetBrokenAddress
+}
+
+// failovers returns the failovers whose duration can delay the recovery.
 func (m *measurement) failovers() (found []failover) {
-	if m.current.movedAwayFrom(m.healthy) && (!m.ownClient || m.persistent || m.requests.failed > 0) {
+	if m.current.movedAwayFrom(m.healthy) && !m.clientNeedsNoFailover() {
 		own := m.failoverBetween(m.healthy, m.current)
 		own.isOwn = true
 		found = append(found, own)
