@@ -1,7 +1,9 @@
 package application
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/posternhq/postern/chaos/staleness"
@@ -51,10 +53,10 @@ type measurement struct {
 	repairedSince time.Time
 	// provenSince is the time since which every call has either worked, or failed in a way that its caller has met.
 	provenSince time.Time
-	// deadAddressSince is the time since which the resolver has given an address at which no request succeeds, or zero.
-	deadAddressSince time.Time
-	// copedWithDeadAddress is true once a run of requests has succeeded while the resolver gave such an address.
-	copedWithDeadAddress bool
+	// givenSince holds, for each broken address that the resolver gives, the time since which it has done so.
+	givenSince map[string]time.Time
+	// copedWith holds the broken addresses that the client has met without failing.
+	copedWith []string
 	// activity is what a persistent program has done since resolvedSince.
 	activity activity
 }
@@ -85,8 +87,24 @@ func (m *measurement) addSurvey(s *survey, now time.Time) {
 	follow(&m.repairedSince, s.stopAmong(s.selected) == nil)
 	follow(&m.resolvedSince, !broken)
 	follow(&m.exposedSince, broken && s.settled && (s.resolverIsCurrent() || s.hasLostName()))
-	follow(&m.deadAddressSince, s.stopAmong(s.resolved) != nil && !containsAll(s.working, s.resolved))
-	m.copedWithDeadAddress = m.copedWithDeadAddress || m.requests.stableSince(m.deadAddressSince)
+	m.noteCoping()
+}
+
+// noteCoping records each broken address that the resolver has given throughout a run of successes. If some requests to
+// the address work, the client has met the broken part only if the edges have seen it retry.
+func (m *measurement) noteCoping() {
+	givenSince := map[string]time.Time{}
+	for _, address := range m.current.resolved {
+		if m.current.stops[address] == nil {
+			continue
+		}
+		givenSince[address] = cmp.Or(m.givenSince[address], m.now)
+		hasMet := !slices.Contains(m.current.working, address) || m.clientRetries()
+		if hasMet && m.requests.stableSince(givenSince[address]) && !slices.Contains(m.copedWith, address) {
+			m.copedWith = append(m.copedWith, address)
+		}
+	}
+	m.givenSince = givenSince
 }
 
 // sinceFault returns the time on the DNS clock from the fault until a real time.
@@ -158,9 +176,13 @@ func (m *measurement) realTimeAfter(d time.Duration) time.Time {
 // clientAvoidsBrokenPath reports whether there is evidence that the user's client meets the broken path, and gets around it.
 // Successes alone are none, because the path may be used rarely, or the client may have kept an earlier connection.
 func (m *measurement) clientAvoidsBrokenPath() bool {
-	retries := m.served.failures > m.requests.failed+countTolerance
 	fallsBack := !m.current.anyWorks(m.current.resolved) && (!m.persistent || m.requests.failed > 0)
-	return m.ownClient && (retries || fallsBack)
+	return m.ownClient && (m.clientRetries() || fallsBack)
+}
+
+// clientRetries reports whether the edges have seen more failures than the client has reported.
+func (m *measurement) clientRetries() bool {
+	return m.served.failures > m.requests.failed+countTolerance
 }
 
 // judgeRecovered judges a client whose requests succeed again.

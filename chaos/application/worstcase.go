@@ -33,11 +33,11 @@ type failover struct {
 	isOwn bool
 }
 
-// clientNeedsNoFailover reports whether the client is a program that runs once for each request, and has met a broken
-// address without ever failing. A program that was only given working addresses has shown nothing.
+// clientNeedsNoFailover reports whether the client is a program that runs once for each request, and has met every
+// withdrawn address without ever failing. A program that the resolver has spared an address has shown nothing about it.
 func (m *measurement) clientNeedsNoFailover() bool {
-	hasMetBrokenAddress := m.copedWithDeadAddress || m.clientAvoidsBrokenPath()
-	return m.ownClient && !m.persistent && m.requests.failed == 0 && hasMetBrokenAddress
+	hasMetAll := containsAll(slices.Concat(m.current.selected, m.copedWith), m.healthy.selected)
+	return m.ownClient && !m.persistent && m.requests.failed == 0 && hasMetAll
 }
 
 // failovers returns the failovers whose duration can delay the recovery.

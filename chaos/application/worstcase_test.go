@@ -7,6 +7,22 @@ import (
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 )
 
+func TestCopingWithOneAddressExcusesNoOther(t *testing.T) {
+	m := &measurement{
+		ownClient: true,
+		healthy:   &survey{selected: []string{"10.0.1.1", "10.0.2.1", "10.0.3.1"}},
+		current:   &survey{selected: []string{"10.0.3.1"}},
+		copedWith: []string{"10.0.1.1"},
+	}
+	if m.clientNeedsNoFailover() {
+		t.Error("a program that has met one of two withdrawn addresses needs no failover")
+	}
+	m.copedWith = append(m.copedWith, "10.0.2.1")
+	if !m.clientNeedsNoFailover() {
+		t.Error("a program that has met both withdrawn addresses needs a failover")
+	}
+}
+
 func TestTTLOfChange(t *testing.T) {
 	part := func(name string, ttl time.Duration, values ...string) *dnsv1.AnswerPart {
 		return &dnsv1.AnswerPart{Name: name, Ttl: int64(ttl), Values: values}
