@@ -72,7 +72,8 @@ func (c scenario) surveyAt(now int) *survey {
 		path(standby, "policies", !c.brokenStandby),
 	}
 	if c.repointed {
-		routing.Parts = []*dnsv1.AnswerPart{{Name: "api.", Values: slices.Concat(west.GetSelected(), east.GetSelected()), Ttl: routing.GetTtl()}}
+		selected := slices.Concat(west.GetSelected(), east.GetSelected())
+		routing.Parts = []*dnsv1.AnswerPart{{Name: "api.", Values: selected, Ttl: routing.GetTtl()}}
 		if now >= c.shown {
 			routing.Candidates = routing.Candidates[1:]
 			paths = paths[2:]
@@ -136,9 +137,15 @@ func TestJudge(t *testing.T) {
 		{"a changed record and luck", scenario{repointed: true, shown: 50, resolved: 51, recovered: 51}, evidence.Missing, "1m0s by 10s"},
 		{"a deep failure", scenario{deep: true, shown: 10, resolved: 25, recovered: 30}, evidence.Observed, ""},
 		{"a deep failure and luck", scenario{deep: true, shown: 50, resolved: 51, recovered: 51}, evidence.Missing, "1m0s by 10s"},
-		{"a deep failure and a cache", scenario{deep: true, shown: 50, resolved: 70, recovered: 70}, evidence.Failed, "the resolver still gives"},
+		{
+			"a deep failure and a cache", scenario{deep: true, shown: 50, resolved: 70, recovered: 70},
+			evidence.Failed, "the resolver still gives",
+		},
 		{"a program that was given the standby by luck", scenario{ownClient: true, shown: 50}, evidence.Missing, "1m0s by 10s"},
-		{"a program that may have missed a rare path", scenario{ownClient: true, partly: true, shown: 50, resolved: 55}, evidence.Missing, "by 10s"},
+		{
+			"a program that may have missed a rare path", scenario{ownClient: true, partly: true, shown: 50, resolved: 55},
+			evidence.Missing, "by 10s",
+		},
 		{"a program that copes with the primary", scenario{ownClient: true, shown: 50, resolved: 55}, evidence.Observed, ""},
 		{"a check that is due by luck", scenario{shown: 10, resolved: 25, recovered: 30, detection: 45}, evidence.Missing, "1m0s by 7s"},
 		{"a check that is always in time", scenario{shown: 10, resolved: 25, recovered: 30, detection: 30}, evidence.Observed, ""},
