@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/posternhq/postern/internal/file/durable"
 )
 
 // endSuffix ends the name of the file that records the last index of a log.
@@ -97,7 +99,7 @@ func (l *lastIndexLog) lowerLastIndexAndSync(index uint64) error {
 	if err := l.recordLastIndex(index); err != nil {
 		return err
 	}
-	return l.file.Sync()
+	return durable.Sync(l.file)
 }
 
 // StoreLog implements raft.LogStore.

@@ -37,6 +37,10 @@ func openRewritableLog(path string, disk *fault.Set) (LogStore, error) {
 	if err != nil {
 		return nil, err
 	}
+	// bbolt syncs the content of a file that it creates, but not the file's name.
+	if err := durable.SyncFolder(filepath.Dir(path)); err != nil {
+		return nil, errors.Join(err, inner.Close())
+	}
 	return &rewritableLog{path: path, disk: disk, inner: inner}, nil
 }
 

@@ -27,7 +27,7 @@ type File interface {
 type Host struct{}
 
 // MkdirAll implements Files.
-func (Host) MkdirAll(dir string) error { return os.MkdirAll(dir, 0o700) }
+func (Host) MkdirAll(dir string) error { return MkdirAll(dir) }
 
 // Open implements Files.
 func (Host) Open(path string, create bool) (File, error) {
@@ -55,6 +55,8 @@ func (Host) Remove(path string) error { return os.Remove(path) }
 func (Host) SyncFolder(dir string) error { return SyncFolder(dir) }
 
 type hostFile struct{ *os.File }
+
+func (f hostFile) Sync() error { return Sync(f.File) }
 
 func (f hostFile) Size() (int64, error) {
 	info, err := f.Stat()

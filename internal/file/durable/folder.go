@@ -13,7 +13,7 @@ import (
 func SyncFolder(dir string) error {
 	d, err := os.Open(dir)
 	if err == nil {
-		err = errors.Join(d.Sync(), d.Close())
+		err = errors.Join(Sync(d), d.Close())
 	}
 	if err != nil {
 		return fmt.Errorf("sync %s: %w", dir, err)
