@@ -8,7 +8,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/file/durable"
 )
 
 // Server is one initial voter.
@@ -48,6 +48,13 @@ type LogStore interface {
 	raft.LogStore
 	raft.StableStore
 	io.Closer
+}
+
+// RaftTransport is a transport with the optional methods that raft looks for.
+type RaftTransport interface {
+	raft.Transport
+	raft.WithPreVote
+	raft.WithClose
 }
 
 // Config configures a Node. ID, Dir, Address and Stream are required.
@@ -111,6 +118,11 @@ type Config struct {
 	// Preempt, if it is not nil, is called when raft builds a request or reads an entry. No time passes while a goroutine
 	// is preempted in virtual time, so the search pauses goroutines here.
 	Preempt func()
+	// WrapTransport, if it is not nil, lets the search observe the requests that raft sends. Raft's main loop reads requests.
+	WrapTransport func(inner RaftTransport, requests chan<- raft.RPC) RaftTransport
+	// MinPollInterval slows the loops that poll while there is no working leader, in which the search would spend
+	// much of its time.
+	MinPollInterval time.Duration
 	// Disk holds the faults injected into the disk that contains Dir. It may be nil.
 	Disk *fault.Set
 	// Room returns the free and total bytes of the file system that contains dir. The default asks the
@@ -201,17 +213,21 @@ func (c Config) raftConfig(logger hclog.Logger) *raft.Config {
 
 // OpenSnapshots is the default of Config.OpenSnapshots, for callers that wrap the store.
 func OpenSnapshots(dir string, logger hclog.Logger) (raft.SnapshotStore, error) {
-	// The store creates the folder "snapshots" in dir.
+	// Raft would create this directory too, but would not sync its name.
+	snapshots := filepath.Join(dir, "snapshots")
+	if err := durable.MkdirAll(snapshots); err != nil {
+		return nil, fmt.Errorf("open raft snapshots: %w", err)
+	}
 	store, err := raft.NewFileSnapshotStoreWithLogger(dir, retainedSnapshots, logger)
 	if err != nil {
 		return nil, fmt.Errorf("open raft snapshots: %w", err)
 	}
-	return checksummedSnapshotStore{store, filepath.Join(dir, "snapshots")}, nil
+	return checksummedSnapshotStore{store, snapshots}, nil
 }
 
 // createDataDir creates the node's folder, readable by its owner only.
 func createDataDir(dir string) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := durable.MkdirAll(dir); err != nil {
 		return fmt.Errorf("make the node's directory: %w", err)
 	}
 	return nil

@@ -64,7 +64,7 @@ func (n *Node) maybeCampaignEarly(ctx context.Context, r *raft.Raft, t *transpor
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(10 * time.Millisecond):
+		case <-time.After(max(10*time.Millisecond, n.cfg.MinPollInterval)):
 		}
 	}
 }

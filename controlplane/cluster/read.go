@@ -132,7 +132,7 @@ func (n *Node) LatestIndex(ctx context.Context) (uint64, error) {
 			return 0, fmt.Errorf("%w: %w", ErrNoLeader, err)
 		case <-time.After(pause):
 		}
-		pause = min(2*pause, 20*time.Millisecond)
+		pause = min(2*pause, max(20*time.Millisecond, n.cfg.MinPollInterval))
 	}
 }
 
@@ -254,7 +254,7 @@ func (n *Node) leaderReadIndex(ctx context.Context, r *raft.Raft, t *transport) 
 // heartbeats, and checks the transport's record of when each accepted request was sent. That record
 // includes raft's own heartbeats.
 func (n *Node) confirmLeadership(ctx context.Context, r *raft.Raft, t *transport, term uint64, start time.Time) error {
-	look := time.NewTicker(10 * time.Millisecond)
+	look := time.NewTicker(max(10*time.Millisecond, n.cfg.MinPollInterval))
 	defer look.Stop()
 	for {
 		servers := r.GetConfiguration().Configuration().Servers

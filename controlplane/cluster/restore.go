@@ -20,7 +20,7 @@ import (
 // raft uses the older snapshot, provided that the log has all entries since then. Otherwise, the error
 // names the damaged files.
 func (n *Node) startRaftFromDisk(
-	rc *raft.Config, log *boundedLog, stable raft.StableStore, kept *trackedSnapshotStore, t raft.Transport,
+	rc *raft.Config, log *boundedLog, stable raft.StableStore, kept *trackedSnapshotStore, t *transport,
 ) (r *raft.Raft, err error) {
 	from := &fallbackSnapshotStore{trackedSnapshotStore: kept, dir: filepath.Join(n.cfg.Dir, "snapshots")}
 	if err := from.findDamagedSnapshots(); err != nil {
@@ -42,7 +42,11 @@ func (n *Node) startRaftFromDisk(
 			panic(p)
 		}
 	}()
-	r, err = raft.NewRaft(rc, n.fsm, log, stable, from, t)
+	var wrapped RaftTransport = t
+	if n.cfg.WrapTransport != nil {
+		wrapped = n.cfg.WrapTransport(t, t.requests)
+	}
+	r, err = raft.NewRaft(rc, n.fsm, log, stable, from, wrapped)
 	switch {
 	case err == nil:
 		from.started.Store(true)

@@ -33,6 +33,13 @@ const (
 	catchingUp       check = "catching up"
 	unexpectedExit   check = "unexpected exit"
 	leakedGoroutines check = "leaked goroutines"
+
+	durableStorage     check = "durable storage"
+	oneVote            check = "one vote"
+	oneLeader          check = "one leader"
+	risingTerms        check = "rising terms"
+	logMatching        check = "log matching"
+	leaderCompleteness check = "leader completeness"
 )
 
 type failure struct {
@@ -47,6 +54,7 @@ func (f *failure) String() string { return fmt.Sprintf("%s: %s", f.check, f.deta
 func (w *world) checkRegisters(p *process) {
 	e := p.machine.era
 	v := p.StaleView()
+	p.disk.auditor.applied(v.Index())
 	var content strings.Builder
 	for i := range registers {
 		register := readRegister(v, e.register(i))

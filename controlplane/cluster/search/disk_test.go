@@ -1,10 +1,11 @@
 package search
 
 import (
-	"bytes"
 	"errors"
 	"math/rand/v2"
-	"runtime/debug"
+	"path/filepath"
+	"runtime"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -31,7 +32,9 @@ const (
 // time. A crash before then loses the write, and a later crash keeps a write that raft never saw succeed.
 type disk struct {
 	cluster.LogStore
+	dir      string
 	settings settings
+	auditor  *auditor
 	// signal is called when a write begins, and when it has become durable.
 	signal func(trigger)
 
@@ -44,7 +47,11 @@ type disk struct {
 }
 
 func (d *disk) open(dir string) (log cluster.LogStore, err error) {
+	d.dir = dir
 	d.LogStore, err = cluster.OpenLog(dir)
+	if err == nil {
+		d.auditor.openedLog(d.LogStore)
+	}
 	return d, err
 }
 
@@ -66,12 +73,13 @@ func (s snapshotStore) Create(
 	if err != nil {
 		return nil, err
 	}
-	return &snapshotSink{SnapshotSink: sink, disk: s.disk}, nil
+	return &snapshotSink{SnapshotSink: sink, disk: s.disk, last: position{index, term}}, nil
 }
 
 type snapshotSink struct {
 	raft.SnapshotSink
 	disk   *disk
+	last   position
 	closed bool
 }
 
@@ -81,10 +89,23 @@ func (s *snapshotSink) Close() error {
 		return nil
 	}
 	s.closed = true
-	if err := s.disk.write(s.SnapshotSink.Close); err != nil {
+	if err := s.disk.write(s.complete); err != nil {
 		return errors.Join(err, s.Cancel())
 	}
 	return nil
+}
+
+// complete closes the sink, and records the syncs that raft makes there.
+func (s *snapshotSink) complete() error {
+	if err := s.SnapshotSink.Close(); err != nil {
+		return err
+	}
+	s.disk.auditor.storedSnapshot(s.last)
+	snapshots := filepath.Join(s.disk.dir, "snapshots")
+	// The files are missing if raft has deleted the snapshot at once, because there are two newer ones.
+	_ = recordSync(filepath.Join(snapshots, s.ID(), "state.bin"))
+	_ = recordSync(filepath.Join(snapshots, s.ID(), "meta.json"))
+	return recordSync(snapshots)
 }
 
 func (d *disk) inject(fault diskFault, length time.Duration) {
@@ -147,11 +168,18 @@ func (d *disk) GetLog(index uint64, log *raft.Log) error {
 // isReplicating reports whether raft reads an entry to send it, or to compare it with a leader's. If other reads fail,
 // raft panics or does not start. That amounts to a crash, which has its own step.
 func isReplicating() bool {
-	stack := debug.Stack()
-	if bytes.Contains(stack, []byte("(*Raft).processLogs")) {
-		return false
+	var callers [16]uintptr
+	frames := runtime.CallersFrames(callers[:runtime.Callers(2, callers[:])])
+	for {
+		frame, more := frames.Next()
+		_, method, _ := strings.Cut(frame.Function, "(*Raft).")
+		if method == "appendEntries" || method == "replicateTo" {
+			return true
+		}
+		if method == "processLogs" || !more {
+			return false
+		}
 	}
-	return bytes.Contains(stack, []byte("(*Raft).appendEntries")) || bytes.Contains(stack, []byte("(*Raft).replicateTo"))
 }
 
 func (d *disk) write(store func() error) error {
@@ -173,11 +201,25 @@ func (d *disk) write(store func() error) error {
 func (d *disk) StoreLog(log *raft.Log) error { return d.StoreLogs([]*raft.Log{log}) }
 
 func (d *disk) StoreLogs(logs []*raft.Log) error {
-	return d.write(func() error { return d.LogStore.StoreLogs(logs) })
+	return d.write(func() error {
+		err := d.LogStore.StoreLogs(logs)
+		if err == nil {
+			d.auditor.storedEntries(logs)
+		}
+		return err
+	})
 }
 
 func (d *disk) DeleteRange(from, to uint64) error {
-	return d.write(func() error { return d.LogStore.DeleteRange(from, to) })
+	return d.write(func() error {
+		// The system may write a file back at any time. This is the worst time for the record of the log's end.
+		must(recordSync(filepath.Join(d.dir, logEndFile)))
+		err := d.LogStore.DeleteRange(from, to)
+		if err == nil {
+			d.auditor.deletedEntries(from, to)
+		}
+		return err
+	})
 }
 
 func (d *disk) Set(key, value []byte) error {
@@ -185,5 +227,11 @@ func (d *disk) Set(key, value []byte) error {
 }
 
 func (d *disk) SetUint64(key []byte, value uint64) error {
-	return d.write(func() error { return d.LogStore.SetUint64(key, value) })
+	return d.write(func() error {
+		err := d.LogStore.SetUint64(key, value)
+		if err == nil {
+			d.auditor.storedNumber(string(key), value)
+		}
+		return err
+	})
 }

@@ -33,6 +33,7 @@ type era struct {
 	// absent lists the IDs of the initial voters that were never restored.
 	absent   []string
 	recorder *linearize.Recorder
+	ledger   *ledger
 
 	mu     sync.Mutex
 	writes []*write
@@ -65,6 +66,7 @@ func (w *world) beginEra(from *backup) {
 		number:   len(w.eras) + 1,
 		backup:   from,
 		recorder: linearize.NewRecorder(),
+		ledger:   newLedger(),
 		observed: map[string]bool{},
 		contents: map[uint64]string{},
 	}

@@ -78,7 +78,7 @@ func (p *process) closeConns() {
 // run runs the node until it is stopped, is removed or fails. If join is not empty, the node first asks the nodes at
 // those addresses to add it.
 func (p *process) run(ctx context.Context, join []string) error {
-	server := grpc.NewServer(append(p.ServerOptions(), channel.AllowPings())...)
+	server := grpc.NewServer(append(p.ServerOptions(), channel.AllowPings(), grpc.NumStreamWorkers(1))...)
 	clusterv1.RegisterPeerServer(server, p.PeerServer())
 	var group sync.WaitGroup
 	var removal error

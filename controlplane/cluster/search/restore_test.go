@@ -25,6 +25,7 @@ func (a *action) restore() {
 		if a.choices.IntN(4) == 0 {
 			// The data of an older release has no identity.
 			_ = os.Remove(filepath.Join(m.dir, "cluster.json"))
+			must(recordSync(m.dir))
 		}
 		if a.choices.IntN(4) > 0 {
 			m.restartAt = time.Now().Add(a.upToLength())

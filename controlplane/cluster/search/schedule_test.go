@@ -29,12 +29,14 @@ type settings struct {
 	clientPause time.Duration
 	// snapshotBytes is the growth of the log that causes a raft snapshot.
 	snapshotBytes int64
+	// minPollInterval is cluster.Config.MinPollInterval.
+	minPollInterval time.Duration
 }
 
 func (s settings) String() string {
 	return fmt.Sprintf("nodes: %d, network latency: %v, disk latency: %v, preemptions: %.0f %%, stalled writes: %.0f %%, "+
-		"raft snapshots: every %d KB",
-		s.nodes, s.networkLatency, s.diskLatency, 100*s.preemptionRate, 100*s.stallRate, s.snapshotBytes>>10)
+		"raft snapshots: every %d KB, least poll interval: %v",
+		s.nodes, s.networkLatency, s.diskLatency, 100*s.preemptionRate, 100*s.stallRate, s.snapshotBytes>>10, s.minPollInterval)
 }
 
 // trigger is an event that starts a step before its pause is over. Faults that strike during a change are rare at random
@@ -86,6 +88,8 @@ func (r role) String() string {
 
 // generate returns the schedule of a seed. Each seed uses only a subset of the kinds of steps, and its own time scales. A
 // rare combination is then likely in some seeds, whereas frequent other faults would always interrupt it (swarm testing).
+//
+// The seeds in failedSeeds must keep their steps, so a new kind or a new random draw must not apply to them.
 func generate(seed uint64) schedule {
 	random := rand.New(rand.NewPCG(seed, 0))
 	s := schedule{seed: seed, settings: settings{
@@ -97,6 +101,10 @@ func generate(seed uint64) schedule {
 		clientPause:    between(random, 100*time.Millisecond, time.Second),
 		snapshotBytes:  pick[int64](random, 1<<10, 8<<10, 32<<20),
 	}}
+	// Polling at the product's rate is expensive and mostly repeats one question, so only every sixth seed does it.
+	if seed%6 != 0 {
+		s.settings.minPollInterval = 130 * time.Millisecond
+	}
 	var subset []*kind
 	for len(subset) < 2 {
 		subset = slices.Concat(sample(random, operations), sample(random, networkFaults), sample(random, machineFaults))

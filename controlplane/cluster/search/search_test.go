@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,25 +21,16 @@ var (
 	schedules   = flag.Int("schedules", 0, "search this many schedules; the default is 10 with -short, and otherwise 100")
 	duration    = flag.Duration("for", 0, "search for this long instead, from a random seed unless -from is set")
 	firstSeed   = flag.Uint64("from", 0, "the first seed of the search")
+	fresh       = flag.Bool("fresh", false, "begin at a random seed unless -from is set")
 	shortenTime = flag.Duration("shorten", time.Minute, "shorten a failing schedule for up to this long")
 	focus       = flag.String("with", "", "search only schedules that have a step with each of these comma-separated words")
-	keepGoing   = flag.Bool("keep-going", false, "continue the search after a failure")
+	keepGoing   = flag.Bool("keep-going", false, "continue the search or the replay after a failure")
 
 	replaySeed  = flag.Uint64("seed", 0, "replay the schedule of this seed until it fails")
 	replaySteps = flag.String("steps", "", "replay only the steps with these comma-separated numbers")
 	replayLimit = flag.Int("attempts", 1000, "give up a replay after this many runs")
 	replayLog   = flag.String("log", "", "write the nodes' logs of the failing replay to this file")
 )
-
-func TestMain(m *testing.M) {
-	// Raft allocates half a megabyte for each connection, and little of the heap is live.
-	debug.SetGCPercent(1000)
-	// Stack traces need the labels of goroutines to show their seed.
-	if err := os.Setenv("GODEBUG", "tracebacklabels=1"); err != nil {
-		panic(err)
-	}
-	os.Exit(m.Run())
-}
 
 // TestSearch runs the schedules of consecutive seeds on all cores.
 func TestSearch(t *testing.T) {
@@ -54,6 +44,9 @@ func TestSearch(t *testing.T) {
 		workers.Go(func() { t.Run("worker", s.work) })
 	}
 	workers.Wait()
+	if s.finished.Load() == 0 && *focus != "" {
+		t.Errorf("no schedule has the words %q", *focus)
+	}
 	t.Logf("%d schedules in %v", s.finished.Load(), time.Since(s.began).Round(time.Second))
 }
 
@@ -64,13 +57,13 @@ type search struct {
 	count uint64
 	began time.Time
 
-	started, finished atomic.Uint64
-	stopped           atomic.Bool
+	generated, started, finished atomic.Uint64
+	stopped                      atomic.Bool
 }
 
 func newSearch() *search {
 	s := &search{first: max(*firstSeed, 1), count: 100, began: time.Now()}
-	if *duration > 0 && *firstSeed == 0 {
+	if (*fresh || *duration > 0) && *firstSeed == 0 {
 		s.first = 1 + rand.Uint64N(1e9)
 	}
 	if testing.Short() {
@@ -82,31 +75,45 @@ func newSearch() *search {
 	return s
 }
 
-func (s *search) next() (seed uint64, ok bool) {
-	offset := s.started.Add(1) - 1
-	if *duration > 0 {
-		return s.first + offset, time.Since(s.began) < *duration && !s.stopped.Load()
+// next returns the next schedule that has the words of -with, unless the budget is used up.
+func (s *search) next() (schedule, bool) {
+	for !s.stopped.Load() && (*duration == 0 || time.Since(s.began) < *duration) {
+		next := generate(s.first + s.generated.Add(1) - 1)
+		if *focus == "" || mentionsAll(next, *focus) {
+			return next, *duration > 0 || s.started.Add(1) <= s.count
+		}
+		if s.generated.Load() > maxSkipped && s.started.Load() == 0 {
+			break
+		}
 	}
-	return s.first + offset, offset < s.count && !s.stopped.Load()
+	return schedule{}, false
+}
+
+// maxSkipped is the number of seeds after which the search concludes that none has the words of -with.
+const maxSkipped = 20000
+
+func (s *search) progress(finished uint64) string {
+	elapsed := time.Since(s.began)
+	if *duration > 0 {
+		return fmt.Sprintf("%d schedules in %v of %v", finished, elapsed.Round(time.Second), *duration)
+	}
+	left := elapsed / time.Duration(finished) * time.Duration(s.count-finished)
+	return fmt.Sprintf("%d of %d schedules in %v, about %v left", finished, s.count, elapsed.Round(time.Second), left.Round(time.Second))
 }
 
 func (s *search) work(t *testing.T) {
-	const progressInterval = 500
-	for seed, ok := s.next(); ok; seed, ok = s.next() {
-		full := generate(seed)
-		if !mentionsAll(full, *focus) {
-			continue
-		}
+	const progressInterval = 250
+	for full, ok := s.next(); ok; full, ok = s.next() {
 		f := run(t, full, discard)
 		finished := s.finished.Add(1)
 		if finished%progressInterval == 0 {
-			t.Logf("%d schedules so far", finished)
+			t.Log(s.progress(finished))
 		}
 		if f == nil {
 			continue
 		}
 		s.stopped.Store(!*keepGoing)
-		t.Errorf("seed %d, schedule %d of the search, fails %v", seed, finished, f)
+		t.Errorf("seed %d, schedule %d of the search, fails %v", full.seed, finished, f)
 		short := shorten(t, full, f.check, *shortenTime)
 		t.Logf("%d of its %d steps suffice:\n%v\nReplay them with:\n\t%s", len(short.steps), len(full.steps), short, replayCommand(short))
 	}
@@ -145,7 +152,11 @@ func TestReplay(t *testing.T) {
 	t.Log(s)
 	for attempt := 1; attempt <= *replayLimit; attempt++ {
 		var log bytes.Buffer
-		f := run(t, s, slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})))
+		logger := discard
+		if *replayLog != "" {
+			logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		}
+		f := run(t, s, logger)
 		if f == nil {
 			continue
 		}
@@ -154,7 +165,12 @@ func TestReplay(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		t.Fatalf("run %d fails %v", attempt, f)
+		t.Errorf("run %d fails %v", attempt, f)
+		if !*keepGoing {
+			return
+		}
 	}
-	t.Logf("%d runs passed", *replayLimit)
+	if !t.Failed() {
+		t.Logf("%d runs passed", *replayLimit)
+	}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -32,6 +31,7 @@ type machine struct {
 	// retired is true once the node's removal is confirmed.
 	retired atomic.Bool
 	process *process
+	replica *replica
 	// diskFaults holds the time at which each kind of fault ends. The faults outlast a restart.
 	diskFaults [diskFaults]time.Time
 	// restartAt is the time at which a service manager starts the stopped node, or the zero time.
@@ -71,11 +71,17 @@ type world struct {
 	// operations counts the operator's commands in progress.
 	operations sync.WaitGroup
 
+	// raftMu guards auditors, and all replicas and ledgers.
+	raftMu sync.Mutex
+	// auditors holds the auditor of the latest process at each address.
+	auditors map[string]*auditor
+
 	failure atomic.Pointer[failure]
 }
 
 func newWorld(s schedule, root string, log *slog.Logger) *world {
 	w := &world{settings: s.settings, root: root, log: log, random: rand.New(rand.NewPCG(s.seed, 1))}
+	w.auditors = map[string]*auditor{}
 	w.network = newNetwork(s.settings.networkLatency, w.newRandom())
 	for i := range w.events {
 		w.events[i] = make(chan struct{})
@@ -109,7 +115,7 @@ func (w *world) newDirectory() string {
 }
 
 func (w *world) newMachine(id, address string) *machine {
-	m := &machine{id: id, address: address, dir: w.newDirectory(), era: w.era}
+	m := &machine{id: id, address: address, dir: w.newDirectory(), era: w.era, replica: newReplica()}
 	w.machines = append(w.machines, m)
 	return m
 }
@@ -165,6 +171,8 @@ func (w *world) start(m *machine) {
 		exited:  make(chan struct{}),
 		conns:   map[string]*channel.Conn{},
 	}
+	p.disk.auditor = w.newAuditor(p)
+	follow(m.dir)
 	var err error
 	p.Node, err = cluster.New(w.nodeConfig(p))
 	if err != nil {
@@ -203,6 +211,8 @@ func (w *world) nodeConfig(p *process) cluster.Config {
 		OpenLog:          p.disk.open,
 		OpenSnapshots:    p.disk.openSnapshots,
 		Preempt:          p.disk.preempt,
+		WrapTransport:    p.disk.auditor.wrapTransport,
+		MinPollInterval:  w.settings.minPollInterval,
 		Room:             func(string) (free, total uint64, err error) { return 1 << 40, 1 << 40, nil },
 	}
 }
@@ -259,8 +269,8 @@ func (w *world) signal(t trigger) {
 	}
 }
 
-// crash ends a machine's process at once. The machine keeps what was on its disk at this instant. After a power
-// failure, the machine does not close its connections.
+// crash ends a machine's process at once. In a power failure, the machine loses what it has not synced, and does not
+// close its connections.
 func (w *world) crash(m *machine, powerFailure bool) {
 	// All goroutines are blocked after this call, and remain so because the time stands still.
 	synctest.Wait()
@@ -268,13 +278,9 @@ func (w *world) crash(m *machine, powerFailure bool) {
 	if !p.isRunning() {
 		return
 	}
-	w.log.Info("SEARCH: crash " + m.String())
+	w.log.Info("SEARCH: crash "+m.String(), "power_failure", powerFailure)
 	p.crashed.Store(true)
-	abandoned := m.dir
-	m.dir = w.newDirectory()
-	if err := os.CopyFS(m.dir, os.DirFS(abandoned)); err != nil {
-		panic(err)
-	}
+	w.moveToSurvivingFiles(m, powerFailure)
 	p.host.detach(powerFailure)
 	p.disk.repair()
 	p.stop()
@@ -327,4 +333,7 @@ func (w *world) shutDown() {
 	}
 	w.operations.Wait()
 	w.group.Wait()
+	for _, m := range w.machines {
+		unfollow(m.dir)
+	}
 }
