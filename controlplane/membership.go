@@ -76,7 +76,7 @@ func (m membership) peersWithProgress(ctx context.Context, timeout time.Duration
 		}
 		// Also ask a node that raft cannot reach: a hung disk stops raft, but the node still responds.
 		if p.ID != m.ID() {
-			asked.Go(func() { m.fetchProgress(ctx, node, timeout) })
+			asked.Go(func() { m.fetchProgress(ctx, node, p.RaftID, timeout) })
 		}
 	}
 	asked.Wait()
@@ -84,7 +84,7 @@ func (m membership) peersWithProgress(ctx context.Context, timeout time.Duration
 	return nodes, nil
 }
 
-func (m membership) fetchProgress(ctx context.Context, node *adminv1.Node, timeout time.Duration) {
+func (m membership) fetchProgress(ctx context.Context, node *adminv1.Node, raftID string, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	conn, err := m.peerConn(node.GetAddress())
@@ -97,6 +97,10 @@ func (m membership) fetchProgress(ctx context.Context, node *adminv1.Node, timeo
 	node.Problem = answer.GetProblem()
 	if refusal := m.RefusalOf(node.GetId()); err != nil && refusal != nil {
 		node.Problem = refusal.Error()
+	}
+	if found := answer.GetRaftId(); found != "" && found != raftID && node.GetProblem() == "" {
+		node.Problem = fmt.Sprintf("a node with another data directory is at its address, and is refused. "+
+			"If the data of %s is lost, run `postern admin peers remove %s`", node.GetId(), node.GetId())
 	}
 	node.MissingContent = answer.GetMissingContent()
 	node.Divergence = answer.GetDivergence()
@@ -284,7 +288,7 @@ func (p peerServer) Join(ctx context.Context, req *clusterv1.JoinRequest) (*clus
 		return nil, err
 	}
 	defer unlock()
-	if err := p.PrepareAddition(ctx, req.GetId()); err != nil {
+	if err := p.PrepareAddition(ctx, cluster.NameOf(req.GetId())); err != nil {
 		return nil, status.Error(codes.Unavailable, apierr.FromGRPC(err).Message)
 	}
 	return p.PeerServer.Join(ctx, req)
@@ -300,6 +304,7 @@ func (p peerServer) Progress(ctx context.Context, _ *clusterv1.ProgressRequest) 
 		MissingContent:     uint32(missing),
 		Divergence:         p.node.DescribeDivergence(),
 		OpensSealedRecords: true,
+		RaftId:             p.node.RaftID(),
 	}, nil
 }
 
@@ -331,7 +336,7 @@ func (s *Server) joinCluster(ctx context.Context) error {
 	}
 	for {
 		for _, i := range rand.Perm(len(s.cfg.Join)) {
-			if s.node.Ready() == nil && !s.mustRejoin() {
+			if s.node.Ready() == nil {
 				s.joinErr.Store(nil)
 				return nil
 			}
@@ -341,7 +346,6 @@ func (s *Server) joinCluster(ctx context.Context) error {
 			}
 			err := s.tryJoin(ctx, address)
 			if err == nil || ctx.Err() != nil {
-				s.joined.Store(err == nil)
 				s.joinErr.Store(nil)
 				return nil
 			}
@@ -358,12 +362,6 @@ func (s *Server) joinCluster(ctx context.Context) error {
 			return nil
 		}
 	}
-}
-
-// mustRejoin reports whether this node may be replacing a member, and has not been added yet. Such a node can briefly
-// know a leader, because raft sends a removed member the entries up to its removal.
-func (s *Server) mustRejoin() bool {
-	return len(s.cfg.Bootstrap) > 0 && s.node.StartedEmpty() && !s.joined.Load()
 }
 
 // removalCheckInterval is how often a node without a leader asks whether it was removed.
@@ -390,17 +388,7 @@ func (s *Server) joinAndWatchForRemoval(ctx context.Context) error {
 func (s *Server) tryJoin(ctx context.Context, address string) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	conn, err := s.peers.Conn(address)
-	if err != nil {
-		return err
-	}
-	_, err = clusterv1.NewPeerClient(conn).Join(ctx, &clusterv1.JoinRequest{
-		Id:       s.cfg.ID,
-		Address:  s.cfg.Advertise,
-		Voter:    true,
-		Instance: s.node.InstanceID(),
-	})
-	return err
+	return s.node.RequestJoin(ctx, address)
 }
 
 // checkSameCluster returns an error if this node's data belongs to a different cluster than the one it is to

@@ -89,8 +89,6 @@ type Server struct {
 	shutdown *shutdownState
 	// configured is true once Config.Settings are committed.
 	configured atomic.Bool
-	// joined is true once a request to join the cluster has succeeded.
-	joined atomic.Bool
 	// joinErr holds the reason why the node has not been able to join yet.
 	joinErr atomic.Pointer[error]
 }
@@ -303,9 +301,6 @@ func (s *Server) Ready() error {
 			return *why
 		}
 		return err
-	}
-	if s.mustRejoin() {
-		return errors.New("the node has not joined the cluster yet")
 	}
 	if s.contact.lost.Load() {
 		return errCutOff

@@ -22,7 +22,7 @@ type addressBook struct {
 type announcement struct {
 	address string
 	// replaces is the member's address in the membership, or "" if that was not known. The announcement ends when the
-	// membership lists another address, because a new node may then have the ID.
+	// membership lists another address, which is then the newer of the two.
 	replaces string
 }
 
@@ -47,15 +47,15 @@ func (a *addressBook) get(member raft.Server) string {
 }
 
 // prune deletes the announcements of the nodes that are not in a membership.
-func (a *addressBook) prune(c raft.Configuration) {
+func (a *addressBook) prune(members memberList) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	maps.DeleteFunc(a.announced, func(id string, _ announcement) bool { return !inConfiguration(c, id) })
+	maps.DeleteFunc(a.announced, func(id string, _ announcement) bool { return !members.contains(id) })
 }
 
 // addressOf returns the address at which a member is reached.
 func (n *Node) addressOf(s raft.Server) string {
-	if string(s.ID) == n.cfg.ID {
+	if n.isSelf(s.ID) {
 		return n.cfg.Address
 	}
 	if announced := n.addresses.get(s); announced != "" {
@@ -72,10 +72,10 @@ type addressProvider struct {
 
 // ServerAddr implements raft.ServerAddressProvider.
 func (p addressProvider) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
-	if string(id) == p.node.cfg.ID {
+	if p.node.isSelf(id) {
 		return dialTarget(string(id), p.node.cfg.Address), nil
 	}
-	if address := p.node.memberAddress(string(id)); address != "" {
+	if address := p.node.members().address(string(id)); address != "" {
 		return dialTarget(string(id), p.node.addressOf(raft.Server{ID: id, Address: raft.ServerAddress(address)})), nil
 	}
 	return "", fmt.Errorf("node %s is not a member", id)

@@ -13,6 +13,6 @@ func TestAnnouncementEndsWithItsMembership(t *testing.T) {
 		t.Errorf("the member that moved is at %q, want moved:1", got)
 	}
 	if got := book.get(raft.Server{ID: "n2", Address: "new:1"}); got != "" {
-		t.Errorf("a new member with the same ID has the announced address %q", got)
+		t.Errorf("a member with a newer address has the announced address %q", got)
 	}
 }

@@ -21,28 +21,28 @@ type admission struct {
 	cluster *clusterFile
 	// hasLog reports whether this node has a log entry or a raft snapshot.
 	hasLog func() bool
-	// memberAddress returns a node's address in the newest membership, or "" if the node is not a member.
-	memberAddress func(id string) string
-	logger        *slog.Logger
+	// members returns the newest membership.
+	members func() memberList
+	logger  *slog.Logger
 
 	mu sync.Mutex
 	// older contains the IDs of the admitted nodes that run a release without cluster identities.
 	older map[string]bool
-	// refusals contains the reason for each member that was refused at its last contact.
+	// refusals contains the reason for each member that was refused at its last contact, by name.
 	refusals map[string]error
 }
 
 func newAdmission(
-	node *identityFile, cluster *clusterFile, hasLog func() bool, memberAddress func(string) string, logger *slog.Logger,
+	node *identityFile, cluster *clusterFile, hasLog func() bool, members func() memberList, logger *slog.Logger,
 ) *admission {
 	return &admission{
-		node:          node,
-		cluster:       cluster,
-		hasLog:        hasLog,
-		memberAddress: memberAddress,
-		logger:        logger,
-		older:         map[string]bool{},
-		refusals:      map[string]error{},
+		node:     node,
+		cluster:  cluster,
+		hasLog:   hasLog,
+		members:  members,
+		logger:   logger,
+		older:    map[string]bool{},
+		refusals: map[string]error{},
 	}
 }
 
@@ -50,11 +50,11 @@ func newAdmission(
 func (a *admission) describe() *clusterv1.NodeDescription {
 	identity := a.cluster.load()
 	return &clusterv1.NodeDescription{
-		Id:            a.node.ID,
+		Id:            a.node.raftID(),
 		Instance:      a.node.instanceID(),
 		Cluster:       identity.toProto(),
 		Empty:         identity.isZero() && !a.hasLog(),
-		MemberAddress: a.memberAddress(a.node.ID),
+		MemberAddress: a.members().address(a.node.raftID()),
 	}
 }
 
@@ -83,14 +83,15 @@ func (a *admission) admits(peer *clusterv1.NodeDescription) bool {
 		return false
 	}
 	// The nodes meet for the first time. If this node has an ID, the peer has data but no ID, which only a member may.
-	return own.ID == "" || a.memberAddress(peer.GetId()) != ""
+	return own.ID == "" || a.members().contains(peer.GetId())
 }
 
 // refuse records that a node belongs to another cluster, and returns the error.
 func (a *admission) refuse(id, cluster string) error {
 	err := a.refusalError(id, cluster)
-	if a.memberAddress(id) != "" && a.setRefusal(id, err) {
-		a.logger.Error("a node of another cluster is refused", "peer", id, "error", err)
+	_, isMember := a.members().named(NameOf(id))
+	if isMember && a.setRefusal(id, err) {
+		a.logger.Error("a node of another cluster is refused", "peer", NameOf(id), "error", err)
 	}
 	return err
 }
@@ -98,15 +99,15 @@ func (a *admission) refuse(id, cluster string) error {
 func (a *admission) refusalError(id, cluster string) error {
 	return fmt.Errorf("%w: node %s is in %s, and node %s is in %s. Stop the node whose data is outdated, "+
 		"delete its directory (nodes/ID in its --data), and start it with --join",
-		ErrOtherCluster, a.node.ID, a.cluster.load(), id, cluster)
+		ErrOtherCluster, a.node.name(), a.cluster.load(), NameOf(id), cluster)
 }
 
 // setRefusal records why this node and a member do not communicate. It reports whether they did before.
 func (a *admission) setRefusal(id string, err error) (isNew bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	isNew = a.refusals[id] == nil
-	a.refusals[id] = err
+	isNew = a.refusals[NameOf(id)] == nil
+	a.refusals[NameOf(id)] = err
 	return isNew
 }
 
@@ -114,7 +115,7 @@ func (a *admission) setRefusal(id string, err error) (isNew bool) {
 func (a *admission) recordAdmitted(id string, olderRelease bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	delete(a.refusals, id)
+	delete(a.refusals, NameOf(id))
 	delete(a.older, id)
 	if olderRelease {
 		a.older[id] = true
@@ -125,7 +126,7 @@ func (a *admission) recordAdmitted(id string, olderRelease bool) {
 func (a *admission) refusal(id string) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.refusals[id]
+	return a.refusals[NameOf(id)]
 }
 
 // adopt stores the identity of an admitted peer, unless this node already has an ID. It returns an error if the two
@@ -181,7 +182,7 @@ func (a *admission) hasOlderMember() bool {
 	a.mu.Lock()
 	older := slices.Collect(maps.Keys(a.older))
 	a.mu.Unlock()
-	return slices.ContainsFunc(older, func(id string) bool { return a.memberAddress(id) != "" })
+	return slices.ContainsFunc(older, a.members().contains)
 }
 
 // checkAnonymous checks a connection or a call in which the peer does not describe itself, as in older releases. A
@@ -191,7 +192,7 @@ func (a *admission) checkAnonymous() error {
 	if own.isZero() || a.hasOlderMember() {
 		return nil
 	}
-	return fmt.Errorf("%w: node %s is in %s, and the other node is in %s", ErrOtherCluster, a.node.ID, own, olderCluster)
+	return fmt.Errorf("%w: node %s is in %s, and the other node is in %s", ErrOtherCluster, a.node.name(), own, olderCluster)
 }
 
 // RefusalOf returns an error if a node of another cluster was last found in the place of the member with this ID.
@@ -199,7 +200,7 @@ func (n *Node) RefusalOf(id string) error { return n.admission.refusal(id) }
 
 // noLeaderError returns ErrNoLeader, with the reason if a member belongs to another cluster.
 func (n *Node) noLeaderError() error {
-	for _, id := range n.memberIDs() {
+	for _, id := range n.members().names() {
 		if err := n.RefusalOf(id); err != nil {
 			return fmt.Errorf("%w, and %w", ErrNoLeader, err)
 		}

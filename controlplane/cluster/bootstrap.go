@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -14,11 +15,9 @@ import (
 
 // bootstrap decides whether and how a node may start, given the data in its directory.
 //
-// A voter that lost its disk has forgotten its votes and the writes that it acknowledged. If it returned
-// under the same ID, it could help elect a leader that lacks an acknowledged write. So bootstrap refuses
-// two cases: a directory whose log is gone, and a new directory for a node ID that a peer remembers with a
-// different directory. It cannot detect the second case while all such peers are unreachable; see
-// DESIGN.md. With Config.Join, the node waits for its peers instead, and then joins as a new member.
+// A node that lost its disk has forgotten its votes and the writes that it acknowledged, so it must not return under
+// the same raft ID. A node that joins gets a new ID. An initial voter cannot, so it first asks the other initial voters
+// whether it had data before. With Config.Join, it waits for their responses, and then joins as a new member.
 func (n *Node) bootstrap(ctx context.Context, log LogStore, snapshots raft.SnapshotStore) error {
 	if n.identity.Removed {
 		return n.removedError()
@@ -38,7 +37,7 @@ func (n *Node) bootstrap(ctx context.Context, log LogStore, snapshots raft.Snaps
 		return n.found(log)
 	}
 	if exists && err == nil && term > 0 {
-		return n.identity.setStarted()
+		return n.resume(log)
 	}
 	if exists || n.identity.hasStarted() {
 		return fmt.Errorf("%w: %s is missing or empty. %s", ErrForgotten, filepath.Join(n.cfg.Dir, logName), n.recoveryAdvice())
@@ -47,11 +46,25 @@ func (n *Node) bootstrap(ctx context.Context, log LogStore, snapshots raft.Snaps
 	if err != nil {
 		return err
 	}
+	if err := n.assignRaftID(log, founds); err != nil {
+		return err
+	}
 	if !founds {
-		n.startedEmpty.Store(true)
 		return nil
 	}
 	return n.found(log)
+}
+
+// resume prepares the start of a node that has data. Its identity file may have been deleted.
+func (n *Node) resume(log LogStore) error {
+	id, err := n.storedRaftID(log)
+	if err != nil {
+		return err
+	}
+	if err := n.identity.setRaftID(id); err != nil {
+		return err
+	}
+	return n.identity.setStarted()
 }
 
 // wasFoundingInterrupted reports whether a node in the first term has not finished found. No leader has that term, so
@@ -86,40 +99,49 @@ func (n *Node) found(log LogStore) error {
 
 // shouldFound reports whether a node without data starts as an initial voter. Otherwise it waits to be added.
 func (n *Node) shouldFound(ctx context.Context) (bool, error) {
-	switch {
-	case len(n.cfg.Bootstrap) == 0:
+	if len(n.cfg.Bootstrap) == 0 {
 		return false, nil
-	case len(n.cfg.Join) > 0:
+	}
+	// The node asks as the initial voter that it would be.
+	if err := n.identity.setRaftID(n.cfg.ID); err != nil {
+		return false, err
+	}
+	if len(n.cfg.Join) > 0 {
 		return n.discoverCluster(ctx)
 	}
 	return true, n.checkPeersForLostData(ctx)
 }
 
-// checkPeersForLostData runs when this node has no data. It asks all other initial voters whether they remember this
-// node's ID with an earlier data directory, which would mean that the data was lost.
+// checkPeersForLostData runs when this node has no data. It returns an error if another initial voter shows that this
+// node's name has had another data directory.
 func (n *Node) checkPeersForLostData(ctx context.Context) error {
 	refusals := make([]error, len(n.cfg.Bootstrap))
 	var group sync.WaitGroup
 	for i, s := range n.cfg.Bootstrap {
 		if s.ID != n.cfg.ID {
-			group.Go(func() {
-				if err := n.exchangeIdentityWith(ctx, s.ID, s.Address); status.Code(err) == codes.FailedPrecondition {
-					refusals[i] = fmt.Errorf("%w: node %s: %w", ErrForgotten, s.ID, err)
-				}
-			})
+			group.Go(func() { refusals[i] = n.checkPeerForLostData(ctx, s) })
 		}
 	}
 	group.Wait()
-	for _, err := range refusals {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(refusals...)
 }
 
-func inConfiguration(c raft.Configuration, id string) bool {
-	return slices.ContainsFunc(c.Servers, func(s raft.Server) bool { return string(s.ID) == id })
+func (n *Node) checkPeerForLostData(ctx context.Context, peer Server) error {
+	response, err := n.sendIntroduce(ctx, peer.Address)
+	members := response.GetMembers()
+	switch {
+	case status.Code(err) == codes.FailedPrecondition:
+		return fmt.Errorf("%w: node %s: %w", ErrForgotten, peer.ID, err)
+	case err != nil, NameOf(response.GetId()) != peer.ID:
+		// A majority of the initial voters can start without the others.
+		return nil
+	case isNameTaken(n.cfg.ID, members):
+		return fmt.Errorf("%w: node %s: %w", ErrForgotten, peer.ID, nameTakenError(n.cfg.ID))
+	case len(members) > 0 && !slices.Contains(members, n.cfg.ID):
+		return fmt.Errorf("%w: node %s is already in a cluster, which has no node %s. Start this node with --join %s",
+			ErrRefused, peer.ID, n.cfg.ID, peer.Address)
+	}
+	return n.recordIntroduction(response)
 }
 
 // initialConfiguration returns the membership that a cluster begins with.

@@ -91,7 +91,10 @@ func TestForgottenVoterIsRefused(t *testing.T) {
 	// After n3 has been removed and added again, it may vote.
 	l.onLeader(func(n *labNode) error { return n.RemovePeer(ctx(t), "n3") })
 	n3 := l.add("n3")
-	join := &clusterv1.JoinRequest{Id: "n3", Address: l.raft["n3"], Voter: true, Instance: n3.InstanceID()}
+	if err := n3.WaitStarted(ctx(t)); err != nil {
+		t.Fatal(err)
+	}
+	join := &clusterv1.JoinRequest{Id: n3.RaftID(), Address: l.raft["n3"], Voter: true, Instance: n3.InstanceID()}
 	ask := func() error {
 		conn, err := l.peerConn("test", n3)(l.raft[l.leader("n3")])
 		if err != nil {

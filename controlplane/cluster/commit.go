@@ -34,7 +34,7 @@ func (n *Node) announceCommits(ctx context.Context, r *raft.Raft, t *transport) 
 			PrevLogEntry: last.index, PrevLogTerm: last.term, LeaderCommitIndex: last.index,
 		}
 		for _, s := range r.GetConfiguration().Configuration().Servers {
-			if s.ID != raft.ServerID(n.cfg.ID) && !t.isDown(s.ID) {
+			if !n.isSelf(s.ID) && !t.isDown(s.ID) {
 				messages.maybeSend(s, func() error { return t.AppendEntries(s.ID, s.Address, request, &raft.AppendEntriesResponse{}) })
 			}
 		}

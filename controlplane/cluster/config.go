@@ -140,6 +140,9 @@ func (c Config) withDefaults() (Config, error) {
 	if c.ID == "" || c.Dir == "" || c.Address == "" || c.Stream == nil {
 		return c, errors.New("a node must have an id, a directory, an address and a stream")
 	}
+	if NameOf(c.ID) != c.ID {
+		return c, fmt.Errorf("%s is a raft ID: use the node's name, %s", c.ID, NameOf(c.ID))
+	}
 	if len(c.Bootstrap) > 0 {
 		self := false
 		for i, s := range c.Bootstrap {

@@ -379,7 +379,7 @@ func (n *Node) isOnlyVoter() bool {
 		return false
 	}
 	for _, s := range r.GetConfiguration().Configuration().Servers {
-		if s.Suffrage == raft.Voter && string(s.ID) != n.cfg.ID {
+		if s.Suffrage == raft.Voter && !n.isSelf(s.ID) {
 			return false
 		}
 	}

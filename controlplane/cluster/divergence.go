@@ -187,13 +187,13 @@ func (n *Node) findMajority(ctx context.Context, own *state.View) ([]byte, []str
 		}
 		voters++
 		asking.Go(func() {
-			if string(s.ID) == n.cfg.ID {
+			if n.isSelf(s.ID) {
 				sum := own.Hash()
 				responses <- &clusterv1.StateHashResponse{Id: n.cfg.ID, Hash: sum[:]}
 				return
 			}
 			// After an error the response is nil, and the voter abstains.
-			response, _ := n.fetchStateHash(ctx, string(s.ID), n.addressOf(s), &clusterv1.StateHashRequest{Index: own.Index()})
+			response, _ := n.fetchStateHash(ctx, NameOf(s.ID), n.addressOf(s), &clusterv1.StateHashRequest{Index: own.Index()})
 			responses <- response
 		})
 	}

@@ -32,7 +32,7 @@ func (n *Node) runFailoverLoop(ctx context.Context, r *raft.Raft, t *transport) 
 			return
 		case <-n.gate.peerClosed:
 		}
-		if _, leader := r.LeaderWithID(); leader != "" && string(leader) != n.cfg.ID {
+		if _, leader := r.LeaderWithID(); leader != "" && !n.isSelf(leader) {
 			n.maybeCampaignEarly(ctx, r, t, leader)
 		}
 	}
@@ -51,10 +51,10 @@ func (n *Node) maybeCampaignEarly(ctx context.Context, r *raft.Raft, t *transpor
 		if n.isLeaderDown(ctx, string(leader)) && n.shouldCampaign(ctx, r, string(leader), time.Since(began) < n.cfg.HeartbeatTimeout/4) {
 			var before []any
 			if leader != "" {
-				before = []any{"before", leader}
+				before = []any{"before", NameOf(leader)}
 			}
 			n.cfg.Logger.Info("there is no leader; starting an election before the timeout", before...)
-			self := raft.ServerID(n.cfg.ID)
+			self := raft.ServerID(n.RaftID())
 			request := &raft.TimeoutNowRequest{RPCHeader: n.rpcHeader()}
 			if err := t.TimeoutNow(self, raft.ServerAddress(n.cfg.Address), request, &raft.TimeoutNowResponse{}); err != nil {
 				n.cfg.Logger.Debug("can't start an election before its timeout", "error", err)
@@ -73,7 +73,7 @@ func (n *Node) maybeCampaignEarly(ctx context.Context, r *raft.Raft, t *transpor
 // reports whether this node knows no leader.
 func (n *Node) isLeaderDown(ctx context.Context, leader string) bool {
 	switch leader {
-	case n.cfg.ID:
+	case n.RaftID():
 		return !n.IsLeader()
 	case "":
 		r := n.raft.Load()
@@ -137,7 +137,7 @@ func (n *Node) shouldCampaign(ctx context.Context, r *raft.Raft, leader string, 
 			continue
 		}
 		voters++
-		if string(s.ID) == n.cfg.ID {
+		if n.isSelf(s.ID) {
 			voter = true
 			continue
 		}
@@ -185,7 +185,7 @@ func (c candidate) outranks(other candidate) bool {
 }
 
 func (n *Node) localCandidate(r *raft.Raft) candidate {
-	c := candidate{index: r.LastIndex(), id: n.cfg.ID}
+	c := candidate{index: r.LastIndex(), id: n.RaftID()}
 	var last raft.Log
 	if log := n.watchedLog.Load(); log != nil && c.index > 0 && log.GetLog(c.index, &last) == nil {
 		c.term = last.Term

@@ -132,20 +132,20 @@ func (a *admission) answerGreeting(c io.ReadWriter) (*session, error) {
 	return newSession(response.GetNode(), greeting.GetNode()), errors.Join(refusal, writeGreeting(c, nil, response))
 }
 
-// checkTarget checks that a connection is meant for this node. If an address moved from one member to another, a
-// leader could otherwise count one node's acknowledgment twice.
+// checkTarget checks that a connection is meant for this node's raft ID. The dialing node would otherwise count this
+// node's vote or acknowledgment for another member, such as an earlier node of the same name and address.
 func (a *admission) checkTarget(target string) error {
-	if target != a.node.ID {
-		return fmt.Errorf("connection for node %q reached node %q", target, a.node.ID)
+	if target != a.node.raftID() {
+		return fmt.Errorf("connection for node %q reached node %q", target, a.node.raftID())
 	}
 	return nil
 }
 
-// checkRaftPeer is check for raft's connections. It also refuses a member that has lost its data, which may ask to be
-// replaced but must not vote.
+// checkRaftPeer is check for raft's connections. It also refuses a member that has lost its data and runs a release
+// before 1.2.0, in which an empty node takes its name as its raft ID.
 func (a *admission) checkRaftPeer(peer *clusterv1.NodeDescription) error {
 	recorded := a.node.peerInstance(peer.GetId())
-	if peer.GetEmpty() && recorded != "" && recorded != peer.GetInstance() && a.memberAddress(peer.GetId()) != "" {
+	if peer.GetEmpty() && recorded != "" && recorded != peer.GetInstance() && a.members().contains(peer.GetId()) {
 		return fmt.Errorf("node %s: %w", peer.GetId(), ErrForgotten)
 	}
 	return a.check(peer)

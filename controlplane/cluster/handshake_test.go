@@ -8,10 +8,11 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 )
@@ -36,13 +37,14 @@ func newTestAdmission(t testing.TB, n testNode) *admission {
 		t.Fatal(err)
 	}
 	node := &identityFile{nodeIdentity: nodeIdentity{ID: n.id, Instance: n.id + "-disk", Peers: n.records}}
-	memberAddress := func(id string) string {
-		if slices.Contains(n.members, id) {
-			return id + ":4781"
+	node.currentID.Store(&n.id)
+	members := func() (list memberList) {
+		for _, id := range n.members {
+			list = append(list, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id + ":4781")})
 		}
-		return ""
+		return list
 	}
-	return newAdmission(node, cluster, func() bool { return !n.empty }, memberAddress, slog.New(slog.DiscardHandler))
+	return newAdmission(node, cluster, func() bool { return !n.empty }, members, slog.New(slog.DiscardHandler))
 }
 
 // connect performs a handshake and sends one byte. It returns nil if the byte arrives.

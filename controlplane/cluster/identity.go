@@ -11,12 +11,15 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"github.com/posternhq/postern/internal/file/durable"
 )
 
 // nodeIdentity is the content of Dir/identity.json, which records the node that a data directory belongs to.
 type nodeIdentity struct {
+	// ID is a copy of the raft ID, which the node needs before it has opened its log. A release before 1.2.0 takes it for
+	// the name, and so refuses a directory whose raft ID it would get wrong.
 	ID string `json:"id"`
 	// Instance is a random ID of this data directory. A directory that replaces it gets a different ID.
 	Instance string `json:"instance"`
@@ -29,8 +32,7 @@ type nodeIdentity struct {
 	Founder bool `json:"founder,omitempty"`
 	// Diverged describes how the node's state differed from the majority's. The data must not be used again.
 	Diverged string `json:"diverged,omitempty"`
-	// Peers maps the ID of each other node to the random ID of its data directory (its instance), as last
-	// seen.
+	// Peers maps the raft ID of each other member to the instance that this node first saw with that ID.
 	Peers map[string]string `json:"peers,omitempty"`
 }
 
@@ -62,6 +64,8 @@ func readIdentity(path string) (found nodeIdentity, err error) {
 // identityFile guards the identity and persists each change before it takes effect.
 type identityFile struct {
 	path string
+	// currentID holds ID. Readers must not wait for mu, which is locked while the file is written.
+	currentID atomic.Pointer[string]
 
 	mu     sync.Mutex
 	closed bool
@@ -80,14 +84,28 @@ func openIdentity(dir, id string, random io.Reader) (*identityFile, error) {
 			return nil, fmt.Errorf("create an instance id: %w", err)
 		}
 		f.nodeIdentity = nodeIdentity{ID: id, Instance: hex.EncodeToString(instance[:])}
+		f.currentID.Store(&id)
 		return f, f.write()
 	case err != nil:
 		return nil, err
 	}
-	if f.ID != id {
-		return nil, fmt.Errorf("directory %s belongs to node %s, not %s", dir, f.ID, id)
+	f.currentID.Store(new(f.ID))
+	return f, checkDirectoryOwner(dir, f.ID, id)
+}
+
+func (f *identityFile) raftID() string { return *f.currentID.Load() }
+
+func (f *identityFile) name() string { return NameOf(f.raftID()) }
+
+func (f *identityFile) setRaftID(id string) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.ID == id {
+		return nil
 	}
-	return f, nil
+	f.ID = id
+	f.currentID.Store(&id)
+	return f.write()
 }
 
 func (f *identityFile) instanceID() string { return f.Instance }

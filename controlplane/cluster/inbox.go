@@ -42,6 +42,7 @@ func (in inbox) run(ctx context.Context, from <-chan raft.RPC) {
 			in.forgetLeaderIfCandidate(ctx)
 			in.acceptAsVoter(&request.RPCHeader)
 		case *raft.RequestVoteRequest:
+			identifyCandidate(&request.RPCHeader)
 			in.forgetLeaderIfCandidate(ctx)
 			in.acceptAsVoter(&request.RPCHeader)
 		case *raft.InstallSnapshotRequest:
@@ -79,12 +80,22 @@ func (in inbox) forgetLeaderIfCandidate(ctx context.Context) {
 	}
 }
 
+// candidateSeparator separates a candidate's address from its raft ID in a stored vote.
+const candidateSeparator = " "
+
+// identifyCandidate appends a candidate's raft ID to its address.
+//
+// Hazard: raft stores a vote under the candidate's address, and repeats the vote for that address without comparing logs. An
+// address can pass to another node, which would get a second vote in the same term.
+func identifyCandidate(candidate *raft.RPCHeader) {
+	candidate.Addr = slices.Concat(candidate.Addr, []byte(candidateSeparator), candidate.ID)
+}
+
 // acceptAsVoter makes raft consider a candidate that is not a voter in this node's membership.
 //
 // Hazard: raft v1.7.3 refuses such a candidate. If the candidate was added recently and has the longest log, it is the only
 // node that can win, so the cluster never elects a leader. The algorithm needs no such check (Ongaro's thesis, 4.1), and
-// pre-votes keep removed nodes from disrupting the cluster. Raft uses the ID for nothing else, and stores the vote under
-// the candidate's address.
+// pre-votes keep removed nodes from disrupting the cluster. Raft uses the ID for nothing else.
 func (in inbox) acceptAsVoter(candidate *raft.RPCHeader) {
 	members := in.raft.GetConfiguration().Configuration().Servers
 	var anyVoter raft.ServerID

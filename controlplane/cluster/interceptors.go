@@ -37,7 +37,7 @@ func (n *Node) ServerOptions() []grpc.ServerOption {
 func (a *admission) encodeDescription() (string, error) {
 	data, err := proto.Marshal(a.describe())
 	if err != nil {
-		return "", status.Errorf(codes.Internal, "describe node %s: %v", a.node.ID, err)
+		return "", status.Errorf(codes.Internal, "describe node %s: %v", a.node.name(), err)
 	}
 	return string(data), nil
 }

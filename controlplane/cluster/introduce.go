@@ -24,9 +24,6 @@ const (
 // exchangeIdentityWith sends a peer this node's address and the random ID of its data directory (its instance ID),
 // and receives the peer's in return. It fails if a different node responds at the address.
 func (n *Node) exchangeIdentityWith(ctx context.Context, id, address string) error {
-	if n.cfg.PeerConn == nil {
-		return nil
-	}
 	resp, err := n.sendIntroduce(ctx, address)
 	if err != nil {
 		return err
@@ -45,16 +42,10 @@ type introduction interface {
 	GetNode() *clusterv1.NodeDescription
 }
 
-// recordIntroduction records the instance, the address and the release of an admitted member. It ignores any other node,
-// including a removed node whose ID a new member has taken. Such records would stand in the new member's way.
+// recordIntroduction records the instance, the address and the release of an admitted member. It ignores any other node.
 func (n *Node) recordIntroduction(peer introduction) error {
 	id := peer.GetId()
-	listed := n.memberAddress(id)
-	claimed := peer.GetNode().GetMemberAddress()
-	if peer.GetNode() == nil || peer.GetNode().GetEmpty() || peer.GetAddress() == listed {
-		claimed = listed
-	}
-	if n.raft.Load() != nil && (listed == "" || listed != claimed) {
+	if !n.mayBeMember(id) {
 		return nil
 	}
 	known, err := n.identity.recordPeerInstance(id, peer.GetInstance())
@@ -63,7 +54,7 @@ func (n *Node) recordIntroduction(peer introduction) error {
 	}
 	n.admission.recordAdmitted(id, peer.GetNode() == nil)
 	if peer.GetAddress() != "" {
-		n.addresses.set(id, announcement{address: peer.GetAddress(), replaces: claimed})
+		n.addresses.set(id, announcement{address: peer.GetAddress(), replaces: n.members().address(id)})
 	}
 	return nil
 }
@@ -71,6 +62,9 @@ func (n *Node) recordIntroduction(peer introduction) error {
 // sendIntroduce sends this node's Introduce request to the node at an address, and returns the response. If the error
 // wraps ErrOtherCluster, it returns the response too.
 func (n *Node) sendIntroduce(ctx context.Context, address string) (*clusterv1.IntroduceResponse, error) {
+	if n.cfg.PeerConn == nil {
+		return nil, ErrUnreachable
+	}
 	ctx, cancel := context.WithTimeout(ctx, introduceTimeout)
 	defer cancel()
 	conn, err := n.cfg.PeerConn(address)
@@ -78,7 +72,7 @@ func (n *Node) sendIntroduce(ctx context.Context, address string) (*clusterv1.In
 		return nil, err
 	}
 	response, err := clusterv1.NewPeerClient(conn).Introduce(ctx, &clusterv1.IntroduceRequest{
-		Id:       n.cfg.ID,
+		Id:       n.RaftID(),
 		Instance: n.identity.instanceID(),
 		Address:  n.cfg.Address,
 		Node:     n.admission.describe(),
@@ -90,7 +84,13 @@ func (n *Node) sendIntroduce(ctx context.Context, address string) (*clusterv1.In
 }
 
 // mayBeMember reports whether a node is a member. Until raft is running, it assumes that every node is.
-func (n *Node) mayBeMember(id string) bool { return n.raft.Load() == nil || n.memberAddress(id) != "" }
+func (n *Node) mayBeMember(id string) bool { return n.raft.Load() == nil || n.members().contains(id) }
+
+// hasOtherInstance reports whether this node knows the member with a raft ID by another data directory.
+func (n *Node) hasOtherInstance(id, instance string) bool {
+	known := n.identity.peerInstance(id)
+	return known != "" && known != instance && n.mayBeMember(id)
+}
 
 // runIdentityExchangeLoop keeps sending this node's address and instance (the random ID of its data directory) to the
 // members that have not exchanged them with it yet. The more members know the instance, the more likely one
@@ -104,7 +104,7 @@ func (n *Node) runIdentityExchangeLoop(ctx context.Context, r *raft.Raft) {
 		for _, s := range r.GetConfiguration().Configuration().Servers {
 			mu.Lock()
 			introduced := n.addresses.get(s) != "" && n.identity.peerInstance(string(s.ID)) != ""
-			skip := refused[s.ID] || s.ID == raft.ServerID(n.cfg.ID) || introduced
+			skip := refused[s.ID] || n.isSelf(s.ID) || introduced
 			mu.Unlock()
 			if skip {
 				continue
@@ -131,7 +131,7 @@ func (n *Node) runIdentityExchangeLoop(ctx context.Context, r *raft.Raft) {
 func (n *Node) exchangeIdentityAtKnownAddresses(ctx context.Context, s raft.Server) (refused bool) {
 	try := []string{string(s.Address)}
 	for _, f := range n.cfg.Bootstrap {
-		if f.ID == string(s.ID) && f.Address != try[0] {
+		if f.ID == NameOf(s.ID) && f.Address != try[0] {
 			try = append(try, f.Address)
 		}
 	}
@@ -152,24 +152,16 @@ func (n *Node) exchangeIdentityAtKnownAddresses(ctx context.Context, s raft.Serv
 	return false
 }
 
-// onConfigurationCommitted is called with each committed membership, in log order.
+// onConfigurationCommitted is called with each committed membership, in log order. It deletes what this node has
+// recorded about former members.
 func (n *Node) onConfigurationCommitted(index uint64, c raft.Configuration) {
-	// A membership from before the start may be older than the announcements.
-	if index > n.lastAtStart.Load() {
-		n.addresses.prune(c)
-	}
-	if err := n.identity.retainPeers(func(id string) bool { return inConfiguration(c, id) }); err != nil {
-		n.cfg.Logger.Warn("can't write the node's identity", "error", err)
-	}
-}
-
-// onSnapshotRestored is called after a raft snapshot has replaced the state. A leader's snapshot can hide that a member
-// was replaced, so the node exchanges instances with all members again.
-func (n *Node) onSnapshotRestored() {
-	if n.raft.Load() == nil {
+	members := memberList(c.Servers)
+	if index <= n.lastAtStart.Load() {
+		// A membership from before the start may be older than the records.
 		return
 	}
-	if err := n.identity.retainPeers(n.admission.runsOlderRelease); err != nil {
+	n.addresses.prune(members)
+	if err := n.identity.retainPeers(members.contains); err != nil {
 		n.cfg.Logger.Warn("can't write the node's identity", "error", err)
 	}
 }

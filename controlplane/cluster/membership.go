@@ -19,7 +19,9 @@ import (
 
 // Peer is a cluster member as seen by this node.
 type Peer struct {
+	// ID is the member's name.
 	ID      string
+	RaftID  string
 	Address string
 	Voter   bool
 	Leader  bool
@@ -43,10 +45,16 @@ func (n *Node) Peers(context.Context) ([]Peer, error) {
 	leader, _ := n.Leader()
 	var peers []Peer
 	for _, s := range r.GetConfiguration().Configuration().Servers {
-		p := Peer{ID: string(s.ID), Address: n.addressOf(s), Voter: s.Suffrage == raft.Voter, Leader: string(s.ID) == leader}
+		p := Peer{
+			ID:      NameOf(s.ID),
+			RaftID:  string(s.ID),
+			Address: n.addressOf(s),
+			Voter:   s.Suffrage == raft.Voter,
+			Leader:  NameOf(s.ID) == leader,
+		}
 		var heard time.Time
 		switch {
-		case p.ID == n.cfg.ID:
+		case n.isSelf(s.ID):
 			p.Known = true
 			p.Applied = n.store.View().Index()
 			heard = now
@@ -66,8 +74,8 @@ func (n *Node) Peers(context.Context) ([]Peer, error) {
 
 // AddPeer adds a member, or changes the address or the voting status of an existing member. It must be
 // called on the leader.
-func (n *Node) AddPeer(ctx context.Context, id, address string, nonvoter bool) error {
-	if id == "" || address == "" {
+func (n *Node) AddPeer(ctx context.Context, name, address string, nonvoter bool) error {
+	if name == "" || address == "" {
 		return errors.New("a peer must have an id and an address")
 	}
 	r := n.raft.Load()
@@ -77,17 +85,15 @@ func (n *Node) AddPeer(ctx context.Context, id, address string, nonvoter bool) e
 	// Check that the new node responds at its address before adding it. An unreachable voter still counts
 	// toward the size of the majority, so adding one would immediately stop a single-node cluster. The same
 	// happens if a different node responds at the address.
-	found, err := n.checkNewPeer(ctx, id, address)
+	found, err := n.checkNewPeer(ctx, name, address)
 	if err != nil {
 		return err
 	}
-	if found == nil {
-		return n.addOrUpdateMember(ctx, r, raft.ServerID(id), address, nonvoter)
-	}
-	// The change may need the node's acknowledgment, so the leader must already know how to reach it. A record of an
-	// earlier node with this ID is outdated if that node is not a member.
+	id := found.GetId()
+	// The change may need the node's acknowledgment, so the leader must already know how to reach it.
 	n.admission.recordAdmitted(id, found.GetNode() == nil)
-	n.addresses.set(id, announcement{address: address, replaces: cmp.Or(n.memberAddress(id), address)})
+	n.addresses.set(id, announcement{address: address, replaces: cmp.Or(n.members().address(id), address)})
+	// A node of a release before 1.2.0 may have the raft ID of a former member.
 	if err := n.identity.retainPeers(n.mayBeMember); err != nil {
 		return err
 	}
@@ -97,81 +103,76 @@ func (n *Node) AddPeer(ctx context.Context, id, address string, nonvoter bool) e
 	return n.recordIntroduction(found)
 }
 
-// checkNewPeer contacts the node at the address and checks that it can be added as a member with the given ID.
-// It returns the node's introduction, or nil if Config.PeerConn is nil.
-func (n *Node) checkNewPeer(ctx context.Context, id, address string) (*clusterv1.IntroduceResponse, error) {
+// checkNewPeer contacts the node at the address and checks that it can be added as a member with the given name. It
+// returns the node's introduction.
+func (n *Node) checkNewPeer(ctx context.Context, name, address string) (*clusterv1.IntroduceResponse, error) {
 	host, _, err := net.SplitHostPort(address)
 	if ip := net.ParseIP(host); err != nil || host == "" || ip != nil && ip.IsUnspecified() {
 		return nil, fmt.Errorf(
 			"%w: other nodes can't reach %s at address %q: it must be HOST:PORT, which the node sets with --advertise",
-			ErrRefused, id, address)
+			ErrRefused, name, address)
 	}
 	if err := n.gate.probe(address, time.Second); err != nil {
-		return nil, fmt.Errorf("%w: node %s can't be reached at %s: %w", ErrUnreachable, id, address, err)
-	}
-	if n.cfg.PeerConn == nil {
-		return nil, nil
+		return nil, fmt.Errorf("%w: node %s can't be reached at %s: %w", ErrUnreachable, name, address, err)
 	}
 	found, err := n.sendIntroduce(ctx, address)
+	id := found.GetId()
 	switch {
 	case errors.Is(err, ErrOtherCluster), err == nil && !n.mayBeInSameCluster(found):
 		return nil, fmt.Errorf(
 			"%w: node %s has the data of another cluster, with %s. Stop it, delete its directory (nodes/%s in its --data), and start it with --join",
-			ErrRefused, found.GetId(), strings.Join(found.GetMembers(), ", "), found.GetId())
+			ErrRefused, NameOf(id), strings.Join(namesOf(found.GetMembers()), ", "), NameOf(id))
 	case status.Code(err) == codes.FailedPrecondition:
-		return nil, fmt.Errorf("%w by node %s: %s", ErrRefused, id, status.Convert(err).Message())
+		return nil, fmt.Errorf("%w by node %s: %s", ErrRefused, name, status.Convert(err).Message())
 	case err != nil:
-		return nil, fmt.Errorf("%w: node %s doesn't answer at %s: %w", ErrUnreachable, id, address, err)
-	case found.GetId() != id:
-		return nil, fmt.Errorf("%w: the node at %s is %s, not %s", ErrRefused, address, found.GetId(), id)
-	}
-	if known := n.identity.peerInstance(id); known != "" && known != found.GetInstance() && n.mayBeMember(id) {
-		return nil, fmt.Errorf("%w: node %s is a member with another data directory. Remove it first", ErrRefused, id)
+		return nil, fmt.Errorf("%w: node %s doesn't answer at %s: %w", ErrUnreachable, name, address, err)
+	case NameOf(id) != name:
+		return nil, fmt.Errorf("%w: the node at %s is %s, not %s", ErrRefused, address, NameOf(id), name)
+	case isNameTaken(id, n.members().ids()), n.hasOtherInstance(id, found.GetInstance()):
+		return nil, fmt.Errorf("%w: %w", ErrRefused, nameTakenError(name))
 	}
 	return found, nil
+}
+
+// RequestJoin asks the node at an address to have this node added as a voter. Call WaitStarted first.
+func (n *Node) RequestJoin(ctx context.Context, address string) error {
+	found, err := n.sendIntroduce(ctx, address)
+	if err != nil {
+		return err
+	}
+	// A leader of a release before 1.2.0 compares only raft IDs, and would add a second member of this name.
+	if isNameTaken(n.RaftID(), found.GetMembers()) {
+		return nameTakenError(n.cfg.ID)
+	}
+	conn, err := n.cfg.PeerConn(address)
+	if err != nil {
+		return err
+	}
+	_, err = clusterv1.NewPeerClient(conn).Join(ctx, &clusterv1.JoinRequest{
+		Id:       n.RaftID(),
+		Address:  n.cfg.Address,
+		Voter:    true,
+		Instance: n.InstanceID(),
+	})
+	return err
 }
 
 // mayBeInSameCluster reports whether a responding node can belong to the same cluster as this node. That is the case
 // if either node has no data yet or knows the other.
 func (n *Node) mayBeInSameCluster(found *clusterv1.IntroduceResponse) bool {
-	own := n.memberIDs()
+	own := n.members().names()
 	return len(own) == 0 ||
 		len(found.GetMembers()) == 0 ||
-		slices.Contains(own, found.GetId()) ||
-		slices.Contains(found.GetMembers(), n.cfg.ID)
+		slices.Contains(own, NameOf(found.GetId())) ||
+		slices.Contains(namesOf(found.GetMembers()), n.cfg.ID)
 }
 
 // MemberAddresses returns the addresses in the newest membership that this node knows.
 func (n *Node) MemberAddresses() (addresses []string) {
-	if r := n.raft.Load(); r != nil {
-		for _, s := range r.GetConfiguration().Configuration().Servers {
-			addresses = append(addresses, n.addressOf(s))
-		}
+	for _, s := range n.members() {
+		addresses = append(addresses, n.addressOf(s))
 	}
 	return addresses
-}
-
-// memberAddress returns a node's address in the newest membership that this node knows, or "" if the node is not a
-// member.
-func (n *Node) memberAddress(id string) string {
-	if r := n.raft.Load(); r != nil {
-		for _, s := range r.GetConfiguration().Configuration().Servers {
-			if string(s.ID) == id {
-				return string(s.Address)
-			}
-		}
-	}
-	return ""
-}
-
-// memberIDs returns the ids in the newest membership that this node knows.
-func (n *Node) memberIDs() (ids []string) {
-	if r := n.raft.Load(); r != nil {
-		for _, s := range r.GetConfiguration().Configuration().Servers {
-			ids = append(ids, string(s.ID))
-		}
-	}
-	return ids
 }
 
 // WaitStarted waits until raft runs.
@@ -199,7 +200,7 @@ func (n *Node) CheckSameCluster(ctx context.Context, address string) error {
 	found, err := n.sendIntroduce(ctx, address)
 	if found != nil && !n.mayBeInSameCluster(found) {
 		return fmt.Errorf("%w: this node has the data of another cluster, with %s. To join that of %s, delete the directory %s first",
-			ErrRefused, strings.Join(n.memberIDs(), ", "), found.GetId(), n.cfg.Dir)
+			ErrRefused, strings.Join(n.members().names(), ", "), NameOf(found.GetId()), n.cfg.Dir)
 	}
 	return err
 }
@@ -214,22 +215,24 @@ func (n *Node) addOrUpdateMember(ctx context.Context, r *raft.Raft, id raft.Serv
 	})
 }
 
-// RemovePeer removes a member. It must be called on the leader. A node with a new data directory may then reuse the ID.
+// RemovePeer removes a member. It must be called on the leader. A node with a new data directory may then reuse the name.
 //
 // To remove itself, the leader transfers the leadership and returns ErrNotLeader, so that the caller repeats the request
 // on the next leader. If a leader appended its own removal and then lost its office, it would have the longest log but
 // never campaign, which can prevent every election.
-func (n *Node) RemovePeer(ctx context.Context, id string) error {
+func (n *Node) RemovePeer(ctx context.Context, name string) error {
 	r := n.raft.Load()
 	if !n.IsLeader() {
 		return ErrNotLeader
 	}
-	switch members := n.memberIDs(); {
-	case !slices.Contains(members, id):
-		return fmt.Errorf("node %s is %w, which has %s", id, ErrNoMember, strings.Join(members, ", "))
-	case id == n.cfg.ID && n.isOnlyVoter():
-		return fmt.Errorf("%w: node %s is the only voter", ErrRefused, id)
-	case id == n.cfg.ID:
+	members := n.members()
+	member, found := members.named(name)
+	switch {
+	case !found:
+		return fmt.Errorf("node %s is %w, which has %s", name, ErrNoMember, strings.Join(members.names(), ", "))
+	case n.isSelf(member.ID) && n.isOnlyVoter():
+		return fmt.Errorf("%w: node %s is the only voter", ErrRefused, name)
+	case n.isSelf(member.ID):
 		if err := n.TransferLeader(ctx, ""); err != nil {
 			return err
 		}
@@ -237,7 +240,7 @@ func (n *Node) RemovePeer(ctx context.Context, id string) error {
 		return ErrNotLeader
 	}
 	return n.commitMembershipChange(ctx, func(timeout time.Duration) raft.Future {
-		return r.RemoveServer(raft.ServerID(id), 0, timeout)
+		return r.RemoveServer(member.ID, 0, timeout)
 	})
 }
 

@@ -67,8 +67,6 @@ type Node struct {
 	disputed chan struct{}
 	// discoveryErr holds the reason why discoverCluster is waiting.
 	discoveryErr atomic.Pointer[error]
-	// startedEmpty is true if raft starts without a log, and waits to be added.
-	startedEmpty atomic.Bool
 	// stopExpected is true once ExpectStop has announced a shutdown. Raft's errors are then logged at debug
 	// level.
 	stopExpected atomic.Bool
@@ -119,10 +117,9 @@ func New(cfg Config) (*Node, error) {
 		failed:     make(chan error, 1),
 		stopped:    make(chan struct{}),
 	}
-	n.admission = newAdmission(id, clusterID, n.hasLog, n.memberAddress, cfg.Logger)
+	n.admission = newAdmission(id, clusterID, n.hasLog, n.members, cfg.Logger)
 	n.gate = newGatedStreamLayer(cfg.Stream, n.admission, cfg.Address)
 	n.fsm = &guardedFSM{FSM: fsm.New(n.store, n.onConfigurationCommitted), fail: n.failed, store: n.store}
-	n.fsm.onRestore = n.onSnapshotRestored
 	n.leadership.Store(&leadership{changed: make(chan struct{})})
 	if n.metrics, err = newMetrics(cfg.Registerer, n); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
@@ -144,7 +141,7 @@ func (n *Node) lastIndex() uint64 {
 // Store returns the node's local state, for watchers.
 func (n *Node) Store() *state.Store { return n.store }
 
-// ID returns the node's id.
+// ID returns the node's name.
 func (n *Node) ID() string { return n.cfg.ID }
 
 // InstanceID returns the random ID of the node's data directory.
@@ -216,6 +213,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	t.preempt = n.cfg.Preempt
 	changes := make(chan bool, 16)
 	rc := n.cfg.raftConfig(logger)
+	rc.LocalID = raft.ServerID(n.RaftID())
 	rc.NotifyCh = changes
 	last, err := log.LastIndex()
 	if err != nil {
@@ -236,7 +234,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	}
 	n.transport.Store(t)
 	n.raft.Store(r)
-	n.cfg.Logger.Info("node started", "address", n.cfg.Address, "instance", n.identity.instanceID(),
+	n.cfg.Logger.Info("node started", "address", n.cfg.Address, "raft_id", n.RaftID(), "instance", n.identity.instanceID(),
 		"index", n.store.View().Index(), "last_log_index", r.LastIndex())
 	others := []func(context.Context){
 		func(ctx context.Context) { n.isolateLeaderWhileDiskHangs(ctx, r, log) },
@@ -349,7 +347,7 @@ func (n *Node) isReplicatingTo(term uint64, id raft.ServerID, at raft.ServerAddr
 	})
 }
 
-// Leader returns the leader as far as this node knows, or empty strings if it knows none.
+// Leader returns the leader's name and address as far as this node knows, or empty strings if it knows no leader.
 func (n *Node) Leader() (id, address string) {
 	r := n.raft.Load()
 	// Raft may keep a candidate's leader after that leader has failed (see forgetLeaderIfCandidate).
@@ -357,7 +355,7 @@ func (n *Node) Leader() (id, address string) {
 		return "", ""
 	}
 	a, i := r.LeaderWithID()
-	return string(i), string(a)
+	return NameOf(i), string(a)
 }
 
 // LeadershipChanged returns a channel that is closed at the next change of the

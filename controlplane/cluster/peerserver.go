@@ -56,7 +56,7 @@ func (s *PeerServer) Join(ctx context.Context, req *clusterv1.JoinRequest) (*clu
 	if err := s.checkInstance(req.GetId(), req.GetInstance()); err != nil {
 		return nil, err
 	}
-	switch err := s.node.AddPeer(ctx, req.GetId(), req.GetAddress(), !req.GetVoter()); {
+	switch err := s.node.AddPeer(ctx, NameOf(req.GetId()), req.GetAddress(), !req.GetVoter()); {
 	case errors.Is(err, ErrRefused):
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	case err != nil:
@@ -82,13 +82,19 @@ func (s *PeerServer) forwardJoinToLeader(ctx context.Context, req *clusterv1.Joi
 
 // Introduce records the caller's address and the random ID of its data directory (its instance), and
 // returns the same information about this node. It records nothing about a node of another cluster.
-func (s *PeerServer) Introduce(_ context.Context, req *clusterv1.IntroduceRequest) (*clusterv1.IntroduceResponse, error) {
+func (s *PeerServer) Introduce(ctx context.Context, req *clusterv1.IntroduceRequest) (*clusterv1.IntroduceResponse, error) {
 	n := s.node
+	if len(n.cfg.Bootstrap) == 0 && !n.identity.hasStarted() {
+		// The caller may add this node, so it must get the final raft ID.
+		if err := n.WaitStarted(ctx); err != nil {
+			return nil, status.Error(codes.Unavailable, err.Error())
+		}
+	}
 	response := &clusterv1.IntroduceResponse{
-		Id:       n.cfg.ID,
+		Id:       n.RaftID(),
 		Instance: n.identity.instanceID(),
 		Address:  n.cfg.Address,
-		Members:  n.memberIDs(),
+		Members:  n.members().ids(),
 		Node:     n.admission.describe(),
 	}
 	if req.GetNode() != nil {
@@ -119,12 +125,11 @@ func (s *PeerServer) checkInstance(id, instance string) error {
 	if id == "" || instance == "" {
 		return status.Error(codes.InvalidArgument, "a node must introduce itself with its id and instance")
 	}
-	if id == s.node.cfg.ID && instance != s.node.identity.instanceID() {
+	if id == s.node.RaftID() && instance != s.node.identity.instanceID() {
 		return status.Errorf(codes.FailedPrecondition, "id %s is this node's own", id)
 	}
-	if known := s.node.identity.peerInstance(id); known != "" && known != instance && s.node.mayBeMember(id) {
-		return status.Errorf(codes.FailedPrecondition,
-			"node %s is a member with another data directory (instance %s): remove it from the cluster first", id, known)
+	if s.node.hasOtherInstance(id, instance) {
+		return status.Error(codes.FailedPrecondition, nameTakenError(NameOf(id)).Error())
 	}
 	return nil
 }

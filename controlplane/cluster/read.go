@@ -258,7 +258,7 @@ func (n *Node) confirmLeadership(ctx context.Context, r *raft.Raft, t *transport
 	defer look.Stop()
 	for {
 		servers := r.GetConfiguration().Configuration().Servers
-		confirmed := t.quorumAckedSince(raft.ServerID(n.cfg.ID), term, start, servers)
+		confirmed := t.quorumAckedSince(raft.ServerID(n.RaftID()), term, start, servers)
 		if !n.leadsTerm(term) {
 			return ErrNotLeader
 		}
@@ -266,7 +266,7 @@ func (n *Node) confirmLeadership(ctx context.Context, r *raft.Raft, t *transport
 			return nil
 		}
 		for _, s := range servers {
-			if s.Suffrage == raft.Voter && s.ID != raft.ServerID(n.cfg.ID) && !t.lastContact(s.ID).sentInTermAfter(term, start) {
+			if s.Suffrage == raft.Voter && !n.isSelf(s.ID) && !t.lastContact(s.ID).sentInTermAfter(term, start) {
 				n.heartbeats.maybeSend(s, func() error { return n.sendHeartbeat(t, s, term) })
 			}
 		}
@@ -292,7 +292,7 @@ func (n *Node) sendHeartbeat(t *transport, to raft.Server, term uint64) error {
 
 // rpcHeader returns the header of this node's raft messages.
 func (n *Node) rpcHeader() raft.RPCHeader {
-	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.cfg.ID), Addr: []byte(n.cfg.Address)}
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.RaftID()), Addr: []byte(n.cfg.Address)}
 }
 
 // notLeaderStatus returns the gRPC error for a request that only the leader can serve.

@@ -24,7 +24,7 @@ const (
 )
 
 // discoverCluster waits until this node, which has no data, can safely start raft. If isNew is true, the node is an
-// initial voter of a new cluster. Otherwise a cluster exists, and this node's ID is not a member of it.
+// initial voter of a new cluster. Otherwise a cluster exists, and no member has this node's name.
 func (n *Node) discoverCluster(ctx context.Context) (isNew bool, err error) {
 	defer n.discoveryErr.Store(nil)
 	for {
@@ -62,8 +62,8 @@ func (n *Node) configuredAddresses() []string {
 	return slices.DeleteFunc(slices.Compact(addresses), func(address string) bool { return address == n.cfg.Address })
 }
 
-// findLeader returns a node that has contact with a leader, or nil, and whether that leader counts this node's ID as a
-// member.
+// findLeader returns a node that has contact with a leader, or nil, and whether a member of that leader's cluster has
+// this node's name.
 func (n *Node) findLeader(ctx context.Context) (contact clusterv1.PeerClient, member bool) {
 	for _, address := range n.configuredAddresses() {
 		conn, err := n.cfg.PeerConn(address)
@@ -72,7 +72,7 @@ func (n *Node) findLeader(ctx context.Context) (contact clusterv1.PeerClient, me
 		}
 		peer := clusterv1.NewPeerClient(conn)
 		asking, cancel := context.WithTimeout(ctx, introduceTimeout)
-		response, err := peer.IsMember(asking, &clusterv1.IsMemberRequest{Id: n.cfg.ID})
+		response, err := peer.IsMember(asking, &clusterv1.IsMemberRequest{Id: n.cfg.ID, ByName: true})
 		cancel()
 		if err == nil {
 			return peer, response.GetMember()
@@ -100,7 +100,7 @@ func (n *Node) checkClusterIsNew(ctx context.Context) error {
 	return n.checkPeersForLostData(ctx)
 }
 
-// removePredecessor asks the leader to remove the member that has this node's ID.
+// removePredecessor asks the leader to remove the member that has this node's name.
 func (n *Node) removePredecessor(ctx context.Context, contact clusterv1.PeerClient) error {
 	ctx, cancel := context.WithTimeout(ctx, removePredecessorTimeout)
 	defer cancel()
@@ -115,7 +115,7 @@ func (n *Node) removePredecessor(ctx context.Context, contact clusterv1.PeerClie
 }
 
 // CheckSuccessor returns nil if the given instance responds at a member's address, and has no data. The member can then
-// be removed. A second process that uses the ID of a member by accident fails this check.
+// be removed. A second process that uses the name of a member by accident fails this check.
 func (n *Node) CheckSuccessor(ctx context.Context, id, instance string) error {
 	peers, err := n.Peers(ctx)
 	if err != nil {
@@ -143,6 +143,3 @@ func (n *Node) DiscoveryError() error {
 
 // IsFounder reports whether this node's directory began as that of an initial voter. Call WaitStarted first.
 func (n *Node) IsFounder() bool { return n.identity.isFounder() }
-
-// StartedEmpty reports whether raft started without a log.
-func (n *Node) StartedEmpty() bool { return n.startedEmpty.Load() }

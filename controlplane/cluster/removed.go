@@ -23,12 +23,16 @@ func (n *Node) removedError() error {
 }
 
 // isMember reports whether a node belongs to the cluster. Leader only.
-func (n *Node) isMember(ctx context.Context, id string) (bool, error) {
+func (n *Node) isMember(ctx context.Context, req *clusterv1.IsMemberRequest) (bool, error) {
 	r := n.raft.Load()
 	if !n.IsLeader() {
 		return false, ErrNotLeader
 	}
-	if slices.Contains(n.memberIDs(), id) {
+	members := n.members().ids()
+	if req.GetByName() {
+		members = namesOf(members)
+	}
+	if slices.Contains(members, req.GetId()) {
 		return true, nil
 	}
 	// The node is missing from the newest membership, but its removal may not be committed yet. Commit a
@@ -50,7 +54,7 @@ func (s *PeerServer) IsMember(ctx context.Context, req *clusterv1.IsMemberReques
 		}
 		return clusterv1.NewPeerClient(conn).IsMember(metadata.AppendToOutgoingContext(ctx, forwardedKey, "true"), req)
 	}
-	member, err := s.node.isMember(ctx, req.GetId())
+	member, err := s.node.isMember(ctx, req)
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
@@ -79,7 +83,7 @@ func (n *Node) CheckNotRemoved(ctx context.Context) error {
 			continue
 		}
 		asking, cancel := context.WithTimeout(ctx, introduceTimeout)
-		answer, err := clusterv1.NewPeerClient(conn).IsMember(asking, &clusterv1.IsMemberRequest{Id: n.cfg.ID})
+		answer, err := clusterv1.NewPeerClient(conn).IsMember(asking, &clusterv1.IsMemberRequest{Id: n.RaftID()})
 		cancel()
 		if err == nil && !answer.GetMember() {
 			return errors.Join(n.removedError(), n.identity.setRemoved())

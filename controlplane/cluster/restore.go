@@ -223,8 +223,6 @@ type guardedFSM struct {
 	history viewHistory
 	// onApply is called before an entry is applied. An error stops the node.
 	onApply func(*raft.Log) error
-	// onRestore is called after a raft snapshot has replaced the state.
-	onRestore func()
 	// last is the position of the last applied entry, or nil before the first.
 	last atomic.Pointer[logPosition]
 	// fail receives the error that stops the node. It has capacity 1.
@@ -283,10 +281,6 @@ func (f *guardedFSM) Snapshot() (raft.FSMSnapshot, error) {
 
 // Restore implements raft.FSM.
 func (f *guardedFSM) Restore(source io.ReadCloser) error {
-	err := f.FSM.Restore(source)
-	f.restoreErr = err
-	if err == nil {
-		f.onRestore()
-	}
-	return err
+	f.restoreErr = f.FSM.Restore(source)
+	return f.restoreErr
 }

@@ -23,7 +23,7 @@ import (
 // transferPollInterval is how often a transfer checks the logs of the followers.
 const transferPollInterval = 5 * time.Millisecond
 
-// TransferLeader hands the leadership to the voter with this ID, or to an up-to-date voter if id is empty. It must be
+// TransferLeader hands the leadership to the voter with this name, or to an up-to-date voter if id is empty. It must be
 // called on the leader.
 //
 // The entry in flight is committed first, because raft would leave its outcome unknown. Later writes wait. If the
@@ -70,20 +70,20 @@ func (n *Node) HandOverLeadership(ctx context.Context) error {
 	return nil
 }
 
-// successors returns the voter with the ID, or all other voters if id is empty.
+// successors returns the voter with the name, or all other voters if id is empty.
 func (n *Node) successors(r *raft.Raft, id string) ([]raft.Server, error) {
 	voters := slices.DeleteFunc(slices.Clone(r.GetConfiguration().Configuration().Servers), func(s raft.Server) bool {
-		return s.Suffrage != raft.Voter || string(s.ID) == n.cfg.ID || id != "" && string(s.ID) != id
+		return s.Suffrage != raft.Voter || n.isSelf(s.ID) || id != "" && NameOf(s.ID) != id
 	})
 	switch {
 	case len(voters) > 0:
 		return voters, nil
 	case id == "":
 		return nil, fmt.Errorf("%w: there is no other voter", ErrRefused)
-	case slices.Contains(n.memberIDs(), id):
+	case slices.Contains(n.members().names(), id):
 		return nil, fmt.Errorf("%w: node %s is not a voter", ErrRefused, id)
 	}
-	return nil, fmt.Errorf("node %s is %w, which has %s", id, ErrNoMember, strings.Join(n.memberIDs(), ", "))
+	return nil, fmt.Errorf("node %s is %w, which has %s", id, ErrNoMember, strings.Join(n.members().names(), ", "))
 }
 
 // transferTo makes the first of the candidates that has the whole log start an election. It holds up writes for at most
@@ -119,7 +119,7 @@ func (n *Node) waitForSuccessor(ctx context.Context, r *raft.Raft, term uint64, 
 		if !sched.Sleep(ctx, transferPollInterval) {
 			who := "no other voter responds and has"
 			if len(candidates) == 1 {
-				who = fmt.Sprintf("node %s does not respond or does not have", candidates[0].ID)
+				who = fmt.Sprintf("node %s does not respond or does not have", NameOf(candidates[0].ID))
 			}
 			return raft.Server{}, fmt.Errorf("%s the newest entries: %w", who, errTransferFailed)
 		}
@@ -139,13 +139,13 @@ func (n *Node) yieldTo(ctx context.Context, term uint64, successor raft.Server) 
 	for sent := false; n.leadsTerm(term); {
 		sent = sent || n.futures.await(ctx.Done(), send) == nil
 		if !sched.Sleep(ctx, transferPollInterval) {
-			return fmt.Errorf("node %s did not start an election: %w", successor.ID, errTransferFailed)
+			return fmt.Errorf("node %s did not start an election: %w", NameOf(successor.ID), errTransferFailed)
 		}
 	}
 	return nil
 }
 
-// waitForLeader returns the ID of the leader as soon as this node knows one, or "" after the timeout.
+// waitForLeader returns the name of the leader as soon as this node knows one, or "" after the timeout.
 func (n *Node) waitForLeader(ctx context.Context, timeout time.Duration) string {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -86,6 +87,12 @@ func (t *transport) EncodePeer(_ raft.ServerID, address raft.ServerAddress) []by
 	return []byte(address)
 }
 
+// DecodePeer decodes the address in another node's message. It strips the raft ID that identifyCandidate appends.
+func (t *transport) DecodePeer(encoded []byte) raft.ServerAddress {
+	address, _, _ := strings.Cut(string(encoded), candidateSeparator)
+	return raft.ServerAddress(address)
+}
+
 // maxAppendBytes limits the total size of the entries in one message, unless a single entry is larger.
 // Heartbeats share the link, so a message must not occupy even a slow link for long.
 const maxAppendBytes = 1 << 20
@@ -165,7 +172,7 @@ func (t *transport) AppendEntries(
 // log, and refuse the vote that the others need under the old membership.
 func (t *transport) announcesRemoval(id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest) bool {
 	return slices.ContainsFunc(req.Entries, func(entry *raft.Log) bool {
-		if entry.Type != raft.LogConfiguration || inConfiguration(raft.DecodeConfiguration(entry.Data), string(id)) {
+		if entry.Type != raft.LogConfiguration || memberList(raft.DecodeConfiguration(entry.Data).Servers).contains(string(id)) {
 			return false
 		}
 		// A new member also receives the memberships from before it was added. Raft starts to send an entry just before

@@ -1783,7 +1783,8 @@ type NodeDescription struct {
 	Cluster  *ClusterIdentity       `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	// The node has no data, and may join any cluster.
 	Empty bool `protobuf:"varint,4,opt,name=empty,proto3" json:"empty,omitempty"`
-	// The node's address in the newest membership that the node knows; empty if it is not a member.
+	// The node's address in the newest membership that the node knows; empty if it is not a member. Only
+	// release 1.1.0 reads it.
 	MemberAddress string `protobuf:"bytes,5,opt,name=member_address,json=memberAddress,proto3" json:"member_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1964,8 +1965,10 @@ func (x *IdentityEntry) GetCluster() *ClusterIdentity {
 }
 
 type IsMemberRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Whether id is a node's name, and not its Raft ID.
+	ByName        bool `protobuf:"varint,2,opt,name=by_name,json=byName,proto3" json:"by_name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2005,6 +2008,13 @@ func (x *IsMemberRequest) GetId() string {
 		return x.Id
 	}
 	return ""
+}
+
+func (x *IsMemberRequest) GetByName() bool {
+	if x != nil {
+		return x.ByName
+	}
+	return false
 }
 
 type IsMemberResponse struct {
@@ -2216,8 +2226,10 @@ type ProgressResponse struct {
 	// As in postern.admin.v1.Node.
 	MissingContent uint32 `protobuf:"varint,5,opt,name=missing_content,json=missingContent,proto3" json:"missing_content,omitempty"`
 	Divergence     string `protobuf:"bytes,6,opt,name=divergence,proto3" json:"divergence,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Releases before 1.2.0 do not set it.
+	RaftId        string `protobuf:"bytes,11,opt,name=raft_id,json=raftId,proto3" json:"raft_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProgressResponse) Reset() {
@@ -2295,6 +2307,13 @@ func (x *ProgressResponse) GetMissingContent() uint32 {
 func (x *ProgressResponse) GetDivergence() string {
 	if x != nil {
 		return x.Divergence
+	}
+	return ""
+}
+
+func (x *ProgressResponse) GetRaftId() string {
+	if x != nil {
+		return x.RaftId
 	}
 	return ""
 }
@@ -2507,9 +2526,10 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x18\n" +
 	"\arefusal\x18\x03 \x01(\tR\arefusal\"T\n" +
 	"\rIdentityEntry\x12=\n" +
-	"\acluster\x18\x02 \x01(\v2#.postern.cluster.v1.ClusterIdentityR\aclusterJ\x04\b\x01\x10\x02\"!\n" +
+	"\acluster\x18\x02 \x01(\v2#.postern.cluster.v1.ClusterIdentityR\aclusterJ\x04\b\x01\x10\x02\":\n" +
 	"\x0fIsMemberRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"*\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x17\n" +
+	"\aby_name\x18\x02 \x01(\bR\x06byName\"*\n" +
 	"\x10IsMemberResponse\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\bR\x06member\"(\n" +
 	"\x0eWitnessRequest\x12\x16\n" +
@@ -2520,7 +2540,7 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"last_index\x18\x03 \x01(\x04R\tlastIndex\x12\x12\n" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\"\x11\n" +
-	"\x0fProgressRequest\"\xa6\x02\n" +
+	"\x0fProgressRequest\"\xbf\x02\n" +
 	"\x10ProgressResponse\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x18\n" +
 	"\aproblem\x18\x02 \x01(\tR\aproblem\x12!\n" +
@@ -2531,7 +2551,8 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x0fmissing_content\x18\x05 \x01(\rR\x0emissingContent\x12\x1e\n" +
 	"\n" +
 	"divergence\x18\x06 \x01(\tR\n" +
-	"divergence\"G\n" +
+	"divergence\x12\x17\n" +
+	"\araft_id\x18\v \x01(\tR\x06raftId\"G\n" +
 	"\x11RecordCallRequest\x122\n" +
 	"\x04call\x18\x01 \x01(\v2\x1e.postern.state.v1.ObservedCallR\x04call\"\x14\n" +
 	"\x12RecordCallResponse2\x9a\v\n" +

@@ -42,6 +42,9 @@ const (
 // PeerClient is the client API for Peer service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// In introductions, descriptions, greetings and requests to join, a node's id is its Raft ID. That is the node's
+// name, followed by a random part if the node has joined with release 1.2.0 or later.
 type PeerClient interface {
 	// Progress returns how far this node has applied the log.
 	Progress(ctx context.Context, in *ProgressRequest, opts ...grpc.CallOption) (*ProgressResponse, error)
@@ -276,6 +279,9 @@ func (c *peerClient) StateHash(ctx context.Context, in *StateHashRequest, opts .
 // PeerServer is the server API for Peer service.
 // All implementations must embed UnimplementedPeerServer
 // for forward compatibility.
+//
+// In introductions, descriptions, greetings and requests to join, a node's id is its Raft ID. That is the node's
+// name, followed by a random part if the node has joined with release 1.2.0 or later.
 type PeerServer interface {
 	// Progress returns how far this node has applied the log.
 	Progress(context.Context, *ProgressRequest) (*ProgressResponse, error)
