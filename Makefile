@@ -150,6 +150,10 @@ kubernetes: ## the Helm chart under load, on a real Kubernetes in its own namesp
 	$(GO) test -c -o bin/kubernetes.test ./test/kubernetes
 	test/hosts/kubernetes bin/kubernetes.test -test.v -test.timeout 15m -image bin/packages/*.image.tar
 
+.PHONY: upgrades
+upgrades: ## build every release, and upgrade a cluster of it under load; `make test-slow` does so for the latest
+	$(GO) test -count=1 -timeout 60m -run 'TestUpgrade|TestSecretsAreSealed' ./test/release -all-releases
+
 .PHONY: procs
 procs: ## tests that start, pause and kill real processes
 	$(GO) test -count=1 -v -timeout 15m ./test/procs
@@ -191,7 +195,7 @@ pre-release: ## what CI leaves out: fuzzing, the benchmarks and the comparisons 
 	$(MAKE) search
 	$(MAKE) search-mutants
 	$(MAKE) chaos
-	$(GO) test -count=1 -timeout 30m -run TestUpgradeFromHashes ./test/release -all-releases
+	$(MAKE) upgrades
 	PROFILE=$(PROFILE) $(GO) test -count=1 -timeout 30m ./test/packages
 	cd test/bench/policy && $(GO) test ./...
 	cd test/bench/dns && $(GO) test ./...

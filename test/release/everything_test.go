@@ -38,6 +38,7 @@ postern.iam.v1.IAM/CreateOpenIDConnectProvider {"url":"https://issuer.example","
 postern.iam.v1.IAM/CreateSAMLProvider {"name":"corp","samlMetadataDocument":"${SAML}"}
 postern.sts.v1.STS/AssumeRole {"roleArn":"arn:aws:iam::123456789012:role/caller","roleSessionName":"released"}
 postern.route53.v1.Route53/CreateHealthCheckSource {"healthCheckSourceConfig":{"vpcId":"${Vpc}","subnetConfigurationList":[{"subnetId":"${A}","availabilityZoneId":"usw2-az2","securityGroupIdList":["${Group}"]},{"subnetId":"${B}","availabilityZoneId":"usw2-az1","securityGroupIdList":["${Group}"]},{"subnetId":"${C}","availabilityZoneId":"usw2-az3","securityGroupIdList":["${Group}"]}]}}
+postern.logs.v1.Logs/PutResourcePolicy {"policyName":"delivery","policyDocument":"{\"Version\":\"2012-10-17\",\"Statement\":[{\"Effect\":\"Allow\",\"Principal\":{\"Service\":\"route53.amazonaws.com\"},\"Action\":\"logs:PutLogEvents\",\"Resource\":\"*\"}]}"}
 postern.cloudwatch.v1.CloudWatch/PutMetricData {"namespace":"shop","metricData":[{"metricName":"orders","value":1}]}
 postern.apigateway.v1.ApiGateway/UpdateUsage {"usagePlanId":"${Plan}","keyId":"${ApiKey}","patchOperations":[{"op":"replace","path":"/remaining","value":"7"}]}
 postern.cloudformation.v1.CloudFormation/CreateChangeSet {"stackName":"planned","changeSetName":"first","changeSetType":"CREATE","templateBody":"Resources: {B: {Type: 'AWS::S3::Bucket'}}"}

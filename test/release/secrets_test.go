@@ -28,12 +28,8 @@ const (
 // TestSecretsAreSealed upgrades a cluster whose stacks have secrets in clear text, restores one of its old backups, and
 // rotates the sealing key. The clear-text secrets must disappear from the disks, and the stacks must keep working.
 func TestSecretsAreSealed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("real processes are not for -short")
-	}
 	dir := t.TempDir()
-	old := filepath.Join(dir, "postern-old")
-	run(t, checkout(t, clearStacks), "go", "build", "-o", old, "./cmd/postern")
+	old := buildRelease(t, clearStacks, dir)
 	current, err := clusters.Build(t.Context(), dir)
 	if err != nil {
 		t.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -28,9 +29,31 @@ const (
 	sessions = "804235002a392f286e93dc6139a7e9941899d316"
 	// The release named objects has stacks, functions and objects. Its checksums cover only the data of an entry.
 	objects = "b6cf573f811e878b9751a430c52de8eabef3c564"
+	// Nodes of the release named hashes compare their states, but do not stop when the states differ. Its edges and DNS
+	// servers know only their configured nodes.
+	hashes = "82c66ef6ab37544356002bc2d7659ae5dadae900"
 	// The release named anonymous is the last one whose clusters have no identity.
 	anonymous = "94930147a83e41416d56b84daacb87a36685cdc6"
+	// In the release named latest, a node's Raft ID is always its name.
+	latest = "432ae5b6a3dad4dc0fdfaca77b2539dabad1f4c5"
 )
+
+var allReleases = flag.Bool("all-releases", false, "also build the releases before the latest, and upgrade from them")
+
+// buildRelease builds the binary of a release in dir. Each build takes minutes, so the test skips for a release before
+// the latest unless -all-releases is set. TestData opens the data of all releases.
+func buildRelease(t *testing.T, commit, dir string) string {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("real processes are not for -short")
+	}
+	if commit != latest && !*allReleases {
+		t.Skip("only make upgrades builds this release")
+	}
+	binary := filepath.Join(dir, "postern-old")
+	run(t, checkout(t, commit), "go", "build", "-o", binary, "./cmd/postern")
+	return binary
+}
 
 // TestUpgrade upgrades a cluster of an earlier version process by process while it is in use. After
 // each step, every node takes writes, and every edge and DNS server follows. No acknowledged write
@@ -40,22 +63,20 @@ func TestUpgrade(t *testing.T) {
 	t.Run("first", func(t *testing.T) { upgrade(t, first, false) })
 	t.Run("sessions", func(t *testing.T) { upgrade(t, sessions, true) })
 	t.Run("objects", func(t *testing.T) { upgrade(t, objects, true) })
+	t.Run("hashes", func(t *testing.T) { upgrade(t, hashes, true) })
 	t.Run("anonymous", func(t *testing.T) { upgrade(t, anonymous, true) })
+	t.Run("latest", func(t *testing.T) { upgrade(t, latest, true) })
 }
 
-// upgrade upgrades a cluster. If smoothly is true, no request may fail. A cluster of format 3 or 4 is also rolled
+// upgrade upgrades a cluster. If smoothly is true, no request may fail. A cluster of format 3 or later is also rolled
 // back to the old version once before the final upgrade. Versions that write format 2 cannot read the checksum
 // that follows the term, so they cannot be rolled back to.
 func upgrade(t *testing.T, commit string, smoothly bool) {
-	if testing.Short() {
-		t.Skip("real processes are not for -short")
-	}
 	if netx.Doors() != "" {
 		optional.Missing(t, "the last release needs all of 127.0.0.0/8 on loopback")
 	}
 	dir := t.TempDir()
-	old := filepath.Join(dir, "postern-old")
-	run(t, checkout(t, commit), "go", "build", "-o", old, "./cmd/postern")
+	old := buildRelease(t, commit, dir)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
 	defer cancel()
 	current, err := clusters.Build(ctx, dir)
@@ -66,6 +87,10 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 	if commit == anonymous {
 		t.Run("signed", func(t *testing.T) { checkSignedCalls(t, old, current) })
 	}
+	if commit == latest {
+		t.Run("replaced", func(t *testing.T) { checkReplacementDuringUpgrade(t, old, current) })
+	}
+	isRecent := commit == anonymous || commit == latest
 
 	c := cluster(t, clusters.Config{Binary: old, Dir: dir, Nodes: 3, Edges: 2, OwnPorts: !smoothly})
 	if err := c.Start(ctx); err != nil {
@@ -96,7 +121,7 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 		}
 	}
 	check("start")
-	if commit == anonymous {
+	if isRecent {
 		// These commands read every API, so they run before the load has created thousands.
 		compareOutput(ctx, t, old, current, c.Nodes[0], []string{"warnings", "api list"})
 	}
@@ -121,7 +146,7 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 	// Upgrade an edge first, because new edges must also understand old nodes.
 	order := append([]*processes.Process{c.Edges[0]}, append(c.Nodes, c.Edges[1], c.DNS)...)
 	binaries := []string{current}
-	if commit == objects || commit == anonymous {
+	if commit == objects || isRecent {
 		binaries = []string{current, old, current}
 	}
 	firstID := ""
@@ -135,7 +160,7 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 				t.Fatal(err)
 			}
 			check(fmt.Sprintf("change-%d-of-%s", i+1, p.ID))
-			if i == 0 && p == c.Nodes[1] {
+			if i == 0 && p == c.Nodes[1] && commit != latest {
 				if id := clusterID(t, current, p); id != "" {
 					t.Errorf("the cluster has the ID %s while %s runs the older release", id, c.Nodes[2].ID)
 				}
@@ -159,7 +184,7 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 		"status", "wait --latest", "dns clock", "dns explain " + api.Name,
 		"admin peers", "admin places", "admin account list", "admin audit",
 	}
-	if commit == anonymous {
+	if isRecent {
 		commands = append(commands, "admin settings", "admin certificates", "console")
 	}
 	compareOutput(ctx, t, old, current, c.Nodes[0], commands)
