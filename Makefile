@@ -21,7 +21,7 @@ MUTANTS ?=
 # Flags for make chaos.
 CHAOS ?=
 # Flags for make search.
-SEARCH ?= -for 30m
+SEARCH ?=
 # Flags for make agreement.
 AGREEMENT ?=
 # Flags for make sweeps.
@@ -122,12 +122,12 @@ mutants: ## check that the guarantee checkers find deliberate bugs; MUTANTS="-on
 	$(GO) test -overlay bin/_mutants/overlay.json -count=1 -v -timeout 20m -run 'TestMutants' ./test/mutants -mutants $(CURDIR)/bin/postern-mutant -nodes $(CURDIR)/bin/nodes-mutant $(MUTANTS)
 
 .PHONY: search
-search: ## search the real Raft for lost writes and stuck clusters, for 30 minutes; SEARCH="-for 5m" is shorter
+search: ## search the real Raft for lost writes and stuck clusters, in 25,000 fresh schedules; SEARCH="-schedules 500" is shorter
 	$(GO) test -c -o bin/search.test ./controlplane/cluster/search
-	bin/search.test -test.v $(SEARCH)
+	bin/search.test -test.v -test.run 'TestSearch|TestReplay' -fresh -schedules 25000 $(SEARCH)
 
 .PHONY: search-mutants
-search-mutants: ## check that the search finds three known faults without their guards, and print the schedules needed
+search-mutants: ## check that the search finds five planted faults, and print the schedules needed
 	$(GO) test -count=1 -run TestOverlay ./test/mutants -patched $(CURDIR)/bin/_mutants
 	$(GO) test -overlay bin/_mutants/overlay.json -c -o bin/search-mutant.test ./controlplane/cluster/search
 	$(GO) test -count=1 -v -timeout 100m -run TestSearchFindsMutants ./test/mutants -search $(CURDIR)/bin/search-mutant.test

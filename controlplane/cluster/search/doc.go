@@ -10,7 +10,12 @@
 //   - Once a majority can communicate, a write succeeds within 20 heartbeat timeouts (guarantee 16). After the last
 //     fault, every member catches up.
 //   - A node exits only if it is stopped or removed, and leaves no goroutine behind.
+//   - Raft's invariants hold at each write and message: a data directory votes once in a term, a term has one leader,
+//     terms never fall, logs match, and a leader has all committed entries.
+//   - A node has stored the votes and entries that it acknowledges, and a crash loses nothing that it has stored.
 //
-// `make search` runs a long search. A failure prints its seed, a shortened schedule, and the command that replays it. A
+// Half of the crashes are power failures, which lose all file contents and directory entries that were not synced.
+//
+// `make search` runs 25,000 schedules. A failure prints its seed, a shortened schedule, and the command that replays it. A
 // seed fixes neither the order of goroutines nor raft's timeouts, so a replay repeats the schedule until it fails.
 package search

@@ -12,9 +12,9 @@ import (
 func TestMain(m *testing.M) {
 	// Raft allocates half a megabyte for each connection, and little of the heap is live. A heap of constant size needs
 	// few collections, and does not return pages to the system only to fault them in again.
-	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(int64(1+runtime.GOMAXPROCS(0)) * 128 << 20)
-	}
+	heapBytes := (1 + runtime.GOMAXPROCS(0)) * 128 << 20
+	preferHugePages(heapBytes)
+	debug.SetMemoryLimit(int64(heapBytes))
 	debug.SetGCPercent(-1)
 	go holdStack(16 * runtime.GOMAXPROCS(0))
 	durable.Sync = func(f *os.File) error { return recordSync(f.Name()) }

@@ -56,6 +56,7 @@ func (a *action) restore() {
 			return
 		}
 		a.restoredIndex = index
+		restored.replica.snapshot = position{index: index, term: 1}
 		restored.restartAt = time.Now().Add(a.upToLength() / 4)
 	}
 }

@@ -102,7 +102,8 @@ func generate(seed uint64) schedule {
 		snapshotBytes:  pick[int64](random, 1<<10, 8<<10, 32<<20),
 	}}
 	// Polling at the product's rate is expensive and mostly repeats one question, so only every sixth seed does it.
-	if seed%6 != 0 {
+	// Seed 91 has failed at that rate.
+	if seed%6 != 0 && seed != 91 {
 		s.settings.minPollInterval = 130 * time.Millisecond
 	}
 	var subset []*kind
