@@ -138,8 +138,8 @@ func (n *Node) checkPeerForLostData(ctx context.Context, peer Server) error {
 	case isNameTaken(n.cfg.ID, members):
 		return fmt.Errorf("%w: node %s: %w", ErrForgotten, peer.ID, nameTakenError(n.cfg.ID))
 	case len(members) > 0 && !slices.Contains(members, n.cfg.ID):
-		return fmt.Errorf("%w: node %s is already in a cluster, which has no node %s. Start this node with --join %s",
-			ErrRefused, peer.ID, n.cfg.ID, peer.Address)
+		return fmt.Errorf("node %s has no data, and is %w that node %s is in: start it with --join %s",
+			n.cfg.ID, ErrNoMember, peer.ID, peer.Address)
 	}
 	return n.recordIntroduction(response)
 }

@@ -168,7 +168,7 @@ func TestNameOfJoinedMemberIsTaken(t *testing.T) {
 	l.remove("n3")
 	l.write("b", "2")
 	l.founders("n3")
-	l.runsInto("n3", cluster.ErrRefused)
+	l.runsInto("n3", cluster.ErrNoMember)
 }
 
 // The directory of a replaced node returns at another address, and learns that it was removed.

@@ -98,7 +98,7 @@ func (w *world) isMajority(machines []*machine) bool {
 		voters := m.process.voters()
 		known = known || len(voters) > 0 && slices.Contains(machines, m)
 		present := slices.DeleteFunc(slices.Clone(voters), func(id string) bool {
-			return !slices.ContainsFunc(machines, func(m *machine) bool { return m.id == id && !m.retired.Load() })
+			return !slices.ContainsFunc(machines, func(m *machine) bool { return m.raftID() == id && !m.retired.Load() })
 		})
 		if len(voters) > 0 && len(present) <= len(voters)/2 {
 			return false
@@ -167,7 +167,7 @@ func (w *world) readAllMembers() map[*machine]*state.View {
 	}
 	views := map[*machine]*state.View{}
 	for _, m := range w.current() {
-		if !slices.Contains(leader.process.voters(), m.id) {
+		if !slices.Contains(leader.process.voters(), m.raftID()) {
 			continue
 		}
 		views[m] = m.process.StaleView()

@@ -102,14 +102,9 @@ func (p *process) join(ctx context.Context, addresses []string) {
 	if len(addresses) == 0 || p.WaitStarted(ctx) != nil {
 		return
 	}
-	request := &clusterv1.JoinRequest{Id: p.ID(), Address: p.machine.address, Voter: true, Instance: p.InstanceID()}
 	for i := 0; p.Ready() != nil; i++ {
-		conn, err := p.peerConn(addresses[i%len(addresses)])
-		if err != nil {
-			return
-		}
 		attempt, cancel := context.WithTimeout(ctx, 5*time.Second)
-		_, err = clusterv1.NewPeerClient(conn).Join(attempt, request)
+		err := p.RequestJoin(attempt, addresses[i%len(addresses)])
 		cancel()
 		if err == nil {
 			break
@@ -134,12 +129,12 @@ func (p *process) isRunning() bool {
 	}
 }
 
-// voters returns the IDs of the voters in the newest membership that the process knows.
+// voters returns the raft IDs of the voters in the newest membership that the process knows.
 func (p *process) voters() (ids []string) {
 	peers, _ := p.Peers(context.Background())
 	for _, peer := range peers {
 		if peer.Voter {
-			ids = append(ids, peer.ID)
+			ids = append(ids, peer.RaftID)
 		}
 	}
 	return ids

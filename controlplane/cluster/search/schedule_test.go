@@ -129,6 +129,9 @@ func generate(seed uint64) schedule {
 			length:  between(random, longestFault/20, longestFault),
 			choices: random.Uint64(),
 		})
+		if k == removal && seed%4 < 2 && number%2 == 0 {
+			s.steps[number].kind = replacement
+		}
 	}
 	return s
 }

@@ -17,10 +17,16 @@ type kind struct {
 	apply func(*action)
 }
 
+var (
+	removal = &kind{"remove FIRST", (*action).removeNode}
+	// replacement takes the place of half of the removals in some seeds.
+	replacement = &kind{"replace FIRST under its name; the old node may return after LENGTH", (*action).replaceNode}
+)
+
 var operations = []*kind{
 	{"transfer the leadership to FIRST (to any node if that is the leader)", (*action).transfer},
 	{"add a node", (*action).addNode},
-	{"remove FIRST", (*action).removeNode},
+	removal,
 	{"restore a backup; old nodes may return after up to LENGTH", (*action).restore},
 	{"repair a majority without FIRST, and wait for a write", (*action).repairMajority},
 	{"crash a minority with FIRST, repair the rest, and wait for a write", (*action).loseMinority},
@@ -119,7 +125,7 @@ func (a *action) transfer() {
 // maxNodes limits the growth of a cluster.
 const maxNodes = 5
 
-// addNode starts a node that asks to join. The node may reuse the ID of a removed node, and its address too.
+// addNode starts a node that asks to join. The node may reuse the name of a removed node, and its address too.
 func (a *action) addNode() {
 	if len(a.current()) >= maxNodes {
 		return
@@ -167,6 +173,23 @@ func (a *action) removeNode() {
 		}
 		return err
 	})
+}
+
+// replaceNode removes a member, and at once lets a node with its name and an empty directory join.
+func (a *action) replaceNode() {
+	old := a.first
+	if a.choices.IntN(2) == 0 {
+		// A node that is down does not learn of its removal.
+		a.crashFor(old)
+	}
+	a.removeNode()
+	a.operations.Wait()
+	if !old.retired.Load() {
+		return
+	}
+	m := a.newMachine(old.id, pick(a.choices, old.address, a.newAddress()))
+	m.joining.Store(true)
+	a.start(m)
 }
 
 func (a *action) breakLink(fault linkFault) {

@@ -42,6 +42,14 @@ func (m *machine) String() string {
 	return fmt.Sprintf("%s at %s of cluster %d", m.id, m.address, m.era.number)
 }
 
+// raftID returns the raft ID of the machine's directory. Only a restored machine can be a member before it has run.
+func (m *machine) raftID() string {
+	if m.process == nil {
+		return m.id
+	}
+	return m.process.RaftID()
+}
+
 // world is the state of one run of a schedule.
 type world struct {
 	settings settings
@@ -233,6 +241,9 @@ func (w *world) checkExit(p *process, err error) {
 	case p.crashed.Load(), err == nil:
 	case errors.Is(err, cluster.ErrRemoved):
 		w.log.Info("SEARCH: removed " + p.machine.String())
+		p.machine.retired.Store(true)
+	case errors.Is(err, cluster.ErrNoMember), errors.Is(err, cluster.ErrForgotten) && p.machine.retired.Load():
+		// An initial voter was removed or replaced before it had written anything.
 		p.machine.retired.Store(true)
 	case errors.Is(err, syscall.EIO):
 		// A node does not start on a failing disk. The next repair starts it again.
