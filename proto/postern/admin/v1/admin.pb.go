@@ -340,8 +340,10 @@ type Place struct {
 	MaxStalenessMs     int64        `protobuf:"varint,14,opt,name=max_staleness_ms,json=maxStalenessMs,proto3" json:"max_staleness_ms,omitempty"`           // as in postern.state.v1.Place
 	ForwardedAddresses []string     `protobuf:"bytes,220,rep,name=forwarded_addresses,json=forwardedAddresses,proto3" json:"forwarded_addresses,omitempty"` // as in postern.state.v1.Place
 	Host               string       `protobuf:"bytes,221,opt,name=host,proto3" json:"host,omitempty"`                                                       // as in postern.state.v1.Place
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Set if the place is unreachable because a node has refused its process.
+	Refusal       *v1.RefusedProcess `protobuf:"bytes,15,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Place) Reset() {
@@ -484,6 +486,13 @@ func (x *Place) GetHost() string {
 		return x.Host
 	}
 	return ""
+}
+
+func (x *Place) GetRefusal() *v1.RefusedProcess {
+	if x != nil {
+		return x.Refusal
+	}
+	return nil
 }
 
 // Rejection is a resource that a place could not use in its newest form. Without
@@ -637,8 +646,10 @@ type StatusResponse struct {
 	ClusterId string `protobuf:"bytes,30,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// The time of the restore, or 0 if the cluster was not restored.
 	RestoredUnixNano int64 `protobuf:"varint,31,opt,name=restored_unix_nano,json=restoredUnixNano,proto3" json:"restored_unix_nano,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The processes that were refused recently, except for those that a Place reports.
+	Refused       []*v1.RefusedProcess `protobuf:"bytes,32,rep,name=refused,proto3" json:"refused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -732,6 +743,13 @@ func (x *StatusResponse) GetRestoredUnixNano() int64 {
 		return x.RestoredUnixNano
 	}
 	return 0
+}
+
+func (x *StatusResponse) GetRefused() []*v1.RefusedProcess {
+	if x != nil {
+		return x.Refused
+	}
+	return nil
 }
 
 type WaitRequest struct {
@@ -8522,7 +8540,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x0fmissing_content\x18\a \x01(\rR\x0emissingContent\x12\x1e\n" +
 	"\n" +
 	"divergence\x18\b \x01(\tR\n" +
-	"divergence\"\xda\x03\n" +
+	"divergence\"\x95\x04\n" +
 	"\x05Place\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +
@@ -8542,7 +8560,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\tephemeral\x18\r \x01(\bR\tephemeral\x12(\n" +
 	"\x10max_staleness_ms\x18\x0e \x01(\x03R\x0emaxStalenessMs\x120\n" +
 	"\x13forwarded_addresses\x18\xdc\x01 \x03(\tR\x12forwardedAddresses\x12\x13\n" +
-	"\x04host\x18\xdd\x01 \x01(\tR\x04host\"U\n" +
+	"\x04host\x18\xdd\x01 \x01(\tR\x04host\x129\n" +
+	"\arefusal\x18\x0f \x01(\v2\x1f.postern.sync.v1.RefusedProcessR\arefusal\"U\n" +
 	"\tRejection\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\tR\x05place\x12\x1a\n" +
 	"\bresource\x18\x02 \x01(\tR\bresource\x12\x16\n" +
@@ -8552,7 +8571,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x05speed\x18\x02 \x01(\x01R\x05speed\x12\"\n" +
 	"\rnow_unix_nano\x18\x03 \x01(\x03R\vnowUnixNano\x12\x16\n" +
 	"\x06frozen\x18\x04 \x01(\bR\x06frozen\x122\n" +
-	"\x06faults\x18\x05 \x03(\v2\x1a.postern.admin.v1.DnsFaultR\x06faults\"\xad\x03\n" +
+	"\x06faults\x18\x05 \x03(\v2\x1a.postern.admin.v1.DnsFaultR\x06faults\"\xe8\x03\n" +
 	"\x0eStatusResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12,\n" +
@@ -8563,7 +8582,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\bunserved\x18\x15 \x03(\v2#.postern.admin.v1.UnservedResourcesR\bunserved\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x1e \x01(\tR\tclusterId\x12,\n" +
-	"\x12restored_unix_nano\x18\x1f \x01(\x03R\x10restoredUnixNano\"X\n" +
+	"\x12restored_unix_nano\x18\x1f \x01(\x03R\x10restoredUnixNano\x129\n" +
+	"\arefused\x18  \x03(\v2\x1f.postern.sync.v1.RefusedProcessR\arefused\"X\n" +
 	"\vWaitRequest\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05kinds\x18\x02 \x03(\tR\x05kinds\x12\x1d\n" +
@@ -9450,233 +9470,236 @@ var file_postern_admin_v1_admin_proto_goTypes = []any{
 	nil,                                   // 138: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
 	nil,                                   // 139: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
 	nil,                                   // 140: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	(*v1.Certificate)(nil),                // 141: postern.sync.v1.Certificate
-	(*v11.DnsProfile)(nil),                // 142: postern.state.v1.DnsProfile
-	(*v11.Server)(nil),                    // 143: postern.state.v1.Server
-	(*v11.BalancerSocket)(nil),            // 144: postern.state.v1.BalancerSocket
-	(*v11.ServerPort)(nil),                // 145: postern.state.v1.ServerPort
-	(*v12.Decision)(nil),                  // 146: postern.edge.v1.Decision
-	(*v12.DecisionQuery)(nil),             // 147: postern.edge.v1.DecisionQuery
-	(*v12.PolicyTrial)(nil),               // 148: postern.edge.v1.PolicyTrial
-	(*v12.TrialResult)(nil),               // 149: postern.edge.v1.TrialResult
-	(*v12.CanaryQuery)(nil),               // 150: postern.edge.v1.CanaryQuery
-	(*v12.CacheCheck)(nil),                // 151: postern.edge.v1.CacheCheck
-	(*v12.Traffic)(nil),                   // 152: postern.edge.v1.Traffic
-	(*v12.LogQuery)(nil),                  // 153: postern.edge.v1.LogQuery
-	(*v13.Question)(nil),                  // 154: postern.dns.v1.Question
-	(*v13.Explanation)(nil),               // 155: postern.dns.v1.Explanation
-	(*v13.Routing)(nil),                   // 156: postern.dns.v1.Routing
-	(*v13.Progress)(nil),                  // 157: postern.dns.v1.Progress
-	(*v12.CanaryCounts)(nil),              // 158: postern.edge.v1.CanaryCounts
-	(*v12.LogPage)(nil),                   // 159: postern.edge.v1.LogPage
-	(*ListFlowsRequest)(nil),              // 160: postern.admin.v1.ListFlowsRequest
-	(*ReportFlowsRequest)(nil),            // 161: postern.admin.v1.ReportFlowsRequest
-	(*CheckFlowsRequest)(nil),             // 162: postern.admin.v1.CheckFlowsRequest
-	(*WatchOutagesRequest)(nil),           // 163: postern.admin.v1.WatchOutagesRequest
-	(*CheckRequest)(nil),                  // 164: postern.admin.v1.CheckRequest
-	(*ListFlowsResponse)(nil),             // 165: postern.admin.v1.ListFlowsResponse
-	(*ReportFlowsResponse)(nil),           // 166: postern.admin.v1.ReportFlowsResponse
-	(*CheckFlowsResponse)(nil),            // 167: postern.admin.v1.CheckFlowsResponse
-	(*WatchOutagesResponse)(nil),          // 168: postern.admin.v1.WatchOutagesResponse
-	(*CheckResponse)(nil),                 // 169: postern.admin.v1.CheckResponse
+	(*v1.RefusedProcess)(nil),             // 141: postern.sync.v1.RefusedProcess
+	(*v1.Certificate)(nil),                // 142: postern.sync.v1.Certificate
+	(*v11.DnsProfile)(nil),                // 143: postern.state.v1.DnsProfile
+	(*v11.Server)(nil),                    // 144: postern.state.v1.Server
+	(*v11.BalancerSocket)(nil),            // 145: postern.state.v1.BalancerSocket
+	(*v11.ServerPort)(nil),                // 146: postern.state.v1.ServerPort
+	(*v12.Decision)(nil),                  // 147: postern.edge.v1.Decision
+	(*v12.DecisionQuery)(nil),             // 148: postern.edge.v1.DecisionQuery
+	(*v12.PolicyTrial)(nil),               // 149: postern.edge.v1.PolicyTrial
+	(*v12.TrialResult)(nil),               // 150: postern.edge.v1.TrialResult
+	(*v12.CanaryQuery)(nil),               // 151: postern.edge.v1.CanaryQuery
+	(*v12.CacheCheck)(nil),                // 152: postern.edge.v1.CacheCheck
+	(*v12.Traffic)(nil),                   // 153: postern.edge.v1.Traffic
+	(*v12.LogQuery)(nil),                  // 154: postern.edge.v1.LogQuery
+	(*v13.Question)(nil),                  // 155: postern.dns.v1.Question
+	(*v13.Explanation)(nil),               // 156: postern.dns.v1.Explanation
+	(*v13.Routing)(nil),                   // 157: postern.dns.v1.Routing
+	(*v13.Progress)(nil),                  // 158: postern.dns.v1.Progress
+	(*v12.CanaryCounts)(nil),              // 159: postern.edge.v1.CanaryCounts
+	(*v12.LogPage)(nil),                   // 160: postern.edge.v1.LogPage
+	(*ListFlowsRequest)(nil),              // 161: postern.admin.v1.ListFlowsRequest
+	(*ReportFlowsRequest)(nil),            // 162: postern.admin.v1.ReportFlowsRequest
+	(*CheckFlowsRequest)(nil),             // 163: postern.admin.v1.CheckFlowsRequest
+	(*WatchOutagesRequest)(nil),           // 164: postern.admin.v1.WatchOutagesRequest
+	(*CheckRequest)(nil),                  // 165: postern.admin.v1.CheckRequest
+	(*ListFlowsResponse)(nil),             // 166: postern.admin.v1.ListFlowsResponse
+	(*ReportFlowsResponse)(nil),           // 167: postern.admin.v1.ReportFlowsResponse
+	(*CheckFlowsResponse)(nil),            // 168: postern.admin.v1.CheckFlowsResponse
+	(*WatchOutagesResponse)(nil),          // 169: postern.admin.v1.WatchOutagesResponse
+	(*CheckResponse)(nil),                 // 170: postern.admin.v1.CheckResponse
 }
 var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	5,   // 0: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
-	40,  // 1: postern.admin.v1.DnsStatus.faults:type_name -> postern.admin.v1.DnsFault
-	3,   // 2: postern.admin.v1.StatusResponse.nodes:type_name -> postern.admin.v1.Node
-	4,   // 3: postern.admin.v1.StatusResponse.places:type_name -> postern.admin.v1.Place
-	6,   // 4: postern.admin.v1.StatusResponse.dns:type_name -> postern.admin.v1.DnsStatus
-	122, // 5: postern.admin.v1.StatusResponse.unserved_balancers:type_name -> postern.admin.v1.UnservedBalancer
-	123, // 6: postern.admin.v1.StatusResponse.unserved:type_name -> postern.admin.v1.UnservedResources
-	4,   // 7: postern.admin.v1.WaitResponse.blocking:type_name -> postern.admin.v1.Place
-	4,   // 8: postern.admin.v1.WaitResponse.degraded:type_name -> postern.admin.v1.Place
-	10,  // 9: postern.admin.v1.WaitResponse.pending:type_name -> postern.admin.v1.PendingEffect
-	4,   // 10: postern.admin.v1.WaitResponse.failed_closed:type_name -> postern.admin.v1.Place
-	3,   // 11: postern.admin.v1.ListPeersResponse.nodes:type_name -> postern.admin.v1.Node
-	19,  // 12: postern.admin.v1.RegisterPlacesRequest.places:type_name -> postern.admin.v1.PlaceRegistration
-	28,  // 13: postern.admin.v1.ListCertificatesResponse.holders:type_name -> postern.admin.v1.HeldCertificates
-	141, // 14: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
-	142, // 15: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
-	124, // 16: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
-	125, // 17: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
-	126, // 18: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
-	127, // 19: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
-	29,  // 20: postern.admin.v1.GetSettingsResponse.settings:type_name -> postern.admin.v1.Settings
-	29,  // 21: postern.admin.v1.UpdateSettingsRequest.settings:type_name -> postern.admin.v1.Settings
-	29,  // 22: postern.admin.v1.UpdateSettingsResponse.settings:type_name -> postern.admin.v1.Settings
-	38,  // 23: postern.admin.v1.DnsChangeStatus.instants:type_name -> postern.admin.v1.AuthorityInstant
-	37,  // 24: postern.admin.v1.ListDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	5,   // 25: postern.admin.v1.ListDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	40,  // 26: postern.admin.v1.SetDnsFaultResponse.fault:type_name -> postern.admin.v1.DnsFault
-	40,  // 27: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
-	45,  // 28: postern.admin.v1.ListDnsFaultsResponse.impacts:type_name -> postern.admin.v1.Impact
-	40,  // 29: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
-	57,  // 30: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
-	143, // 31: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
-	128, // 32: postern.admin.v1.EnsureClientResponse.inbound_resolvers:type_name -> postern.admin.v1.EnsureClientResponse.InboundResolversEntry
-	144, // 33: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
-	50,  // 34: postern.admin.v1.EnsureClientResponse.real_network:type_name -> postern.admin.v1.RealNetwork
-	129, // 35: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
-	145, // 36: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
-	143, // 37: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
-	62,  // 38: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
-	57,  // 39: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
-	61,  // 40: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
-	60,  // 41: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
-	143, // 42: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
-	146, // 43: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
-	147, // 44: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
-	146, // 45: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
-	130, // 46: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	148, // 47: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
-	149, // 48: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
-	131, // 49: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	150, // 50: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
-	88,  // 51: postern.admin.v1.AccessComparison.doubts:type_name -> postern.admin.v1.Doubt
-	132, // 52: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	133, // 53: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	74,  // 54: postern.admin.v1.GetCanaryCountsResponse.access:type_name -> postern.admin.v1.AccessComparison
-	151, // 55: postern.admin.v1.ReadRequestsRequest.cache_check:type_name -> postern.edge.v1.CacheCheck
-	78,  // 56: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
-	152, // 57: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
-	134, // 58: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	153, // 59: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
-	135, // 60: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
-	136, // 61: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	154, // 62: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
-	85,  // 63: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
-	137, // 64: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	155, // 65: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
-	138, // 66: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	92,  // 67: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
-	1,   // 68: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
-	139, // 69: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	89,  // 70: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
-	88,  // 71: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
-	91,  // 72: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
-	156, // 73: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
-	91,  // 74: postern.admin.v1.Survey.client:type_name -> postern.admin.v1.Dependency
-	90,  // 75: postern.admin.v1.Survey.client_vpc_subnets:type_name -> postern.admin.v1.SurveyedSubnet
-	0,   // 76: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
-	93,  // 77: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
-	146, // 78: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
-	96,  // 79: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
-	99,  // 80: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
-	99,  // 81: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
-	37,  // 82: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	102, // 83: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
-	140, // 84: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	5,   // 85: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	157, // 86: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
-	107, // 87: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
-	108, // 88: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
-	117, // 89: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
-	117, // 90: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
-	158, // 91: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
-	159, // 92: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
-	2,   // 93: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
-	8,   // 94: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
-	11,  // 95: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
-	13,  // 96: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
-	15,  // 97: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
-	17,  // 98: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
-	20,  // 99: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
-	22,  // 100: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
-	24,  // 101: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
-	26,  // 102: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
-	30,  // 103: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
-	32,  // 104: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
-	34,  // 105: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
-	36,  // 106: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
-	41,  // 107: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
-	43,  // 108: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
-	46,  // 109: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
-	48,  // 110: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
-	51,  // 111: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
-	53,  // 112: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
-	55,  // 113: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
-	58,  // 114: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
-	63,  // 115: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
-	65,  // 116: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
-	67,  // 117: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
-	69,  // 118: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
-	71,  // 119: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
-	73,  // 120: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
-	79,  // 121: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
-	76,  // 122: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
-	160, // 123: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
-	161, // 124: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
-	162, // 125: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
-	163, // 126: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
-	81,  // 127: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	83,  // 128: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	86,  // 129: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	164, // 130: postern.admin.v1.Admin.Check:input_type -> postern.admin.v1.CheckRequest
-	94,  // 131: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
-	97,  // 132: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	100, // 133: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	105, // 134: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	109, // 135: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	115, // 136: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	111, // 137: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	113, // 138: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	120, // 139: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	118, // 140: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	103, // 141: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	7,   // 142: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	9,   // 143: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	12,  // 144: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	14,  // 145: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	16,  // 146: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	18,  // 147: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	21,  // 148: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	23,  // 149: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	25,  // 150: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	27,  // 151: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	31,  // 152: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	33,  // 153: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	35,  // 154: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	39,  // 155: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	42,  // 156: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	44,  // 157: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	47,  // 158: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	49,  // 159: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	52,  // 160: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	54,  // 161: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
-	56,  // 162: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
-	59,  // 163: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	64,  // 164: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	66,  // 165: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	68,  // 166: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	70,  // 167: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	72,  // 168: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	75,  // 169: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	80,  // 170: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
-	77,  // 171: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
-	165, // 172: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
-	166, // 173: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
-	167, // 174: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
-	168, // 175: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
-	82,  // 176: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	84,  // 177: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	87,  // 178: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	169, // 179: postern.admin.v1.Admin.Check:output_type -> postern.admin.v1.CheckResponse
-	95,  // 180: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
-	98,  // 181: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	101, // 182: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	106, // 183: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	110, // 184: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	116, // 185: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	112, // 186: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	114, // 187: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	121, // 188: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	119, // 189: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	104, // 190: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	142, // [142:191] is the sub-list for method output_type
-	93,  // [93:142] is the sub-list for method input_type
-	93,  // [93:93] is the sub-list for extension type_name
-	93,  // [93:93] is the sub-list for extension extendee
-	0,   // [0:93] is the sub-list for field type_name
+	141, // 1: postern.admin.v1.Place.refusal:type_name -> postern.sync.v1.RefusedProcess
+	40,  // 2: postern.admin.v1.DnsStatus.faults:type_name -> postern.admin.v1.DnsFault
+	3,   // 3: postern.admin.v1.StatusResponse.nodes:type_name -> postern.admin.v1.Node
+	4,   // 4: postern.admin.v1.StatusResponse.places:type_name -> postern.admin.v1.Place
+	6,   // 5: postern.admin.v1.StatusResponse.dns:type_name -> postern.admin.v1.DnsStatus
+	122, // 6: postern.admin.v1.StatusResponse.unserved_balancers:type_name -> postern.admin.v1.UnservedBalancer
+	123, // 7: postern.admin.v1.StatusResponse.unserved:type_name -> postern.admin.v1.UnservedResources
+	141, // 8: postern.admin.v1.StatusResponse.refused:type_name -> postern.sync.v1.RefusedProcess
+	4,   // 9: postern.admin.v1.WaitResponse.blocking:type_name -> postern.admin.v1.Place
+	4,   // 10: postern.admin.v1.WaitResponse.degraded:type_name -> postern.admin.v1.Place
+	10,  // 11: postern.admin.v1.WaitResponse.pending:type_name -> postern.admin.v1.PendingEffect
+	4,   // 12: postern.admin.v1.WaitResponse.failed_closed:type_name -> postern.admin.v1.Place
+	3,   // 13: postern.admin.v1.ListPeersResponse.nodes:type_name -> postern.admin.v1.Node
+	19,  // 14: postern.admin.v1.RegisterPlacesRequest.places:type_name -> postern.admin.v1.PlaceRegistration
+	28,  // 15: postern.admin.v1.ListCertificatesResponse.holders:type_name -> postern.admin.v1.HeldCertificates
+	142, // 16: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
+	143, // 17: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	124, // 18: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
+	125, // 19: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
+	126, // 20: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
+	127, // 21: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
+	29,  // 22: postern.admin.v1.GetSettingsResponse.settings:type_name -> postern.admin.v1.Settings
+	29,  // 23: postern.admin.v1.UpdateSettingsRequest.settings:type_name -> postern.admin.v1.Settings
+	29,  // 24: postern.admin.v1.UpdateSettingsResponse.settings:type_name -> postern.admin.v1.Settings
+	38,  // 25: postern.admin.v1.DnsChangeStatus.instants:type_name -> postern.admin.v1.AuthorityInstant
+	37,  // 26: postern.admin.v1.ListDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	5,   // 27: postern.admin.v1.ListDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	40,  // 28: postern.admin.v1.SetDnsFaultResponse.fault:type_name -> postern.admin.v1.DnsFault
+	40,  // 29: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
+	45,  // 30: postern.admin.v1.ListDnsFaultsResponse.impacts:type_name -> postern.admin.v1.Impact
+	40,  // 31: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
+	57,  // 32: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
+	144, // 33: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
+	128, // 34: postern.admin.v1.EnsureClientResponse.inbound_resolvers:type_name -> postern.admin.v1.EnsureClientResponse.InboundResolversEntry
+	145, // 35: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
+	50,  // 36: postern.admin.v1.EnsureClientResponse.real_network:type_name -> postern.admin.v1.RealNetwork
+	129, // 37: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
+	146, // 38: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
+	144, // 39: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
+	62,  // 40: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
+	57,  // 41: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
+	61,  // 42: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
+	60,  // 43: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
+	144, // 44: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
+	147, // 45: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
+	148, // 46: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
+	147, // 47: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
+	130, // 48: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	149, // 49: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
+	150, // 50: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
+	131, // 51: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	151, // 52: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
+	88,  // 53: postern.admin.v1.AccessComparison.doubts:type_name -> postern.admin.v1.Doubt
+	132, // 54: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	133, // 55: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	74,  // 56: postern.admin.v1.GetCanaryCountsResponse.access:type_name -> postern.admin.v1.AccessComparison
+	152, // 57: postern.admin.v1.ReadRequestsRequest.cache_check:type_name -> postern.edge.v1.CacheCheck
+	78,  // 58: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
+	153, // 59: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
+	134, // 60: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	154, // 61: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
+	135, // 62: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
+	136, // 63: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	155, // 64: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
+	85,  // 65: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
+	137, // 66: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	156, // 67: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
+	138, // 68: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	92,  // 69: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
+	1,   // 70: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
+	139, // 71: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	89,  // 72: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
+	88,  // 73: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
+	91,  // 74: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
+	157, // 75: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
+	91,  // 76: postern.admin.v1.Survey.client:type_name -> postern.admin.v1.Dependency
+	90,  // 77: postern.admin.v1.Survey.client_vpc_subnets:type_name -> postern.admin.v1.SurveyedSubnet
+	0,   // 78: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
+	93,  // 79: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
+	147, // 80: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
+	96,  // 81: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
+	99,  // 82: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
+	99,  // 83: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
+	37,  // 84: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	102, // 85: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
+	140, // 86: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	5,   // 87: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	158, // 88: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
+	107, // 89: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
+	108, // 90: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
+	117, // 91: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
+	117, // 92: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
+	159, // 93: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
+	160, // 94: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
+	2,   // 95: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
+	8,   // 96: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
+	11,  // 97: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
+	13,  // 98: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
+	15,  // 99: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
+	17,  // 100: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
+	20,  // 101: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
+	22,  // 102: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
+	24,  // 103: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
+	26,  // 104: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
+	30,  // 105: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
+	32,  // 106: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
+	34,  // 107: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
+	36,  // 108: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
+	41,  // 109: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
+	43,  // 110: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
+	46,  // 111: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
+	48,  // 112: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
+	51,  // 113: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
+	53,  // 114: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
+	55,  // 115: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
+	58,  // 116: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
+	63,  // 117: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
+	65,  // 118: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
+	67,  // 119: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
+	69,  // 120: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
+	71,  // 121: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
+	73,  // 122: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
+	79,  // 123: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
+	76,  // 124: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
+	161, // 125: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
+	162, // 126: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
+	163, // 127: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
+	164, // 128: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
+	81,  // 129: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	83,  // 130: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	86,  // 131: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	165, // 132: postern.admin.v1.Admin.Check:input_type -> postern.admin.v1.CheckRequest
+	94,  // 133: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
+	97,  // 134: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	100, // 135: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	105, // 136: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	109, // 137: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	115, // 138: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	111, // 139: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	113, // 140: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	120, // 141: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	118, // 142: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	103, // 143: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	7,   // 144: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	9,   // 145: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	12,  // 146: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	14,  // 147: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	16,  // 148: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	18,  // 149: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	21,  // 150: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	23,  // 151: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	25,  // 152: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	27,  // 153: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	31,  // 154: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	33,  // 155: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	35,  // 156: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	39,  // 157: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	42,  // 158: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	44,  // 159: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	47,  // 160: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	49,  // 161: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	52,  // 162: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	54,  // 163: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
+	56,  // 164: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	59,  // 165: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	64,  // 166: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	66,  // 167: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	68,  // 168: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	70,  // 169: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	72,  // 170: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	75,  // 171: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	80,  // 172: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
+	77,  // 173: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
+	166, // 174: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
+	167, // 175: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
+	168, // 176: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
+	169, // 177: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
+	82,  // 178: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	84,  // 179: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	87,  // 180: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	170, // 181: postern.admin.v1.Admin.Check:output_type -> postern.admin.v1.CheckResponse
+	95,  // 182: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
+	98,  // 183: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	101, // 184: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	106, // 185: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	110, // 186: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	116, // 187: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	112, // 188: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	114, // 189: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	121, // 190: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	119, // 191: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	104, // 192: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	144, // [144:193] is the sub-list for method output_type
+	95,  // [95:144] is the sub-list for method input_type
+	95,  // [95:95] is the sub-list for extension type_name
+	95,  // [95:95] is the sub-list for extension extendee
+	0,   // [0:95] is the sub-list for field type_name
 }
 
 func init() { file_postern_admin_v1_admin_proto_init() }

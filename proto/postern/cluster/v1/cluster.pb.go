@@ -909,6 +909,7 @@ type ReportPlacesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Reports       []*PlaceReport         `protobuf:"bytes,2,rep,name=reports,proto3" json:"reports,omitempty"`
+	Refused       []*v1.RefusedProcess   `protobuf:"bytes,3,rep,name=refused,proto3" json:"refused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -953,6 +954,13 @@ func (x *ReportPlacesRequest) GetNode() string {
 func (x *ReportPlacesRequest) GetReports() []*PlaceReport {
 	if x != nil {
 		return x.Reports
+	}
+	return nil
+}
+
+func (x *ReportPlacesRequest) GetRefused() []*v1.RefusedProcess {
+	if x != nil {
+		return x.Refused
 	}
 	return nil
 }
@@ -2451,10 +2459,11 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\"\x12\n" +
 	"\x10ReadIndexRequest\")\n" +
 	"\x11ReadIndexResponse\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\x04R\x05index\"d\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\"\x9f\x01\n" +
 	"\x13ReportPlacesRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x129\n" +
-	"\areports\x18\x02 \x03(\v2\x1f.postern.cluster.v1.PlaceReportR\areports\"\xd8\x02\n" +
+	"\areports\x18\x02 \x03(\v2\x1f.postern.cluster.v1.PlaceReportR\areports\x129\n" +
+	"\arefused\x18\x03 \x03(\v2\x1f.postern.sync.v1.RefusedProcessR\arefused\"\xd8\x02\n" +
 	"\vPlaceReport\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\tR\x05place\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x1b\n" +
@@ -2631,14 +2640,15 @@ var file_postern_cluster_v1_cluster_proto_goTypes = []any{
 	(*ProgressResponse)(nil),     // 39: postern.cluster.v1.ProgressResponse
 	(*RecordCallRequest)(nil),    // 40: postern.cluster.v1.RecordCallRequest
 	(*RecordCallResponse)(nil),   // 41: postern.cluster.v1.RecordCallResponse
-	(*v1.Rejection)(nil),         // 42: postern.sync.v1.Rejection
-	(*v1.Pending)(nil),           // 43: postern.sync.v1.Pending
-	(*v11.Usage)(nil),            // 44: postern.edge.v1.Usage
-	(v1.Domain)(0),               // 45: postern.sync.v1.Domain
-	(*v1.Query)(nil),             // 46: postern.sync.v1.Query
-	(*v1.Answer)(nil),            // 47: postern.sync.v1.Answer
-	(*v1.Certificate)(nil),       // 48: postern.sync.v1.Certificate
-	(*v12.ObservedCall)(nil),     // 49: postern.state.v1.ObservedCall
+	(*v1.RefusedProcess)(nil),    // 42: postern.sync.v1.RefusedProcess
+	(*v1.Rejection)(nil),         // 43: postern.sync.v1.Rejection
+	(*v1.Pending)(nil),           // 44: postern.sync.v1.Pending
+	(*v11.Usage)(nil),            // 45: postern.edge.v1.Usage
+	(v1.Domain)(0),               // 46: postern.sync.v1.Domain
+	(*v1.Query)(nil),             // 47: postern.sync.v1.Query
+	(*v1.Answer)(nil),            // 48: postern.sync.v1.Answer
+	(*v1.Certificate)(nil),       // 49: postern.sync.v1.Certificate
+	(*v12.ObservedCall)(nil),     // 50: postern.state.v1.ObservedCall
 }
 var file_postern_cluster_v1_cluster_proto_depIdxs = []int32{
 	9,  // 0: postern.cluster.v1.ForwardRequest.calls:type_name -> postern.cluster.v1.ForwardedCall
@@ -2646,58 +2656,59 @@ var file_postern_cluster_v1_cluster_proto_depIdxs = []int32{
 	12, // 2: postern.cluster.v1.ForwardResponse.answers:type_name -> postern.cluster.v1.ForwardedAnswer
 	10, // 3: postern.cluster.v1.ForwardedAnswer.metadata:type_name -> postern.cluster.v1.Header
 	18, // 4: postern.cluster.v1.ReportPlacesRequest.reports:type_name -> postern.cluster.v1.PlaceReport
-	42, // 5: postern.cluster.v1.PlaceReport.rejections:type_name -> postern.sync.v1.Rejection
-	43, // 6: postern.cluster.v1.PlaceReport.pending:type_name -> postern.sync.v1.Pending
-	21, // 7: postern.cluster.v1.RecordUsageRequest.reports:type_name -> postern.cluster.v1.EdgeUsage
-	44, // 8: postern.cluster.v1.EdgeUsage.usage:type_name -> postern.edge.v1.Usage
-	45, // 9: postern.cluster.v1.AskRequest.domain:type_name -> postern.sync.v1.Domain
-	46, // 10: postern.cluster.v1.AskRequest.query:type_name -> postern.sync.v1.Query
-	25, // 11: postern.cluster.v1.AskResponse.replies:type_name -> postern.cluster.v1.Reply
-	47, // 12: postern.cluster.v1.Reply.answer:type_name -> postern.sync.v1.Answer
-	31, // 13: postern.cluster.v1.IntroduceRequest.node:type_name -> postern.cluster.v1.NodeDescription
-	31, // 14: postern.cluster.v1.IntroduceResponse.node:type_name -> postern.cluster.v1.NodeDescription
-	30, // 15: postern.cluster.v1.NodeDescription.cluster:type_name -> postern.cluster.v1.ClusterIdentity
-	31, // 16: postern.cluster.v1.Greeting.node:type_name -> postern.cluster.v1.NodeDescription
-	30, // 17: postern.cluster.v1.IdentityEntry.cluster:type_name -> postern.cluster.v1.ClusterIdentity
-	48, // 18: postern.cluster.v1.ProgressResponse.certificates:type_name -> postern.sync.v1.Certificate
-	49, // 19: postern.cluster.v1.RecordCallRequest.call:type_name -> postern.state.v1.ObservedCall
-	38, // 20: postern.cluster.v1.Peer.Progress:input_type -> postern.cluster.v1.ProgressRequest
-	15, // 21: postern.cluster.v1.Peer.ReadIndex:input_type -> postern.cluster.v1.ReadIndexRequest
-	17, // 22: postern.cluster.v1.Peer.ReportPlaces:input_type -> postern.cluster.v1.ReportPlacesRequest
-	23, // 23: postern.cluster.v1.Peer.Ask:input_type -> postern.cluster.v1.AskRequest
-	26, // 24: postern.cluster.v1.Peer.Join:input_type -> postern.cluster.v1.JoinRequest
-	28, // 25: postern.cluster.v1.Peer.Introduce:input_type -> postern.cluster.v1.IntroduceRequest
-	34, // 26: postern.cluster.v1.Peer.IsMember:input_type -> postern.cluster.v1.IsMemberRequest
-	36, // 27: postern.cluster.v1.Peer.Witness:input_type -> postern.cluster.v1.WitnessRequest
-	8,  // 28: postern.cluster.v1.Peer.Forward:input_type -> postern.cluster.v1.ForwardRequest
-	13, // 29: postern.cluster.v1.Peer.Settle:input_type -> postern.cluster.v1.SettleRequest
-	20, // 30: postern.cluster.v1.Peer.RecordUsage:input_type -> postern.cluster.v1.RecordUsageRequest
-	40, // 31: postern.cluster.v1.Peer.RecordCall:input_type -> postern.cluster.v1.RecordCallRequest
-	4,  // 32: postern.cluster.v1.Peer.SaveContent:input_type -> postern.cluster.v1.SaveContentRequest
-	6,  // 33: postern.cluster.v1.Peer.ReadContent:input_type -> postern.cluster.v1.ReadContentRequest
-	0,  // 34: postern.cluster.v1.Peer.HoldContent:input_type -> postern.cluster.v1.HoldContentRequest
-	2,  // 35: postern.cluster.v1.Peer.StateHash:input_type -> postern.cluster.v1.StateHashRequest
-	39, // 36: postern.cluster.v1.Peer.Progress:output_type -> postern.cluster.v1.ProgressResponse
-	16, // 37: postern.cluster.v1.Peer.ReadIndex:output_type -> postern.cluster.v1.ReadIndexResponse
-	19, // 38: postern.cluster.v1.Peer.ReportPlaces:output_type -> postern.cluster.v1.ReportPlacesResponse
-	24, // 39: postern.cluster.v1.Peer.Ask:output_type -> postern.cluster.v1.AskResponse
-	27, // 40: postern.cluster.v1.Peer.Join:output_type -> postern.cluster.v1.JoinResponse
-	29, // 41: postern.cluster.v1.Peer.Introduce:output_type -> postern.cluster.v1.IntroduceResponse
-	35, // 42: postern.cluster.v1.Peer.IsMember:output_type -> postern.cluster.v1.IsMemberResponse
-	37, // 43: postern.cluster.v1.Peer.Witness:output_type -> postern.cluster.v1.WitnessResponse
-	11, // 44: postern.cluster.v1.Peer.Forward:output_type -> postern.cluster.v1.ForwardResponse
-	14, // 45: postern.cluster.v1.Peer.Settle:output_type -> postern.cluster.v1.SettleResponse
-	22, // 46: postern.cluster.v1.Peer.RecordUsage:output_type -> postern.cluster.v1.RecordUsageResponse
-	41, // 47: postern.cluster.v1.Peer.RecordCall:output_type -> postern.cluster.v1.RecordCallResponse
-	5,  // 48: postern.cluster.v1.Peer.SaveContent:output_type -> postern.cluster.v1.SaveContentResponse
-	7,  // 49: postern.cluster.v1.Peer.ReadContent:output_type -> postern.cluster.v1.ReadContentResponse
-	1,  // 50: postern.cluster.v1.Peer.HoldContent:output_type -> postern.cluster.v1.HoldContentResponse
-	3,  // 51: postern.cluster.v1.Peer.StateHash:output_type -> postern.cluster.v1.StateHashResponse
-	36, // [36:52] is the sub-list for method output_type
-	20, // [20:36] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	42, // 5: postern.cluster.v1.ReportPlacesRequest.refused:type_name -> postern.sync.v1.RefusedProcess
+	43, // 6: postern.cluster.v1.PlaceReport.rejections:type_name -> postern.sync.v1.Rejection
+	44, // 7: postern.cluster.v1.PlaceReport.pending:type_name -> postern.sync.v1.Pending
+	21, // 8: postern.cluster.v1.RecordUsageRequest.reports:type_name -> postern.cluster.v1.EdgeUsage
+	45, // 9: postern.cluster.v1.EdgeUsage.usage:type_name -> postern.edge.v1.Usage
+	46, // 10: postern.cluster.v1.AskRequest.domain:type_name -> postern.sync.v1.Domain
+	47, // 11: postern.cluster.v1.AskRequest.query:type_name -> postern.sync.v1.Query
+	25, // 12: postern.cluster.v1.AskResponse.replies:type_name -> postern.cluster.v1.Reply
+	48, // 13: postern.cluster.v1.Reply.answer:type_name -> postern.sync.v1.Answer
+	31, // 14: postern.cluster.v1.IntroduceRequest.node:type_name -> postern.cluster.v1.NodeDescription
+	31, // 15: postern.cluster.v1.IntroduceResponse.node:type_name -> postern.cluster.v1.NodeDescription
+	30, // 16: postern.cluster.v1.NodeDescription.cluster:type_name -> postern.cluster.v1.ClusterIdentity
+	31, // 17: postern.cluster.v1.Greeting.node:type_name -> postern.cluster.v1.NodeDescription
+	30, // 18: postern.cluster.v1.IdentityEntry.cluster:type_name -> postern.cluster.v1.ClusterIdentity
+	49, // 19: postern.cluster.v1.ProgressResponse.certificates:type_name -> postern.sync.v1.Certificate
+	50, // 20: postern.cluster.v1.RecordCallRequest.call:type_name -> postern.state.v1.ObservedCall
+	38, // 21: postern.cluster.v1.Peer.Progress:input_type -> postern.cluster.v1.ProgressRequest
+	15, // 22: postern.cluster.v1.Peer.ReadIndex:input_type -> postern.cluster.v1.ReadIndexRequest
+	17, // 23: postern.cluster.v1.Peer.ReportPlaces:input_type -> postern.cluster.v1.ReportPlacesRequest
+	23, // 24: postern.cluster.v1.Peer.Ask:input_type -> postern.cluster.v1.AskRequest
+	26, // 25: postern.cluster.v1.Peer.Join:input_type -> postern.cluster.v1.JoinRequest
+	28, // 26: postern.cluster.v1.Peer.Introduce:input_type -> postern.cluster.v1.IntroduceRequest
+	34, // 27: postern.cluster.v1.Peer.IsMember:input_type -> postern.cluster.v1.IsMemberRequest
+	36, // 28: postern.cluster.v1.Peer.Witness:input_type -> postern.cluster.v1.WitnessRequest
+	8,  // 29: postern.cluster.v1.Peer.Forward:input_type -> postern.cluster.v1.ForwardRequest
+	13, // 30: postern.cluster.v1.Peer.Settle:input_type -> postern.cluster.v1.SettleRequest
+	20, // 31: postern.cluster.v1.Peer.RecordUsage:input_type -> postern.cluster.v1.RecordUsageRequest
+	40, // 32: postern.cluster.v1.Peer.RecordCall:input_type -> postern.cluster.v1.RecordCallRequest
+	4,  // 33: postern.cluster.v1.Peer.SaveContent:input_type -> postern.cluster.v1.SaveContentRequest
+	6,  // 34: postern.cluster.v1.Peer.ReadContent:input_type -> postern.cluster.v1.ReadContentRequest
+	0,  // 35: postern.cluster.v1.Peer.HoldContent:input_type -> postern.cluster.v1.HoldContentRequest
+	2,  // 36: postern.cluster.v1.Peer.StateHash:input_type -> postern.cluster.v1.StateHashRequest
+	39, // 37: postern.cluster.v1.Peer.Progress:output_type -> postern.cluster.v1.ProgressResponse
+	16, // 38: postern.cluster.v1.Peer.ReadIndex:output_type -> postern.cluster.v1.ReadIndexResponse
+	19, // 39: postern.cluster.v1.Peer.ReportPlaces:output_type -> postern.cluster.v1.ReportPlacesResponse
+	24, // 40: postern.cluster.v1.Peer.Ask:output_type -> postern.cluster.v1.AskResponse
+	27, // 41: postern.cluster.v1.Peer.Join:output_type -> postern.cluster.v1.JoinResponse
+	29, // 42: postern.cluster.v1.Peer.Introduce:output_type -> postern.cluster.v1.IntroduceResponse
+	35, // 43: postern.cluster.v1.Peer.IsMember:output_type -> postern.cluster.v1.IsMemberResponse
+	37, // 44: postern.cluster.v1.Peer.Witness:output_type -> postern.cluster.v1.WitnessResponse
+	11, // 45: postern.cluster.v1.Peer.Forward:output_type -> postern.cluster.v1.ForwardResponse
+	14, // 46: postern.cluster.v1.Peer.Settle:output_type -> postern.cluster.v1.SettleResponse
+	22, // 47: postern.cluster.v1.Peer.RecordUsage:output_type -> postern.cluster.v1.RecordUsageResponse
+	41, // 48: postern.cluster.v1.Peer.RecordCall:output_type -> postern.cluster.v1.RecordCallResponse
+	5,  // 49: postern.cluster.v1.Peer.SaveContent:output_type -> postern.cluster.v1.SaveContentResponse
+	7,  // 50: postern.cluster.v1.Peer.ReadContent:output_type -> postern.cluster.v1.ReadContentResponse
+	1,  // 51: postern.cluster.v1.Peer.HoldContent:output_type -> postern.cluster.v1.HoldContentResponse
+	3,  // 52: postern.cluster.v1.Peer.StateHash:output_type -> postern.cluster.v1.StateHashResponse
+	37, // [37:53] is the sub-list for method output_type
+	21, // [21:37] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_postern_cluster_v1_cluster_proto_init() }

@@ -234,7 +234,9 @@ type Hello struct {
 	Kinds []string `protobuf:"bytes,9,rep,name=kinds,proto3" json:"kinds,omitempty"`
 	// The cluster that the client follows. It is present but empty if the client has none yet, and absent if the client
 	// is of a release that does not read ClusterOffer.
-	Cluster       *Cluster `protobuf:"bytes,10,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Cluster *Cluster `protobuf:"bytes,10,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// If it is offered a cluster that was restored later, the client forgets its version and opens a new stream.
+	Rewinds       bool `protobuf:"varint,11,opt,name=rewinds,proto3" json:"rewinds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -337,6 +339,13 @@ func (x *Hello) GetCluster() *Cluster {
 		return x.Cluster
 	}
 	return nil
+}
+
+func (x *Hello) GetRewinds() bool {
+	if x != nil {
+		return x.Rewinds
+	}
+	return false
 }
 
 // Cluster distinguishes a cluster from others that have the same keys.
@@ -1940,6 +1949,102 @@ func (x *Refused) GetRemoved() bool {
 	return false
 }
 
+// RefusedProcess describes the latest attempt of a process that a node did not admit.
+type RefusedProcess struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ID that the process claimed. It is empty if the connection failed before the process named itself.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The host from which the process connected.
+	Host   string `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
+	Node   string `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	Fix    string `protobuf:"bytes,5,opt,name=fix,proto3" json:"fix,omitempty"`
+	// Milliseconds since the attempt.
+	AgeMs         int64 `protobuf:"varint,6,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	Removed       bool  `protobuf:"varint,7,opt,name=removed,proto3" json:"removed,omitempty"` // as in Refused
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RefusedProcess) Reset() {
+	*x = RefusedProcess{}
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RefusedProcess) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RefusedProcess) ProtoMessage() {}
+
+func (x *RefusedProcess) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RefusedProcess.ProtoReflect.Descriptor instead.
+func (*RefusedProcess) Descriptor() ([]byte, []int) {
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *RefusedProcess) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *RefusedProcess) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *RefusedProcess) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *RefusedProcess) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *RefusedProcess) GetFix() string {
+	if x != nil {
+		return x.Fix
+	}
+	return ""
+}
+
+func (x *RefusedProcess) GetAgeMs() int64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
+func (x *RefusedProcess) GetRemoved() bool {
+	if x != nil {
+		return x.Removed
+	}
+	return false
+}
+
 // Query asks a client for data that only the client has: an edge for a
 // decision, a DNS server for explanations and progress. Clients ignore
 // questions that they do not support.
@@ -1969,7 +2074,7 @@ type Query struct {
 
 func (x *Query) Reset() {
 	*x = Query{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[21]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1981,7 +2086,7 @@ func (x *Query) String() string {
 func (*Query) ProtoMessage() {}
 
 func (x *Query) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[21]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1994,7 +2099,7 @@ func (x *Query) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Query.ProtoReflect.Descriptor instead.
 func (*Query) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{21}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Query) GetId() uint64 {
@@ -2219,7 +2324,7 @@ type CertificateQuestion struct {
 
 func (x *CertificateQuestion) Reset() {
 	*x = CertificateQuestion{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[22]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2231,7 +2336,7 @@ func (x *CertificateQuestion) String() string {
 func (*CertificateQuestion) ProtoMessage() {}
 
 func (x *CertificateQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[22]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2244,7 +2349,7 @@ func (x *CertificateQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateQuestion.ProtoReflect.Descriptor instead.
 func (*CertificateQuestion) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{22}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{23}
 }
 
 // CachedSnapshot is one frame of a client's cache on disk. The cache contains
@@ -2263,7 +2368,7 @@ type CachedSnapshot struct {
 
 func (x *CachedSnapshot) Reset() {
 	*x = CachedSnapshot{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[23]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2275,7 +2380,7 @@ func (x *CachedSnapshot) String() string {
 func (*CachedSnapshot) ProtoMessage() {}
 
 func (x *CachedSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[23]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2288,7 +2393,7 @@ func (x *CachedSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachedSnapshot.ProtoReflect.Descriptor instead.
 func (*CachedSnapshot) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{23}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CachedSnapshot) GetDomain() Domain {
@@ -2331,7 +2436,7 @@ type SealedFrame struct {
 
 func (x *SealedFrame) Reset() {
 	*x = SealedFrame{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[24]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2343,7 +2448,7 @@ func (x *SealedFrame) String() string {
 func (*SealedFrame) ProtoMessage() {}
 
 func (x *SealedFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[24]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2356,7 +2461,7 @@ func (x *SealedFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedFrame.ProtoReflect.Descriptor instead.
 func (*SealedFrame) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{24}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SealedFrame) GetKeyId() string {
@@ -2383,7 +2488,7 @@ type SignCertificateRequest struct {
 
 func (x *SignCertificateRequest) Reset() {
 	*x = SignCertificateRequest{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[25]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2395,7 +2500,7 @@ func (x *SignCertificateRequest) String() string {
 func (*SignCertificateRequest) ProtoMessage() {}
 
 func (x *SignCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[25]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2408,7 +2513,7 @@ func (x *SignCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignCertificateRequest.ProtoReflect.Descriptor instead.
 func (*SignCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{25}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SignCertificateRequest) GetCsr() []byte {
@@ -2428,7 +2533,7 @@ type SignCertificateResponse struct {
 
 func (x *SignCertificateResponse) Reset() {
 	*x = SignCertificateResponse{}
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[26]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2440,7 +2545,7 @@ func (x *SignCertificateResponse) String() string {
 func (*SignCertificateResponse) ProtoMessage() {}
 
 func (x *SignCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_sync_v1_sync_proto_msgTypes[26]
+	mi := &file_postern_sync_v1_sync_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2453,7 +2558,7 @@ func (x *SignCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignCertificateResponse.ProtoReflect.Descriptor instead.
 func (*SignCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{26}
+	return file_postern_sync_v1_sync_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SignCertificateResponse) GetChain() [][]byte {
@@ -2474,7 +2579,7 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\x04nack\x18\x03 \x01(\v2\x15.postern.sync.v1.NackH\x00R\x04nack\x121\n" +
 	"\x06answer\x18\x04 \x01(\v2\x17.postern.sync.v1.AnswerH\x00R\x06answer\x12.\n" +
 	"\x05usage\x18\x05 \x01(\v2\x16.postern.edge.v1.UsageH\x00R\x05usageB\t\n" +
-	"\amessage\"\xa4\x03\n" +
+	"\amessage\"\xbe\x03\n" +
 	"\x05Hello\x12/\n" +
 	"\x06domain\x18\x01 \x01(\x0e2\x17.postern.sync.v1.DomainR\x06domain\x12\x18\n" +
 	"\acarrier\x18\x02 \x01(\tR\acarrier\x122\n" +
@@ -2486,7 +2591,8 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\aunpacks\x18\b \x01(\bR\aunpacks\x12\x14\n" +
 	"\x05kinds\x18\t \x03(\tR\x05kinds\x122\n" +
 	"\acluster\x18\n" +
-	" \x01(\v2\x18.postern.sync.v1.ClusterR\acluster\x1a9\n" +
+	" \x01(\v2\x18.postern.sync.v1.ClusterR\acluster\x12\x18\n" +
+	"\arewinds\x18\v \x01(\bR\arewinds\x1a9\n" +
 	"\vHashesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"l\n" +
@@ -2599,7 +2705,15 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\";\n" +
 	"\aRefused\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
-	"\aremoved\x18\x02 \x01(\bR\aremoved\"\xf5\x05\n" +
+	"\aremoved\x18\x02 \x01(\bR\aremoved\"\xa3\x01\n" +
+	"\x0eRefusedProcess\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x10\n" +
+	"\x03fix\x18\x05 \x01(\tR\x03fix\x12\x15\n" +
+	"\x06age_ms\x18\x06 \x01(\x03R\x05ageMs\x12\x18\n" +
+	"\aremoved\x18\a \x01(\bR\aremoved\"\xf5\x05\n" +
 	"\x05Query\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
 	"\bdecision\x18\x02 \x01(\tH\x00R\bdecision\x12.\n" +
@@ -2657,7 +2771,7 @@ func file_postern_sync_v1_sync_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_sync_v1_sync_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_postern_sync_v1_sync_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_postern_sync_v1_sync_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_postern_sync_v1_sync_proto_goTypes = []any{
 	(Domain)(0),                     // 0: postern.sync.v1.Domain
 	(*SubscribeRequest)(nil),        // 1: postern.sync.v1.SubscribeRequest
@@ -2681,48 +2795,49 @@ var file_postern_sync_v1_sync_proto_goTypes = []any{
 	(*Current)(nil),                 // 19: postern.sync.v1.Current
 	(*Recorded)(nil),                // 20: postern.sync.v1.Recorded
 	(*Refused)(nil),                 // 21: postern.sync.v1.Refused
-	(*Query)(nil),                   // 22: postern.sync.v1.Query
-	(*CertificateQuestion)(nil),     // 23: postern.sync.v1.CertificateQuestion
-	(*CachedSnapshot)(nil),          // 24: postern.sync.v1.CachedSnapshot
-	(*SealedFrame)(nil),             // 25: postern.sync.v1.SealedFrame
-	(*SignCertificateRequest)(nil),  // 26: postern.sync.v1.SignCertificateRequest
-	(*SignCertificateResponse)(nil), // 27: postern.sync.v1.SignCertificateResponse
-	nil,                             // 28: postern.sync.v1.Hello.HashesEntry
-	(*v1.Usage)(nil),                // 29: postern.edge.v1.Usage
-	(*v1.Decision)(nil),             // 30: postern.edge.v1.Decision
-	(*v1.DecisionSearch)(nil),       // 31: postern.edge.v1.DecisionSearch
-	(*v11.Explanation)(nil),         // 32: postern.dns.v1.Explanation
-	(*v11.Progress)(nil),            // 33: postern.dns.v1.Progress
-	(*v11.CheckReport)(nil),         // 34: postern.dns.v1.CheckReport
-	(*v1.LogPage)(nil),              // 35: postern.edge.v1.LogPage
-	(*v1.DecisionList)(nil),         // 36: postern.edge.v1.DecisionList
-	(*v1.TrialResult)(nil),          // 37: postern.edge.v1.TrialResult
-	(*v1.CanaryCounts)(nil),         // 38: postern.edge.v1.CanaryCounts
-	(*v1.Traffic)(nil),              // 39: postern.edge.v1.Traffic
-	(*v1.RequestPage)(nil),          // 40: postern.edge.v1.RequestPage
-	(*v1.HealthReport)(nil),         // 41: postern.edge.v1.HealthReport
-	(*v1.ProbeResult)(nil),          // 42: postern.edge.v1.ProbeResult
-	(*v11.Question)(nil),            // 43: postern.dns.v1.Question
-	(*v11.ProgressQuestion)(nil),    // 44: postern.dns.v1.ProgressQuestion
-	(*v11.CheckQuestion)(nil),       // 45: postern.dns.v1.CheckQuestion
-	(*v1.LogQuery)(nil),             // 46: postern.edge.v1.LogQuery
-	(*v1.DecisionQuery)(nil),        // 47: postern.edge.v1.DecisionQuery
-	(*v1.PolicyTrial)(nil),          // 48: postern.edge.v1.PolicyTrial
-	(*v1.CanaryQuery)(nil),          // 49: postern.edge.v1.CanaryQuery
-	(*v1.TrafficQuery)(nil),         // 50: postern.edge.v1.TrafficQuery
-	(*v1.RequestQuery)(nil),         // 51: postern.edge.v1.RequestQuery
-	(*v1.HealthQuery)(nil),          // 52: postern.edge.v1.HealthQuery
-	(*v1.Probe)(nil),                // 53: postern.edge.v1.Probe
+	(*RefusedProcess)(nil),          // 22: postern.sync.v1.RefusedProcess
+	(*Query)(nil),                   // 23: postern.sync.v1.Query
+	(*CertificateQuestion)(nil),     // 24: postern.sync.v1.CertificateQuestion
+	(*CachedSnapshot)(nil),          // 25: postern.sync.v1.CachedSnapshot
+	(*SealedFrame)(nil),             // 26: postern.sync.v1.SealedFrame
+	(*SignCertificateRequest)(nil),  // 27: postern.sync.v1.SignCertificateRequest
+	(*SignCertificateResponse)(nil), // 28: postern.sync.v1.SignCertificateResponse
+	nil,                             // 29: postern.sync.v1.Hello.HashesEntry
+	(*v1.Usage)(nil),                // 30: postern.edge.v1.Usage
+	(*v1.Decision)(nil),             // 31: postern.edge.v1.Decision
+	(*v1.DecisionSearch)(nil),       // 32: postern.edge.v1.DecisionSearch
+	(*v11.Explanation)(nil),         // 33: postern.dns.v1.Explanation
+	(*v11.Progress)(nil),            // 34: postern.dns.v1.Progress
+	(*v11.CheckReport)(nil),         // 35: postern.dns.v1.CheckReport
+	(*v1.LogPage)(nil),              // 36: postern.edge.v1.LogPage
+	(*v1.DecisionList)(nil),         // 37: postern.edge.v1.DecisionList
+	(*v1.TrialResult)(nil),          // 38: postern.edge.v1.TrialResult
+	(*v1.CanaryCounts)(nil),         // 39: postern.edge.v1.CanaryCounts
+	(*v1.Traffic)(nil),              // 40: postern.edge.v1.Traffic
+	(*v1.RequestPage)(nil),          // 41: postern.edge.v1.RequestPage
+	(*v1.HealthReport)(nil),         // 42: postern.edge.v1.HealthReport
+	(*v1.ProbeResult)(nil),          // 43: postern.edge.v1.ProbeResult
+	(*v11.Question)(nil),            // 44: postern.dns.v1.Question
+	(*v11.ProgressQuestion)(nil),    // 45: postern.dns.v1.ProgressQuestion
+	(*v11.CheckQuestion)(nil),       // 46: postern.dns.v1.CheckQuestion
+	(*v1.LogQuery)(nil),             // 47: postern.edge.v1.LogQuery
+	(*v1.DecisionQuery)(nil),        // 48: postern.edge.v1.DecisionQuery
+	(*v1.PolicyTrial)(nil),          // 49: postern.edge.v1.PolicyTrial
+	(*v1.CanaryQuery)(nil),          // 50: postern.edge.v1.CanaryQuery
+	(*v1.TrafficQuery)(nil),         // 51: postern.edge.v1.TrafficQuery
+	(*v1.RequestQuery)(nil),         // 52: postern.edge.v1.RequestQuery
+	(*v1.HealthQuery)(nil),          // 53: postern.edge.v1.HealthQuery
+	(*v1.Probe)(nil),                // 54: postern.edge.v1.Probe
 }
 var file_postern_sync_v1_sync_proto_depIdxs = []int32{
 	2,  // 0: postern.sync.v1.SubscribeRequest.hello:type_name -> postern.sync.v1.Hello
 	8,  // 1: postern.sync.v1.SubscribeRequest.ack:type_name -> postern.sync.v1.Ack
 	11, // 2: postern.sync.v1.SubscribeRequest.nack:type_name -> postern.sync.v1.Nack
 	13, // 3: postern.sync.v1.SubscribeRequest.answer:type_name -> postern.sync.v1.Answer
-	29, // 4: postern.sync.v1.SubscribeRequest.usage:type_name -> postern.edge.v1.Usage
+	30, // 4: postern.sync.v1.SubscribeRequest.usage:type_name -> postern.edge.v1.Usage
 	0,  // 5: postern.sync.v1.Hello.domain:type_name -> postern.sync.v1.Domain
 	7,  // 6: postern.sync.v1.Hello.places:type_name -> postern.sync.v1.PlaceInfo
-	28, // 7: postern.sync.v1.Hello.hashes:type_name -> postern.sync.v1.Hello.HashesEntry
+	29, // 7: postern.sync.v1.Hello.hashes:type_name -> postern.sync.v1.Hello.HashesEntry
 	3,  // 8: postern.sync.v1.Hello.cluster:type_name -> postern.sync.v1.Cluster
 	3,  // 9: postern.sync.v1.ClusterOffer.cluster:type_name -> postern.sync.v1.Cluster
 	3,  // 10: postern.sync.v1.GetClusterResponse.cluster:type_name -> postern.sync.v1.Cluster
@@ -2730,47 +2845,47 @@ var file_postern_sync_v1_sync_proto_depIdxs = []int32{
 	9,  // 12: postern.sync.v1.Ack.pending:type_name -> postern.sync.v1.Pending
 	12, // 13: postern.sync.v1.Nack.rejections:type_name -> postern.sync.v1.Rejection
 	9,  // 14: postern.sync.v1.Nack.pending:type_name -> postern.sync.v1.Pending
-	30, // 15: postern.sync.v1.Answer.decision:type_name -> postern.edge.v1.Decision
-	31, // 16: postern.sync.v1.Answer.search:type_name -> postern.edge.v1.DecisionSearch
-	32, // 17: postern.sync.v1.Answer.explanation:type_name -> postern.dns.v1.Explanation
-	33, // 18: postern.sync.v1.Answer.progress:type_name -> postern.dns.v1.Progress
-	34, // 19: postern.sync.v1.Answer.check:type_name -> postern.dns.v1.CheckReport
-	35, // 20: postern.sync.v1.Answer.logs:type_name -> postern.edge.v1.LogPage
-	36, // 21: postern.sync.v1.Answer.decisions:type_name -> postern.edge.v1.DecisionList
-	37, // 22: postern.sync.v1.Answer.trial:type_name -> postern.edge.v1.TrialResult
+	31, // 15: postern.sync.v1.Answer.decision:type_name -> postern.edge.v1.Decision
+	32, // 16: postern.sync.v1.Answer.search:type_name -> postern.edge.v1.DecisionSearch
+	33, // 17: postern.sync.v1.Answer.explanation:type_name -> postern.dns.v1.Explanation
+	34, // 18: postern.sync.v1.Answer.progress:type_name -> postern.dns.v1.Progress
+	35, // 19: postern.sync.v1.Answer.check:type_name -> postern.dns.v1.CheckReport
+	36, // 20: postern.sync.v1.Answer.logs:type_name -> postern.edge.v1.LogPage
+	37, // 21: postern.sync.v1.Answer.decisions:type_name -> postern.edge.v1.DecisionList
+	38, // 22: postern.sync.v1.Answer.trial:type_name -> postern.edge.v1.TrialResult
 	14, // 23: postern.sync.v1.Answer.certificates:type_name -> postern.sync.v1.Certificates
-	38, // 24: postern.sync.v1.Answer.canary:type_name -> postern.edge.v1.CanaryCounts
-	39, // 25: postern.sync.v1.Answer.traffic:type_name -> postern.edge.v1.Traffic
-	40, // 26: postern.sync.v1.Answer.requests:type_name -> postern.edge.v1.RequestPage
-	41, // 27: postern.sync.v1.Answer.health:type_name -> postern.edge.v1.HealthReport
-	42, // 28: postern.sync.v1.Answer.probe:type_name -> postern.edge.v1.ProbeResult
+	39, // 24: postern.sync.v1.Answer.canary:type_name -> postern.edge.v1.CanaryCounts
+	40, // 25: postern.sync.v1.Answer.traffic:type_name -> postern.edge.v1.Traffic
+	41, // 26: postern.sync.v1.Answer.requests:type_name -> postern.edge.v1.RequestPage
+	42, // 27: postern.sync.v1.Answer.health:type_name -> postern.edge.v1.HealthReport
+	43, // 28: postern.sync.v1.Answer.probe:type_name -> postern.edge.v1.ProbeResult
 	15, // 29: postern.sync.v1.Certificates.certificates:type_name -> postern.sync.v1.Certificate
 	17, // 30: postern.sync.v1.SubscribeResponse.snapshot:type_name -> postern.sync.v1.Snapshot
 	19, // 31: postern.sync.v1.SubscribeResponse.current:type_name -> postern.sync.v1.Current
 	21, // 32: postern.sync.v1.SubscribeResponse.refused:type_name -> postern.sync.v1.Refused
-	22, // 33: postern.sync.v1.SubscribeResponse.query:type_name -> postern.sync.v1.Query
+	23, // 33: postern.sync.v1.SubscribeResponse.query:type_name -> postern.sync.v1.Query
 	20, // 34: postern.sync.v1.SubscribeResponse.recorded:type_name -> postern.sync.v1.Recorded
 	4,  // 35: postern.sync.v1.SubscribeResponse.offer:type_name -> postern.sync.v1.ClusterOffer
 	18, // 36: postern.sync.v1.Snapshot.resources:type_name -> postern.sync.v1.Resource
-	43, // 37: postern.sync.v1.Query.name:type_name -> postern.dns.v1.Question
-	44, // 38: postern.sync.v1.Query.progress:type_name -> postern.dns.v1.ProgressQuestion
-	45, // 39: postern.sync.v1.Query.check:type_name -> postern.dns.v1.CheckQuestion
-	46, // 40: postern.sync.v1.Query.logs:type_name -> postern.edge.v1.LogQuery
-	47, // 41: postern.sync.v1.Query.decisions:type_name -> postern.edge.v1.DecisionQuery
-	48, // 42: postern.sync.v1.Query.trial:type_name -> postern.edge.v1.PolicyTrial
-	23, // 43: postern.sync.v1.Query.certificates:type_name -> postern.sync.v1.CertificateQuestion
-	49, // 44: postern.sync.v1.Query.canary:type_name -> postern.edge.v1.CanaryQuery
-	50, // 45: postern.sync.v1.Query.traffic:type_name -> postern.edge.v1.TrafficQuery
-	51, // 46: postern.sync.v1.Query.requests:type_name -> postern.edge.v1.RequestQuery
-	52, // 47: postern.sync.v1.Query.health:type_name -> postern.edge.v1.HealthQuery
-	53, // 48: postern.sync.v1.Query.probe:type_name -> postern.edge.v1.Probe
+	44, // 37: postern.sync.v1.Query.name:type_name -> postern.dns.v1.Question
+	45, // 38: postern.sync.v1.Query.progress:type_name -> postern.dns.v1.ProgressQuestion
+	46, // 39: postern.sync.v1.Query.check:type_name -> postern.dns.v1.CheckQuestion
+	47, // 40: postern.sync.v1.Query.logs:type_name -> postern.edge.v1.LogQuery
+	48, // 41: postern.sync.v1.Query.decisions:type_name -> postern.edge.v1.DecisionQuery
+	49, // 42: postern.sync.v1.Query.trial:type_name -> postern.edge.v1.PolicyTrial
+	24, // 43: postern.sync.v1.Query.certificates:type_name -> postern.sync.v1.CertificateQuestion
+	50, // 44: postern.sync.v1.Query.canary:type_name -> postern.edge.v1.CanaryQuery
+	51, // 45: postern.sync.v1.Query.traffic:type_name -> postern.edge.v1.TrafficQuery
+	52, // 46: postern.sync.v1.Query.requests:type_name -> postern.edge.v1.RequestQuery
+	53, // 47: postern.sync.v1.Query.health:type_name -> postern.edge.v1.HealthQuery
+	54, // 48: postern.sync.v1.Query.probe:type_name -> postern.edge.v1.Probe
 	0,  // 49: postern.sync.v1.CachedSnapshot.domain:type_name -> postern.sync.v1.Domain
 	17, // 50: postern.sync.v1.CachedSnapshot.snapshot:type_name -> postern.sync.v1.Snapshot
 	1,  // 51: postern.sync.v1.EdgeSync.Subscribe:input_type -> postern.sync.v1.SubscribeRequest
-	26, // 52: postern.sync.v1.EdgeSync.SignCertificate:input_type -> postern.sync.v1.SignCertificateRequest
+	27, // 52: postern.sync.v1.EdgeSync.SignCertificate:input_type -> postern.sync.v1.SignCertificateRequest
 	5,  // 53: postern.sync.v1.EdgeSync.GetCluster:input_type -> postern.sync.v1.GetClusterRequest
 	16, // 54: postern.sync.v1.EdgeSync.Subscribe:output_type -> postern.sync.v1.SubscribeResponse
-	27, // 55: postern.sync.v1.EdgeSync.SignCertificate:output_type -> postern.sync.v1.SignCertificateResponse
+	28, // 55: postern.sync.v1.EdgeSync.SignCertificate:output_type -> postern.sync.v1.SignCertificateResponse
 	6,  // 56: postern.sync.v1.EdgeSync.GetCluster:output_type -> postern.sync.v1.GetClusterResponse
 	54, // [54:57] is the sub-list for method output_type
 	51, // [51:54] is the sub-list for method input_type
@@ -2815,7 +2930,7 @@ func file_postern_sync_v1_sync_proto_init() {
 		(*SubscribeResponse_Recorded)(nil),
 		(*SubscribeResponse_Offer)(nil),
 	}
-	file_postern_sync_v1_sync_proto_msgTypes[21].OneofWrappers = []any{
+	file_postern_sync_v1_sync_proto_msgTypes[22].OneofWrappers = []any{
 		(*Query_Decision)(nil),
 		(*Query_Name)(nil),
 		(*Query_Progress)(nil),
@@ -2836,7 +2951,7 @@ func file_postern_sync_v1_sync_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_sync_v1_sync_proto_rawDesc), len(file_postern_sync_v1_sync_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   28,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
