@@ -18,6 +18,8 @@ const (
 	// maxDocumentBytes limits the size of a document, in bytes. It is far larger than any policy that can be saved.
 	maxDocumentBytes = 16 << 20
 	maxDepth         = 32 // policies nest six levels deep
+	// maxJSONValues protects the memory from a document of tiny values. All other JSON files have the same limit.
+	maxJSONValues = 1 << 20
 )
 
 type jsonKind uint8
@@ -52,8 +54,9 @@ type jsonMember struct {
 }
 
 type jsonReader struct {
-	src *source
-	pos int
+	src    *source
+	pos    int
+	values int
 	// members and elems are scratch stacks for the objects and lists that are being parsed. When an object
 	// or list ends, its entries are copied to a slice of their own.
 	members []jsonMember
@@ -116,6 +119,10 @@ func (r *jsonReader) peek() byte {
 func (r *jsonReader) readValue(depth int) (jsonNode, *Error) {
 	if depth > maxDepth {
 		return jsonNode{}, r.errorf("nested deeper than %d levels", maxDepth)
+	}
+	r.values++
+	if r.values > maxJSONValues {
+		return jsonNode{}, r.errorf("the document has more than %d keys and list items", maxJSONValues)
 	}
 	c := r.peek()
 	n := jsonNode{offset: r.pos}

@@ -3,7 +3,6 @@ package profilefile
 import (
 	"bufio"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -30,7 +29,7 @@ func (p *parser) readMeasuredDelays(name string) (propagation.Empirical, error) 
 		return nil, err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(textfile.NewReader(io.LimitReader(f, maxMeasuredBytes+1)))
+	text, err := textfile.ReadAll(textfile.NewReader(f), maxMeasuredBytes)
 	if err == nil {
 		// Decode normalizes the line endings.
 		text, err = textfile.Decode(text)
@@ -41,10 +40,9 @@ func (p *parser) readMeasuredDelays(name string) (propagation.Empirical, error) 
 	var delays []time.Duration
 	lines := bufio.NewScanner(strings.NewReader(string(text)))
 	lines.Buffer(make([]byte, maxLine), maxLine)
-	number, bytes := 0, 0
+	number := 0
 	for lines.Scan() {
 		number++
-		bytes += len(lines.Bytes()) + 1
 		line := strings.TrimSpace(lines.Text())
 		if line == "" || line[0] == '#' {
 			continue
@@ -61,8 +59,6 @@ func (p *parser) readMeasuredDelays(name string) (propagation.Empirical, error) 
 	switch {
 	case lines.Err() != nil:
 		return nil, fmt.Errorf("%s:%d:1: %w", name, number+1, lines.Err())
-	case bytes > maxMeasuredBytes:
-		return nil, fmt.Errorf("%s: more than %d bytes", name, maxMeasuredBytes)
 	case len(delays) == 0:
 		return nil, fmt.Errorf("%s: no delays", name)
 	}

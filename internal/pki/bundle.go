@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 // The names of the files in a Bundle.
@@ -53,7 +55,7 @@ func NewNodeBundle() (Bundle, error) {
 func NodeBundleFrom(data string) (Bundle, error) {
 	bundle := Bundle{}
 	for _, name := range []string{caFile(data), caKeyFile(data), sealingKeyFile(data)} {
-		content, err := os.ReadFile(name)
+		content, err := textfile.ReadRaw(name)
 		if err != nil {
 			return nil, err
 		}

@@ -23,6 +23,7 @@ import (
 
 	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/clock"
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 const (
@@ -111,7 +112,7 @@ func CopyKeys(to, from string) error {
 	}
 	for _, file := range []func(string) string{caFile, caKeyFile, sealingKeyFile} {
 		name := file(to)
-		content, err := os.ReadFile(file(from))
+		content, err := textfile.ReadRaw(file(from))
 		if err != nil {
 			return err
 		}

@@ -2,16 +2,9 @@ package projectcheck
 
 import (
 	"bytes"
-	"errors"
-	"fmt"
-	"io"
-	"maps"
-	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
-
-	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 // File says who can call what, by the names of the stages. A caller that is not listed can call nothing.
@@ -55,28 +48,6 @@ func (c *callerEntry) MarshalYAML() (any, error) {
 		return access, nil
 	}
 	return map[string]string(*c), nil
-}
-
-// UnmarshalYAML accepts both forms that MarshalYAML writes.
-func (c *callerEntry) UnmarshalYAML(node *yaml.Node) error {
-	*c = callerEntry{allMethods: node.Value}
-	if node.Kind != yaml.ScalarNode {
-		clear(*c)
-		if err := node.Decode((*map[string]string)(c)); err != nil {
-			return err
-		}
-	}
-	terms := append(slices.Compact(slices.Sorted(maps.Values(words))), noAccess)
-	for key, access := range *c {
-		if key == namesKey {
-			continue
-		}
-		(*c)[key] = strings.ToLower(access)
-		if !slices.Contains(terms, (*c)[key]) {
-			return fmt.Errorf("line %d: unknown access %q: use one of %s", node.Line, access, strings.Join(terms, ", "))
-		}
-	}
-	return nil
 }
 
 // FileOf returns the access that a report shows.
@@ -125,50 +96,4 @@ func (f File) Marshal() ([]byte, error) {
 	}
 	err := encoder.Close()
 	return text.Bytes(), err
-}
-
-// maxFileSize limits a file, which takes about 200 bytes for each caller of each stage.
-const maxFileSize = 32 << 20
-
-// ReadFile reads a file that Marshal has written, and that a person may have edited.
-func ReadFile(name string) (File, error) {
-	text, err := textfile.Read(name)
-	if err != nil {
-		return nil, err
-	}
-	file, err := ParseFile(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	return file, nil
-}
-
-// ParseFile parses the text of a file.
-func ParseFile(text []byte) (File, error) {
-	if len(text) > maxFileSize {
-		return nil, fmt.Errorf("the file is larger than %d MiB", maxFileSize>>20)
-	}
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	decoder.KnownFields(true)
-	var file File
-	if err := decoder.Decode(&file); errors.Is(err, io.EOF) {
-		return nil, errors.New("the file is empty: write it with postern check --save")
-	} else if err != nil {
-		plain := strings.NewReplacer("projectcheck.stageEntry", "stage", "projectcheck.File", "a map of stages", "yaml: ", "")
-		return nil, errors.New(plain.Replace(err.Error()))
-	}
-	if err := decoder.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
-		return nil, errors.New("the file has more than one YAML document")
-	}
-	for name, stage := range file {
-		if stage == nil {
-			return nil, fmt.Errorf("the stage %s has no methods and no callers", name)
-		}
-		for caller, entry := range stage.Callers {
-			if entry == nil {
-				return nil, fmt.Errorf("the caller %s of %s has no value: write its access, or remove it", caller, name)
-			}
-		}
-	}
-	return file, nil
 }

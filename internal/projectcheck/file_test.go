@@ -109,14 +109,40 @@ func TestInvalidFiles(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                             "empty",
 		"a/b:":                         "has no methods",
-		"a/b: {caller: {}}":            "field caller not found",
-		"a/b: {callers: {vpc a: yes}}": `line 1: unknown access "yes"`,
+		"a/b: {caller: {}}":            `unknown key "caller"`,
+		"a/b: {callers: {vpc a: yes}}": `1:24: unknown access "yes"`,
 		"a/b: {callers: {vpc a: }}":    "has no value",
-		"a/b: {}\na/b: {}":             "already defined",
-		"a/b: {}\n---\nc/d: {}":        "more than one",
+		"a/b: {}\na/b: {}":             `2:1: the key "a/b" is there twice`,
+		"a/b: {}\n---\nc/d: {}":        "a second document",
+		"---":                          "empty",
+		"[a/b]":                        "a map of stages",
+		"a/b: {public: maybe}":         "true or false",
+		"a/b: {methods: GET /}":        "must be a list",
+		"a/b: {methods: [[GET /]]}":    "must be a string",
+		"a/b: {callers: [vpc a]}":      "must map each caller",
 	} {
 		if _, err := ParseFile([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want an error with %q", text, err, want)
+		}
+	}
+}
+
+func TestRepeatedStageIsReportedOnce(t *testing.T) {
+	_, err := ParseFile([]byte(strings.Repeat("a/p: {methods: []}\n", 5000)))
+	if err == nil || err.Error() != `2:1: the key "a/p" is there twice` {
+		t.Errorf("got %.200v", err)
+	}
+}
+
+func TestSavedNamesAreReadBack(t *testing.T) {
+	for _, name := range []string{"“Shop”/prod", "– Shop/prod", "Shop\u00a0API/prod", "{Shop}/prod", "1e3", "yes"} {
+		text, err := File{name: {Statements: []string{name}}}.Marshal()
+		if err != nil {
+			t.Fatal(err)
+		}
+		file, err := ParseFile(text)
+		if err != nil || file[name] == nil || !slices.Equal(file[name].Statements, []string{name}) {
+			t.Errorf("%q: got %v, %v", name, file, err)
 		}
 	}
 }

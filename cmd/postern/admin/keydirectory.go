@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/posternhq/postern/internal/file/durable"
+	"github.com/posternhq/postern/internal/file/textfile"
 	"github.com/posternhq/postern/internal/pki"
 )
 
@@ -29,7 +30,7 @@ func (d keyDirectory) read(_ context.Context, name string) (pki.Bundle, error) {
 		if entry.IsDir() {
 			continue
 		}
-		content, err := os.ReadFile(filepath.Join(d.location(name), entry.Name()))
+		content, err := textfile.ReadRaw(filepath.Join(d.location(name), entry.Name()))
 		if err != nil {
 			return nil, err
 		}

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/posternhq/postern/internal/file/textfile"
 	"github.com/posternhq/postern/internal/pki"
 )
 
@@ -39,7 +40,7 @@ func openSecrets(accountDir, prefix string) (keyStore, error) {
 	}
 	account := map[string]string{}
 	for _, name := range []string{"ca.crt", "namespace", "token"} {
-		content, err := os.ReadFile(filepath.Join(accountDir, name))
+		content, err := textfile.ReadRaw(filepath.Join(accountDir, name))
 		if err != nil {
 			return nil, fmt.Errorf("read the pod's service account: %w: set automountServiceAccountToken", err)
 		}

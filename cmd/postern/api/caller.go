@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"os"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -15,6 +14,7 @@ import (
 	"github.com/posternhq/postern/chaos/traffic"
 	"github.com/posternhq/postern/chaos/traffic/target"
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 // callerFlags are the arguments of the commands that send requests to a user's API.
@@ -108,7 +108,7 @@ func (f *callerFlags) request() (traffic.Request, error) {
 		return request, cli.Usagef("--%w", err)
 	}
 	if file, isFile := strings.CutPrefix(f.Body, "@"); isFile {
-		if request.Body, err = os.ReadFile(file); err != nil {
+		if request.Body, err = textfile.ReadRaw(file); err != nil {
 			return request, fmt.Errorf("--body: %w", err)
 		}
 	}

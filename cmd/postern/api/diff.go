@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/apigateway"
@@ -14,6 +13,7 @@ import (
 	"github.com/posternhq/postern/controlplane/service/apigateway/difference"
 	"github.com/posternhq/postern/dataplane/policy/diff"
 	"github.com/posternhq/postern/internal/display/wording"
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 type diffCmd struct {
@@ -82,7 +82,7 @@ func (c *diffCmd) compare(ctx context.Context) (*preview.Stage, *preview.Compari
 	if err != nil {
 		return nil, nil, err
 	}
-	text, err := os.ReadFile(c.File)
+	text, err := textfile.ReadRaw(c.File)
 	if err != nil {
 		return nil, nil, err
 	}

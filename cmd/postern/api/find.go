@@ -9,6 +9,7 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/internal/aws/restapis"
 	"github.com/posternhq/postern/internal/file/document"
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 // find returns the ID of the API that a definition applies to. If given is not empty, it is the ID or name
@@ -21,7 +22,7 @@ func find(ctx context.Context, client *apigateway.Client, given, file string, te
 	if given != "" {
 		return restapis.Find(ctx, client, given)
 	}
-	root, err := document.Parse(text, 1<<30)
+	root, err := document.Parse(text, textfile.MaxBytes)
 	if err != nil {
 		return "", fmt.Errorf("%s:%w", file, err)
 	}

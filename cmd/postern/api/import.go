@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"github.com/posternhq/postern/controlplane/preview"
 	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/aws/restapis"
+	"github.com/posternhq/postern/internal/file/textfile"
 	"github.com/posternhq/postern/internal/sched"
 )
 
@@ -58,7 +58,7 @@ func (c *importCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
-	text, err := os.ReadFile(c.File)
+	text, err := textfile.ReadRaw(c.File)
 	if err != nil {
 		return cli.Usagef("%w", err)
 	}
@@ -88,7 +88,7 @@ func (c *importCmd) changed(ctx context.Context, before []byte) []byte {
 		if !sched.Sleep(ctx, lookEvery) {
 			return nil
 		}
-		if text, err := os.ReadFile(c.File); err == nil && len(text) > 0 && string(text) != string(before) {
+		if text, err := textfile.ReadRaw(c.File); err == nil && len(text) > 0 && string(text) != string(before) {
 			return text
 		}
 	}

@@ -1,10 +1,9 @@
 package chaos
 
 import (
-	"os"
-
 	"github.com/posternhq/postern/chaos/fis"
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 type importCmd struct {
@@ -23,7 +22,7 @@ Examples:
 }
 
 func (c *importCmd) Run(g *cli.Globals) error {
-	text, err := os.ReadFile(c.File)
+	text, err := textfile.ReadRaw(c.File)
 	if err != nil {
 		return cli.Usagef("%w", err)
 	}

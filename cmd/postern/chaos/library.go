@@ -11,6 +11,7 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/experiments"
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 // libraryDirs lists the directory prefixes that may precede the name of a built-in experiment. A path such
@@ -21,7 +22,7 @@ var libraryDirs = []string{".", "chaos/experiments", "test/chaos/experiments"}
 // load returns the text of the experiment that an argument names. A file takes precedence over
 // an experiment of the library with the same name.
 func load(arg string) ([]byte, error) {
-	text, err := os.ReadFile(arg)
+	text, err := textfile.ReadRaw(arg)
 	if err == nil {
 		return text, nil
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/posternhq/postern/chaos/sim"
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 type randomCmd struct {
@@ -179,7 +180,7 @@ func (c *shrinkCmd) Validate() error {
 }
 
 func (c *shrinkCmd) Run(ctx context.Context, g *cli.Globals) error {
-	text, err := os.ReadFile(filepath.Join(c.Results, "experiment.yaml"))
+	text, err := textfile.ReadRaw(filepath.Join(c.Results, "experiment.yaml"))
 	if err != nil {
 		return cli.Usagef("%s has no results of an experiment: %w", c.Results, err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/posternhq/postern/chaos"
 	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/file/document"
 )
 
 // flags are the flags with which `postern chaos run` repeats a run. They are saved in the results
@@ -47,12 +48,9 @@ func (f flags) keep(out string, experiment []byte) error {
 
 // flagsOf returns the flags that repeat the run whose results are in a directory.
 func flagsOf(results string) (f flags, err error) {
-	text, err := os.ReadFile(filepath.Join(results, flagsFile))
+	err = document.ReadJSON(filepath.Join(results, flagsFile), &f)
 	if errors.Is(err, os.ErrNotExist) {
 		return olderFlags(results)
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &f)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the flags of the run: %w", err)
@@ -63,17 +61,14 @@ func flagsOf(results string) (f flags, err error) {
 // olderFlags reads the flags from results that predate flagsFile. Those versions saved only the settings of
 // simulations.
 func olderFlags(results string) (flags, error) {
-	text, err := os.ReadFile(filepath.Join(results, "simulation.json"))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
 	var s struct {
 		Seed         uint64
 		Nodes, Edges int
 		Rate         float64
 	}
-	if err == nil {
-		err = json.Unmarshal(text, &s)
+	err := document.ReadJSON(filepath.Join(results, "simulation.json"), &s)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("settings of the simulation: %w", err)

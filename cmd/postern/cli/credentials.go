@@ -117,7 +117,10 @@ func readProfile(ctx context.Context, env config.EnvConfig) (config.SharedConfig
 	keyFile := cmp.Or(underHome(env.SharedCredentialsFile), config.DefaultSharedCredentialsFilename())
 	file := cmp.Or(underHome(env.SharedConfigFile), config.DefaultSharedConfigFilename())
 	for _, name := range []string{keyFile, file} {
-		text, err := os.ReadFile(name)
+		text, err := textfile.ReadRaw(name)
+		if _, tooLarge := errors.AsType[*textfile.SizeError](err); tooLarge {
+			return config.SharedConfig{}, Usagef("%w", err)
+		}
 		if err != nil {
 			// The file need not exist.
 			continue

@@ -44,10 +44,13 @@ var (
 	}
 )
 
+// maxRecognizedBytes keeps Check from parsing a large file before the limit of the file's own format has been applied.
+const maxRecognizedBytes = 1 << 20
+
 // Check returns an error if a file is recognizably of another kind. The error names the command for
 // that kind. Files that cannot be recognized pass, so that their own parser reports what is wrong.
 func (k *FileKind) Check(file string, text []byte) error {
-	root, err := document.ParseLax(text, len(text))
+	root, err := document.ParseLax(text, maxRecognizedBytes)
 	if err != nil || k.matches(root) {
 		return nil
 	}

@@ -50,14 +50,9 @@ func readInput(g *cli.Globals, name string) ([]byte, error) {
 		return nil, err
 	}
 	defer closeFile()
-	text, err := io.ReadAll(io.LimitReader(in, maxInputFile+1))
+	text, err := textfile.ReadAll(in, maxInputFile)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)
-	}
-	if len(text) > maxInputFile {
-		return nil, fmt.Errorf(
-			"%s: longer than %d MiB, the limit for policies, and for requests except in policy eval",
-			name, maxInputFile>>20)
 	}
 	return text, nil
 }
@@ -68,24 +63,29 @@ func readInput(g *cli.Globals, name string) ([]byte, error) {
 func requestLines(in io.Reader) (io.Reader, error) {
 	r := bufio.NewReaderSize(in, 64<<10)
 	var start []byte
+	blank := true
 	for {
 		line, err := r.ReadSlice('\n')
 		start = append(start, line...)
-		if errors.Is(err, bufio.ErrBufferFull) && len(start) < maxInputFile {
+		if len(start) > maxInputFile {
+			return nil, &textfile.SizeError{Limit: maxInputFile}
+		}
+		blank = blank && len(bytes.TrimSpace(line)) == 0
+		if errors.Is(err, bufio.ErrBufferFull) {
 			continue
 		}
 		if err != nil && !errors.Is(err, io.EOF) {
 			return nil, err
 		}
-		if err != nil || len(bytes.TrimSpace(start)) > 0 {
+		if err != nil || !blank {
 			break
 		}
 	}
 	all := io.MultiReader(bytes.NewReader(start), r)
-	if _, err := policy.ParseQuery(start); err == nil || len(bytes.TrimSpace(start)) == 0 {
+	if _, err := policy.ParseQuery(start); err == nil || blank {
 		return all, nil
 	}
-	text, err := io.ReadAll(io.LimitReader(all, maxInputFile+1))
+	text, err := textfile.ReadAll(all, maxInputFile)
 	if err != nil {
 		return nil, err
 	}

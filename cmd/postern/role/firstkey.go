@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
+	"github.com/posternhq/postern/internal/file/textfile"
 	"github.com/posternhq/postern/internal/pattern"
 	"github.com/posternhq/postern/internal/pki"
 )
@@ -21,8 +21,8 @@ func readFirstKey(dir string) (aws.Credentials, error) {
 	if dir == "" {
 		return aws.Credentials{}, nil
 	}
-	id, idErr := os.ReadFile(filepath.Join(dir, pki.AccessKeyIDName))
-	secret, secretErr := os.ReadFile(filepath.Join(dir, pki.SecretAccessKeyName))
+	id, idErr := textfile.ReadRaw(filepath.Join(dir, pki.AccessKeyIDName))
+	secret, secretErr := textfile.ReadRaw(filepath.Join(dir, pki.SecretAccessKeyName))
 	if errors.Is(idErr, fs.ErrNotExist) && errors.Is(secretErr, fs.ErrNotExist) {
 		return aws.Credentials{}, nil
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/file/lockfile"
+	"github.com/posternhq/postern/internal/file/textfile"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/pki"
 )
@@ -67,7 +68,7 @@ func (f *flags) faultsHandler(set *fault.Set) (http.Handler, error) {
 	if set == nil {
 		return nil, nil
 	}
-	secret, err := os.ReadFile(f.Secret)
+	secret, err := textfile.ReadRaw(f.Secret)
 	if err != nil {
 		return nil, fmt.Errorf("--faults: %w", err)
 	}

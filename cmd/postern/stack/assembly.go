@@ -2,7 +2,6 @@ package stack
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/file/document"
 	"github.com/posternhq/postern/internal/file/textfile"
 	"github.com/posternhq/postern/internal/pattern"
 )
@@ -61,21 +61,19 @@ func readTemplate(path string) (string, error) {
 
 // assembly reads a CDK output directory, including the directories of its stages.
 func assembly(folder string) ([]deployment, error) {
-	text, err := os.ReadFile(filepath.Join(folder, "manifest.json"))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("%s has no manifest.json: name a template, or the directory that cdk synth writes", folder)
-	}
-	if err != nil {
-		return nil, err
-	}
 	var manifest struct {
 		Artifacts map[string]struct {
 			Type       string
 			Properties struct{ TemplateFile, StackName, DirectoryName string }
 		}
 	}
-	if err := json.Unmarshal(text, &manifest); err != nil {
-		return nil, fmt.Errorf("%s: %w", filepath.Join(folder, "manifest.json"), err)
+	name := filepath.Join(folder, "manifest.json")
+	err := document.ReadJSON(name, &manifest)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, fmt.Errorf("%s has no manifest.json: name a template, or the directory that cdk synth writes", folder)
+	}
+	if err != nil {
+		return nil, err
 	}
 	var all []deployment
 	for _, id := range slices.Sorted(maps.Keys(manifest.Artifacts)) {
@@ -90,6 +88,9 @@ func assembly(folder string) ([]deployment, error) {
 			p.StackName = cmp.Or(p.StackName, id)
 			all = append(all, deployment{p.StackName, template})
 		case "cdk:cloud-assembly":
+			if !filepath.IsLocal(p.DirectoryName) || filepath.Clean(p.DirectoryName) == "." {
+				return nil, fmt.Errorf("%s: the assembly %q is not in a subdirectory: run cdk synth again", name, id)
+			}
 			nested, err := assembly(filepath.Join(folder, p.DirectoryName))
 			if err != nil {
 				return nil, err

@@ -13,6 +13,7 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/dataplane/mapping/template"
 	"github.com/posternhq/postern/dataplane/policy/lookalike"
+	"github.com/posternhq/postern/internal/file/document"
 )
 
 // request is the JSON content of the file that --request names: the request for which the template is
@@ -49,6 +50,9 @@ func loadRequest(g *cli.Globals, name string) (*template.Input, error) {
 	data, err := read(g, name)
 	if err != nil {
 		return nil, err
+	}
+	if err := document.CheckJSON(data); err != nil {
+		return nil, fmt.Errorf("%s:%w", name, err)
 	}
 	in := json.NewDecoder(bytes.NewReader(data))
 	in.DisallowUnknownFields()

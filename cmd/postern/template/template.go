@@ -3,7 +3,6 @@ package template
 
 import (
 	"fmt"
-	"io"
 	"os"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
@@ -41,10 +40,6 @@ Examples:
   echo '{"id": "$input.params("id")"}' | postern template eval - --request request.json -o json`
 }
 
-// maxInputFile is the maximum size of the request file. It allows for the largest body that edges accept,
-// after escaping.
-const maxInputFile = 4 * template.MaxOutput
-
 func read(g *cli.Globals, name string) ([]byte, error) {
 	in := g.Stdin
 	if name != "-" {
@@ -55,12 +50,9 @@ func read(g *cli.Globals, name string) ([]byte, error) {
 		defer f.Close()
 		in = f
 	}
-	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(in), maxInputFile+1))
-	switch {
-	case err != nil:
+	text, err := textfile.ReadAll(textfile.NewReader(in), textfile.MaxBytes)
+	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)
-	case len(text) > maxInputFile:
-		return nil, fmt.Errorf("%s: longer than %d MiB", name, maxInputFile>>20)
 	}
 	if err := textfile.Check(text); err != nil {
 		return nil, fmt.Errorf("%s:%w", name, err)

@@ -16,18 +16,6 @@ import (
 	"github.com/posternhq/postern/internal/file/textfile"
 )
 
-const (
-	// maxDepth limits nesting, to keep the stack small. Real documents nest far less.
-	maxDepth = 200
-	// maxValues bounds a document after its aliases are replaced: a few lines of them
-	// can stand for billions of values.
-	maxValues = 4 << 20
-	// These constants bound how many bytes the expansion of YAML aliases may add to a document. The
-	// allowance equals the document's size limit, clamped to this range.
-	minAliasLimit = 1 << 20
-	maxAliasLimit = 16 << 20
-)
-
 // Kind is the type of a Value.
 type Kind int
 
@@ -106,13 +94,28 @@ func (v *Value) Errorf(format string, args ...any) *Error {
 }
 
 // Parse reads one document. Its errors are of type *Error. maxBytes bounds its size.
-func Parse(text []byte, maxBytes int) (*Value, error) { return parse(text, maxBytes, false) }
+func Parse(text []byte, maxBytes int) (*Value, error) { return parse(text, maxBytes, strict) }
+
+// ParseGenerated is like Parse, for a document that a program has written. Such a program does not quote the
+// characters that only look like ASCII, so ParseGenerated accepts them.
+func ParseGenerated(text []byte, maxBytes int) (*Value, error) {
+	return parse(text, maxBytes, generated)
+}
 
 // ParseLax is like Parse, but follows CloudFormation. A map may contain a key twice, and both entries
 // appear in Fields. Unquoted yes, no, on and off are booleans, as in YAML 1.1.
-func ParseLax(text []byte, maxBytes int) (*Value, error) { return parse(text, maxBytes, true) }
+func ParseLax(text []byte, maxBytes int) (*Value, error) { return parse(text, maxBytes, lax) }
 
-func parse(text []byte, maxBytes int, lax bool) (*Value, error) {
+// dialect selects the rules of Parse, ParseGenerated or ParseLax.
+type dialect int
+
+const (
+	strict dialect = iota
+	generated
+	lax
+)
+
+func parse(text []byte, maxBytes int, rules dialect) (*Value, error) {
 	if len(text) > maxBytes {
 		return nil, (*Value)(nil).Errorf("the document has %d bytes, more than %d", len(text), maxBytes)
 	}
@@ -125,17 +128,17 @@ func parse(text []byte, maxBytes int, lax bool) (*Value, error) {
 	}
 	maxAliased := min(max(maxBytes, minAliasLimit), maxAliasLimit)
 	if trimmed := bytes.TrimLeft(text, " \t\r\n"); len(trimmed) > 0 && (trimmed[0] == '{' || trimmed[0] == '[') {
-		v, jsonErr := parseJSON(text, lax)
+		v, jsonErr := parseJSON(text, rules == lax)
 		if jsonErr == nil {
 			return v, nil
 		}
 		// The text may be YAML in flow style, which uses the same brackets.
-		if v, err := parseYAML(text, lax, maxAliased); err == nil {
+		if v, err := parseYAML(text, rules, maxAliased); err == nil {
 			return v, nil
 		}
 		return nil, jsonErr
 	}
-	return parseYAML(text, lax, maxAliased)
+	return parseYAML(text, rules, maxAliased)
 }
 
 // count totals the number of values and bytes inside a list or map, and stores them in v.values and

@@ -18,6 +18,7 @@ type jsonReader struct {
 	text    []byte
 	decoder *json.Decoder
 	lax     bool
+	entries int
 	// line and column are the position of the byte at offset.
 	offset       int
 	line, column int
@@ -107,6 +108,10 @@ func (r *jsonReader) value(depth int) (*Value, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.entries++
+	if r.entries > maxEntries {
+		return nil, v.Errorf("%s", tooManyEntries)
+	}
 	switch t := token.(type) {
 	case nil:
 		v.Text = "null"
@@ -161,11 +166,11 @@ func (r *jsonReader) fields(v *Value, depth int) error {
 			return err
 		}
 		key, _ := token.(string)
+		at.Kind, at.Text = Text, key
 		if seen[key] && !r.lax {
-			return at.Errorf("the key %q is there twice", key)
+			return repeatedKeyError(at)
 		}
 		seen[key] = true
-		at.Kind, at.Text = Text, key
 		value, err := r.value(depth + 1)
 		if err != nil {
 			return err

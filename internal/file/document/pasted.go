@@ -21,7 +21,7 @@ var proseKeys = []string{"description", "constraintdescription", "summary", "tit
 // checkPasted returns an error if a node is an unquoted scalar that contains a character that only looks
 // like ASCII syntax, such as a typographic quote.
 func (r *yamlReader) checkPasted(n *yaml.Node) error {
-	if r.lax || n.Kind != yaml.ScalarNode || n.Style&^yaml.TaggedStyle != 0 {
+	if r.rules != strict || n.Kind != yaml.ScalarNode || n.Style&^yaml.TaggedStyle != 0 {
 		return nil
 	}
 	c, found := lookalike.Misplaced(n.Value)

@@ -1,6 +1,7 @@
 package document
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -21,14 +22,17 @@ const mergeTag = "!!merge"
 // instead of copying it.
 type yamlReader struct {
 	anchors map[*yaml.Node]*Value
-	lax     bool
+	rules   dialect
 	// aliased counts the bytes that aliases have repeated so far, and maxAliased is their limit.
 	aliased    int
 	maxAliased int
 }
 
-func parseYAML(text []byte, lax bool, maxAliased int) (*Value, error) {
-	documents := yaml.NewDecoder(strings.NewReader(string(text)))
+func parseYAML(text []byte, rules dialect, maxAliased int) (*Value, error) {
+	if err := checkYAMLEntries(text); err != nil {
+		return nil, err
+	}
+	documents := yaml.NewDecoder(bytes.NewReader(text))
 	var first, second yaml.Node
 	if err := documents.Decode(&first); err != nil {
 		return nil, syntaxError(text, err)
@@ -48,7 +52,7 @@ func parseYAML(text []byte, lax bool, maxAliased int) (*Value, error) {
 	case !errors.Is(err, io.EOF):
 		return nil, syntaxError(text, err)
 	}
-	r := yamlReader{anchors: map[*yaml.Node]*Value{}, lax: lax, maxAliased: maxAliased}
+	r := yamlReader{anchors: map[*yaml.Node]*Value{}, rules: rules, maxAliased: maxAliased}
 	return r.value(first.Content[0], 0)
 }
 
@@ -141,7 +145,7 @@ func (r *yamlReader) value(n *yaml.Node, depth int) (*Value, error) {
 		err = v.scan(n)
 		// In lax mode, unquoted words such as yes, no, on and off are booleans, as in YAML 1.1. The single
 		// letters y and n remain strings.
-		if is := false; r.lax && n.Style == 0 && v.Kind == Text && len(n.Value) > 1 && n.Decode(&is) == nil {
+		if is := false; r.rules == lax && n.Style == 0 && v.Kind == Text && len(n.Value) > 1 && n.Decode(&is) == nil {
 			v.Kind, v.scalar = Bool, is
 		}
 	}
@@ -217,8 +221,8 @@ func (r *yamlReader) fields(v *Value, content []*yaml.Node, depth int) error {
 			}
 			continue
 		}
-		if seen[key.Text] && !r.lax {
-			return key.Errorf("the key %q is there twice", key.Text)
+		if seen[key.Text] && r.rules != lax {
+			return repeatedKeyError(key)
 		}
 		seen[key.Text] = true
 		v.Fields = append(v.Fields, Field{Key: key.Text, At: key, Value: value})

@@ -28,9 +28,42 @@ const (
 // otherMarks contains the magic bytes of unsupported compression formats. No text file begins with them.
 var otherMarks = map[string]string{"\x28\xb5": "zstd", "\xfd7": "xz"}
 
-// Read reads a whole file.
+// MaxBytes limits every file that is read as a whole. A format may have a lower limit.
+const MaxBytes = 32 << 20
+
+// SizeError is the error for input that exceeds its limit.
+type SizeError struct{ Limit int }
+
+func (e *SizeError) Error() string {
+	return fmt.Sprintf("the file has more than %d bytes (%g MiB), which is its limit", e.Limit, float64(e.Limit)/(1<<20))
+}
+
+// ReadAll reads r to its end. It returns a *SizeError as soon as r exceeds the limit, so r may be endless.
+func ReadAll(r io.Reader, limit int) ([]byte, error) {
+	data, err := io.ReadAll(io.LimitReader(r, int64(limit)+1))
+	if len(data) > limit {
+		return nil, &SizeError{Limit: limit}
+	}
+	return data, err
+}
+
+// ReadRaw reads a file of at most MaxBytes without decoding it.
+func ReadRaw(name string) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := ReadAll(f, MaxBytes)
+	if _, tooLarge := errors.AsType[*SizeError](err); tooLarge {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return data, err
+}
+
+// Read reads and decodes a file of at most MaxBytes.
 func Read(name string) ([]byte, error) {
-	text, err := os.ReadFile(name)
+	text, err := ReadRaw(name)
 	if err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 
 	"github.com/posternhq/postern/internal/file/ownfolder"
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 // Trust holds the files that make programs trust a cluster's CA. Some settings replace all the certificates
@@ -101,7 +102,7 @@ func readFilesNamedBy(env, variables []string) (texts [][]byte) {
 		if file := lookupVariable(env, name); file != "" && !slices.Contains(files, file) {
 			files = append(files, file)
 			// Ignore an unreadable file, because the program could not have used it either.
-			text, _ := os.ReadFile(file)
+			text, _ := textfile.ReadRaw(file)
 			texts = append(texts, text)
 		}
 	}
@@ -172,7 +173,7 @@ func ownWgetSettings(env []string) []byte {
 		name = filepath.Join(lookupVariable(env, home), ".wgetrc")
 	}
 	var b bytes.Buffer
-	own, _ := os.ReadFile(name)
+	own, _ := textfile.ReadRaw(name)
 	for line := range strings.Lines(string(own)) {
 		setting, _, _ := strings.Cut(line, "=")
 		switch strings.ToLower(strings.NewReplacer("_", "", "-", "").Replace(strings.TrimSpace(setting))) {
