@@ -333,7 +333,7 @@ func (n *Node) Run(ctx context.Context) error {
 		if errors.Is(err, syncclient.ErrRemoved) && !n.cfg.Ephemeral {
 			n.removed.Store(true)
 			n.cfg.Logger.Error("this edge denies all requests, because it was removed from the cluster (postern admin places remove), "+
-				"the cluster was restored from a backup that does not list it, or another edge took over its id: "+
+				"or another edge took over its id: "+
 				"start it with another --id or, if no other edge has this id, remove its data directory and restart it",
 				"component", "edge", "node", n.cfg.ID, "folder", n.cfg.Dir, "error", err)
 			<-gctx.Done()

@@ -110,6 +110,11 @@ func (s *Server) Install(ctx context.Context, u delivery.Update) []delivery.Reje
 	if s.phase == stopped {
 		return nil
 	}
+	if u.Rewind {
+		s.rewind()
+		return nil
+	}
+	first := u.Full && s.tracker.index == 0
 	in := groupUpdate(u)
 	if u.Full {
 		in.markMissingAsRemoved(s)
@@ -147,16 +152,16 @@ func (s *Server) Install(ctx context.Context, u delivery.Update) []delivery.Reje
 	// always send era 0. They delete DNS changes only in a reset, so for them a deleted change is the
 	// signal.
 	reset := s.settings.era != era || s.settings.era == 0 && len(in.removed["change"]) > 0
-	if reset {
+	if reset && !first {
 		s.resetChanges(in.removed["change"])
 	}
-	s.installChanges(in, u.Full && s.tracker.index == 0, reject)
+	s.installChanges(in, first, reject)
 	reset = s.handleDeletedChanges(in.removed["change"]) || reset
 	s.installed.Store(true)
 	s.installVPCs(ctx, in, reject)
 	s.updateHealth(s.tracker.index == 0)
-	if reset {
-		// Flush the caches, because their answers date from before the cluster was reset.
+	if reset || first {
+		// Flush the caches, because their answers date from before the cluster was reset or restored.
 		s.public.Flush()
 		s.checkResolver.Flush()
 		for _, n := range s.named {
@@ -184,6 +189,16 @@ func (s *Server) Install(ctx context.Context, u delivery.Update) []delivery.Reje
 	return rejections
 }
 
+// rewind forgets all versions, so that the next update counts as the initial snapshot. s.mu is held.
+func (s *Server) rewind() {
+	s.tracker.index = 0
+	clear(s.tracker.versions)
+	for _, r := range s.rejected {
+		r.since = 1
+	}
+	s.updateTimetable(0)
+}
+
 // resetChanges handles a reset of the cluster. It removes the DNS changes with these IDs as if they had never
 // happened, along with the already deleted changes that wait in s.deleted.
 func (s *Server) resetChanges(ids []string) {
@@ -201,6 +216,12 @@ func (s *Server) resetChanges(ids []string) {
 // of the propagation-time metric.
 func (s *Server) installChanges(in groupedUpdate, first bool, reject func(string, error)) {
 	edit := s.zones.Load().Edit(s.settings.regions)
+	if first {
+		// The changes of an earlier cluster cannot be ordered among those of a restored cluster.
+		for _, old := range s.changes {
+			s.removeChange(edit, old)
+		}
+	}
 	for id, r := range in.changed["change"] {
 		c, err := decodeChange(id, r.Body)
 		if err != nil {

@@ -3,6 +3,7 @@ package dnsprop
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -67,6 +68,40 @@ func TestRejections(t *testing.T) {
 		l.expect(internet, apiName, "127.0.0.1 0")
 		l.expect(internet, aliasName, "10.7.1.10 0")
 		l.expect(inVPC(7, 1), apiName, "10.7.1.10 0")
+	})
+}
+
+// The restored cluster has lower versions than the changes that the server has applied and cached.
+func TestRewind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, "aws")
+		l.set(apiName, "127.0.0.1")
+		backup := maps.Clone(l.sent)
+		saved := l.index
+		l.index += 50
+		l.set(apiName, "127.0.0.2")
+		time.Sleep(time.Hour)
+		expect := func(address string, version uint64) {
+			t.Helper()
+			if got := say(l.ask(internet, apiName, dns.TypeA)); !strings.HasPrefix(got, address+" ") {
+				t.Errorf("got the answer %s, want %s", got, address)
+			}
+			if _, got := l.versions(); got != version {
+				t.Errorf("got version %d, want %d", got, version)
+			}
+		}
+		expect("127.0.0.2", l.index)
+
+		l.srv.Install(t.Context(), delivery.Update{Rewind: true})
+		expect("127.0.0.2", 0)
+		l.index = saved
+		l.srv.Install(t.Context(), delivery.Update{Index: saved, Full: true, Changed: slices.Collect(maps.Values(backup))})
+		expect("127.0.0.1", saved)
+
+		l.set(apiName, "127.0.0.3")
+		expect("127.0.0.1", saved)
+		time.Sleep(time.Hour)
+		expect("127.0.0.3", saved+1)
 	})
 }
 

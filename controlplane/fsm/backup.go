@@ -18,7 +18,7 @@ import (
 const restoreStep = 1_000_000_000
 
 // RestoreIndex returns the first log index for a cluster that is restored from a backup taken at the index
-// saved. Edges and DNS servers refuse versions older than their own, so the result is far above any version
+// saved. A version should identify one write, so the result is far above any version
 // that the lost cluster can have reached. That does not hold if another cluster was restored after the
 // backup was taken.
 func RestoreIndex(saved uint64) uint64 { return (saved/restoreStep + 2) * restoreStep }

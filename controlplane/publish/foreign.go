@@ -6,6 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/lineage"
 	"github.com/posternhq/postern/internal/sched"
@@ -36,9 +39,12 @@ func (p *Publisher) offerCluster(rpc syncv1.EdgeSync_SubscribeServer, h *syncv1.
 	return offer, rpc.Send(&syncv1.SubscribeResponse{Message: &syncv1.SubscribeResponse_Offer{Offer: offer}})
 }
 
-// awaitIdentity keeps a node that has not learned its cluster's ID yet from passing as a node of an older release.
+// awaitIdentity keeps a node that has not learned its cluster's ID yet from passing as a node of an older release. It
+// also keeps a client from giving up its cache for a restored cluster that has no leader to register the client.
 func (p *Publisher) awaitIdentity(ctx context.Context, h *syncv1.Hello) error {
-	if h.GetCluster().GetId() == "" || p.cfg.Cluster().GetId() != "" || p.cfg.ReadView == nil {
+	cluster := p.cfg.Cluster()
+	moves := lineage.Compare(h.GetCluster(), &syncv1.ClusterOffer{Cluster: cluster}) == lineage.Later
+	if h.GetCluster().GetId() == "" || cluster.GetId() != "" && !moves || p.cfg.ReadView == nil {
 		return nil
 	}
 	if p.cutOff.Load() {
@@ -70,6 +76,8 @@ func (p *Publisher) refuseForeignClient(ctx context.Context, h *syncv1.Hello, of
 			h.GetCarrier(), followed, lineage.Describe(offer.GetCluster()))}
 	case relation != lineage.Later:
 		return p.refuseIfAhead(ctx, h)
+	case h.GetRewinds():
+		return status.Error(codes.Aborted, "the client must subscribe again without the version of its earlier cluster")
 	case h.GetIndex() < offer.GetCluster().GetFirstVersion():
 		return nil
 	}

@@ -164,6 +164,38 @@ func TestEdgeMovesToRestoredClusterForGood(t *testing.T) {
 	restored.reached(0)
 }
 
+func TestEdgeFollowsSecondRestore(t *testing.T) {
+	for name, c := range map[string]struct {
+		listed   bool
+		versions int
+		change   func(*receive.Config)
+	}{
+		"at a lower version":     {listed: true},
+		"at a higher version":    {listed: true, versions: 50},
+		"absent from the backup": {},
+		"ephemeral":              {change: ephemeral(time.Hour)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := startTraveller(t, firstRestore, c.change)
+			second := e.home.sibling(secondRestore, c.listed)
+			for range c.versions + 1 {
+				second.commit(deployed("bbbbbbbbbb", "d1", allow))
+			}
+			e.meet(second)
+			poll.Until(t, "the edge is registered", func() bool {
+				return second.nodes[0].store.View().Get(state.Key{Type: statev1.Type_TYPE_PLACE, ID: "edge-1"}) != nil
+			})
+			second.reached(0)
+			if table := e.table.Load(); table.API("aaaaaaaaaa") != nil || table.API("bbbbbbbbbb") == nil {
+				t.Error("the wait has ended, but the edge serves the first restore")
+			}
+			if second.hasPlaceholder() {
+				t.Error("an edge that has moved blocks waits")
+			}
+		})
+	}
+}
+
 func TestEdgeOfRestoredClusterMeetsOlderRelease(t *testing.T) {
 	e := startTraveller(t, firstRestore, ephemeral(time.Hour))
 
@@ -225,9 +257,8 @@ func TestEphemeralEdgeOfAnotherClusterStops(t *testing.T) {
 		before, after *syncv1.Cluster
 		bound         time.Duration
 	}{
-		"without identities":  {nil, nil, time.Hour},
-		"after its lease":     {originalCluster, emptyCluster, time.Second},
-		"at a second restore": {firstRestore, secondRestore, time.Hour},
+		"without identities": {nil, nil, time.Hour},
+		"after its lease":    {originalCluster, emptyCluster, time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := startTraveller(t, c.before, ephemeral(c.bound))
@@ -252,7 +283,7 @@ func TestPermanentEdgeOfAnotherClusterBlocksWaits(t *testing.T) {
 	}{
 		"without identities": {nil, nil, false, 0, "version conflict"},
 		"an empty cluster":   {originalCluster, emptyCluster, false, 50, "belongs to cluster empty"},
-		"a second restore":   {firstRestore, secondRestore, true, 50, "--seen"},
+		"an earlier restore": {secondRestore, firstRestore, true, 50, "belongs to cluster first"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := startTraveller(t, c.before, nil)

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/publish"
@@ -255,7 +257,7 @@ func (l *lab) register(_ context.Context, req *adminv1.RegisterPlacesRequest) er
 	for _, p := range req.GetPlaces() {
 		old := leader.store.View().Get(state.Key{Type: statev1.Type_TYPE_PLACE, ID: p.GetId()}).GetPlace()
 		if old != nil && old.GetInstance() != p.GetInstance() {
-			return errors.New("another instance")
+			return status.Error(codes.Aborted, "another instance")
 		}
 		puts = append(puts, &statev1.Record{Key: &statev1.Key{Type: statev1.Type_TYPE_PLACE, Id: p.GetId()}, Value: &statev1.Record_Place{Place: &statev1.Place{
 			Id: p.GetId(), Kind: p.GetKind(), Az: p.GetAz(), Address: p.GetAddress(), Instance: p.GetInstance(), MaxStalenessMs: p.GetMaxStalenessMs(), Carrier: p.GetCarrier(), VpcPort: p.GetVpcPort(),
@@ -285,7 +287,8 @@ type edge struct {
 
 func (e *edge) Install(t *compile.Table) {
 	<-e.pause
-	if old := e.table.Load(); t != nil && old.Index() > t.Index() {
+	// Version 0 marks a removal, or the move to a restored cluster.
+	if old := e.table.Load(); t.Index() > 0 && old.Index() > t.Index() {
 		panic(fmt.Sprintf("version goes back from %d to %d", old.Index(), t.Index()))
 	}
 	e.table.Store(t)

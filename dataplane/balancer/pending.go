@@ -32,6 +32,21 @@ func (s *Server) Pending() (list []delivery.Pending) {
 	return list
 }
 
+// rewindPending makes the pending effects hold up every version of the restored cluster to which the edge moves. The
+// caller holds mu.
+func (s *Server) rewindPending() {
+	for address, p := range s.unbound {
+		p.Since = 1
+		s.unbound[address] = p
+	}
+	for _, t := range s.targets {
+		t.mu.Lock()
+		t.checking = min(t.checking, 1)
+		t.unchecked = min(t.unchecked, 1)
+		t.mu.Unlock()
+	}
+}
+
 // uncheckedSince returns the oldest version that may have changed the target after its last completed check
 // began, or 0 if there is none.
 func (t *target) uncheckedSince() uint64 {

@@ -162,6 +162,9 @@ func (s *Server) Run(ctx context.Context) error {
 // follow puts s.table into effect. The caller holds mu.
 func (s *Server) follow() {
 	old := s.current.Load()
+	if s.table.Index() < old.index {
+		s.rewindPending()
+	}
 	if s.table.SameBalancers(old.table) {
 		s.followNetwork(old)
 		return

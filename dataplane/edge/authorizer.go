@@ -117,7 +117,12 @@ func (q *request) extractIdentitySources(r *http.Request) (in mapping.Input, ide
 
 // authorizerCacheFreshness says which of an authorizer's cached answers the request may use.
 func (q *request) authorizerCacheFreshness() authorizer.Freshness {
-	return authorizer.Freshness{Now: q.time, Version: q.snapshot.complete, MinVersion: q.minIndex, Renew: q.out.reporter.wantsUncached()}
+	return authorizer.Freshness{
+		Now:        q.time,
+		Version:    q.snapshot.cacheVersion(q.snapshot.complete),
+		MinVersion: q.snapshot.cacheVersion(q.minIndex),
+		Renew:      q.out.reporter.wantsUncached(),
+	}
 }
 
 // callLambdaAuthorizer asks the method's Lambda authorizer which methods the caller may invoke.

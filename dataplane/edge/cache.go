@@ -143,7 +143,7 @@ func (e *Edge) serveFromCacheOrBackend(q *request) (integration.Fault, error) {
 	fault, err := e.cfg.Backends.Serve(w, &q.outgoing)
 	if fault == integration.None && w.response.Status != 0 && !w.tooLong {
 		w.response.BackendStatus = q.outgoing.BackendStatus
-		w.response.Version = q.snapshot.complete
+		w.response.Version = q.snapshot.cacheVersion(q.snapshot.complete)
 		w.response.Until = e.cfg.Now().Add(c.TTL)
 		e.caches.Put(q.stage.Cache, key, &w.response)
 	}
@@ -155,7 +155,7 @@ func (e *Edge) cachedResponse(q *request, key string) *stagecache.Response {
 	if q.cache.refresh {
 		return nil
 	}
-	if r := e.caches.Get(q.stage.Cache, key, q.time); r != nil && r.Version >= q.minIndex {
+	if r := e.caches.Get(q.stage.Cache, key, q.time); r != nil && r.Version >= q.snapshot.cacheVersion(q.minIndex) {
 		return r
 	}
 	return nil

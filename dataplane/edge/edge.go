@@ -132,6 +132,8 @@ type servingSnapshot struct {
 	// complete is the newest version that the table contains in full. It is lower than the table's own
 	// version while the table has the last valid copy of a resource in place of a rejected one.
 	complete uint64
+	// rewound is the sum of the versions from which the edge has returned to 0, to follow restored clusters.
+	rewound uint64
 	// classicDenyMessages is true if the setting deny-detail is "classic". Denial messages then add at most "with an
 	// explicit deny", without naming the kind of policy.
 	classicDenyMessages bool
@@ -216,11 +218,12 @@ func (e *Edge) Install(t *compile.Table) {
 	s := t.Settings()
 	complete := t.Index()
 	if len(t.Rejections()) > 0 {
-		complete = e.current.Load().completeVersion()
+		complete = min(complete, e.current.Load().completeVersion())
 	}
 	in := &servingSnapshot{
 		Table:               t,
 		complete:            complete,
+		rewound:             e.current.Load().rewoundAt(t.Index()),
 		version:             []string{strconv.FormatUint(t.Index(), 10)},
 		classicDenyMessages: s.DenyDetail == "classic",
 		sourceIP:            s.SourceIPOnPrivate,

@@ -66,6 +66,26 @@ func (in *servingSnapshot) completeVersion() uint64 {
 	return in.complete
 }
 
+// rewoundAt returns the field rewound for the next snapshot, which has the version next.
+func (in *servingSnapshot) rewoundAt(next uint64) uint64 {
+	switch {
+	case in == nil:
+		return 0
+	case next < in.Index():
+		return in.rewound + in.Index()
+	}
+	return in.rewound
+}
+
+// cacheVersion converts a version to the numbering of cached results, which keeps rising across restores. A result from
+// an earlier cluster therefore satisfies no demand for a version. 0 stands for no version in both numberings.
+func (in *servingSnapshot) cacheVersion(version uint64) uint64 {
+	if version == 0 {
+		return 0
+	}
+	return in.rewound + version
+}
+
 // checkMinVersion refuses a request that demands a newer version than the table in q.snapshot has.
 func checkMinVersion(_ *Edge, q *request, _ *http.Request) verdict {
 	if len(q.minIndexValues) == 0 {

@@ -193,6 +193,12 @@ func TestMinIndexSkipsOlderCacheEntries(t *testing.T) {
 		expect(2, "2")
 		expect(2, "2")
 		expect(2)
+
+		// A restored cluster uses version 2 again.
+		installUpdate(e, delivery.Update{Rewind: true})
+		installUpdate(e, w.update(t, 2))
+		expect(3, "2")
+		expect(3, "2")
 	}
 }
 

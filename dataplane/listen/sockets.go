@@ -107,7 +107,8 @@ func (s *Server) follow() {
 	}
 	// Read the table under the lock, so that an older table is never applied after a newer one.
 	t := s.cfg.Table()
-	since := t.Index()
+	// The version returns to 0 when the edge moves to a restored cluster.
+	since := max(t.Index(), 1)
 	if !s.followed {
 		// since is the configuration version from which a failure to bind is reported. On the first
 		// attempt, use version 1, because the edge may have acknowledged earlier versions before it started
@@ -142,7 +143,7 @@ func (s *Server) follow() {
 		if err := s.bind(addr); err != nil {
 			u := Unbound{endpoint, err, since}
 			if old, known := s.failed[addr]; known {
-				u.Since = old.Since
+				u.Since = min(old.Since, since)
 			} else {
 				s.cfg.Logger.Warn("can't bind network interface", "address", addr, "error", err)
 			}

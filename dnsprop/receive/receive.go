@@ -72,6 +72,8 @@ type Receiver struct {
 	client *syncclient.Client
 	// shown is the newest version that all authorities and resolvers show.
 	shown atomic.Uint64
+	// acknowledging keeps a rewind from falling between the reading of versions and their acknowledgement.
+	acknowledging sync.Mutex
 }
 
 // New opens the data directory. It starts nothing.
@@ -230,6 +232,8 @@ func (r *Receiver) answerQuery(q *syncv1.Query) *syncv1.Answer {
 }
 
 func (r *Receiver) acknowledgeVersions() {
+	r.acknowledging.Lock()
+	defer r.acknowledging.Unlock()
 	var versions []syncclient.PlaceVersion
 	shown := uint64(math.MaxUint64)
 	for _, v := range r.cfg.Server.Versions() {
@@ -241,6 +245,11 @@ func (r *Receiver) acknowledgeVersions() {
 }
 
 func (r *Receiver) installUpdate(u delivery.Update) []delivery.Rejection {
+	if u.Rewind {
+		r.acknowledging.Lock()
+		defer r.acknowledging.Unlock()
+		r.shown.Store(0)
+	}
 	r.cfg.Server.Install(context.Background(), u)
 	return r.cfg.Server.Rejections()
 }

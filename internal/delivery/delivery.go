@@ -11,6 +11,10 @@ type Update struct {
 	Full    bool
 	Changed []Resource
 	Removed []string
+	// Rewind means that the process moves to a restored cluster, whose versions may overlap the earlier ones. Such an
+	// update has Index 0 and no changes. The resources stay in effect until the next update, which is full, but
+	// nothing may count as having a version of the new cluster.
+	Rewind bool
 }
 
 // Resource is one named part of a snapshot.

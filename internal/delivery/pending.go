@@ -30,7 +30,8 @@ func (t *Timetable) Replace(index uint64, starts []Start) {
 	// An instant can move, for example when the DNS clock is advanced. The effect then keeps its version.
 	known := map[string]uint64{}
 	for s, since := range t.load() {
-		known[s.Resource] = since
+		// The index falls at an Update.Rewind.
+		known[s.Resource] = min(since, index+1)
 	}
 	next := make(map[Start]uint64, len(starts))
 	for _, s := range starts {

@@ -141,7 +141,7 @@ type Client struct {
 	removed  bool
 	envelope *envelope
 
-	// Only Run's goroutine uses the following six fields.
+	// Only Run's goroutine uses the following seven fields.
 	set   *set
 	cache *cache
 	// mending tracks the attempts to rebuild the cache after a disk failure. See degraded.go.
@@ -153,6 +153,8 @@ type Client struct {
 	learnedUnsaved bool
 	// clusterUnsaved is true if the cluster's identity could not be written to the data directory.
 	clusterUnsaved bool
+	// rewound is true while the resources of an earlier cluster are still in effect.
+	rewound bool
 
 	// cluster is the cluster that the client follows. It is empty if the client knows none, and never nil.
 	cluster atomic.Pointer[syncv1.Cluster]
@@ -269,7 +271,8 @@ func (c *Client) Freshness() time.Duration {
 }
 
 // Ack tells the control plane which versions the servers in this process now serve. It is used with
-// Config.ManualAck, and ignores versions older than those reported before.
+// Config.ManualAck, and ignores versions older than those reported before. Versions that were read before the
+// installation of an Update.Rewind must not be passed after it.
 func (c *Client) Ack(versions []PlaceVersion) {
 	c.mu.Lock()
 	for _, v := range versions {
@@ -397,6 +400,7 @@ func (c *Client) use(u delivery.Update) {
 	for _, r := range c.cfg.Install(u) {
 		rejected[r.Resource] = r.Reason
 	}
+	c.rewound = u.Rewind
 	c.mu.Lock()
 	before := c.rejected
 	c.rejected = rejected

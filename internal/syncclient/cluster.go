@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/internal/delivery"
 	"github.com/posternhq/postern/internal/file/durable"
 	"github.com/posternhq/postern/internal/lineage"
 	"github.com/posternhq/postern/internal/sched"
@@ -42,6 +43,32 @@ func (e foreignError) Error() string {
 		lineage.Describe(e.offered), lineage.Describe(e.followed))
 }
 
+// restoredError ends a stream whose node belongs to a cluster that was restored later than the client's.
+type restoredError struct{ cluster *syncv1.Cluster }
+
+func (e restoredError) Error() string { return "the node belongs to " + lineage.Describe(e.cluster) }
+
+// rewind makes the client join a restored cluster like a process without data, because two restored clusters can use
+// the same versions for different contents. It returns errResubscribe if it succeeds. No stream may be open.
+func (c *Client) rewind(cluster *syncv1.Cluster) error {
+	// Delete the cache first, so that no crash leaves the old versions under the new identity.
+	c.closeCache()
+	if err := dropCache(c.cfg.Files, c.cfg.Dir); err != nil {
+		c.lostCache(err)
+		return fmt.Errorf("delete the cache of the earlier cluster: %w", err)
+	}
+	c.adopt(cluster)
+	c.set = newSet()
+	c.leaseStart.Store(0)
+	if c.Index() > 0 {
+		c.use(delivery.Update{Rewind: true})
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	clear(c.shown)
+	return errResubscribe
+}
+
 // checkOffer returns a foreignError if the client must not follow a node that has sent the offer.
 func (c *Client) checkOffer(offer *syncv1.ClusterOffer) error {
 	followed := c.cluster.Load()
@@ -65,6 +92,9 @@ func (c *Client) checkAnonymous(version uint64) error {
 func (s *stream) checkCluster(resp *syncv1.SubscribeResponse) error {
 	c := s.c
 	if offer := resp.GetOffer(); offer != nil {
+		if lineage.Compare(c.cluster.Load(), offer) == lineage.Later {
+			return restoredError{offer.GetCluster()}
+		}
 		s.offered = offer.GetCluster()
 		return c.checkOffer(offer)
 	}

@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	errResubscribe = errors.New("places changed")
+	errResubscribe = errors.New("the stream needs a new Hello")
 	errRefused     = errors.New("refused")
 	errSilent      = errors.New("the server stopped sending")
 )
@@ -94,6 +94,18 @@ func (u unreached) Unwrap() error { return u.error }
 // follow runs one stream until it ends. spoke reports whether the server sent a snapshot or confirmed that
 // the client is up to date.
 func (c *Client) follow(ctx context.Context, server string) (spoke bool, err error) {
+	spoke, err = c.runStream(ctx, server)
+	if restored, ok := errors.AsType[restoredError](err); ok {
+		return false, c.rewind(restored.cluster)
+	}
+	if c.rewound && errors.Is(err, errRefused) {
+		// No wait includes a process whose ID another one holds, so it must not serve the earlier cluster's resources.
+		c.use(delivery.Update{Full: true})
+	}
+	return spoke, err
+}
+
+func (c *Client) runStream(ctx context.Context, server string) (spoke bool, err error) {
 	if err := c.promise(); err != nil {
 		return false, fmt.Errorf("save the staleness bound: %w", err)
 	}
@@ -161,7 +173,7 @@ func (c *Client) hello() *syncv1.Hello {
 	h := &syncv1.Hello{
 		Domain: c.cfg.Domain, Carrier: c.cfg.Carrier, Vpcs: c.cfg.VPCs, Kinds: c.cfg.Kinds, Unpacks: true,
 		Index: c.set.index, Hashes: make(map[string][]byte, len(c.set.hashes)), SentAt: uint64(c.cfg.Clock()),
-		Cluster: c.cluster.Load(),
+		Cluster: c.cluster.Load(), Rewinds: true,
 	}
 	for name, hash := range c.set.hashes {
 		if !c.mending.ask {

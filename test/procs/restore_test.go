@@ -124,6 +124,41 @@ func TestRestoreConfirmedInAdvance(t *testing.T) {
 	expects(t, c, 0, "places show", "wait", "--latest", "--timeout", "50s")
 }
 
+func TestProcessesFollowEveryRestore(t *testing.T) {
+	c := start(t, clusters.Config{Nodes: 1, Edges: 1})
+	followers := []*processes.Process{c.Edges[0], c.DNS}
+	restore := func(file string, flags ...string) {
+		t.Helper()
+		setAside(t, c)
+		restoreNode(t, c, file, flags...)
+		confirm(t, c)
+	}
+	expectFollowing := func() {
+		t.Helper()
+		expects(t, c, 0, "places show", "wait", "--latest", "--timeout", "50s")
+	}
+	original := saveBackup(t, c)
+	restore(original, "--seen", "9000000000")
+	expectFollowing()
+	ofRestored := saveBackup(t, c)
+
+	t.Log("Running processes follow a cluster with lower versions.")
+	restore(original)
+	expectFollowing()
+	restore(ofRestored)
+	expectFollowing()
+
+	t.Log("So do processes that were down, and they keep doing so after a restart.")
+	mustAll(t, clusters.KillAll(followers...))
+	restore(original)
+	mustAll(t, clusters.StartAll(within(t, patience), followers...))
+	expectFollowing()
+	mustAll(t, clusters.KillAll(followers...), clusters.StartAll(within(t, patience), followers...))
+	_, err := aws(t.Context(), c.Nodes[0], "POST", "/apikeys", map[string]any{"name": "key"}, nil)
+	mustAll(t, err)
+	expectFollowing()
+}
+
 // TestProcessesDoNotReturnToOldCluster lets the old node return as a majority, at the address of the restored node.
 func TestProcessesDoNotReturnToOldCluster(t *testing.T) {
 	c := start(t, clusters.Config{Nodes: 1, Edges: 1})

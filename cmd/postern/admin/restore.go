@@ -26,7 +26,7 @@ type snapshotRestoreCmd struct {
 	ID    string   `default:"n1" help:"Id of the new node."`
 	Peers []string `help:"Initial voters with their gRPC addresses, as in postern server. By default the node starts alone, and others join it." placeholder:"ID=HOST:PORT"`
 	Keys  string   `help:"The old nodes' --keys directory, such as keys/node, or their data directory if they had no --keys. Its keys, and any content that the backup lacks, are copied to the new node." placeholder:"DIR" type:"existingdir"`
-	Seen  uint64   `help:"If this file was restored before: the last version of that restored cluster, as postern status shows it." placeholder:"VERSION"`
+	Seen  uint64   `help:"Begin above this version, such as the last version of an earlier restore." placeholder:"VERSION"`
 
 	MaxStaleness time.Duration `help:"Confirm in advance that the old nodes have stopped for good, and that every edge and DNS server has a --max-staleness of at most this time. Waits then block for this long, and need no postern admin places confirm. Use the same value on all nodes." placeholder:"DURATION"`
 }
@@ -41,9 +41,10 @@ until you have checked that, and have run postern admin places confirm.
 
 The data directory needs the old cluster's ca.pem, pki/ca.key and pki/sealing.key. Without them, access keys do not
 work, and edges and DNS servers do not trust the new nodes. Copy the files yourself, or use --keys. The new cluster's
-versions begin at %d or more, above all versions of the old cluster, so edges and DNS servers follow it immediately.
-If you restore the same file a second time, pass the last version of the first restored cluster with --seen. Otherwise
-edges and DNS servers, which have seen that version, reject the new cluster.
+versions begin at %d or more. Edges and DNS servers follow the latest restore as soon as they reach it.
+
+Two restored clusters can use the same version numbers. To prevent that, pass the last version of the earlier cluster
+with --seen. Edges and DNS servers of releases before 1.2.0 need this to follow a second restore.
 
 Examples:
   postern admin snapshot restore monday.snapshot --data /var/lib/postern --keys /old/data
